@@ -20,20 +20,20 @@ use tribunal::ids::TopicId;
 use tribunal::protocol::Subscription;
 use tribunal_model::sorted::SortedMap;
 
-use support::nanos_on_core;
+use support::cpu_nanos;
 
 const MEMBERS: usize = 1_000;
 const TOPICS: u32 = 100;
 const PARTITIONS: u32 = 100;
-const TIMES: u32 = 5;
+const REPETITIONS: u32 = 5;
 
 fn main() {
-    println!("{MEMBERS} members, {} partitions in {TOPICS} topics; slowest of {TIMES} assignments", TOPICS * PARTITIONS);
+    println!("{MEMBERS} members, {} partitions in {TOPICS} topics; slowest of {REPETITIONS} assignments", TOPICS * PARTITIONS);
     for strategy in [Strategy::Range, Strategy::RoundRobin, Strategy::Sticky, Strategy::CooperativeSticky] {
-        classic(strategy);
+        bench_client_assignor(strategy);
     }
     for assignor in [Assignor::Range, Assignor::Uniform] {
-        of_the_coordinator(assignor);
+        bench_server_assignor(assignor);
     }
 }
 
@@ -42,48 +42,48 @@ fn name(index: usize) -> Arc<String> {
 }
 
 /// Benchmarks a client-side assignor of the classic group protocol.
-fn classic(strategy: Strategy) {
+fn bench_client_assignor(strategy: Strategy) {
     let topics: BTreeMap<String, u32> = (0..TOPICS).map(|topic| (format!("topic-{topic:03}"), PARTITIONS)).collect();
-    let wanted: Vec<String> = topics.keys().cloned().collect();
+    let subscription: Vec<String> = topics.keys().cloned().collect();
     let member = |index| AssignorMember {
         member: name(index),
         instance: None,
-        subscription: Subscription { topics: wanted.clone(), generation: 1, ..Subscription::default() },
+        subscription: Subscription { topics: subscription.clone(), generation: 1, ..Subscription::default() },
     };
     let mut members: Vec<AssignorMember> = (0..MEMBERS).map(member).collect();
-    let fresh = timed(|| assign(strategy, &members, &topics));
-    let plan = assign(strategy, &members, &topics);
+    let initial_ms = slowest_millis(|| assign(strategy, &members, &topics));
+    let assignment = assign(strategy, &members, &topics);
     for member in &mut members {
-        member.subscription.owned = plan.get(&member.member).cloned().unwrap_or_default();
+        member.subscription.owned = assignment.get(&member.member).cloned().unwrap_or_default();
     }
     members.truncate(MEMBERS - MEMBERS / 10);
-    let changed = timed(|| assign(strategy, &members, &topics));
-    println!("classic  {:<20} new {fresh:>5} ms, after 10% leave {changed:>5} ms", format!("{strategy:?}"));
+    let rebalance_ms = slowest_millis(|| assign(strategy, &members, &topics));
+    println!("classic  {:<20} new {initial_ms:>5} ms, after 10% leave {rebalance_ms:>5} ms", format!("{strategy:?}"));
 }
 
 /// Benchmarks a server-side assignor (KIP-848).
-fn of_the_coordinator(assignor: Assignor) {
+fn bench_server_assignor(assignor: Assignor) {
     let topics: SortedMap<TopicId, u32> = (1..=TOPICS).map(|topic| (TopicId(topic), PARTITIONS)).collect();
-    let wanted: Vec<TopicId> = topics.keys().copied().collect();
-    let member = |index| MemberSpec { member: name(index), topics: wanted.clone(), owned: Vec::new() };
+    let subscription: Vec<TopicId> = topics.keys().copied().collect();
+    let member = |index| MemberSpec { member: name(index), topics: subscription.clone(), owned: Vec::new() };
     let mut spec = AssignmentSpec { members: (0..MEMBERS).map(member).collect(), topics };
-    let fresh = timed(|| assignor.assign(&spec));
-    let plan = assignor.assign(&spec);
-    for (member, share) in spec.members.iter_mut().zip(plan) {
-        member.owned = share;
+    let initial_ms = slowest_millis(|| assignor.assign(&spec));
+    let assignment = assignor.assign(&spec);
+    for (member, assigned) in spec.members.iter_mut().zip(assignment) {
+        member.owned = assigned;
     }
     spec.members.truncate(MEMBERS - MEMBERS / 10);
-    let changed = timed(|| assignor.assign(&spec));
-    println!("consumer {:<20} new {fresh:>5} ms, after 10% leave {changed:>5} ms", format!("{assignor:?}"));
+    let rebalance_ms = slowest_millis(|| assignor.assign(&spec));
+    println!("consumer {:<20} new {initial_ms:>5} ms, after 10% leave {rebalance_ms:>5} ms", format!("{assignor:?}"));
 }
 
 /// Returns the duration of the slowest of several runs, in milliseconds.
-fn timed<T>(plan: impl Fn() -> T) -> u128 {
-    let once = || {
-        let (began, on_core) = (Wall::now(), nanos_on_core());
-        black_box(plan());
-        let on_core = nanos_on_core().zip(on_core).map(|(now, then)| u128::from(now - then) / 1_000_000);
-        on_core.unwrap_or_else(|| began.elapsed().as_millis())
+fn slowest_millis<T>(operation: impl Fn() -> T) -> u128 {
+    let time_once = || {
+        let (started, cpu_time) = (Wall::now(), cpu_nanos());
+        black_box(operation());
+        let cpu_time = cpu_nanos().zip(cpu_time).map(|(now, cpu_start)| u128::from(now - cpu_start) / 1_000_000);
+        cpu_time.unwrap_or_else(|| started.elapsed().as_millis())
     };
-    (0..TIMES).map(|_| once()).max().unwrap_or(0)
+    (0..REPETITIONS).map(|_| time_once()).max().unwrap_or(0)
 }

@@ -19,17 +19,17 @@ use std::time::Instant as Wall;
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{Rng, SeedableRng};
 use tribunal::check::Checks;
-use tribunal::choice::Odds;
+use tribunal::choice::Distribution;
 use tribunal::event::{Fact, ReplicaFact};
 use tribunal::ids::Step;
 use tribunal::scenario::Scenario;
 use tribunal::sim::host::{RunOptions, Session};
 use tribunal::time::{Duration, Instant};
-use tribunal::trace::course::Course;
+use tribunal::trace::cursor::Cursor;
 use tribunal::trace::{Recorder, Trace};
 use tribunal::trial::Trial;
 
-use support::nanos_on_core;
+use support::cpu_nanos;
 
 /// The allocator that the `tribunal` binary uses.
 #[cfg(unix)]
@@ -39,98 +39,105 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 const STORM: &str = include_str!("../scenarios/chaos/storm-plain.toml");
 const STORM_SEEDS: u64 = 40;
 /// A scenario that sends a burst of 1,000 records and then one record every 20 ms.
-const COST: &str = include_str!("../tests/data/cost.toml");
+const COST_SCENARIO: &str = include_str!("../tests/data/cost.toml");
 /// The number of repetitions in the `cost` benchmark.
-const COSTS: u64 = 100;
+const COST_REPETITIONS: u64 = 100;
 /// The number of processes in the `storm-plain` scenario.
 const STORM_PROCESSES: u64 = 10;
 const CLONES: usize = 2_000;
 const JUMPS: usize = 400;
 const JUMPED_EVENTS: u32 = 100_000;
 /// The number of events between two simulator snapshots.
-const WORLD_EVERY: u32 = 5_000;
+const SNAPSHOT_INTERVAL: u32 = 5_000;
 const LONG_SEED: u64 = 1;
 /// The command-line argument that makes this program measure its own memory usage.
-const MEMORY: &str = "--measure-memory";
+const MEMORY_FLAG: &str = "--measure-memory";
 
 fn main() {
-    if std::env::args().any(|argument| argument == MEMORY) {
-        return keep_a_long_trace();
+    if std::env::args().any(|argument| argument == MEMORY_FLAG) {
+        return measure_trace_memory();
     }
-    let wanted: Vec<String> = std::env::args().skip(1).filter(|argument| !argument.starts_with('-')).collect();
-    let is_wanted = |part: &str| wanted.is_empty() || wanted.iter().any(|name| name == part);
-    if is_wanted("storm") {
-        let (turns, clock) = storm();
-        bare_loop(turns, &clock);
+    let filters: Vec<String> = std::env::args().skip(1).filter(|argument| !argument.starts_with('-')).collect();
+    let is_selected = |benchmark: &str| filters.is_empty() || filters.iter().any(|name| name == benchmark);
+    if is_selected("storm") {
+        let (iterations, stopwatch) = storm();
+        baseline_loop(iterations, &stopwatch);
     }
-    let others: [(&str, fn()); 4] =
-        [("memory", memory), ("clone", clone_of_a_large_world), ("jumps", jumps), ("cost", cost_of_data)];
-    for (_, measure) in others.into_iter().filter(|(part, _)| is_wanted(part)) {
+    let others: [(&str, fn()); 4] = [("memory", memory), ("clone", clone_large_world), ("jumps", jumps), ("cost", record_cost)];
+    for (_, measure) in others.into_iter().filter(|(benchmark, _)| is_selected(benchmark)) {
         measure();
     }
 }
 
 /// Runs the `storm-plain` scenario on one thread, with all checks and hashing enabled but without keeping the trace.
 fn storm() -> (u64, Elapsed) {
-    let scenario = read(STORM);
-    let clock = Clock::start();
-    let (mut events, mut turns) = (0, 0);
+    let scenario = parse_scenario(STORM);
+    let stopwatch = Stopwatch::start();
+    let (mut events, mut iterations) = (0, 0);
     for seed in 0..STORM_SEEDS {
-        let outcome = Trial::of(&scenario).keep_trace(false).run(seed);
+        let outcome = Trial::new(&scenario).keep_trace(false).run(seed);
         events += outcome.summary.events;
-        turns += outcome.summary.turns;
+        iterations += outcome.summary.turns;
     }
-    let elapsed = clock.stop();
+    let elapsed = stopwatch.stop();
     println!("storm, {STORM_SEEDS} seeds, one job, all checks and hashing enabled, trace not kept: {elapsed}");
-    println!("  events/s  {:>12}   (target 500,000)   {} events", grouped(elapsed.rate(events)), grouped(events));
-    println!("  turns/s   {:>12}   (target 150,000)   {} turns", grouped(elapsed.rate(turns)), grouped(turns));
-    (turns, elapsed)
+    println!("  events/s  {:>12}   (target 500,000)   {} events", format_thousands(elapsed.rate(events)), format_thousands(events));
+    println!(
+        "  turns/s   {:>12}   (target 150,000)   {} turns",
+        format_thousands(elapsed.rate(iterations)),
+        format_thousands(iterations)
+    );
+    (iterations, elapsed)
 }
 
 /// Measures a baseline simulation that consists only of a heap of deliveries with random latencies.
-fn bare_loop(deliveries: u64, storm: &Elapsed) {
-    let Odds::Range { low, high, .. } = read(STORM).network.latency else { return };
-    let mut luck = ChaCha8Rng::seed_from_u64(0);
+fn baseline_loop(deliveries: u64, storm: &Elapsed) {
+    let Distribution::Range { low, high, .. } = parse_scenario(STORM).network.latency else { return };
+    let mut rng = ChaCha8Rng::seed_from_u64(0);
     let mut heap = BinaryHeap::new();
     for process in 0..STORM_PROCESSES {
         heap.push(Reverse((0, process)));
     }
-    let clock = Clock::start();
+    let stopwatch = Stopwatch::start();
     for _ in 0..deliveries {
         let Some(Reverse((at, process))) = heap.pop() else { return };
-        let latency = low + luck.next_u64() % (high - low + 1);
+        let latency = low + rng.next_u64() % (high - low + 1);
         heap.push(Reverse((at + latency, (process + latency) % STORM_PROCESSES)));
     }
     black_box(&heap);
-    let elapsed = clock.stop();
+    let elapsed = stopwatch.stop();
     println!("baseline (a heap and ChaCha8, same number of deliveries): {elapsed}");
-    println!("  turns/s   {:>12}", grouped(elapsed.rate(deliveries)));
+    println!("  turns/s   {:>12}", format_thousands(elapsed.rate(deliveries)));
     println!("  storm takes {} times as long", storm.micros() / elapsed.micros().max(1));
 }
 
 /// Measures the memory usage of a run with one million traced events, in a separate process.
 fn memory() {
     println!("memory usage of a run with 1,000,000 events, trace kept, all checks enabled:");
-    let report = std::env::current_exe().and_then(|program| Command::new(program).arg(MEMORY).output());
+    let report = std::env::current_exe().and_then(|program| Command::new(program).arg(MEMORY_FLAG).output());
     match report {
         Ok(output) => print!("{}", String::from_utf8_lossy(&output.stdout)),
         Err(error) => println!("  could not start the child process: {error}"),
     }
 }
 
-fn keep_a_long_trace() {
+fn measure_trace_memory() {
     let events = long_storm(1_000_000).events.len() as u64;
     match status_kilobytes("VmHWM") {
         Some(kilobytes) => {
-            let each = kilobytes * 1_024 / events.max(1);
-            println!("  peak      {:>9} MB   (target 400)   {} events, {each} bytes each", kilobytes / 1_024, grouped(events));
+            let bytes_per_event = kilobytes * 1_024 / events.max(1);
+            println!(
+                "  peak      {:>9} MB   (target 400)   {} events, {bytes_per_event} bytes each",
+                kilobytes / 1_024,
+                format_thousands(events)
+            );
         }
         None => println!("  unknown: this system has no /proc/self/status"),
     }
 }
 
 /// Measures the time to clone a simulation with 20 brokers and 2,000 partitions (three replicas each) after ten simulated seconds.
-fn clone_of_a_large_world() {
+fn clone_large_world() {
     let mut text =
         "name = \"large\"\nkind = \"story\"\nstory = \"Many partitions.\"\nseed = 1\nduration = \"30s\"\nprofile = \"fast\"\n\
                     [cluster]\nbrokers = 20\ncontrollers = 1\n"
@@ -140,106 +147,121 @@ fn clone_of_a_large_world() {
     }
     text.push_str("[[producers]]\nid = \"p1\"\ntopic = \"t0\"\nload = { from = \"1s\", until = \"9s\", rate = 200, keys = 64 }\n");
     text.push_str("[expect]\nviolated = []\n");
-    let mut session = Session::new(&read(&text), &RunOptions::of(1));
-    let mut led = BTreeSet::new();
+    let mut session = Session::new(&parse_scenario(&text), &RunOptions::from_seed(1));
+    let mut with_leader = BTreeSet::new();
     session.run_to_time(Instant(10_000_000), &mut |event, _| {
         if let Fact::Replica(ReplicaFact::BecameLeader { partition, .. }) = &event.fact {
-            led.insert(*partition);
+            with_leader.insert(*partition);
         }
     });
     let mut nanos = Vec::with_capacity(CLONES);
     for _ in 0..CLONES {
-        let begun = Wall::now();
+        let started = Wall::now();
         let clone = black_box(session.clone());
-        nanos.push(u64::try_from(begun.elapsed().as_nanos()).unwrap_or(u64::MAX));
+        nanos.push(u64::try_from(started.elapsed().as_nanos()).unwrap_or(u64::MAX));
         drop(clone);
     }
-    println!("cloning a simulation with 20 brokers after 10 s, when {} partitions have a leader:", grouped(led.len() as u64));
-    println!("  µs        {}   (target 50)", Spread::of(nanos, 1_000));
+    println!(
+        "cloning a simulation with 20 brokers after 10 s, when {} partitions have a leader:",
+        format_thousands(with_leader.len() as u64)
+    );
+    println!("  µs        {}   (target 50)", Percentiles::from_samples(nanos, 1_000));
 }
 
 /// Measures how long it takes to jump to a random step of a long run. The benchmark restores both the terminal UI's view of the
 /// cluster and the full simulator state.
 fn jumps() {
     let trace = long_storm(JUMPED_EVENTS);
-    let begun = Wall::now();
-    let course = Course::of(&trace.events);
-    let walk = begun.elapsed();
-    let worlds = worlds_along(JUMPED_EVENTS);
-    let mut luck = ChaCha8Rng::seed_from_u64(1);
-    let (mut to_pictures, mut to_worlds) = (Vec::with_capacity(JUMPS), Vec::with_capacity(JUMPS));
+    let started = Wall::now();
+    let cursor = Cursor::from_events(&trace.events);
+    let index_time = started.elapsed();
+    let snapshots = take_snapshots(JUMPED_EVENTS);
+    let mut rng = ChaCha8Rng::seed_from_u64(1);
+    let (mut model_times, mut snapshot_times) = (Vec::with_capacity(JUMPS), Vec::with_capacity(JUMPS));
     for _ in 0..JUMPS {
-        let step = random_step(&mut luck, &trace);
-        let begun = Wall::now();
-        black_box(course.view_at(&trace.events, step));
-        to_pictures.push(u64::try_from(begun.elapsed().as_micros()).unwrap_or(u64::MAX));
-        let begun = Wall::now();
-        black_box(world_at(&worlds, step));
-        to_worlds.push(u64::try_from(begun.elapsed().as_micros()).unwrap_or(u64::MAX));
+        let step = random_step(&mut rng, &trace);
+        let started = Wall::now();
+        black_box(cursor.view_at(&trace.events, step));
+        model_times.push(u64::try_from(started.elapsed().as_micros()).unwrap_or(u64::MAX));
+        let started = Wall::now();
+        black_box(world_at(&snapshots, step));
+        snapshot_times.push(u64::try_from(started.elapsed().as_micros()).unwrap_or(u64::MAX));
     }
-    println!("jumping to a random step in a run with {} events:", grouped(trace.events.len() as u64));
-    println!("  view µs     {}   (target 50,000; checkpoints built once in {} ms)", Spread::of(to_pictures, 1), walk.as_millis());
-    println!("  state µs    {}   (same target; restored from {} snapshots)", Spread::of(to_worlds, 1), worlds.len());
+    println!("jumping to a random step in a run with {} events:", format_thousands(trace.events.len() as u64));
+    println!(
+        "  view µs     {}   (target 50,000; checkpoints built once in {} ms)",
+        Percentiles::from_samples(model_times, 1),
+        index_time.as_millis()
+    );
+    println!(
+        "  state µs    {}   (same target; restored from {} snapshots)",
+        Percentiles::from_samples(snapshot_times, 1),
+        snapshots.len()
+    );
 }
 
 /// Measures the cost of ten simulated seconds in which 500 records are sent, replicated, acknowledged and consumed, once with a
 /// small log and once with a large log. The two cases run alternately and each case's times are summed, because CPU time only has
 /// millisecond resolution.
-fn cost_of_data() {
+fn record_cost() {
     println!("one record produced with acks=all to three replicas and consumed, trace not kept, no checks:");
-    let mut measured = [1_000_u64, 1_000_000].map(|records| {
+    let mut samples = [1_000_u64, 1_000_000].map(|records| {
         let until = format!("\"{}us\"", 1_000_000 + records * 20);
-        let mut session = Session::new(&read(&COST.replace("\"1020000us\"", &until)), &RunOptions::of(1));
+        let mut session = Session::new(&parse_scenario(&COST_SCENARIO.replace("\"1020000us\"", &until)), &RunOptions::from_seed(1));
         session.run_to_time(Instant(30_000_000), &mut |_, _| {});
         (records, session, 0)
     });
-    for _ in 0..COSTS {
-        for (_, session, micros) in &mut measured {
+    for _ in 0..COST_REPETITIONS {
+        for (_, session, micros) in &mut samples {
             let mut session = session.clone();
-            let clock = Clock::start();
+            let stopwatch = Stopwatch::start();
             session.run_to_time(Instant(40_000_000), &mut |event, _| {
                 black_box(event);
             });
-            *micros += clock.stop().micros();
+            *micros += stopwatch.stop().micros();
         }
     }
-    for (records, _, micros) in &measured {
-        println!("  ns        {:>9}   after {} records", grouped(micros * 1_000 / (500 * COSTS)), grouped(*records));
+    for (records, _, micros) in &samples {
+        println!(
+            "  ns        {:>9}   after {} records",
+            format_thousands(micros * 1_000 / (500 * COST_REPETITIONS)),
+            format_thousands(*records)
+        );
     }
-    let [(_, _, few), (_, _, many)] = measured;
+    let [(_, _, few), (_, _, many)] = samples;
     println!("  the large log takes {}% of the small log's time   (target: at most 120%)", many * 100 / few.max(1));
 }
 
 /// Returns snapshots of a run, taken at regular intervals.
-fn worlds_along(events: u32) -> Vec<Session> {
-    let mut session = Session::new(&drawn_out_storm(events), &RunOptions::of(LONG_SEED));
-    let mut worlds = vec![session.clone()];
-    for checkpoint in 1..events / WORLD_EVERY {
-        session.run_to_step(Step(checkpoint * WORLD_EVERY - 1), &mut |_, _| {});
-        worlds.push(session.clone());
+fn take_snapshots(events: u32) -> Vec<Session> {
+    let mut session = Session::new(&extended_storm(events), &RunOptions::from_seed(LONG_SEED));
+    let mut snapshots = vec![session.clone()];
+    for checkpoint in 1..events / SNAPSHOT_INTERVAL {
+        session.run_to_step(Step(checkpoint * SNAPSHOT_INTERVAL - 1), &mut |_, _| {});
+        snapshots.push(session.clone());
     }
-    worlds
+    snapshots
 }
 
 /// Returns the simulator state just after the state machine call that emitted the event at `step`.
-fn world_at(worlds: &[Session], step: Step) -> Option<Session> {
-    let earlier = worlds.partition_point(|session| session.world().next_step() <= step);
-    let mut session = worlds.get(earlier.checked_sub(1)?)?.clone();
+fn world_at(snapshots: &[Session], step: Step) -> Option<Session> {
+    let earlier = snapshots.partition_point(|session| session.world().next_step() <= step);
+    let mut session = snapshots.get(earlier.checked_sub(1)?)?.clone();
     session.run_to_step(step, &mut |_, _| {});
     Some(session)
 }
 
-fn random_step(luck: &mut ChaCha8Rng, trace: &Trace) -> Step {
+fn random_step(rng: &mut ChaCha8Rng, trace: &Trace) -> Step {
     let events = u64::from(trace.last().map_or(0, |last| last.0)) + 1;
-    Step(u32::try_from(luck.next_u64() % events).unwrap_or(u32::MAX))
+    Step(u32::try_from(rng.next_u64() % events).unwrap_or(u32::MAX))
 }
 
 /// Returns the first events of an extended `storm-plain` run with all checks enabled. `events` is the number of events to return.
 fn long_storm(events: u32) -> Trace {
-    let scenario = drawn_out_storm(events);
+    let scenario = extended_storm(events);
     let mut recorder = Recorder::new(true);
-    let mut checks = Checks::new(scenario.promises());
-    let mut session = Session::new(&scenario, &RunOptions::of(LONG_SEED));
+    let mut checks = Checks::new(scenario.guarantees());
+    let mut session = Session::new(&scenario, &RunOptions::from_seed(LONG_SEED));
     session.run_to_step(Step(events - 1), &mut |event, source| {
         recorder.observe(event, source);
         checks.observe(event);
@@ -249,15 +271,15 @@ fn long_storm(events: u32) -> Trace {
 }
 
 /// Returns the `storm-plain` scenario with its workload and faults lengthened so that a run produces at least the given number of events.
-fn drawn_out_storm(events: u32) -> Scenario {
+fn extended_storm(events: u32) -> Scenario {
     // One minute of `storm-plain` produces more than 40,000 events.
-    let more = (events / 40_000) * 60;
-    let drawn_out = |seconds: u32| (format!("\"{seconds}s\""), format!("\"{}s\"", seconds + more));
-    let text = [60, 40, 42].map(drawn_out).iter().fold(STORM.to_owned(), |text, (old, new)| text.replace(old, new));
-    read(&text)
+    let extra_seconds = (events / 40_000) * 60;
+    let extend = |seconds: u32| (format!("\"{seconds}s\""), format!("\"{}s\"", seconds + extra_seconds));
+    let text = [60, 40, 42].map(extend).iter().fold(STORM.to_owned(), |text, (old, new)| text.replace(old, new));
+    parse_scenario(&text)
 }
 
-fn read(text: &str) -> Scenario {
+fn parse_scenario(text: &str) -> Scenario {
     Scenario::read(text, "benchmark").expect("the benchmark scenarios should be valid")
 }
 
@@ -268,31 +290,31 @@ fn status_kilobytes(name: &str) -> Option<u64> {
     line.trim_start_matches(':').trim().trim_end_matches(" kB").parse().ok()
 }
 
-struct Clock {
+struct Stopwatch {
     wall: Wall,
-    on_core: Option<u64>,
+    cpu_time: Option<u64>,
 }
 
 struct Elapsed {
     wall: Duration,
-    on_core: Option<Duration>,
+    cpu_time: Option<Duration>,
 }
 
-impl Clock {
+impl Stopwatch {
     fn start() -> Self {
-        Self { on_core: nanos_on_core(), wall: Wall::now() }
+        Self { cpu_time: cpu_nanos(), wall: Wall::now() }
     }
 
     fn stop(&self) -> Elapsed {
         let wall = Duration(u64::try_from(self.wall.elapsed().as_micros()).unwrap_or(u64::MAX));
-        let on_core = nanos_on_core().zip(self.on_core).map(|(now, then)| Duration((now - then) / 1_000));
-        Elapsed { wall, on_core }
+        let cpu_time = cpu_nanos().zip(self.cpu_time).map(|(now, cpu_start)| Duration((now - cpu_start) / 1_000));
+        Elapsed { wall, cpu_time }
     }
 }
 
 impl Elapsed {
     fn micros(&self) -> u64 {
-        self.on_core.unwrap_or(self.wall).0
+        self.cpu_time.unwrap_or(self.wall).0
     }
 
     fn rate(&self, count: u64) -> u64 {
@@ -302,35 +324,35 @@ impl Elapsed {
 
 impl std::fmt::Display for Elapsed {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        match self.on_core {
-            Some(on_core) => write!(f, "{on_core} CPU time, {} wall time", self.wall),
+        match self.cpu_time {
+            Some(cpu_time) => write!(f, "{cpu_time} CPU time, {} wall time", self.wall),
             None => write!(f, "{} wall time", self.wall),
         }
     }
 }
 
 /// The median, 99th percentile and maximum of a set of measurements.
-struct Spread {
+struct Percentiles {
     median: u64,
-    ninety_ninth: u64,
-    greatest: u64,
+    p99: u64,
+    max: u64,
 }
 
-impl Spread {
-    fn of(mut measured: Vec<u64>, unit: u64) -> Self {
-        measured.sort_unstable();
-        let at = |percent: usize| measured.get((measured.len() - 1) * percent / 100).map_or(0, |value| value / unit);
-        Self { median: at(50), ninety_ninth: at(99), greatest: at(100) }
+impl Percentiles {
+    fn from_samples(mut samples: Vec<u64>, unit: u64) -> Self {
+        samples.sort_unstable();
+        let percentile = |percent: usize| samples.get((samples.len() - 1) * percent / 100).map_or(0, |value| value / unit);
+        Self { median: percentile(50), p99: percentile(99), max: percentile(100) }
     }
 }
 
-impl std::fmt::Display for Spread {
+impl std::fmt::Display for Percentiles {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "median {}, p99 {}, max {}", self.median, self.ninety_ninth, self.greatest)
+        write!(f, "median {}, p99 {}, max {}", self.median, self.p99, self.max)
     }
 }
 
-fn grouped(number: u64) -> String {
+fn format_thousands(number: u64) -> String {
     let digits = number.to_string();
     let mut out = String::with_capacity(digits.len() + digits.len() / 3);
     for (index, digit) in digits.chars().enumerate() {

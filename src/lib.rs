@@ -151,6 +151,7 @@
 //! list the role transitions, run `grep -rn "fn become_" src`. To list the deliberate differences from Kafka, run
 //! `grep -rn "Kafka differs:" src`.
 
+mod former_names;
 #[cfg(feature = "service")]
 pub mod service;
 #[cfg(feature = "testing")]

@@ -31,7 +31,7 @@ pub struct Bug {
     pub scenarios: &'static [&'static str],
 }
 
-const fn rule(name: &'static str, scenarios: &'static [&'static str]) -> Bug {
+const fn legacy_rule(name: &'static str, scenarios: &'static [&'static str]) -> Bug {
     Bug { name, cause: Cause::Setting, scenarios }
 }
 
@@ -40,39 +40,40 @@ const fn planted(name: &'static str, plant: fn(&mut Functions), scenarios: &'sta
 }
 
 pub const BUGS: &[Bug] = &[
-    rule("truncation=high-watermark", REPLICATION),
-    rule("truncation=kip-101", REPLICATION),
-    rule("epoch-fencing=off", REPLICATION),
-    rule("isr-join-rule=high-watermark", REPLICATION),
-    rule("hw-isr=committed", REPLICATION),
-    rule("isr-eligibility=any", REPLICATION),
-    rule("isr-eligibility=not-fenced", REPLICATION),
-    rule("reconfig-guard=off", QUORUM),
-    rule("folder-sync=off", STORAGE),
-    rule("retention-by-record-time=off", STORAGE),
-    rule("cleaner-keeps-epochs=off", STORAGE),
-    rule("commit-fencing=off", GROUPS),
-    rule("static-member-fencing=off", GROUPS),
-    rule("sync-timer=off", GROUPS),
-    rule("out-of-range-asks-leader=off", GROUPS),
-    rule("transactions=kip-98", TRANSACTIONS),
-    rule("txn-offset-fencing=off", TRANSACTIONS),
-    rule("marker-terms=off", TRANSACTIONS),
+    legacy_rule("truncation=high-watermark", REPLICATION),
+    legacy_rule("truncation=kip-101", REPLICATION),
+    legacy_rule("epoch-fencing=off", REPLICATION),
+    legacy_rule("isr-join-rule=high-watermark", REPLICATION),
+    legacy_rule("hw-isr=committed", REPLICATION),
+    legacy_rule("isr-eligibility=any", REPLICATION),
+    legacy_rule("isr-eligibility=not-fenced", REPLICATION),
+    legacy_rule("reconfig-guard=off", QUORUM),
+    legacy_rule("folder-sync=off", STORAGE),
+    legacy_rule("retention-by-record-time=off", STORAGE),
+    legacy_rule("cleaner-keeps-epochs=off", STORAGE),
+    legacy_rule("commit-fencing=off", GROUPS),
+    legacy_rule("static-member-fencing=off", GROUPS),
+    legacy_rule("sync-timer=off", GROUPS),
+    legacy_rule("out-of-range-asks-leader=off", GROUPS),
+    legacy_rule("transactions=kip-98", TRANSACTIONS),
+    legacy_rule("txn-offset-fencing=off", TRANSACTIONS),
+    legacy_rule("marker-terms=off", TRANSACTIONS),
     planted("hw-skips-silent-followers", |functions| functions.replicas.high_watermark = skip_silent_followers, REPLICATION),
-    planted("epoch-ends-one-late", |functions| functions.replicas.end_offset_for = end_one_late, REPLICATION),
+    planted("epoch-ends-one-late", |functions| functions.replicas.end_offset_for = epoch_end_off_by_one, REPLICATION),
     planted("unknown-epoch-is-next", |functions| functions.replicas.end_offset_for = round_epoch_up, REPLICATION),
     planted("tombstone-dropped-early", |functions| functions.replicas.why_dropped = drop_last_tombstone, STORAGE),
     planted("cooperative-in-one-round", |functions| functions.assign = assign_in_one_round, GROUPS),
 ];
 
 /// Does not wait for a follower that has not fetched from the new leader yet.
-fn skip_silent_followers(leader_end: Offset, followers: &[FollowerProgress], counting: BrokerSet) -> Offset {
-    let ends = followers.iter().filter(|follower| counting.contains(follower.broker)).filter_map(|follower| follower.end);
-    ends.fold(leader_end, Offset::min)
+fn skip_silent_followers(leader_end: Offset, followers: &[FollowerProgress], counted_replicas: BrokerSet) -> Offset {
+    let end_offsets =
+        followers.iter().filter(|follower| counted_replicas.contains(follower.broker)).filter_map(|follower| follower.end);
+    end_offsets.fold(leader_end, Offset::min)
 }
 
 /// Treats the start offset of the next epoch as the last offset of the requested epoch.
-fn end_one_late(epochs: &[EpochEntry], epoch: LeaderEpoch, log_end: Offset) -> Option<(LeaderEpoch, Offset)> {
+fn epoch_end_off_by_one(epochs: &[EpochEntry], epoch: LeaderEpoch, log_end: Offset) -> Option<(LeaderEpoch, Offset)> {
     end_offset_for(epochs, epoch, log_end).map(|(found, end)| (found, Offset(end.0 + 1).min(log_end)))
 }
 

@@ -39,7 +39,7 @@ use bugs::{BUGS, Bug, Cause};
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 struct Options {
-    words: Vec<String>,
+    filters: Vec<String>,
     finds: u64,
     seconds: u64,
     first_seed: u64,
@@ -64,7 +64,7 @@ fn main() {
         std::process::exit(2);
     });
     println!("{:<30} {:>6} {:>6} {:>7} {:>12} {:>10}", "bug", "runs", "finds", "CPU s", "events/find", "s/find");
-    let is_selected = |bug: &&Bug| options.words.is_empty() || options.words.iter().any(|word| bug.name.contains(word));
+    let is_selected = |bug: &&Bug| options.filters.is_empty() || options.filters.iter().any(|filter| bug.name.contains(filter));
     for bug in BUGS.iter().filter(is_selected) {
         report(bug, &search(bug, &options));
     }
@@ -72,7 +72,7 @@ fn main() {
 
 impl Options {
     fn parse() -> Result<Self, String> {
-        let mut options = Self { words: Vec::new(), finds: 50, seconds: 120, first_seed: 0, scenarios: Vec::new() };
+        let mut options = Self { filters: Vec::new(), finds: 50, seconds: 120, first_seed: 0, scenarios: Vec::new() };
         // Cargo passes `--bench` to every benchmark.
         for argument in std::env::args().skip(1).filter(|argument| !argument.starts_with("--")) {
             let number = |text: &str| text.parse().map_err(|_| format!("`{argument}` needs a whole number"));
@@ -81,7 +81,7 @@ impl Options {
                 Some(("seconds", value)) => options.seconds = number(value)?,
                 Some(("seed", value)) => options.first_seed = number(value)?,
                 Some(("in", names)) => options.scenarios = names.split(',').map(str::to_owned).collect(),
-                _ if BUGS.iter().any(|bug| bug.name.contains(&argument)) => options.words.push(argument),
+                _ if BUGS.iter().any(|bug| bug.name.contains(&argument)) => options.filters.push(argument),
                 _ => return Err(format!("`{argument}` is not a bug's name, `finds=`, `seconds=`, `seed=` or `in=`")),
             }
         }
@@ -90,12 +90,12 @@ impl Options {
 }
 
 fn search(bug: &Bug, options: &Options) -> Vec<Search> {
-    let usual = bug.scenarios.iter().map(|name| (*name).to_owned()).collect();
-    let names = if options.scenarios.is_empty() { usual } else { options.scenarios.clone() };
+    let defaults = bug.scenarios.iter().map(|name| (*name).to_owned()).collect();
+    let names = if options.scenarios.is_empty() { defaults } else { options.scenarios.clone() };
     let mut searches: Vec<Search> = names.into_iter().filter_map(|name| Search::new(bug, name)).collect();
-    while searches.iter().map(Search::found).sum::<u64>() < options.finds
+    while searches.iter().map(Search::find_count).sum::<u64>() < options.finds
         && searches.iter().map(|search| search.seconds).sum::<f64>() < options.seconds as f64
-        && let Some(next) = searches.iter_mut().min_by(|one, other| one.seconds.total_cmp(&other.seconds))
+        && let Some(next) = searches.iter_mut().min_by(|a, b| a.seconds.total_cmp(&b.seconds))
     {
         next.run(options.first_seed + next.runs);
     }
@@ -117,18 +117,18 @@ impl Search {
         Some(Self { name, correct, broken, runs: 0, events: 0, seconds: 0.0, finds: BTreeMap::new() })
     }
 
-    fn found(&self) -> u64 {
+    fn find_count(&self) -> u64 {
         self.finds.values().map(|(count, _)| count).sum()
     }
 
     fn run(&mut self, seed: u64) {
-        let (began, on_core) = (Wall::now(), support::nanos_on_core());
+        let (started, cpu_time) = (Wall::now(), support::cpu_nanos());
         let batch = explore(&self.broken, seed);
-        let nanos = support::nanos_on_core().zip(on_core).map(|(now, then)| now - then);
-        self.seconds += nanos.map_or(began.elapsed().as_secs_f64(), |nanos| nanos as f64 / 1e9);
+        let nanos = support::cpu_nanos().zip(cpu_time).map(|(now, cpu_start)| now - cpu_start);
+        self.seconds += nanos.map_or(started.elapsed().as_secs_f64(), |nanos| nanos as f64 / 1e9);
         self.runs += 1;
         self.events += batch.events;
-        if let Some(check) = violated(&batch).filter(|_| violated(&explore(&self.correct, seed)).is_none()) {
+        if let Some(check) = violated_check(&batch).filter(|_| violated_check(&explore(&self.correct, seed)).is_none()) {
             self.finds.entry(check).or_insert((0, seed)).0 += 1;
         }
     }
@@ -136,25 +136,25 @@ impl Search {
 
 /// Runs one seed on this thread, in the same way as `tribunal explore`.
 fn explore(scenario: &Scenario, seed: u64) -> Batch {
-    let plan = Plan { jobs: 1, ..Plan::of(seed..seed + 1) };
-    Trial::of(scenario).run_plan(&plan, &BTreeSet::new(), &mut |_, _| ControlFlow::Continue(()))
+    let plan = Plan { jobs: 1, ..Plan::from_seeds(seed..seed + 1) };
+    Trial::new(scenario).run_plan(&plan, &BTreeSet::new(), &mut |_, _| ControlFlow::Continue(()))
 }
 
 /// Returns the first check that a run violated. Other failures, such as a run that tested nothing, are not finds.
-fn violated(batch: &Batch) -> Option<&'static str> {
-    batch.failures.iter().map(|failure| failure.check).find(|name| tribunal::check::claim(name).is_some())
+fn violated_check(batch: &Batch) -> Option<&'static str> {
+    batch.failures.iter().map(|failure| failure.check).find(|name| tribunal::check::check_info(name).is_some())
 }
 
 fn report(bug: &Bug, searches: &[Search]) {
-    let sum = |part: fn(&Search) -> u64| searches.iter().map(part).sum::<u64>();
-    let (runs, events, finds) = (sum(|search| search.runs), sum(|search| search.events), sum(Search::found));
+    let sum = |metric: fn(&Search) -> u64| searches.iter().map(metric).sum::<u64>();
+    let (runs, events, finds) = (sum(|search| search.runs), sum(|search| search.events), sum(Search::find_count));
     let seconds: f64 = searches.iter().map(|search| search.seconds).sum();
     let (per_event, per_second) = match events.checked_div(finds) {
         Some(events) => (events.to_string(), format!("{:.3}", seconds / finds as f64)),
         None => ("-".to_owned(), "-".to_owned()),
     };
     println!("{:<30} {runs:>6} {finds:>6} {seconds:>7.1} {per_event:>12} {per_second:>10}", bug.name);
-    for search in searches.iter().filter(|search| search.found() > 0) {
+    for search in searches.iter().filter(|search| search.find_count() > 0) {
         let finds = search.finds.iter().map(|(check, (count, seed))| format!("{check} {count} (seed {seed})"));
         println!("    {}: {}", search.name, finds.collect::<Vec<_>>().join(", "));
     }

@@ -19,7 +19,7 @@ use tribunal_rdkafka::producer::{FutureProducer, FutureRecord};
 
 const CLUSTER: &str =
     "name = \"speed\"\nduration = \"30s\"\n[cluster]\nbrokers = 3\n[[topics]]\nname = \"orders\"\nreplication-factor = 3\n";
-const DECLARED: &str = "[[producers]]\nid = \"shop\"\ntopic = \"orders\"\nload = { rate = 20, keys = 64 }\n";
+const SIMULATED_CLIENTS: &str = "[[producers]]\nid = \"shop\"\ntopic = \"orders\"\nload = { rate = 20, keys = 64 }\n";
 
 async fn shop() {
     let producer: FutureProducer =
@@ -34,21 +34,21 @@ async fn shop() {
 fn main() {
     let seeds = 0..1_000;
     let scenario = Scenario::read(CLUSTER, "speed.toml").expect("the scenario is valid");
-    let begin = Instant::now();
+    let started = Instant::now();
     let batch = service("shop", |_| shop()).count("orders", 600).run_seeds(&scenario, seeds.clone());
-    let with_service = begin.elapsed();
+    let with_service = started.elapsed();
     assert_eq!(batch.failures, []);
 
-    let declared = Scenario::read(&format!("{CLUSTER}{DECLARED}"), "speed.toml").expect("the scenario is valid");
-    let begin = Instant::now();
-    let known = run_seeds(&declared, seeds);
-    let without = begin.elapsed();
+    let baseline_scenario = Scenario::read(&format!("{CLUSTER}{SIMULATED_CLIENTS}"), "speed.toml").expect("the scenario is valid");
+    let started = Instant::now();
+    let baseline = run_seeds(&baseline_scenario, seeds);
+    let without_service = started.elapsed();
     println!(
         "{} runs with a service: {:.1} s; with a declared producer: {:.1} s; ratio {:.2}",
         batch.seeds,
         with_service.as_secs_f64(),
-        without.as_secs_f64(),
-        with_service.as_secs_f64() / without.as_secs_f64()
+        without_service.as_secs_f64(),
+        with_service.as_secs_f64() / without_service.as_secs_f64()
     );
-    println!("events: {} and {}", batch.events, known.events);
+    println!("events: {} and {}", batch.events, baseline.events);
 }

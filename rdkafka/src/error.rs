@@ -38,12 +38,12 @@ impl IsError for RDKafkaError {
 #[derive(Clone)]
 pub struct RDKafkaError {
     code: RDKafkaErrorCode,
-    remedy: Remedy,
+    action: RequiredAction,
 }
 
 /// The action that the application must take after a transactional error.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Remedy {
+pub(crate) enum RequiredAction {
     /// The call was invalid and had no effect.
     None,
     Retry,
@@ -61,8 +61,8 @@ impl PartialEq for RDKafkaError {
 impl Eq for RDKafkaError {}
 
 impl RDKafkaError {
-    pub(crate) fn new(code: RDKafkaErrorCode, remedy: Remedy) -> Self {
-        Self { code, remedy }
+    pub(crate) fn new(code: RDKafkaErrorCode, action: RequiredAction) -> Self {
+        Self { code, action }
     }
 
     /// Returns the error code.
@@ -86,19 +86,19 @@ impl RDKafkaError {
     /// Returns whether the error has made the producer unusable.
     #[must_use]
     pub fn is_fatal(&self) -> bool {
-        self.remedy == Remedy::Replace
+        self.action == RequiredAction::Replace
     }
 
     /// Returns whether the operation can be retried.
     #[must_use]
     pub fn is_retriable(&self) -> bool {
-        self.remedy == Remedy::Retry
+        self.action == RequiredAction::Retry
     }
 
     /// Returns whether the transaction must be aborted.
     #[must_use]
     pub fn txn_requires_abort(&self) -> bool {
-        self.remedy == Remedy::Abort
+        self.action == RequiredAction::Abort
     }
 }
 

@@ -54,7 +54,7 @@ fn encode(topics: &[(&str, Option<&[NamedPartition]>)]) -> Vec<u8> {
         bytes.extend(topic.as_bytes());
         if let Some(partitions) = partitions {
             bytes.extend(count(partitions.len()));
-            bytes.extend(partitions.iter().flat_map(|named| named.partition.0.to_be_bytes()));
+            bytes.extend(partitions.iter().flat_map(|topic_partition| topic_partition.partition.0.to_be_bytes()));
         }
     }
     bytes.extend((-1_i32).to_be_bytes());
@@ -133,7 +133,7 @@ impl GroupList {
         let members = group.members.iter().map(|member| {
             let mut assigned = member.assignment.clone();
             assigned.sort();
-            let by_topic = assigned.chunk_by(|one, other| one.topic == other.topic);
+            let by_topic = assigned.chunk_by(|left, right| left.topic == right.topic);
             GroupMemberInfo {
                 id: member.member.to_string(),
                 client_id: member.client.to_string(),

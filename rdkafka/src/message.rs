@@ -235,7 +235,7 @@ pub struct BorrowedMessage<'a> {
 
 impl BorrowedMessage<'_> {
     /// Converts a consumed record. `is_appended` is true if the leader assigned its timestamp.
-    pub(crate) fn of(record: ServiceRecord, is_appended: bool) -> Self {
+    pub(crate) fn from_consumed(record: ServiceRecord, is_appended: bool) -> Self {
         let ServiceRecord { partition, offset, leader_epoch, timestamp, key, value, headers } = record;
         let headers =
             headers.into_iter().map(|(key, value)| (String::from_utf8_lossy(&key).into_owned(), value.map(|value| value.to_vec())));
@@ -260,7 +260,7 @@ impl BorrowedMessage<'_> {
     /// Returns the offset to commit for this record, which is the record's offset plus one.
     pub(crate) fn next_offset(&self) -> OffsetToCommit {
         OffsetToCommit {
-            partition: crate::topic_partition_list::named(self.topic(), self.partition()),
+            partition: crate::topic_partition_list::named_partition(self.topic(), self.partition()),
             offset: tribunal::Offset(u64::try_from(self.offset() + 1).unwrap_or(0)),
             leader_epoch: self.leader_epoch,
             metadata: String::new(),
@@ -268,7 +268,7 @@ impl BorrowedMessage<'_> {
     }
 
     /// Wraps a produced record for its delivery report.
-    pub(crate) fn reported(message: OwnedMessage) -> Self {
+    pub(crate) fn for_delivery_report(message: OwnedMessage) -> Self {
         let headers = message.headers.as_ref().map(|headers| headers.0.clone());
         Self { message, headers, leader_epoch: None, owner: PhantomData }
     }
@@ -353,7 +353,7 @@ impl OwnedMessage {
     }
 
     /// Converts a produced record for its delivery report.
-    pub(crate) fn of(topic: String, record: NewRecord, timestamp: Timestamp, partition: i32, offset: i64) -> Self {
+    pub(crate) fn from_produced(topic: String, record: NewRecord, timestamp: Timestamp, partition: i32, offset: i64) -> Self {
         let headers: Vec<_> = record.headers.into_iter().map(|(key, value)| (key, value.map(Into::into))).collect();
         let headers = (!headers.is_empty()).then_some(OwnedHeaders(BorrowedHeaders(headers)));
         Self::new(record.value.map(Into::into), record.key.map(Into::into), topic, timestamp, partition, offset, headers)

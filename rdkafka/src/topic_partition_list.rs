@@ -213,10 +213,10 @@ impl TopicPartitionList {
     /// # Errors
     /// Returns an error if any offset is negative.
     pub fn from_topic_map(topics: &HashMap<(String, i32), Offset>) -> KafkaResult<Self> {
-        let mut all: Vec<_> = topics.iter().collect();
-        all.sort_by_key(|(key, _)| *key);
+        let mut entries: Vec<_> = topics.iter().collect();
+        entries.sort_by_key(|(key, _)| *key);
         let mut list = Self::new();
-        for ((topic, partition), offset) in all {
+        for ((topic, partition), offset) in entries {
             list.add_partition_offset(topic, *partition, *offset)?;
         }
         Ok(list)
@@ -312,8 +312,8 @@ impl TopicPartitionList {
         self.elements().iter().map(|element| ((element.topic().to_owned(), element.partition()), element.offset())).collect()
     }
 
-    pub(crate) fn named(&self) -> Vec<NamedPartition> {
-        self.elements().iter().map(|element| named(element.topic(), element.partition())).collect()
+    pub(crate) fn named_partitions(&self) -> Vec<NamedPartition> {
+        self.elements().iter().map(|element| named_partition(element.topic(), element.partition())).collect()
     }
 
     /// Returns the offsets to commit, skipping partitions that have no absolute offset.
@@ -321,7 +321,7 @@ impl TopicPartitionList {
         let offset = |element: &TopicPartitionListElem<'_>| {
             let Offset::Offset(offset) = element.offset() else { return None };
             Some(OffsetToCommit {
-                partition: named(element.topic(), element.partition()),
+                partition: named_partition(element.topic(), element.partition()),
                 offset: tribunal::Offset(u64::try_from(offset).ok()?),
                 leader_epoch: None,
                 metadata: element.metadata().to_owned(),
@@ -331,7 +331,7 @@ impl TopicPartitionList {
     }
 }
 
-pub(crate) fn named(topic: &str, partition: i32) -> NamedPartition {
+pub(crate) fn named_partition(topic: &str, partition: i32) -> NamedPartition {
     NamedPartition { topic: topic.to_owned(), partition: PartitionIndex(u32::try_from(partition).unwrap_or(u32::MAX)) }
 }
 

@@ -241,7 +241,7 @@ codes! {
 
 impl RDKafkaErrorCode {
     /// Converts a simulator error code to librdkafka's code.
-    pub(crate) fn of(code: tribunal::error::ErrorCode) -> Self {
+    pub(crate) fn from_simulated(code: tribunal::error::ErrorCode) -> Self {
         Self::from_number(code.number().into())
     }
 
@@ -255,16 +255,16 @@ impl RDKafkaErrorCode {
         if let Some(text) = self.text() {
             return text.to_owned();
         }
-        let mut words = String::new();
+        let mut description = String::new();
         for (index, letter) in format!("{self:?}").char_indices() {
-            if letter.is_ascii_uppercase() && index > 0 && !words.ends_with(|last: char| last.is_ascii_uppercase()) {
-                words.push(' ');
-                words.extend(letter.to_lowercase());
+            if letter.is_ascii_uppercase() && index > 0 && !description.ends_with(|last: char| last.is_ascii_uppercase()) {
+                description.push(' ');
+                description.extend(letter.to_lowercase());
             } else {
-                words.push(letter);
+                description.push(letter);
             }
         }
-        format!("{}: {words}", if (self as i32) < 0 { "Local" } else { "Broker" })
+        format!("{}: {description}", if (self as i32) < 0 { "Local" } else { "Broker" })
     }
 }
 

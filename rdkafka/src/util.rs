@@ -56,7 +56,7 @@ pub enum Timeout {
 
 impl Timeout {
     /// Converts the timeout to a simulated duration.
-    pub(crate) fn simulated(self) -> Option<tribunal::Duration> {
+    pub(crate) fn to_simulated(self) -> Option<tribunal::Duration> {
         match self {
             Self::After(time) => Some(tribunal::Duration(u64::try_from(time.as_micros()).unwrap_or(u64::MAX))),
             Self::Never => None,

@@ -6,8 +6,8 @@ use std::sync::atomic::{AtomicU32, Ordering};
 
 use tribunal::ids::TopicPartition;
 use tribunal::protocol::{NamedPartition, Request};
-use tribunal::scenario::ANSWERED_APIS;
-pub use tribunal::scenario::{AnswerHarm as Harm, WITH_GROUP, WITH_TOPICS};
+use tribunal::scenario::RESPONSE_FAULT_APIS;
+pub use tribunal::scenario::{ResponseFaultEffect as Harm, WITH_GROUP, WITH_TOPICS};
 
 use crate::call::{CallPlan, ClientCall};
 
@@ -26,48 +26,48 @@ pub struct Only {
 #[derive(Clone, Debug)]
 pub struct AnswerFault {
     key: i16,
-    harm: Harm,
-    only: Only,
+    effect: Harm,
+    filter: Only,
     /// The one-based index of the first matching request to affect.
-    from: u32,
+    first_index: u32,
     times: u32,
-    calls: Arc<AtomicU32>,
+    request_count: Arc<AtomicU32>,
 }
 
 /// Returns Kafka's names of the APIs that support response faults, such as `OffsetCommit`.
 pub fn api_names() -> impl Iterator<Item = &'static str> {
-    ANSWERED_APIS.into_iter().map(|(name, _)| name)
+    RESPONSE_FAULT_APIS.into_iter().map(|(name, _)| name)
 }
 
 impl AnswerFault {
-    /// Creates a fault that affects `times` matching requests, starting at the one-based index `from`. Returns `None` if `api` is
+    /// Creates a fault that affects `times` matching requests, starting at the one-based index `first_index`. Returns `None` if `api` is
     /// not one of [`api_names`].
     #[must_use]
-    pub fn new(api: &str, harm: Harm, only: Only, from: u32, times: u32) -> Option<Self> {
-        let (_, key) = ANSWERED_APIS.into_iter().find(|(name, _)| name.eq_ignore_ascii_case(api))?;
-        Some(Self { key: key.into(), harm, only, from, times, calls: Arc::default() })
+    pub fn new(api: &str, effect: Harm, filter: Only, first_index: u32, times: u32) -> Option<Self> {
+        let (_, key) = RESPONSE_FAULT_APIS.into_iter().find(|(name, _)| name.eq_ignore_ascii_case(api))?;
+        Some(Self { key: key.into(), effect, filter, first_index, times, request_count: Arc::default() })
     }
 
     /// Returns a copy of the fault with a separate request counter that starts at zero.
     #[must_use]
     pub fn fresh(&self) -> Self {
-        Self { calls: Arc::default(), ..self.clone() }
+        Self { request_count: Arc::default(), ..self.clone() }
     }
 
     /// Returns the number of responses that the fault has affected.
     #[must_use]
     pub fn struck(&self) -> u32 {
-        self.calls.load(Ordering::Relaxed).saturating_sub(self.from.saturating_sub(1)).min(self.times)
+        self.request_count.load(Ordering::Relaxed).saturating_sub(self.first_index.saturating_sub(1)).min(self.times)
     }
 
     /// Counts a request if it matches, and returns the effect on its response.
     pub(crate) fn count(&self, key: i16, call: &ClientCall<'_>, plan: &CallPlan) -> Option<Harm> {
-        if key != self.key || !self.only.matches(call, plan) {
+        if key != self.key || !self.filter.matches(call, plan) {
             return None;
         }
         let before = self.struck();
-        self.calls.fetch_add(1, Ordering::Relaxed);
-        (self.struck() > before).then_some(self.harm)
+        self.request_count.fetch_add(1, Ordering::Relaxed);
+        (self.struck() > before).then_some(self.effect)
     }
 }
 
@@ -78,7 +78,7 @@ impl Only {
             let by_name = |named: &NamedPartition| named.topic == topic || named.to_string() == topic;
             let by_id =
                 |id: TopicPartition| by_name(&NamedPartition { topic: call.cluster.name(id.topic), partition: id.partition });
-            request.names_partition(by_id, by_name)
+            request.refers_to_partition(by_id, by_name)
         };
         self.client.as_deref().is_none_or(|client| client == call.client)
             && self.topic.as_deref().is_none_or(|topic| requests.iter().any(|request| names(request, topic)))

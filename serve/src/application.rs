@@ -7,11 +7,11 @@ use std::panic::Location;
 use std::path::Path;
 use std::rc::Rc;
 
-pub use tribunal::check::account::applications::{Applications, Compared, Contents, Findings, TopicRecords};
+pub use tribunal::check::client_summary::applications::{Applications, Contents, Findings, TopicComparison, TopicRecords};
 use tribunal::event::{Event, Fact, NetworkFact, RunFacts, TransactionFact, TransactionState, TransactionalId};
 use tribunal::ids::ProcessId;
 use tribunal::live::Live;
-use tribunal::live::outside::{Gate, Pace};
+use tribunal::live::external_clients::{ExchangeStatus, Gateway};
 use tribunal::scenario::Scenario;
 use tribunal::sim::world::World;
 use tribunal::time::Instant;
@@ -20,21 +20,21 @@ use tribunal::trial::verdict::{ApplicationEvidence, Requirements, Verdict};
 
 use crate::control::{ClusterMonitor, Groups};
 use crate::host::Host;
-use crate::security::refusals::Refusals;
+use crate::security::rejections::Rejections;
 
 /// The observed behavior of a cluster's applications.
 #[derive(Debug, Default)]
-pub struct Seen {
+pub struct Observations {
     pub applications: Applications,
     #[doc(hidden)]
-    pub refusals: Refusals,
+    pub refusals: Rejections,
     /// Whether the trace reached its size limit before the run ended.
     pub is_cut_short: bool,
     /// The `client.id` of each application that is still connected, or `None` until the command under test has exited.
     pub connected: Option<BTreeSet<String>>,
 }
 
-impl Seen {
+impl Observations {
     /// Notes that the command under test has exited. From this point on, injected faults cannot affect the application. The
     /// clients that are still connected are tracked.
     pub fn end_of_command(&mut self) {
@@ -56,8 +56,8 @@ impl Seen {
     ) -> Verdict {
         // The session's own scenario resolves the names of applications in faults, but messages quote the faults as they were
         // written.
-        let (mut faults, written) = (live.fault_specs(), scenario.into_iter().flat_map(|scenario| &scenario.faults));
-        let texts: Vec<&String> = written.map(|fault| &fault.text).chain(injected).collect();
+        let (mut faults, scenario_faults) = (live.fault_specs(), scenario.into_iter().flat_map(|scenario| &scenario.faults));
+        let texts: Vec<&String> = scenario_faults.map(|fault| &fault.text).chain(injected).collect();
         // Any further faults are copies of the other cluster's faults on the link between two clusters.
         faults.truncate(texts.len());
         for (fault, text) in faults.iter_mut().zip(texts) {
@@ -69,18 +69,18 @@ impl Seen {
             scenario,
             faults: &faults,
             effects: &live.fault_effects(),
-            untried: &self.refusals.untried(scenario),
+            untried: &self.refusals.unexercised_faults(scenario),
             is_cut_short: self.is_cut_short,
             address,
         };
-        Verdict::of_applications(&evidence, requirements)
+        Verdict::from_applications(&evidence, requirements)
     }
 }
 
 /// A [`Host`] wrapper that monitors the applications connected to the cluster.
-pub struct Watched {
+pub struct MonitoredHost {
     host: Host,
-    seen: Rc<RefCell<Seen>>,
+    observations: Rc<RefCell<Observations>>,
     groups: Rc<RefCell<Groups>>,
     completing: Rc<RefCell<BTreeSet<TransactionalId>>>,
     /// The applications that have a simulated process but have not connected yet. An application that is declared in the scenario
@@ -88,35 +88,44 @@ pub struct Watched {
     expected: BTreeMap<ProcessId, String>,
 }
 
-impl Watched {
+impl MonitoredHost {
     /// Wraps a [`Host`], and returns the wrapper together with a shared handle to the observed application behavior.
     #[must_use]
-    pub fn new(host: Host) -> (Self, Rc<RefCell<Seen>>) {
-        let seen = Rc::<RefCell<Seen>>::default();
-        (Self { host, seen: Rc::clone(&seen), groups: Rc::default(), completing: Rc::default(), expected: BTreeMap::new() }, seen)
+    pub fn new(host: Host) -> (Self, Rc<RefCell<Observations>>) {
+        let observations = Rc::<RefCell<Observations>>::default();
+        (
+            Self {
+                host,
+                observations: Rc::clone(&observations),
+                groups: Rc::default(),
+                completing: Rc::default(),
+                expected: BTreeMap::new(),
+            },
+            observations,
+        )
     }
 
     /// Returns the handles that a [`ClusterControl`](crate::control::ClusterControl) needs.
     #[must_use]
     pub fn monitor(&self) -> ClusterMonitor {
-        let (seen, groups) = (Rc::clone(&self.seen), Rc::clone(&self.groups));
+        let (observations, groups) = (Rc::clone(&self.observations), Rc::clone(&self.groups));
         ClusterMonitor {
-            seen,
+            observations,
             groups,
             completing: Rc::clone(&self.completing),
-            holds: self.host.holds(),
+            pending_outages: self.host.pending_outages(),
             endpoints: self.host.endpoints().clone(),
         }
     }
 }
 
-impl Gate for Watched {
-    fn exchange(&mut self, world: &mut World, until: Instant) -> Pace {
-        let pace = self.host.exchange(world, until);
-        if let Some(connected) = &mut self.seen.borrow_mut().connected {
+impl Gateway for MonitoredHost {
+    fn exchange(&mut self, world: &mut World, until: Instant) -> ExchangeStatus {
+        let result = self.host.exchange(world, until);
+        if let Some(connected) = &mut self.observations.borrow_mut().connected {
             *connected = self.host.connected();
         }
-        pace
+        result
     }
 
     fn admit(&mut self, name: &str, process: ProcessId) {
@@ -126,16 +135,16 @@ impl Gate for Watched {
 
     fn observe(&mut self, event: &Event, source: &'static Location<'static>) {
         self.host.observe(event, source);
-        let mut seen = self.seen.borrow_mut();
+        let mut observations = self.observations.borrow_mut();
         if matches!(event.fact, Fact::Network(NetworkFact::ConnectionOpened { .. }))
             && let Some(name) = self.expected.remove(&event.process)
         {
-            seen.applications.admit(&name, event.process);
+            observations.applications.register_client(&name, event.process);
         }
-        seen.applications.observe(event, self.host.last_sender());
-        seen.refusals.observe(event);
+        observations.applications.observe(event, self.host.last_sender());
+        observations.refusals.observe(event);
         match &event.fact {
-            Fact::Group(fact) => self.groups.borrow_mut().observe(event.process, fact, &seen.applications),
+            Fact::Group(fact) => self.groups.borrow_mut().observe(event.process, fact, &observations.applications),
             Fact::Transaction(TransactionFact::TransactionChanged { id, now }) => {
                 let mut completing = self.completing.borrow_mut();
                 completing.remove(id);
@@ -146,13 +155,17 @@ impl Gate for Watched {
             _ => {}
         }
         if matches!(event.fact, Fact::Network(NetworkFact::ClientAuthenticated { .. } | NetworkFact::TokenRefused { .. })) {
-            seen.refusals.token_file_users.clone_from(&self.host.token_file_users());
+            observations.refusals.token_file_users.clone_from(&self.host.token_file_users());
         }
-        seen.is_cut_short |= !self.host.is_recording();
-        seen.applications.set_cut_short(!self.host.is_recording());
+        observations.is_cut_short |= !self.host.is_recording();
+        observations.applications.set_cut_short(!self.host.is_recording());
     }
 
     fn save(&mut self, file: &Path, run: RunFacts) -> Result<bool, TraceError> {
         self.host.save(file, run)
     }
 }
+
+// These former names remain available for existing programs.
+#[doc(hidden)]
+pub use self::{MonitoredHost as Watched, Observations as Seen, TopicComparison as Compared};

@@ -19,8 +19,8 @@ use crate::limits::HostSettings;
 
 /// The cluster as seen by the broker that received a request.
 #[derive(Clone, Copy)]
-pub(crate) struct BrokerCluster<'w> {
-    pub me: BrokerId,
+pub(crate) struct ClusterView<'w> {
+    pub broker_id: BrokerId,
     pub image: &'w MetadataImage,
     pub config: &'w BrokerConfig,
     setup: &'w NodeSetup,
@@ -32,7 +32,7 @@ pub(crate) struct BrokerCluster<'w> {
     pub host: &'w HostSettings,
     endpoints: &'w Endpoints,
     /// The local address that the client connected to.
-    local: IpAddr,
+    local_ip: IpAddr,
     /// The client's identity, or `None` if the cluster has no security.
     pub client: Option<&'w Identity>,
     /// The throttle time for the response, in milliseconds.
@@ -62,21 +62,21 @@ pub(crate) mod code {
     pub const UNSUPPORTED_ENDPOINT_TYPE: i16 = 115;
 }
 
-impl<'w> BrokerCluster<'w> {
+impl<'w> ClusterView<'w> {
     /// Returns a broker's view of the cluster, or `None` if the broker is down.
-    pub fn seen_by(
+    pub fn for_broker(
         broker: BrokerId,
         world: &'w World,
         (endpoints, host): (&'w Endpoints, &'w HostSettings),
-        (local, client): (IpAddr, Option<&'w Identity>),
+        (local_ip, client): (IpAddr, Option<&'w Identity>),
     ) -> Option<Self> {
         let node = world.node(ProcessId::Broker(broker))?;
-        let machine = node.broker()?;
+        let broker_state = node.broker()?;
         let setup = node.setup();
         let (variants, file) = (&setup.variants, (&setup.config, &setup.topic_defaults));
-        let (image, config, replicas) = (machine.image(), machine.config(), machine.partitions());
+        let (image, config, replicas) = (broker_state.image(), broker_state.config(), broker_state.partitions());
         Some(Self {
-            me: broker,
+            broker_id: broker,
             image,
             config,
             setup,
@@ -85,7 +85,7 @@ impl<'w> BrokerCluster<'w> {
             replicas,
             host,
             endpoints,
-            local,
+            local_ip,
             client,
             throttle_ms: 0,
             world,
@@ -95,18 +95,18 @@ impl<'w> BrokerCluster<'w> {
     /// Returns the time against which the broker checks tokens, which is the real time plus the broker's clock skew. The simulated
     /// clocks are unsuitable, because they can be seconds ahead of the clock on which a client bases its tokens and its refreshes.
     pub fn token_clock(&self) -> Timestamp {
-        let skew = self.world.wall_of(Some(ProcessId::Broker(self.me))).0.saturating_sub(self.world.wall_of(None).0);
+        let skew = self.world.wall_time(Some(ProcessId::Broker(self.broker_id))).0.saturating_sub(self.world.wall_time(None).0);
         Timestamp(crate::now().0.saturating_add(skew))
     }
 
     /// Computes the controller's response without applying any change, for validate-only requests.
-    pub fn preview<T>(&self, ask: impl FnOnce(&Preview<'_>) -> T) -> T {
-        ask(&Preview { image: self.image, setup: &self.setup.of_controller() })
+    pub fn preview<T>(&self, operation: impl FnOnce(&Preview<'_>) -> T) -> T {
+        operation(&Preview { image: self.image, setup: &self.setup.controller_setup() })
     }
 
     /// Returns a broker's advertised host and port.
     pub fn address(&self, broker: BrokerId) -> (String, i32) {
-        let (host, port) = self.endpoints.advertised(broker, self.local);
+        let (host, port) = self.endpoints.advertised(broker, self.local_ip);
         (host, i32::from(port))
     }
 
@@ -120,21 +120,27 @@ impl<'w> BrokerCluster<'w> {
         if id == Uuid::default() {
             self.image.topic_by_name(name).map(|topic| topic.id).ok_or(ErrorCode::UnknownTopicOrPartition)
         } else {
-            topic_of(id).filter(|topic| self.image.topic(*topic).is_some()).ok_or(ErrorCode::UnknownTopicId)
+            topic_from_uuid(id).filter(|topic| self.image.topic(*topic).is_some()).ok_or(ErrorCode::UnknownTopicId)
         }
     }
 
     pub fn partition(&self, name: &str, id: Uuid, index: i32) -> Result<TopicPartition, ErrorCode> {
-        self.partition_to(Operation::Describe, name, id, index)
+        self.authorized_partition(Operation::Describe, name, id, index)
     }
 
     /// Looks up the partition on which a client wants to perform `operation`. If the topic exists, the simulated broker checks the
     /// client's permission. If the topic does not exist, this method checks the permission itself, so that an unauthorized client
     /// cannot learn whether a topic exists.
-    pub fn partition_to(&self, operation: Operation, name: &str, id: Uuid, index: i32) -> Result<TopicPartition, ErrorCode> {
+    pub fn authorized_partition(
+        &self,
+        operation: Operation,
+        name: &str,
+        id: Uuid,
+        index: i32,
+    ) -> Result<TopicPartition, ErrorCode> {
         let topic = self.topic(name, id);
         if id == Uuid::default() && (topic.is_err() || index < 0) {
-            self.need(operation, ResourceKind::Topic, name)?;
+            self.authorize(operation, ResourceKind::Topic, name)?;
         }
         let topic = topic?;
         let index = u32::try_from(index).map_err(|_| ErrorCode::UnknownTopicOrPartition)?;
@@ -164,71 +170,71 @@ impl<'w> BrokerCluster<'w> {
 }
 
 /// Returns the UUID that clients see for a topic.
-pub(crate) fn uuid_of(topic: TopicId) -> Uuid {
+pub(crate) fn topic_uuid(topic: TopicId) -> Uuid {
     Uuid(topic.uuid())
 }
 
 /// Converts a UUID back into a topic ID, or returns `None` if the UUID is not in the simulator's format.
-pub(crate) fn topic_of(id: Uuid) -> Option<TopicId> {
+pub(crate) fn topic_from_uuid(id: Uuid) -> Option<TopicId> {
     let number = id.0.strip_prefix(&TopicId::UUID_PREFIX)?;
     number.try_into().ok().map(|number| TopicId(u32::from_be_bytes(number)))
 }
 
 /// Returns Kafka's numeric code for an error, or 0 if there is no error.
-pub(crate) fn number_of(error: Option<ErrorCode>) -> i16 {
+pub(crate) fn error_to_wire(error: Option<ErrorCode>) -> i16 {
     error.map_or(code::NONE, ErrorCode::number)
 }
 
 /// Converts the simulator's numeric types to their wire types. Values that do not fit saturate at the maximum.
-pub(crate) trait OnWire {
+pub(crate) trait ToWire {
     type Number;
-    fn on_wire(self) -> Self::Number;
+    fn to_wire(self) -> Self::Number;
 }
 
-impl OnWire for Offset {
+impl ToWire for Offset {
     type Number = i64;
-    fn on_wire(self) -> i64 {
+    fn to_wire(self) -> i64 {
         i64::try_from(self.0).unwrap_or(i64::MAX)
     }
 }
 
-impl OnWire for BrokerId {
+impl ToWire for BrokerId {
     type Number = i32;
-    fn on_wire(self) -> i32 {
+    fn to_wire(self) -> i32 {
         i32::from(self.0)
     }
 }
 
-impl OnWire for LeaderEpoch {
+impl ToWire for LeaderEpoch {
     type Number = i32;
-    fn on_wire(self) -> i32 {
+    fn to_wire(self) -> i32 {
         i32::try_from(self.0).unwrap_or(i32::MAX)
     }
 }
 
-impl OnWire for PartitionIndex {
+impl ToWire for PartitionIndex {
     type Number = i32;
-    fn on_wire(self) -> i32 {
+    fn to_wire(self) -> i32 {
         i32::try_from(self.0).unwrap_or(i32::MAX)
     }
 }
 
 /// Converts a leader epoch from a request, where -1 means no epoch.
-pub(crate) fn epoch_of(number: i32) -> Option<LeaderEpoch> {
+pub(crate) fn epoch_from_wire(number: i32) -> Option<LeaderEpoch> {
     u32::try_from(number).ok().map(LeaderEpoch)
 }
 
 /// Converts an offset from a request, or returns `None` if the offset is negative.
-pub(crate) fn offset_of(number: i64) -> Option<Offset> {
+pub(crate) fn offset_from_wire(number: i64) -> Option<Offset> {
     u64::try_from(number).ok().map(Offset)
 }
 
 /// Converts a duration in milliseconds from a request. Negative values become zero.
-pub(crate) fn millis_of(number: i32) -> Duration {
+pub(crate) fn duration_from_wire(number: i32) -> Duration {
     Duration::from_millis(u64::try_from(number).unwrap_or(0))
 }
 
-pub(crate) fn broker_of(number: i32) -> Option<BrokerId> {
+pub(crate) fn broker_from_wire(number: i32) -> Option<BrokerId> {
     u16::try_from(number).ok().map(BrokerId)
 }
 
@@ -237,8 +243,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_topic_is_found_by_its_id() {
-        assert_eq!(topic_of(uuid_of(TopicId(77))), Some(TopicId(77)));
-        assert_eq!(topic_of(Uuid([1; 16])), None);
+    fn topic_uuid_round_trips() {
+        assert_eq!(topic_from_uuid(topic_uuid(TopicId(77))), Some(TopicId(77)));
+        assert_eq!(topic_from_uuid(Uuid([1; 16])), None);
     }
 }

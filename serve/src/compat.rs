@@ -1,7 +1,7 @@
-//! Keeps programs working that were written when [`Watched::new`](application::Watched::new) returned the applications instead of a
-//! [`Seen`].
+//! Keeps programs working that were written when [`Watched::new`](application::MonitoredHost::new) returned the applications instead of a
+//! [`Observations`].
 //!
-//! Most such programs compile unchanged, because a [`Seen`] dereferences to its applications and the values of
+//! Most such programs compile unchanged, because a [`Observations`] dereferences to its applications and the values of
 //! [`Findings::lost`](application::Findings::lost) can be printed, compared and summed like numbers. Rust cannot give one name two
 //! types or two signatures, so a program must import from this module instead of [`application`] if it does any of the following:
 //!
@@ -20,15 +20,15 @@ use std::rc::Rc;
 
 use tribunal::event::{Event, FaultIndex, Names, RunFacts};
 use tribunal::ids::ProcessId;
-use tribunal::live::outside::{Gate, Pace};
+use tribunal::live::external_clients::{ExchangeStatus, Gateway};
 use tribunal::sim::world::World;
 use tribunal::time::{Duration, Instant};
 use tribunal::trace::TraceError;
 
-use crate::application::{self, Seen};
+use crate::application::{self, Observations};
 use crate::host::Host;
 
-impl Deref for Seen {
+impl Deref for Observations {
     type Target = application::Applications;
 
     fn deref(&self) -> &Self::Target {
@@ -36,22 +36,22 @@ impl Deref for Seen {
     }
 }
 
-/// The former type of [`application::Watched`].
+/// The former type of [`application::MonitoredHost`].
 #[deprecated(note = "use `application::Watched`")]
 #[doc(hidden)]
-pub struct Watched(application::Watched);
+pub struct Watched(application::MonitoredHost);
 
 impl Watched {
     /// Wraps a [`Host`], and returns the wrapper together with a shared handle to its applications.
     #[must_use]
     pub fn new(host: Host) -> (Self, Rc<RefCell<Applications>>) {
-        let (watched, seen) = application::Watched::new(host);
+        let (watched, seen) = application::MonitoredHost::new(host);
         (Self(watched), Rc::new(RefCell::new(Applications(seen))))
     }
 }
 
-impl Gate for Watched {
-    fn exchange(&mut self, world: &mut World, until: Instant) -> Pace {
+impl Gateway for Watched {
+    fn exchange(&mut self, world: &mut World, until: Instant) -> ExchangeStatus {
         self.0.exchange(world, until)
     }
 
@@ -72,7 +72,7 @@ impl Gate for Watched {
 #[deprecated(note = "use `application::Seen`")]
 #[doc(hidden)]
 #[derive(Debug, Default)]
-pub struct Applications(Rc<RefCell<Seen>>);
+pub struct Applications(Rc<RefCell<Observations>>);
 
 impl Applications {
     /// Returns the results so far.
@@ -107,7 +107,7 @@ impl Applications {
     /// Compares the records in topic `from` with the records in topic `to`.
     #[must_use]
     pub fn compare(&self, names: &Names, from: &str, to: &str) -> Compared {
-        let application::Compared { read, missing, repeated, unknown } = self.0.borrow().compare(names, from, to);
+        let application::TopicComparison { read, missing, repeated, unknown } = self.0.borrow().compare(names, from, to);
         Compared { read, missing, repeated, unknown }
     }
 }
@@ -150,7 +150,7 @@ impl Compared {
     /// Returns whether each input record has exactly one output record.
     #[must_use]
     pub fn is_one_each(&self) -> bool {
-        self.current().is_one_each(false)
+        self.current().is_one_to_one(false)
     }
 
     /// Describes each kind of difference and lists the first few affected records.
@@ -159,8 +159,8 @@ impl Compared {
         self.current().differences(false)
     }
 
-    fn current(&self) -> application::Compared {
+    fn current(&self) -> application::TopicComparison {
         let Self { read, missing, repeated, unknown } = self.clone();
-        application::Compared { read, missing, repeated, unknown }
+        application::TopicComparison { read, missing, repeated, unknown }
     }
 }

@@ -16,9 +16,9 @@ use tribunal::security::Identity;
 use tribunal::time::Instant;
 use tribunal_wire::{RequestHeader, response_header};
 
-use crate::apis::{ServedApi, served};
-use crate::call::Finish;
-use crate::recording::OpenSends;
+use crate::apis::{ApiSupport, api_support};
+use crate::call::Continuation;
+use crate::recording::PendingSends;
 use crate::security::sasl::Sasl;
 use crate::security::tls::{self, Tls};
 
@@ -29,23 +29,23 @@ const READ_BYTES: usize = 1 << 18;
 
 /// The information needed to build a response header.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Address {
+pub(crate) struct ResponseHeaderInfo {
     pub correlation_id: i32,
     /// Whether the header has tagged fields.
     pub is_flexible: bool,
     /// Whether the response is a raw SASL token, which has no header.
-    pub is_bare: bool,
+    pub is_raw_token: bool,
 }
 
 /// An in-flight client request.
-pub(crate) struct Pending {
-    pub address: Address,
+pub(crate) struct InFlightRequest {
+    pub header_info: ResponseHeaderInfo,
     /// The number of broker responses that are still outstanding.
     pub missing: usize,
     pub responses: Vec<Response>,
-    pub finish: Finish,
+    pub continuation: Continuation,
     /// The records of a Produce request, kept for the trace.
-    pub sends: Option<OpenSends>,
+    pub sends: Option<PendingSends>,
 }
 
 pub(crate) struct ClientConnection {
@@ -63,19 +63,19 @@ pub(crate) struct ClientConnection {
     pub client_id: Arc<String>,
     /// The corresponding simulated connection, which is opened when the first request arrives.
     pub number: Option<ConnectionNumber>,
-    pub pending: Option<Pending>,
+    pub pending: Option<InFlightRequest>,
     /// A request that is waiting for its application to be assigned a simulated process.
-    pub parked: Option<Bytes>,
+    pub delayed_request: Option<Bytes>,
     /// Whether the current client request was translated into different requests to the simulated broker. The simulator must be
     /// notified when a translated request completes. See `World::begin_call`.
-    pub is_in_parts: bool,
+    pub is_split: bool,
     pub tls: Option<Tls>,
     /// The SASL state, if the port uses SASL.
     pub sasl: Option<Sasl>,
     /// The client's identity, if the cluster has security enabled.
     pub identity: Option<Arc<Identity>>,
     /// The response body to send if the broker rejects the authentication.
-    pub login_failure: Option<Vec<u8>>,
+    pub auth_failure: Option<Vec<u8>>,
     input: BytesMut,
     output: VecDeque<Bytes>,
     /// Whether the socket may have more data. Readiness events are edge-triggered, so the connection must remember that its socket
@@ -85,22 +85,22 @@ pub(crate) struct ClientConnection {
 
 /// The reason why a connection is closed.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum End {
+pub(crate) enum DisconnectReason {
     /// The client closed the connection, or the connection was lost.
-    Gone,
+    Disconnected,
     /// The first bytes show that the client is not using the Kafka protocol.
     NotKafka(&'static str),
     /// The API or its version is not supported.
-    NotServed { key: i16, version: i16, client: String },
+    Unsupported { key: i16, version: i16, client: String },
     /// The TLS or SASL handshake failed. The string describes what the client did.
-    Insecure(String),
+    HandshakeFailed(String),
     /// The frame is too large or is not a valid request.
-    Refused,
+    Rejected,
 }
 
-impl From<io::Error> for End {
+impl From<io::Error> for DisconnectReason {
     fn from(_: io::Error) -> Self {
-        Self::Gone
+        Self::Disconnected
     }
 }
 
@@ -116,12 +116,12 @@ impl ClientConnection {
             client_id: Arc::default(),
             number: None,
             pending: None,
-            parked: None,
-            is_in_parts: false,
+            delayed_request: None,
+            is_split: false,
             tls: None,
             sasl: None,
             identity: None,
-            login_failure: None,
+            auth_failure: None,
             input: BytesMut::new(),
             output: VecDeque::new(),
             is_readable: true,
@@ -140,11 +140,11 @@ impl ClientConnection {
 
     /// Returns whether the connection is ready for its next request.
     pub fn is_idle(&self) -> bool {
-        self.pending.is_none() && self.parked.is_none() && self.output.is_empty()
+        self.pending.is_none() && self.delayed_request.is_none() && self.output.is_empty()
     }
 
     /// Returns the next request if it has fully arrived. `scratch` is a reusable read buffer.
-    pub fn next_frame(&mut self, scratch: &mut Vec<u8>, frame_max: usize) -> Result<Option<Bytes>, End> {
+    pub fn next_frame(&mut self, scratch: &mut Vec<u8>, frame_max: usize) -> Result<Option<Bytes>, DisconnectReason> {
         scratch.resize(READ_BYTES, 0);
         loop {
             if let Some(frame) = self.take_frame(frame_max)? {
@@ -158,29 +158,31 @@ impl ClientConnection {
                 None => self.socket.read(scratch),
             };
             match read {
-                Ok(0) => return Err(End::Gone),
+                Ok(0) => return Err(DisconnectReason::Disconnected),
                 Ok(count) => self.input.extend_from_slice(scratch.get(..count).unwrap_or_default()),
                 Err(error) if error.kind() == io::ErrorKind::WouldBlock => self.is_readable = false,
                 Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
-                Err(error) => return Err(tls::explain(&error).map_or(End::Gone, End::Insecure)),
+                Err(error) => {
+                    return Err(tls::explain(&error).map_or(DisconnectReason::Disconnected, DisconnectReason::HandshakeFailed));
+                }
             }
         }
     }
 
-    fn take_frame(&mut self, frame_max: usize) -> Result<Option<Bytes>, End> {
+    fn take_frame(&mut self, frame_max: usize) -> Result<Option<Bytes>, DisconnectReason> {
         let frame_max = self.sasl.as_ref().map_or(frame_max, |sasl| sasl.frame_max(frame_max));
         let Some(length) = self.input.first_chunk::<LENGTH_BYTES>().copied() else { return Ok(None) };
         let length = i32::from_be_bytes(length);
         let Some(length) = usize::try_from(length).ok().filter(|length| *length <= frame_max) else {
-            return Err(other_protocol(&self.input).map_or(End::Refused, End::NotKafka));
+            return Err(detect_other_protocol(&self.input).map_or(DisconnectReason::Rejected, DisconnectReason::NotKafka));
         };
         // Check the header before the body arrives, so that a garbage length cannot tie up a connection and its buffer.
         let body = self.input.get(LENGTH_BYTES..).unwrap_or_default();
         if let Some((key, version)) = RequestHeader::peek(body)
-            && served(key, version) == ServedApi::No
-            && !self.sasl.as_ref().is_some_and(Sasl::expects_bare)
+            && api_support(key, version) == ApiSupport::Unsupported
+            && !self.sasl.as_ref().is_some_and(Sasl::expects_raw_token)
         {
-            return Err(End::NotServed { key, version, client: client_of(body) });
+            return Err(DisconnectReason::Unsupported { key, version, client: parse_client_id(body) });
         }
         if body.len() < length {
             return Ok(None);
@@ -190,15 +192,19 @@ impl ClientConnection {
     }
 
     /// Queues a response and writes as much of it as the socket accepts without blocking.
-    pub fn answer(&mut self, address: Address, body: Vec<u8>) -> Result<(), End> {
-        let header = if address.is_bare { Bytes::new() } else { response_header(address.correlation_id, address.is_flexible) };
-        let length = i32::try_from(header.len() + body.len()).map_err(|_| End::Refused)?;
+    pub fn send_response(&mut self, header_info: ResponseHeaderInfo, body: Vec<u8>) -> Result<(), DisconnectReason> {
+        let header = if header_info.is_raw_token {
+            Bytes::new()
+        } else {
+            response_header(header_info.correlation_id, header_info.is_flexible)
+        };
+        let length = i32::try_from(header.len() + body.len()).map_err(|_| DisconnectReason::Rejected)?;
         self.output.push_back([&length.to_be_bytes(), &header[..]].concat().into());
         self.output.push_back(body.into());
         self.flush()
     }
 
-    pub fn flush(&mut self) -> Result<(), End> {
+    pub fn flush(&mut self) -> Result<(), DisconnectReason> {
         while !self.output.is_empty() {
             let parts: Vec<IoSlice<'_>> = self.output.iter().map(|part| IoSlice::new(part)).collect();
             let written = match &mut self.tls {
@@ -218,25 +224,25 @@ impl ClientConnection {
                 }
                 Err(error) if error.kind() == io::ErrorKind::WouldBlock => return Ok(()),
                 Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
-                Err(_) => return Err(End::Gone),
+                Err(_) => return Err(DisconnectReason::Disconnected),
             }
         }
         match self.tls.as_mut().map(|tls| tls.flush(&mut self.socket)) {
-            Some(Err(error)) if error.kind() != io::ErrorKind::WouldBlock => Err(End::Gone),
+            Some(Err(error)) if error.kind() != io::ErrorKind::WouldBlock => Err(DisconnectReason::Disconnected),
             _ => Ok(()),
         }
     }
 
     /// Returns whether the client has closed its end and no data remains to be read.
-    pub fn has_ended(&self) -> bool {
+    pub fn is_eof(&self) -> bool {
         matches!(self.socket.peek(&mut [0]), Ok(0))
     }
 }
 
 /// Returns the `client.id` from a request header, or an empty string if the ID is missing or has not arrived yet.
-fn client_of(request: &[u8]) -> String {
-    const BEFORE_ID: usize = 8;
-    let id = request.get(BEFORE_ID..).and_then(|rest| {
+fn parse_client_id(request: &[u8]) -> String {
+    const CLIENT_ID_OFFSET: usize = 8;
+    let id = request.get(CLIENT_ID_OFFSET..).and_then(|rest| {
         let length = usize::try_from(i16::from_be_bytes(*rest.first_chunk()?)).ok()?;
         rest.get(2..2 + length)
     });
@@ -244,7 +250,7 @@ fn client_of(request: &[u8]) -> String {
 }
 
 /// Detects a client that is using TLS or HTTP by mistake, and returns the protocol's name.
-fn other_protocol(input: &[u8]) -> Option<&'static str> {
+fn detect_other_protocol(input: &[u8]) -> Option<&'static str> {
     // These bytes start a TLS handshake record of version 3.x.
     if input.starts_with(&[22, 3]) {
         return Some("TLS");

@@ -9,20 +9,20 @@ const DOCUMENTATION: &str = include_str!("../data/kafka-config/4.3.0-documentati
 
 /// Returns Kafka's documentation for a key.
 pub(crate) fn documentation(owner: Owner, name: &str) -> Option<String> {
-    documented(owner, name).map(|(_, text)| text.replace("\\n", "\n").replace("\\\\", "\\"))
+    find_documentation(owner, name).map(|(_, text)| text.replace("\\n", "\n").replace("\\\\", "\\"))
 }
 
 /// Returns whether changing the key requires a broker restart.
-pub(crate) fn is_fixed(owner: Owner, name: &str) -> bool {
-    documented(owner, name).is_some_and(|(is_fixed, _)| is_fixed)
+pub(crate) fn is_read_only(owner: Owner, name: &str) -> bool {
+    find_documentation(owner, name).is_some_and(|(is_read_only, _)| is_read_only)
 }
 
-fn documented(owner: Owner, name: &str) -> Option<(bool, &'static str)> {
+fn find_documentation(owner: Owner, name: &str) -> Option<(bool, &'static str)> {
     DOCUMENTATION.lines().find_map(|line| {
         let mut fields = line.splitn(4, '\t');
-        let is_it = fields.next() == Some(owner.word()) && fields.next() == Some(name);
-        let (change, text) = (fields.next()?, fields.next()?);
-        is_it.then_some((change == "fixed", text))
+        let is_match = fields.next() == Some(owner.as_str()) && fields.next() == Some(name);
+        let (update_mode, text) = (fields.next()?, fields.next()?);
+        is_match.then_some((update_mode == "fixed", text))
     })
 }
 
@@ -39,7 +39,7 @@ pub(crate) struct Definition {
 }
 
 /// Returns the broker or topic configuration keys sorted by name. Internal keys are omitted, because a broker does not list them.
-pub(crate) fn of(owner: Owner) -> impl Iterator<Item = Definition> {
+pub(crate) fn for_owner(owner: Owner) -> impl Iterator<Item = Definition> {
     known::rows(owner).filter(|row| row.is_defined() && !row.is_internal).map(
         |known::Row { name, kind, default, range, .. }| {
             let default = match default {
@@ -53,7 +53,7 @@ pub(crate) fn of(owner: Owner) -> impl Iterator<Item = Definition> {
 }
 
 pub(crate) fn find(owner: Owner, name: &str) -> Option<Definition> {
-    of(owner).find(|definition| definition.name == name)
+    for_owner(owner).find(|definition| definition.name == name)
 }
 
 /// The group configuration keys that take no default from a broker key. Source: `GroupConfig`.
@@ -64,7 +64,7 @@ const GROUP_ONLY: [Definition; 3] = [
 ];
 
 /// Returns the group configuration keys that a broker lists. Kafka does not list the keys for assignor offloading.
-pub(crate) fn of_group() -> impl Iterator<Item = Definition> {
+pub(crate) fn for_group() -> impl Iterator<Item = Definition> {
     let names = GroupTimings::KEYS.into_iter().chain(known::GROUP.iter().copied());
     let listed = names.filter(|name| !name.ends_with(".assignor.offload.enable"));
     listed.filter_map(|name| Some(Definition { name, ..group_default(name)? })).chain(GROUP_ONLY)
@@ -72,12 +72,12 @@ pub(crate) fn of_group() -> impl Iterator<Item = Definition> {
 
 /// Returns the broker key that provides the default for a group configuration key.
 pub(crate) fn group_default(name: &str) -> Option<Definition> {
-    of(Owner::Broker).find(|definition| definition.name.strip_prefix("group.") == Some(name))
+    for_owner(Owner::Broker).find(|definition| definition.name.strip_prefix("group.") == Some(name))
 }
 
 impl Definition {
     /// Returns the code that DescribeConfigs uses for the key's type.
-    pub fn kind_number(&self) -> i8 {
+    pub fn type_code(&self) -> i8 {
         match self.kind {
             "boolean" => 1,
             "string" => 2,
@@ -99,21 +99,21 @@ impl Definition {
 
     /// Returns Kafka's error message for an invalid value, or `None` if the value is valid. Source: `ConfigDef.parseType` and its
     /// validators.
-    pub fn refusal(&self, value: &str) -> Option<String> {
-        let (value, why) = match self.kind {
+    pub fn validation_error(&self, value: &str) -> Option<String> {
+        let (value, reason) = match self.kind {
             "boolean" if !matches!(value.to_ascii_lowercase().as_str(), "true" | "false") => {
                 (value, "Expected value to be either true or false".to_owned())
             }
-            "int" | "short" | "long" | "double" => (value, self.number_refusal(value)?),
-            "string" => (value, self.word_refusal(value)?),
+            "int" | "short" | "long" | "double" => (value, self.number_error(value)?),
+            "string" => (value, self.enum_error(value)?),
             // For a list, the error message names the invalid item.
-            "list" => value.split(',').map(str::trim).find_map(|item| Some((item, self.word_refusal(item)?)))?,
+            "list" => value.split(',').map(str::trim).find_map(|item| Some((item, self.enum_error(item)?)))?,
             _ => return None,
         };
-        Some(format!("Invalid value {value} for configuration {}: {why}", self.name))
+        Some(format!("Invalid value {value} for configuration {}: {reason}", self.name))
     }
 
-    fn number_refusal(&self, value: &str) -> Option<String> {
+    fn number_error(&self, value: &str) -> Option<String> {
         let fits = match self.kind {
             "short" => value.parse::<i16>().is_ok(),
             "int" => value.parse::<i32>().is_ok(),
@@ -125,8 +125,8 @@ impl Definition {
         }
         let (low, high) = self.range.strip_prefix('[')?.strip_suffix(']')?.split_once(",...")?;
         let high = high.trim_start_matches(',');
-        let is_beyond = |bound: &str, far: fn(f64, f64) -> bool| {
-            value.parse().ok().zip(bound.parse().ok()).is_some_and(|(value, bound): (f64, f64)| far(value, bound))
+        let is_beyond = |bound: &str, exceeds: fn(f64, f64) -> bool| {
+            value.parse().ok().zip(bound.parse().ok()).is_some_and(|(value, bound): (f64, f64)| exceeds(value, bound))
         };
         if is_beyond(low, |value, bound| value < bound) {
             return Some(format!("Value must be at least {low}"));
@@ -134,10 +134,10 @@ impl Definition {
         is_beyond(high, |value, bound| value > bound).then(|| format!("Value must be no more than {high}"))
     }
 
-    fn word_refusal(&self, value: &str) -> Option<String> {
-        let words = self.range.strip_prefix('[')?.strip_suffix(']').filter(|words| !words.contains("]:["))?;
-        let is_valid = value.is_empty() || words.split(", ").any(|word| word == value);
-        (!is_valid).then(|| format!("String must be one of: {words}"))
+    fn enum_error(&self, value: &str) -> Option<String> {
+        let allowed = self.range.strip_prefix('[')?.strip_suffix(']').filter(|allowed| !allowed.contains("]:["))?;
+        let is_valid = value.is_empty() || allowed.split(", ").any(|candidate| candidate == value);
+        (!is_valid).then(|| format!("String must be one of: {allowed}"))
     }
 }
 
@@ -146,9 +146,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_value_is_refused_in_kafkas_words() {
-        let refusal = |key: &str, value: &str| find(Owner::Topic, key).expect("a key of Kafka's").refusal(value);
-        for (key, value, why) in [
+    fn invalid_values_get_kafka_messages() {
+        let validation_error = |key: &str, value: &str| find(Owner::Topic, key).expect("a key of Kafka's").validation_error(value);
+        for (key, value, reason) in [
             ("retention.ms", "abc", "Invalid value abc for configuration retention.ms: Not a number of type LONG"),
             ("retention.ms", "-2", "Invalid value -2 for configuration retention.ms: Value must be at least -1"),
             (
@@ -163,26 +163,26 @@ mod tests {
             ),
             ("preallocate", "yes", "Invalid value yes for configuration preallocate: Expected value to be either true or false"),
         ] {
-            assert_eq!(refusal(key, value).as_deref(), Some(why));
+            assert_eq!(validation_error(key, value).as_deref(), Some(reason));
         }
         for (key, value) in
             [("retention.ms", "-1"), ("cleanup.policy", "compact,delete"), ("leader.replication.throttled.replicas", "0:1")]
         {
-            assert_eq!(refusal(key, value), None, "{key}={value}");
+            assert_eq!(validation_error(key, value), None, "{key}={value}");
         }
     }
 
     #[test]
-    fn every_key_that_is_listed_has_its_documentation() {
+    fn every_key_is_documented() {
         for owner in [Owner::Broker, Owner::Topic] {
-            for key in of(owner) {
+            for key in for_owner(owner) {
                 assert!(documentation(owner, key.name).is_some_and(|text| !text.is_empty()), "{}", key.name);
             }
         }
     }
 
     #[test]
-    fn every_modelled_key_of_a_topic_has_a_definition() {
+    fn every_topic_key_has_definition() {
         for key in Owner::Topic.keys() {
             let default = find(Owner::Topic, key.name).expect("a key of Kafka's").default;
             assert_eq!(default, Some(key.kafka), "{}", key.name);

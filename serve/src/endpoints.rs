@@ -38,10 +38,10 @@ impl FromStr for Advertised {
             let port = port.parse().ok().filter(|port| *port > 0)?;
             (!host.is_empty() && !host.contains(char::is_whitespace)).then(|| (host.to_owned(), port))
         };
-        let read = |item: &str| {
+        let parse = |item: &str| {
             address(item).ok_or_else(|| format!("invalid address `{item}`: expected a host and port, such as localhost:9092"))
         };
-        text.split(',').map(read).collect::<Result<_, _>>().map(Self)
+        text.split(',').map(parse).collect::<Result<_, _>>().map(Self)
     }
 }
 
@@ -57,7 +57,7 @@ pub struct Endpoints {
     /// listening.
     ports: Vec<u16>,
     /// The advertised addresses in broker ID order. If the list is empty, the listen addresses are advertised.
-    told: Vec<(String, u16)>,
+    advertised: Vec<(String, u16)>,
 }
 
 impl Endpoints {
@@ -68,11 +68,11 @@ impl Endpoints {
         if first_port.checked_add(brokers.saturating_sub(1)).is_none() {
             return Err(AddressError::TooFewPorts { port: first_port, brokers });
         }
-        let unresolved = |why: String| AddressError::Unresolved { host: host.to_owned(), why };
-        let mut found = (host, first_port).to_socket_addrs().map_err(|why| unresolved(why.to_string()))?;
+        let unresolved = |reason: String| AddressError::Unresolved { host: host.to_owned(), why: reason };
+        let mut found = (host, first_port).to_socket_addrs().map_err(|reason| unresolved(reason.to_string()))?;
         let ip = found.next().ok_or_else(|| unresolved("the name does not resolve to any address".to_owned()))?.ip();
         let ports = (0..brokers).map(|index| if first_port == 0 { 0 } else { first_port + index }).collect();
-        Ok(Self { host: host.to_owned(), ip, brokers: (1..=brokers).map(BrokerId).collect(), ports, told: Vec::new() })
+        Ok(Self { host: host.to_owned(), ip, brokers: (1..=brokers).map(BrokerId).collect(), ports, advertised: Vec::new() })
     }
 
     /// Sets the ID of the broker that gets the first port and the first advertised address. The default is 1.
@@ -95,25 +95,25 @@ impl Endpoints {
     /// Sets the advertised addresses.
     ///
     /// Returns an error if the list has neither a single address nor one address per broker, or if a port would exceed 65535.
-    pub fn advertise(mut self, Advertised(told): &Advertised) -> Result<Self, AddressError> {
+    pub fn advertise(mut self, Advertised(advertised): &Advertised) -> Result<Self, AddressError> {
         let brokers = u16::try_from(self.ports.len()).unwrap_or(u16::MAX);
-        self.told = match told.as_slice() {
+        self.advertised = match advertised.as_slice() {
             [(host, port)] => {
                 if port.checked_add(brokers.saturating_sub(1)).is_none() {
                     return Err(AddressError::TooFewPorts { port: *port, brokers });
                 }
                 (0..brokers).map(|index| (host.clone(), port + index)).collect()
             }
-            all if all.len() == self.ports.len() => all.to_vec(),
-            all => return Err(AddressError::OtherCount { given: all.len(), brokers }),
+            addresses if addresses.len() == self.ports.len() => addresses.to_vec(),
+            addresses => return Err(AddressError::OtherCount { given: addresses.len(), brokers }),
         };
         Ok(self)
     }
 
     /// Stores the port that a broker is listening on.
     pub(crate) fn set_port(&mut self, broker: BrokerId, port: u16) {
-        if let Some(known) = self.index_of(broker).and_then(|index| self.ports.get_mut(index)) {
-            *known = port;
+        if let Some(slot) = self.index_of(broker).and_then(|index| self.ports.get_mut(index)) {
+            *slot = port;
         }
     }
 
@@ -132,38 +132,38 @@ impl Endpoints {
     /// Returns a `bootstrap.servers` value that lists the given brokers.
     #[must_use]
     pub fn bootstrap(&self, brokers: impl Iterator<Item = BrokerId>) -> String {
-        let shown = if self.ip.is_unspecified() { "localhost" } else { &self.host };
-        let all = brokers.map(|broker| match self.told_of(broker) {
+        let display_host = if self.ip.is_unspecified() { "localhost" } else { &self.host };
+        let addresses = brokers.map(|broker| match self.advertised_override(broker) {
             Some((host, port)) => format!("{host}:{port}"),
-            None => format!("{shown}:{}", self.port(broker)),
+            None => format!("{display_host}:{}", self.port(broker)),
         });
-        let all: Vec<String> = all.collect();
-        all.join(",")
+        let addresses: Vec<String> = addresses.collect();
+        addresses.join(",")
     }
 
     /// Returns the host names and addresses that the brokers' certificates must cover.
-    pub(crate) fn names(&self) -> Vec<String> {
-        let own = ["localhost", "127.0.0.1", "::1", &self.host]
+    pub(crate) fn certificate_names(&self) -> Vec<String> {
+        let local_names = ["localhost", "127.0.0.1", "::1", &self.host]
             .into_iter()
             .filter(|name| !name.parse().is_ok_and(|ip: IpAddr| ip.is_unspecified()));
-        let told = self.told.iter().map(|(host, _)| host.trim_matches(['[', ']']));
-        let names: std::collections::BTreeSet<&str> = own.chain(told).collect();
+        let advertised = self.advertised.iter().map(|(host, _)| host.trim_matches(['[', ']']));
+        let names: std::collections::BTreeSet<&str> = local_names.chain(advertised).collect();
         names.into_iter().map(str::to_owned).collect()
     }
 
     /// Returns the address to advertise to a client. `local` is the address that the client connected to. If the brokers listen on
     /// all interfaces, `local` is advertised, because it is the only address that the client is known to reach.
     pub(crate) fn advertised(&self, broker: BrokerId, local: IpAddr) -> (String, u16) {
-        let own = || if self.ip.is_unspecified() { local.to_canonical().to_string() } else { self.host.clone() };
-        self.told_of(broker).cloned().unwrap_or_else(|| (own(), self.port(broker)))
+        let default_host = || if self.ip.is_unspecified() { local.to_canonical().to_string() } else { self.host.clone() };
+        self.advertised_override(broker).cloned().unwrap_or_else(|| (default_host(), self.port(broker)))
     }
 
     fn index_of(&self, broker: BrokerId) -> Option<usize> {
         self.brokers.binary_search(&broker).ok()
     }
 
-    fn told_of(&self, broker: BrokerId) -> Option<&(String, u16)> {
-        self.told.get(self.index_of(broker)?)
+    fn advertised_override(&self, broker: BrokerId) -> Option<&(String, u16)> {
+        self.advertised.get(self.index_of(broker)?)
     }
 
     pub(crate) fn port(&self, broker: BrokerId) -> u16 {
@@ -176,7 +176,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_broker_has_its_own_port() {
+    fn assigns_one_port_per_broker() {
         let endpoints = Endpoints::new("127.0.0.1", 9092, 3).expect("it is an address");
         assert_eq!(endpoints.bootstrap((1..=3).map(BrokerId)), "127.0.0.1:9092,127.0.0.1:9093,127.0.0.1:9094");
         assert!(!endpoints.is_public());
@@ -184,7 +184,7 @@ mod tests {
     }
 
     #[test]
-    fn broker_0_gets_the_first_port_and_the_first_advertised_address() {
+    fn broker_0_gets_first_port_and_address() {
         let endpoints = Endpoints::new("127.0.0.1", 9092, 2).expect("the address is valid").starting_at(BrokerId(0));
         assert_eq!(endpoints.bootstrap((0..2).map(BrokerId)), "127.0.0.1:9092,127.0.0.1:9093");
         let endpoints = endpoints.advertise(&"a:1,b:2".parse().expect("the list is valid")).expect("each broker has an address");
@@ -192,7 +192,7 @@ mod tests {
     }
 
     #[test]
-    fn a_client_of_all_addresses_is_told_the_one_that_it_has_reached() {
+    fn wildcard_listener_advertises_local_address() {
         let endpoints = Endpoints::new("0.0.0.0", 9092, 1).expect("it is an address");
         assert!(endpoints.is_public());
         let local = "::ffff:10.0.0.7".parse().expect("it is an address");
@@ -200,17 +200,17 @@ mod tests {
     }
 
     #[test]
-    fn clients_behind_a_proxy_are_told_its_addresses() {
-        let behind = |told: &str| {
+    fn advertises_proxy_addresses() {
+        let with_advertised = |advertised: &str| {
             let endpoints = Endpoints::new("127.0.0.1", 9092, 3).expect("it is an address");
-            endpoints.advertise(&told.parse()?).map_err(|error| error.to_string())
+            endpoints.advertise(&advertised.parse()?).map_err(|error| error.to_string())
         };
-        let bootstrap = |told: &str| behind(told).map(|endpoints| endpoints.bootstrap((1..=3).map(BrokerId)));
+        let bootstrap = |advertised: &str| with_advertised(advertised).map(|endpoints| endpoints.bootstrap((1..=3).map(BrokerId)));
         assert_eq!(bootstrap("proxy:19000").as_deref(), Ok("proxy:19000,proxy:19001,proxy:19002"));
         assert_eq!(bootstrap("a:1,b:2,a:3").as_deref(), Ok("a:1,b:2,a:3"));
-        assert!(bootstrap("a:1,b:2").is_err_and(|why| why.contains("2 addresses")));
-        assert!(bootstrap("a").is_err_and(|why| why.contains("localhost:9092")));
-        let endpoints = behind("proxy:19000").expect("it is an address");
+        assert!(bootstrap("a:1,b:2").is_err_and(|reason| reason.contains("2 addresses")));
+        assert!(bootstrap("a").is_err_and(|reason| reason.contains("localhost:9092")));
+        let endpoints = with_advertised("proxy:19000").expect("it is an address");
         assert_eq!(endpoints.advertised(BrokerId(2), "127.0.0.1".parse().expect("it is an address")), ("proxy".to_owned(), 19001));
     }
 }

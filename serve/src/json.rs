@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use serde_json::{Map, Value, json};
-use tribunal::check::account::{Account, Health, Missing, ShareGroupAccount, Skipped, Span, TopicLag};
+use tribunal::check::client_summary::{ClientSummary, Health, MissingRecords, ShareGroupSummary, SkippedRecords, Span, TopicLag};
 use tribunal::error::ErrorCode;
 use tribunal::{FailureReason, Verdict};
 
@@ -24,7 +24,7 @@ pub fn of_verdict(verdict: &Verdict) -> Value {
         reasons.iter().map(reason).collect()
     };
     json!({
-        "status": verdict.status().word(),
+        "status": verdict.status().as_str(),
         "failures": reasons(&verdict.failures),
         "allowed": reasons(&verdict.allowed),
         "doubts": verdict.doubts,
@@ -33,15 +33,15 @@ pub fn of_verdict(verdict: &Verdict) -> Value {
     })
 }
 
-pub fn of_account(account: &Account) -> Value {
+pub fn client_summary_json(client_summary: &ClientSummary) -> Value {
     let by_code = |codes: &BTreeMap<ErrorCode, u64>| -> Map<String, Value> {
         codes.iter().map(|(code, count)| (code.name().to_owned(), json!(count))).collect()
     };
-    let missing = |all: &[Missing]| -> Vec<Value> {
+    let missing = |all: &[MissingRecords]| -> Vec<Value> {
         all.iter().map(|missing| json!({ "records": missing.records, "why": missing.why })).collect()
     };
     let span = |span: Span| json!({ "from_us": span.from.0, "length_us": span.length.0 });
-    let producers = account.producers.iter().map(|producer| {
+    let producers = client_summary.producers.iter().map(|producer| {
         json!({
             "client": producer.client,
             "lost": missing(&producer.lost),
@@ -61,24 +61,24 @@ pub fn of_account(account: &Account) -> Value {
             "longest_send": span(producer.longest_send),
         })
     });
-    let readers = account.readers.iter().map(|reader| {
+    let consumers = client_summary.readers.iter().map(|consumer| {
         json!({
-            "name": reader.name,
-            "is_group": reader.is_group,
-            "passed_over": missing(&reader.passed_over),
-            "received": reader.received,
-            "skipped": reader.skipped.iter().map(of_skipped).collect::<Vec<_>>(),
-            "lag": reader.lag.iter().map(of_lag).collect::<Vec<_>>(),
-            "unread": reader.unread,
-            "read_again": reader.read_again,
-            "read_and_lost": reader.read_and_lost,
-            "never_processed": reader.never_processed,
-            "failed_commits": by_code(&reader.failed_commits),
-            "longest_partition": reader.longest_partition,
-            "without_reads": span(reader.without_reads),
+            "name": consumer.name,
+            "is_group": consumer.is_group,
+            "passed_over": missing(&consumer.passed_over),
+            "received": consumer.received,
+            "skipped": consumer.skipped.iter().map(skipped_json).collect::<Vec<_>>(),
+            "lag": consumer.lag.iter().map(lag_json).collect::<Vec<_>>(),
+            "unread": consumer.unread,
+            "read_again": consumer.read_again,
+            "read_and_lost": consumer.read_and_lost,
+            "never_processed": consumer.never_processed,
+            "failed_commits": by_code(&consumer.failed_commits),
+            "longest_partition": consumer.longest_partition,
+            "without_reads": span(consumer.without_reads),
         })
     });
-    let topics = account.topics.iter().map(|topic| {
+    let topics = client_summary.topics.iter().map(|topic| {
         json!({
             "topic": topic.topic,
             "leaderless_partitions": topic.leaderless,
@@ -86,7 +86,7 @@ pub fn of_account(account: &Account) -> Value {
             "without_leader": span(topic.without_leader),
         })
     });
-    let calls = account.calls.iter().map(|caller| {
+    let calls = client_summary.calls.iter().map(|caller| {
         let failed = caller.failed.iter().map(|((call, code), count)| json!({ "call": call, "code": code.name(), "count": count }));
         let transactions = &caller.transactions;
         json!({
@@ -104,29 +104,29 @@ pub fn of_account(account: &Account) -> Value {
         })
     });
     json!({
-        "lost_records": account.lost_records(),
-        "duplicates": account.duplicates,
-        "share_groups": account.share_groups.iter().map(of_share_group).collect::<Vec<_>>(),
-        "cluster": of_health(&account.health),
+        "lost_records": client_summary.lost_records(),
+        "duplicates": client_summary.duplicates,
+        "share_groups": client_summary.share_groups.iter().map(share_group_json).collect::<Vec<_>>(),
+        "cluster": health_json(&client_summary.health),
         "calls": calls.collect::<Vec<_>>(),
-        "without_quorum_us": account.without_quorum.0,
+        "without_quorum_us": client_summary.without_quorum.0,
         "producers": producers.collect::<Vec<_>>(),
-        "readers": readers.collect::<Vec<_>>(),
+        "readers": consumers.collect::<Vec<_>>(),
         "topics": topics.collect::<Vec<_>>(),
     })
 }
 
-fn of_skipped(skipped: &Skipped) -> Value {
-    let Skipped { partition, records, first, last, cause, .. } = skipped;
+fn skipped_json(skipped: &SkippedRecords) -> Value {
+    let SkippedRecords { partition, records, first, last, cause, .. } = skipped;
     json!({ "partition": partition, "records": records, "first_offset": first.0, "last_offset": last.0, "why": cause.text() })
 }
 
-fn of_lag(lag: &TopicLag) -> Value {
+fn lag_json(lag: &TopicLag) -> Value {
     let TopicLag { topic, longest_wait, until, peak, peak_at, .. } = lag;
-    json!({ "topic": topic, "longest_wait_us": longest_wait.0, "until": until.word(), "peak": peak, "peak_at_us": peak_at.0 })
+    json!({ "topic": topic, "longest_wait_us": longest_wait.0, "until": until.as_str(), "peak": peak, "peak_at_us": peak_at.0 })
 }
 
-fn of_share_group(group: &ShareGroupAccount) -> Value {
+fn share_group_json(group: &ShareGroupSummary) -> Value {
     json!({
         "name": group.name,
         "accepted": group.accepted,
@@ -141,7 +141,7 @@ fn of_share_group(group: &ShareGroupAccount) -> Value {
     })
 }
 
-fn of_health(health: &Health) -> Value {
+fn health_json(health: &Health) -> Value {
     let out_of_sync = health.out_of_sync.iter().map(|replicas| {
         json!({ "broker": replicas.broker, "partitions": replicas.partitions, "length_us": replicas.length.0, "why": replicas.cause })
     });
@@ -154,3 +154,7 @@ fn of_health(health: &Health) -> Value {
         "expired_certificates": certificates.collect::<Vec<_>>(),
     })
 }
+
+// These former names remain available for existing programs.
+#[doc(hidden)]
+pub use self::client_summary_json as of_account;

@@ -5,13 +5,13 @@
 //! * `runner` runs an application against a cluster for `tribunal test`, and `json` converts its results to JSON.
 //! * [`open()`] opens the brokers' ports and makes a session run in real time.
 //! * [`host`] owns the sockets and the wall clock, and passes requests between clients and the simulator.
-//! * `port` manages a broker's listener, and `caller` lets other threads wake the server thread.
+//! * `port` manages a broker's listener, and `wake_handle` lets other threads wake the server thread.
 //! * `connection` holds one socket's buffers and its in-flight request.
 //! * `call` maps a client request to simulated requests, and maps their responses back to a client response.
 //! * `apis` translates between Kafka's messages and the simulator's internal messages, with one file per API family.
 //! * `cluster` exposes the broker state that the translation needs, such as topic names, topic IDs and broker addresses.
-//! * [`security`] implements SASL and TLS, including passwords and certificates. `rights` checks a client's permissions.
-//! * `line` models the link to a second simulated cluster and decides which applications use that link.
+//! * [`security`] implements SASL and TLS, including passwords and certificates. `authorization` checks a client's permissions.
+//! * `cluster_link` models the link to a second simulated cluster and decides which applications use that link.
 //! * [`limits`] holds the settings of Kafka's socket server.
 //! * `definitions` holds Kafka's types, defaults and valid values for configuration keys.
 //! * `sessions` implements incremental fetch sessions (KIP-227), which the simulated brokers do not support.
@@ -26,9 +26,10 @@
 pub mod answers;
 mod apis;
 pub mod application;
+mod authorization;
 mod call;
-mod caller;
 mod cluster;
+mod cluster_link;
 #[doc(hidden)]
 pub mod compat;
 mod connection;
@@ -36,31 +37,35 @@ pub mod control;
 mod definitions;
 mod endpoints;
 mod error;
+mod former_names;
 #[doc(hidden)]
 pub mod host;
 #[doc(hidden)]
 pub mod json;
 #[doc(hidden)]
 pub mod limits;
-mod line;
 mod open;
 mod options;
 mod port;
 mod recording;
-mod rights;
 #[doc(hidden)]
 pub mod runner;
 #[doc(hidden)]
 pub mod security;
 mod served;
 mod sessions;
+mod wake_handle;
 
-pub use caller::Caller;
+pub use cluster_link::RemoteCluster;
 pub use endpoints::{AddressError, Advertised, Endpoints};
 #[doc(hidden)]
 pub use error::SetupError;
 pub use host::Host;
-pub use line::OtherCluster;
-pub use open::{Listen, OpenError, Opened, now, open, open_at, open_protected};
+pub use open::{Listen, OpenCluster, OpenError, now, open, open_at, open_secured};
 pub use options::ClusterOptions;
 pub use served::Served;
+pub use wake_handle::WakeHandle;
+
+// These former names remain available for existing programs.
+#[doc(hidden)]
+pub use self::{OpenCluster as Opened, RemoteCluster as OtherCluster, WakeHandle as Caller, open_secured as open_protected};

@@ -34,7 +34,7 @@ pub(crate) struct HostSettings {
     pub protocol: &'static str,
     file: BTreeMap<&'static str, String>,
     /// The values of [`HOST_KEYS`], ignoring dynamic overrides.
-    numbers: [u64; 4],
+    values: [u64; 4],
 }
 
 /// The effective socket limits of one broker.
@@ -51,15 +51,15 @@ pub(crate) struct SocketLimits {
 impl HostSettings {
     pub fn new(setting: impl Fn(&str) -> Option<String>) -> Self {
         let file: BTreeMap<&str, String> = HOST_KEYS.into_iter().filter_map(|key| Some((key, setting(key)?))).collect();
-        let numbers = HOST_KEYS.map(|key| {
+        let values = HOST_KEYS.map(|key| {
             let default = || definitions::find(Owner::Broker, key)?.default;
-            number(file.get(key).map(String::as_str).or_else(default).unwrap_or_default())
+            parse_limit(file.get(key).map(String::as_str).or_else(default).unwrap_or_default())
         });
-        Self { cluster_id: CLUSTER_ID.to_owned(), protocol: "PLAINTEXT", file, numbers }
+        Self { cluster_id: CLUSTER_ID.to_owned(), protocol: "PLAINTEXT", file, values }
     }
 
     /// Adds the listeners' security settings.
-    pub fn secure(&mut self, port: &PortSecurity) {
+    pub fn add_security(&mut self, port: &PortSecurity) {
         self.protocol = port.protocol.name();
         if self.protocol.starts_with("SASL") {
             let mechanisms: Vec<&str> = port.mechanisms.iter().map(|mechanism| mechanism.name()).collect();
@@ -75,15 +75,15 @@ impl HostSettings {
     /// Returns a broker's current limits, or `None` if the broker is down.
     pub fn limits(&self, broker: BrokerId, world: &World) -> Option<SocketLimits> {
         let image = world.node(ProcessId::Broker(broker))?.broker()?.image();
-        let mut numbers = self.numbers;
+        let mut values = self.values;
         // A per-broker setting overrides the cluster-wide default.
         for resource in [ConfigResource::Cluster, ConfigResource::Broker(broker)] {
             for (key, value) in image.config_of(&resource) {
-                let known = HOST_KEYS.iter().zip(&mut numbers).find(|(name, _)| **name == key);
-                known.into_iter().for_each(|(_, known)| *known = number(value));
+                let slot = HOST_KEYS.iter().zip(&mut values).find(|(name, _)| **name == key);
+                slot.into_iter().for_each(|(_, slot)| *slot = parse_limit(value));
             }
         }
-        let [idle, per_ip, request, fetch] = numbers;
+        let [idle, per_ip, request, fetch] = values;
         Some(SocketLimits {
             idle: Duration(idle.saturating_mul(1_000)),
             per_ip: usize::try_from(per_ip).unwrap_or(usize::MAX),
@@ -94,11 +94,11 @@ impl HostSettings {
 }
 
 /// Parses a limit. A negative or non-numeric value means unlimited.
-fn number(text: &str) -> u64 {
+fn parse_limit(text: &str) -> u64 {
     text.trim().parse().unwrap_or(u64::MAX)
 }
 
 /// Returns whether two addresses are equal, treating an IPv4-mapped IPv6 address as its IPv4 equivalent.
-pub(crate) fn is_same(one: IpAddr, other: IpAddr) -> bool {
-    one.to_canonical() == other.to_canonical()
+pub(crate) fn is_same_ip(a: IpAddr, b: IpAddr) -> bool {
+    a.to_canonical() == b.to_canonical()
 }

@@ -2,17 +2,17 @@
 
 use tribunal::ids::{BrokerId, ProcessId};
 use tribunal::live::Live;
-use tribunal::live::outside::Gate;
+use tribunal::live::external_clients::Gateway;
 use tribunal::time::Timestamp;
 
 use crate::limits::HostSettings;
-use crate::security::{MECHANISMS_KEY, PortSecurity, Protected, Protection};
-use crate::{AddressError, Advertised, Caller, Endpoints, Host};
+use crate::security::{ClientSecurity, MECHANISMS_KEY, PortSecurity, Protection};
+use crate::{AddressError, Advertised, Endpoints, Host, WakeHandle};
 
 /// A cluster that clients can connect to.
 #[derive(Clone, Debug)]
-pub struct Opened {
-    pub caller: Caller,
+pub struct OpenCluster {
+    pub caller: WakeHandle,
     pub endpoints: Endpoints,
     /// The value for `bootstrap.servers`.
     pub bootstrap: String,
@@ -40,18 +40,26 @@ impl<'a> Listen<'a> {
 /// Like [`open_at`], but always advertises the listen addresses.
 ///
 /// Returns an error if the address does not belong to this machine or a port is in use.
-pub fn open(live: &mut Live, host: &str, port: u16, gate: impl FnOnce(Host) -> Box<dyn Gate>) -> Result<Opened, AddressError> {
-    #[doc(hidden)]
-    open_at(live, Listen::new(host, port), gate)
+pub fn open(
+    live: &mut Live,
+    host: &str,
+    port: u16,
+    gateway: impl FnOnce(Host) -> Box<dyn Gateway>,
+) -> Result<OpenCluster, AddressError> {
+    open_at(live, Listen::new(host, port), gateway)
 }
 
-/// Opens the ports of a session's brokers. The `gate` closure can wrap the [`Host`] in order to observe client traffic.
+/// Opens the ports of a session's brokers. The `gateway` closure can wrap the [`Host`] in order to observe client traffic.
 ///
 /// Returns an error if the address does not belong to this machine, a port is in use, or too few addresses are advertised.
 #[doc(hidden)]
-pub fn open_at(live: &mut Live, listen: Listen<'_>, gate: impl FnOnce(Host) -> Box<dyn Gate>) -> Result<Opened, AddressError> {
+pub fn open_at(
+    live: &mut Live,
+    listen: Listen<'_>,
+    gateway: impl FnOnce(Host) -> Box<dyn Gateway>,
+) -> Result<OpenCluster, AddressError> {
     let (host, opened) = bind(live, listen)?;
-    live.open(gate(host));
+    live.open(gateway(host));
     Ok(opened)
 }
 
@@ -64,41 +72,46 @@ pub enum OpenError {
     Security(String),
 }
 
-/// Like [`open_at`], but enables TLS, SASL or both if `protection` is set.
+/// Like [`open_at`], but enables TLS, SASL or both if `security_options` is set.
 ///
 /// In addition to the errors from [`open_at`], returns an error if the clients' credential files cannot be written or the required
 /// users do not exist in the cluster.
 #[doc(hidden)]
-pub fn open_protected(
+pub fn open_secured(
     live: &mut Live,
     listen: Listen<'_>,
-    protection: Option<&Protection>,
-    gate: impl FnOnce(Host) -> Box<dyn Gate>,
-) -> Result<(Opened, Protected), OpenError> {
+    security_options: Option<&Protection>,
+    gateway: impl FnOnce(Host) -> Box<dyn Gateway>,
+) -> Result<(OpenCluster, ClientSecurity), OpenError> {
     // Bind the ports first. If the ports are in use, the existing credential files may belong to a running cluster and must not be
     // overwritten.
     let (mut host, opened) = bind(live, listen)?;
     let mechanisms = live.cluster_setting(MECHANISMS_KEY);
-    let secure = |protection| {
-        PortSecurity::new(protection, live.world(), (&opened.bootstrap, opened.endpoints.names()), mechanisms.as_deref())
+    let secure = |security_options| {
+        PortSecurity::new(
+            security_options,
+            live.world(),
+            (&opened.bootstrap, opened.endpoints.certificate_names()),
+            mechanisms.as_deref(),
+        )
     };
-    let security = protection.map(secure).transpose().map_err(OpenError::Security)?.unwrap_or_default();
-    let protected = security.protected();
-    host.protect(security);
-    live.open(gate(host));
-    Ok((opened, protected))
+    let security = security_options.map(secure).transpose().map_err(OpenError::Security)?.unwrap_or_default();
+    let client_security = security.client_security();
+    host.enable_security(security);
+    live.open(gateway(host));
+    Ok((opened, client_security))
 }
 
-fn bind(live: &Live, Listen { host, port, advertised }: Listen<'_>) -> Result<(Host, Opened), AddressError> {
+fn bind(live: &Live, Listen { host, port, advertised }: Listen<'_>) -> Result<(Host, OpenCluster), AddressError> {
     let brokers = live.servers().filter_map(|(server, _)| if let ProcessId::Broker(id) = server { Some(id) } else { None });
     let brokers: Vec<BrokerId> = brokers.collect();
-    let own = Endpoints::new(host, port, u16::try_from(brokers.len()).unwrap_or(u16::MAX))?.for_brokers(brokers.clone());
-    let endpoints = if let Some(told) = advertised { own.advertise(told)? } else { own };
+    let listeners = Endpoints::new(host, port, u16::try_from(brokers.len()).unwrap_or(u16::MAX))?.for_brokers(brokers.clone());
+    let endpoints = if let Some(addresses) = advertised { listeners.advertise(addresses)? } else { listeners };
     let mut host = Host::open(endpoints, brokers.iter().copied(), live.now())?;
     host.set_up(HostSettings::new(|key| live.cluster_setting(key)));
-    let (caller, endpoints) = (host.caller(), host.endpoints().clone());
+    let (wake_handle, endpoints) = (host.wake_handle(), host.endpoints().clone());
     let bootstrap = endpoints.bootstrap(brokers.into_iter());
-    Ok((host, Opened { caller, endpoints, bootstrap }))
+    Ok((host, OpenCluster { caller: wake_handle, endpoints, bootstrap }))
 }
 
 /// Returns the wall-clock time. The brokers' clocks follow the wall clock, because brokers reject records with timestamps far in
@@ -106,6 +119,6 @@ fn bind(live: &Live, Listen { host, port, advertised }: Listen<'_>) -> Result<(H
 #[must_use]
 #[allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "a served cluster's clocks must match its clients' clocks")]
 pub fn now() -> Timestamp {
-    let since_1970 = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).unwrap_or_default();
-    Timestamp(i64::try_from(since_1970.as_millis()).unwrap_or(i64::MAX))
+    let since_epoch = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).unwrap_or_default();
+    Timestamp(i64::try_from(since_epoch.as_millis()).unwrap_or(i64::MAX))
 }

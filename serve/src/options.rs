@@ -64,7 +64,7 @@ impl ClusterOptions {
         self
     }
 
-    /// Returns the scenario that results from applying the options to `base`, for `ClusterText::served`. Returns an error if an
+    /// Returns the scenario that results from applying the options to `base`, for `ClusterDefinition::served`. Returns an error if an
     /// option is invalid.
     pub fn apply(&self, base: Option<&Scenario>) -> Result<Option<Scenario>, ScenarioError> {
         if self.brokers.is_none() && self.first_broker_id.is_none() && self.config.is_empty() && !self.is_fixture {
@@ -82,8 +82,8 @@ impl ClusterOptions {
             }
         }
         // The base scenario is valid, so an error concerns the options. The text that it points to was generated.
-        let of_options = |error| ScenarioError { file: "invalid cluster option".to_owned(), ..error };
-        Scenario::from_values(&values, 1, base.map_or("options", |scenario| &scenario.file)).map(Some).map_err(of_options)
+        let options_error = |error| ScenarioError { file: "invalid cluster option".to_owned(), ..error };
+        Scenario::from_values(&values, 1, base.map_or("options", |scenario| &scenario.file)).map(Some).map_err(options_error)
     }
 
     fn configure(&self, config: &mut Table) {

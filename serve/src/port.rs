@@ -7,14 +7,14 @@ use std::rc::Rc;
 use mio::net::TcpListener;
 use mio::{Interest, Poll, Token};
 use tribunal::ids::BrokerId;
-use tribunal::sim::outside::Reachable;
+use tribunal::sim::external_clients::Reachable;
 use tribunal::time::{Duration, Instant};
 
 use crate::endpoints::Endpoints;
 use crate::sessions::FetchSessions;
 
 /// The delay before retrying a port that is in use.
-const RETRY: Duration = Duration::from_millis(100);
+const RETRY_BACKOFF: Duration = Duration::from_millis(100);
 
 pub(crate) struct Port {
     pub broker: BrokerId,
@@ -22,14 +22,14 @@ pub(crate) struct Port {
     /// The broker's fetch sessions, which are discarded when its process stops.
     pub sessions: Rc<RefCell<FetchSessions>>,
     /// The earliest time of the next attempt to open the port.
-    retry: Instant,
+    retry_at: Instant,
 }
 
 impl Port {
     /// Opens a broker's port, or returns the operating system's error.
     pub fn open(broker: BrokerId, poll: &Poll, endpoints: &Endpoints) -> io::Result<Self> {
         let listener = listen(broker, poll, endpoints)?;
-        Ok(Self { broker, listener: Some(listener), sessions: Rc::default(), retry: Instant::ZERO })
+        Ok(Self { broker, listener: Some(listener), sessions: Rc::default(), retry_at: Instant::ZERO })
     }
 
     /// Returns the port number that the operating system assigned.
@@ -38,11 +38,11 @@ impl Port {
     }
 
     /// Opens or closes the port to match the broker's reachability. Returns true if this call closed the port.
-    pub fn follow(&mut self, reach: Reachable, now: Instant, poll: &Poll, endpoints: &Endpoints) -> bool {
-        match (reach, self.listener.is_some()) {
-            (Reachable::Yes, false) if self.retry <= now => {
+    pub fn update(&mut self, reachability: Reachable, now: Instant, poll: &Poll, endpoints: &Endpoints) -> bool {
+        match (reachability, self.listener.is_some()) {
+            (Reachable::Yes, false) if self.retry_at <= now => {
                 self.listener = listen(self.broker, poll, endpoints).ok();
-                self.retry = now.plus(RETRY);
+                self.retry_at = now.plus(RETRY_BACKOFF);
                 false
             }
             (Reachable::Refuses, true) => {

@@ -35,9 +35,9 @@ pub(crate) struct SessionRecording {
 }
 
 /// The records of a Produce request that is waiting for its response.
-pub(crate) struct OpenSends {
+pub(crate) struct PendingSends {
     acks: Acks,
-    by: BrokerId,
+    broker: BrokerId,
     partitions: Vec<(TopicPartition, Vec<(SendId, Digest)>)>,
 }
 
@@ -68,35 +68,35 @@ impl SessionRecording {
 
     /// Writes the trace recorded so far, and returns whether it covers the whole session.
     pub fn save(&mut self, file: &Path, run: RunFacts) -> Result<bool, TraceError> {
-        let unwritable = || TraceError::Unwritable {
+        let write_error = || TraceError::Unwritable {
             path: file.display().to_string(),
             why: "the session was not recorded because no temporary directory is available".to_owned(),
         };
-        self.stream.as_mut().ok_or_else(unwritable)?.save(file, run)?;
+        self.stream.as_mut().ok_or_else(write_error)?.save(file, run)?;
         Ok(self.is_open())
     }
 
     /// Emits an event for each partition from which a Fetch response returns records to an application.
-    pub fn fetched(&self, response: &Response, client: ProcessId, client_id: &Arc<String>, world: &mut World) {
+    pub fn record_fetch(&self, response: &Response, client: ProcessId, client_id: &Arc<String>, world: &mut World) {
         let Response::Fetch(fetch) = response else { return };
         let header = |batch: Option<&Bytes>| BatchHeader::parse(batch?).ok();
         for fetched in fetch.partitions.iter().filter(|_| self.is_open()) {
             if let Some((first, last)) = header(fetched.batches.first()).zip(header(fetched.batches.last())) {
                 let (partition, from, to) = (fetched.partition, first.base_offset, last.last_offset().next());
-                world.tell(client, ClientFact::RecordsFetched { partition, from, to, client: Arc::clone(client_id) });
+                world.emit_client_event(client, ClientFact::RecordsFetched { partition, from, to, client: Arc::clone(client_id) });
             }
         }
     }
 
     /// Emits a send event for each record in an application's Produce request.
-    pub fn sent(
+    pub fn record_sends(
         &mut self,
         request: &ProduceRequest,
         connection: ConnectionNumber,
         client: ProcessId,
-        by: BrokerId,
+        broker: BrokerId,
         world: &mut World,
-    ) -> Option<OpenSends> {
+    ) -> Option<PendingSends> {
         // Decoding records is expensive, so skip it when no trace is being recorded.
         if !self.is_open() {
             return None;
@@ -112,22 +112,25 @@ impl SessionRecording {
                 let (send, digest) = (SendId(self.sends), digest(record.key.as_deref(), record.value.as_deref()));
                 let (partition, acks) = (item.partition, request.acks);
                 let record = SentRecord { key: record.key, value: record.value, timestamp: record.timestamp, digest };
-                world.tell(client, ClientFact::SendInvoked { partition, send, acks, record: Arc::new(record) });
+                world.emit_client_event(client, ClientFact::SendInvoked { partition, send, acks, record: Arc::new(record) });
                 if acks == Acks::None {
                     // With acks=0, a producer considers a record delivered as soon as it is sent.
-                    world.tell(client, ClientFact::SendAcknowledged { partition, send, acks, offset: None, by: None, digest });
+                    world.emit_client_event(
+                        client,
+                        ClientFact::SendAcknowledged { partition, send, acks, offset: None, by: None, digest },
+                    );
                 }
                 sends.push((send, digest));
             }
             partitions.push((item.partition, sends));
         }
-        (request.acks != Acks::None).then_some(OpenSends { acks: request.acks, by, partitions })
+        (request.acks != Acks::None).then_some(PendingSends { acks: request.acks, broker, partitions })
     }
 }
 
-impl OpenSends {
+impl PendingSends {
     /// Records the outcome of each send when the application receives its response.
-    pub fn answered(self, response: &Response, client: ProcessId, world: &mut World) {
+    pub fn record_response(self, response: &Response, client: ProcessId, world: &mut World) {
         let Response::Produce(ProduceResponse { partitions }) = response else { return };
         for (partition, sends) in &self.partitions {
             let Some(produced) = partitions.iter().find(|produced| produced.partition == *partition) else { continue };
@@ -135,23 +138,26 @@ impl OpenSends {
                 let (partition, send, digest) = (*partition, *send, *digest);
                 let fact = match produced.result {
                     Ok(base) => {
-                        let (acks, offset, by) = (self.acks, Some(Offset(base.0 + index)), Some(self.by));
-                        ClientFact::SendAcknowledged { partition, send, acks, offset, by, digest }
+                        let (acks, offset, broker) = (self.acks, Some(Offset(base.0 + index)), Some(self.broker));
+                        ClientFact::SendAcknowledged { partition, send, acks, offset, by: broker, digest }
                     }
                     // The application may retry, and a retriable error does not reveal whether the first attempt was written.
                     Err(code) if code.is_retriable() => ClientFact::SendUnknown { partition, send, digest, code },
                     Err(code) => ClientFact::SendFailed { partition, send, digest, code },
                 };
-                world.tell(client, fact);
+                world.emit_client_event(client, fact);
             }
         }
     }
 
     /// Marks the outcome of each send as unknown because the connection closed before the response arrived.
-    pub fn lost(self, client: ProcessId, world: &mut World) {
+    pub fn record_disconnect(self, client: ProcessId, world: &mut World) {
         for (partition, sends) in self.partitions {
             for (send, digest) in sends {
-                world.tell(client, ClientFact::SendUnknown { partition, send, digest, code: ErrorCode::NetworkException });
+                world.emit_client_event(
+                    client,
+                    ClientFact::SendUnknown { partition, send, digest, code: ErrorCode::NetworkException },
+                );
             }
         }
     }

@@ -4,17 +4,17 @@ use std::path::Path;
 use std::sync::mpsc::{Receiver, SyncSender, TryRecvError, sync_channel};
 use std::thread::JoinHandle;
 
-use tribunal::live::{ClusterText, Live};
+use tribunal::live::{ClusterDefinition, Live};
 use tribunal::scenario::{Document, Scenario};
 use tribunal::time::Duration;
 use tribunal::trial::verdict::{FailureKind, FailureReason, Requirements, Verdict};
 
-use crate::application::Watched;
+use crate::application::MonitoredHost;
 use crate::control::{
     BrokerDescription, ClusterControl, Condition, ControlError, ControlErrorKind, GroupDescription, InjectedFault, Isolation,
     Outage, PartitionDescription, TopicOptions, TopicRecord, create_topic,
 };
-use crate::{Caller, ClusterOptions, Opened, now, open};
+use crate::{ClusterOptions, OpenCluster, WakeHandle, now, open};
 
 /// A simulated cluster that accepts Kafka clients until this value is dropped.
 ///
@@ -30,7 +30,7 @@ use crate::{Caller, ClusterOptions, Opened, now, open};
 /// ```
 pub struct Served {
     bootstrap: String,
-    caller: Caller,
+    wake_handle: WakeHandle,
     /// The channel for tasks. Setting this field to `None` stops the cluster's thread.
     tasks: Option<SyncSender<Task>>,
     thread: Option<JoinHandle<()>>,
@@ -48,7 +48,7 @@ struct ServedCluster {
 }
 
 /// The time for which the cluster keeps running before a verdict, so that in-flight responses and replication can complete.
-const SETTLING: Duration = Duration::from_millis(100);
+const SETTLE_TIME: Duration = Duration::from_millis(100);
 
 impl Served {
     /// Starts the scenario's cluster, or three brokers with Kafka's default settings if `scenario` is `None`. Each broker listens
@@ -61,20 +61,20 @@ impl Served {
 
     /// Like [`Served::start`], but applies `options` to the cluster. Most tests should use [`ClusterOptions::fixture`].
     pub fn start_with(scenario: Option<&Scenario>, seed: u64, options: ClusterOptions) -> Result<Self, String> {
-        let (tasks, coming) = sync_channel(1);
+        let (tasks, task_receiver) = sync_channel(1);
         let scenario = scenario.cloned();
         let (ready, opened) = sync_channel(1);
         // The cluster's types cannot move between threads, so the cluster is created on the thread that runs it.
         #[allow(clippy::disallowed_methods, reason = "the cluster runs on its own thread, separate from the test")]
         let thread = std::thread::spawn(move || match ServedCluster::start(seed, scenario, &options) {
-            Ok((cluster, Opened { caller, bootstrap, .. })) => {
-                let _ = ready.send(Ok((caller.clone(), bootstrap)));
-                cluster.run(&caller, &coming);
+            Ok((cluster, OpenCluster { caller: wake_handle, bootstrap, .. })) => {
+                let _ = ready.send(Ok((wake_handle.clone(), bootstrap)));
+                cluster.run(&wake_handle, &task_receiver);
             }
-            Err(why) => drop(ready.send(Err(why))),
+            Err(reason) => drop(ready.send(Err(reason))),
         });
-        let (caller, bootstrap) = opened.recv().map_err(|_| "the cluster stopped during startup")??;
-        Ok(Self { bootstrap, caller, tasks: Some(tasks), thread: Some(thread) })
+        let (wake_handle, bootstrap) = opened.recv().map_err(|_| "the cluster stopped during startup")??;
+        Ok(Self { bootstrap, wake_handle, tasks: Some(tasks), thread: Some(thread) })
     }
 
     /// Returns the value for `bootstrap.servers`.
@@ -169,7 +169,7 @@ impl Served {
     pub fn save_trace(&self, file: &Path) -> Result<(), ControlError> {
         let file = file.to_owned();
         let saved = self.on_cluster(move |cluster| cluster.live.save_trace(&file).transpose())?;
-        saved.map(drop).map_err(|why| ControlErrorKind::Rejected.error(why))
+        saved.map(drop).map_err(|reason| ControlErrorKind::Rejected.error(reason))
     }
 
     /// Returns the verdict on what the clients have done so far, by the same rules as `tribunal test`. Call this method after the
@@ -182,9 +182,9 @@ impl Served {
     /// Like [`Served::verdict`], but also evaluates `requirements`, such as the number of records in a topic.
     #[must_use]
     pub fn verdict_with(&self, requirements: Requirements) -> Verdict {
-        self.on_cluster(move |cluster| cluster.verdict(&requirements)).unwrap_or_else(|why| {
+        self.on_cluster(move |cluster| cluster.verdict(&requirements)).unwrap_or_else(|reason| {
             let mut verdict = Verdict::default();
-            verdict.fail_first(FailureReason::new("cluster", FailureKind::Incomplete, why.message));
+            verdict.fail_first(FailureReason::new("cluster", FailureKind::Incomplete, reason.message));
             verdict
         })
     }
@@ -194,12 +194,12 @@ impl Served {
         &self,
         task: impl FnOnce(&mut ServedCluster) -> T + Send + 'static,
     ) -> Result<T, ControlError> {
-        let ended = || ControlErrorKind::Unavailable.error("the cluster has stopped");
-        let (done, result) = sync_channel(1);
-        let tasks = self.tasks.as_ref().ok_or_else(ended)?;
-        tasks.send(Box::new(move |cluster| drop(done.send(task(cluster))))).map_err(|_| ended())?;
-        self.caller.call();
-        result.recv().map_err(|_| ended())
+        let stopped_error = || ControlErrorKind::Unavailable.error("the cluster has stopped");
+        let (result_sender, result) = sync_channel(1);
+        let tasks = self.tasks.as_ref().ok_or_else(stopped_error)?;
+        tasks.send(Box::new(move |cluster| drop(result_sender.send(task(cluster))))).map_err(|_| stopped_error())?;
+        self.wake_handle.wake();
+        result.recv().map_err(|_| stopped_error())
     }
 
     /// The former name of [`Served::inject`].
@@ -212,25 +212,25 @@ impl Served {
 impl Drop for Served {
     fn drop(&mut self) {
         self.tasks = None;
-        self.caller.call();
+        self.wake_handle.wake();
         // If the cluster's thread panicked, the panic message has already been printed.
         let _ = self.thread.take().map(JoinHandle::join);
     }
 }
 
 impl ServedCluster {
-    fn start(seed: u64, scenario: Option<Scenario>, options: &ClusterOptions) -> Result<(Self, Opened), String> {
+    fn start(seed: u64, scenario: Option<Scenario>, options: &ClusterOptions) -> Result<(Self, OpenCluster), String> {
         let start = || {
-            let (cluster, _) = ClusterText::served(options.apply(scenario.as_ref())?.as_ref(), now())?;
+            let (cluster, _) = ClusterDefinition::served(options.apply(scenario.as_ref())?.as_ref(), now())?;
             Live::start_cluster(seed, cluster)
         };
         let mut live = start().map_err(|error| error.to_string())?;
         options.create_topics(&mut live)?;
         let mut monitor = None;
         let opened = open(&mut live, "127.0.0.1", 0, |host| {
-            let (watched, _) = Watched::new(host);
-            monitor = Some(watched.monitor());
-            Box::new(watched)
+            let (monitored, _) = MonitoredHost::new(host);
+            monitor = Some(monitored.monitor());
+            Box::new(monitored)
         });
         let opened = opened.map_err(|error| error.to_string())?;
         let control = ClusterControl::new(monitor.ok_or("the cluster started without a monitor")?, scenario, "`Served::bootstrap`");
@@ -238,10 +238,10 @@ impl ServedCluster {
     }
 
     /// Runs the cluster until the test drops its [`Served`] handle.
-    fn run(mut self, caller: &Caller, tasks: &Receiver<Task>) {
+    fn run(mut self, wake_handle: &WakeHandle, tasks: &Receiver<Task>) {
         while !self.live.is_over() {
             self.live.serve();
-            caller.hear();
+            wake_handle.clear_wakeup();
             self.control.start_outages(&mut self.live);
             match tasks.try_recv() {
                 Ok(task) => task(&mut self),
@@ -252,20 +252,20 @@ impl ServedCluster {
     }
 
     fn inject(&mut self, action: &str) -> Result<InjectedFault, ControlError> {
-        let known = self.live.fault_specs().len();
+        let fault_count = self.live.fault_specs().len();
         let fault = Document::parse(action, "fault").map_err(|error| ControlErrorKind::InvalidFault.error(error.to_string()));
         let injected = fault.and_then(|fault| self.control.inject(&mut self.live, fault));
         // The verdict evaluates the faults that the session has kept.
-        if self.live.fault_specs().len() == known {
+        if self.live.fault_specs().len() == fault_count {
             self.rejected.push(action.lines().collect::<Vec<_>>().join(", "));
         }
         injected
     }
 
     fn verdict(&mut self, requirements: &Requirements) -> Verdict {
-        self.live.wait(SETTLING);
+        self.live.wait(SETTLE_TIME);
         self.control.settle(&mut self.live);
-        self.control.seen().borrow_mut().applications.discard_late_faults();
+        self.control.observations().borrow_mut().applications.discard_late_faults();
         let mut verdict = self.control.verdict(&self.live, requirements);
         // A test that ignores the error from `inject` has not tested that fault.
         self.rejected.iter().for_each(|fault| verdict.add_missed_fault(fault, requirements));

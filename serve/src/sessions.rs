@@ -14,14 +14,14 @@ use std::collections::BTreeMap;
 use tribunal::protocol::{FetchPartition, FetchedPartition};
 use tribunal_wire::Uuid;
 
-use crate::cluster::{code, number_of};
+use crate::cluster::{code, error_to_wire};
 
 /// Corresponds to Kafka's `max.incremental.fetch.session.cache.slots`.
 const SESSIONS_MAX: usize = 1_000;
 
 /// A partition as the client identifies it, by topic name or topic ID.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct WantedPartition {
+pub(crate) struct PartitionKey {
     pub topic: String,
     pub id: Uuid,
     pub index: i32,
@@ -29,10 +29,10 @@ pub(crate) struct WantedPartition {
 
 /// A partition that a client fetches.
 #[derive(Clone, Debug)]
-pub(crate) struct Wanted {
-    pub name: WantedPartition,
+pub(crate) struct CachedPartition {
+    pub name: PartitionKey,
     /// The fetch parameters. Their `partition` field is left unset, because the topic may not exist yet.
-    pub from: FetchPartition,
+    pub params: FetchPartition,
 }
 
 /// The high watermark, log start offset and error code that were last sent to the client.
@@ -43,15 +43,15 @@ struct FetchSession {
     /// The expected epoch of the next request.
     epoch: i32,
     /// The session's partitions in fetch order.
-    partitions: Vec<(Wanted, LastSent)>,
+    partitions: Vec<(CachedPartition, LastSent)>,
     /// The value of the request counter when the session was last used.
-    used: u64,
+    last_used: u64,
 }
 
 /// One broker's fetch sessions, which are discarded when its process stops.
 #[derive(Debug, Default)]
 pub(crate) struct FetchSessions {
-    all: BTreeMap<i32, FetchSession>,
+    sessions: BTreeMap<i32, FetchSession>,
     last_id: i32,
     requests: u64,
 }
@@ -86,44 +86,44 @@ impl FetchSessions {
     pub fn begin(
         &mut self,
         (id, epoch): (i32, i32),
-        named: Vec<Wanted>,
-        forgotten: &[WantedPartition],
-    ) -> Result<(FetchContext, Vec<Wanted>), i16> {
+        requested: Vec<CachedPartition>,
+        forgotten: &[PartitionKey],
+    ) -> Result<(FetchContext, Vec<CachedPartition>), i16> {
         self.requests += 1;
         if epoch <= 0 {
-            self.all.remove(&id);
-            if epoch < 0 || named.is_empty() {
-                return Ok((FetchContext::None, named));
+            self.sessions.remove(&id);
+            if epoch < 0 || requested.is_empty() {
+                return Ok((FetchContext::None, requested));
             }
-            return Ok((FetchContext::New(self.open(&named)), named));
+            return Ok((FetchContext::New(self.open(&requested)), requested));
         }
-        let session = self.all.get_mut(&id).ok_or(code::FETCH_SESSION_ID_NOT_FOUND)?;
+        let session = self.sessions.get_mut(&id).ok_or(code::FETCH_SESSION_ID_NOT_FOUND)?;
         if session.epoch != epoch {
             return Err(code::INVALID_FETCH_SESSION_EPOCH);
         }
         // The epoch wraps around to 1, because 0 would open a new session.
         session.epoch = epoch.checked_add(1).unwrap_or(1);
-        session.used = self.requests;
-        session.partitions.retain(|(wanted, _)| !forgotten.contains(&wanted.name));
-        let mut indexes: BTreeMap<WantedPartition, usize> = BTreeMap::new();
-        if !named.is_empty() {
-            indexes.extend(session.partitions.iter().enumerate().map(|(index, (wanted, _))| (wanted.name.clone(), index)));
+        session.last_used = self.requests;
+        session.partitions.retain(|(cached, _)| !forgotten.contains(&cached.name));
+        let mut indexes: BTreeMap<PartitionKey, usize> = BTreeMap::new();
+        if !requested.is_empty() {
+            indexes.extend(session.partitions.iter().enumerate().map(|(index, (cached, _))| (cached.name.clone(), index)));
         }
-        for wanted in named {
-            match indexes.get(&wanted.name).and_then(|index| session.partitions.get_mut(*index)) {
-                Some((known, _)) => *known = wanted,
-                None => session.partitions.push((wanted, None)),
+        for cached in requested {
+            match indexes.get(&cached.name).and_then(|index| session.partitions.get_mut(*index)) {
+                Some((existing, _)) => *existing = cached,
+                None => session.partitions.push((cached, None)),
             }
         }
-        Ok((FetchContext::Incremental(id), session.partitions.iter().map(|(wanted, _)| wanted.clone()).collect()))
+        Ok((FetchContext::Incremental(id), session.partitions.iter().map(|(cached, _)| cached.clone()).collect()))
     }
 
     /// Returns whether the response must include this partition, and records the values that are sent to the client.
-    pub fn includes(&mut self, context: FetchContext, name: &WantedPartition, fetched: &FetchedPartition) -> bool {
+    pub fn includes(&mut self, context: FetchContext, name: &PartitionKey, fetched: &FetchedPartition) -> bool {
         let (FetchContext::New(id) | FetchContext::Incremental(id)) = context else { return true };
-        let Some(session) = self.all.get_mut(&id) else { return true };
-        let Some(index) = session.partitions.iter().position(|(wanted, _)| wanted.name == *name) else { return true };
-        let now = Some((fetched.high_watermark.0, fetched.log_start_offset.0, number_of(fetched.error)));
+        let Some(session) = self.sessions.get_mut(&id) else { return true };
+        let Some(index) = session.partitions.iter().position(|(cached, _)| cached.name == *name) else { return true };
+        let now = Some((fetched.high_watermark.0, fetched.log_start_offset.0, error_to_wire(fetched.error)));
         let has_more = !fetched.batches.is_empty() || fetched.error.is_some() || fetched.diverging_epoch.is_some();
         let has_more = has_more || fetched.preferred_read_replica.is_some();
         let Some((_, last)) = session.partitions.get_mut(index) else { return true };
@@ -135,14 +135,14 @@ impl FetchSessions {
         context == FetchContext::New(id) || is_new || has_more
     }
 
-    fn open(&mut self, named: &[Wanted]) -> i32 {
-        if self.all.len() >= SESSIONS_MAX {
-            let oldest = self.all.iter().min_by_key(|(_, session)| session.used).map(|(id, _)| *id);
-            oldest.map(|id| self.all.remove(&id));
+    fn open(&mut self, requested: &[CachedPartition]) -> i32 {
+        if self.sessions.len() >= SESSIONS_MAX {
+            let oldest = self.sessions.iter().min_by_key(|(_, session)| session.last_used).map(|(id, _)| *id);
+            oldest.map(|id| self.sessions.remove(&id));
         }
         self.last_id = self.last_id.checked_add(1).unwrap_or(1);
-        let partitions = named.iter().map(|wanted| (wanted.clone(), None)).collect();
-        self.all.insert(self.last_id, FetchSession { epoch: 1, partitions, used: self.requests });
+        let partitions = requested.iter().map(|cached| (cached.clone(), None)).collect();
+        self.sessions.insert(self.last_id, FetchSession { epoch: 1, partitions, last_used: self.requests });
         self.last_id
     }
 }
@@ -153,8 +153,8 @@ mod tests {
 
     use super::*;
 
-    fn wanted(index: i32, offset: u64) -> Wanted {
-        let from = FetchPartition {
+    fn cached_partition(index: i32, offset: u64) -> CachedPartition {
+        let params = FetchPartition {
             partition: TopicPartition::default(),
             current_leader_epoch: None,
             fetch_offset: Offset(offset),
@@ -162,41 +162,43 @@ mod tests {
             log_start_offset: Offset::ZERO,
             partition_max_bytes: 1,
         };
-        Wanted { name: WantedPartition { topic: "orders".to_owned(), index, ..WantedPartition::default() }, from }
+        CachedPartition { name: PartitionKey { topic: "orders".to_owned(), index, ..PartitionKey::default() }, params }
     }
 
     fn fetched(high_watermark: u64, has_records: bool) -> FetchedPartition {
         let batches = if has_records { vec![bytes::Bytes::from_static(b"batch")] } else { Vec::new() };
-        FetchedPartition { error: None, high_watermark: Offset(high_watermark), batches, ..refused() }
+        FetchedPartition { error: None, high_watermark: Offset(high_watermark), batches, ..rejected() }
     }
 
-    fn refused() -> FetchedPartition {
-        FetchedPartition::refused(TopicPartition::default(), tribunal::error::ErrorCode::UnknownTopicId, None)
+    fn rejected() -> FetchedPartition {
+        FetchedPartition::from_error(TopicPartition::default(), tribunal::error::ErrorCode::UnknownTopicId, None)
     }
 
-    fn offsets(all: &[Wanted]) -> Vec<(i32, u64)> {
-        all.iter().map(|wanted| (wanted.name.index, wanted.from.fetch_offset.0)).collect()
+    fn offsets(partitions: &[CachedPartition]) -> Vec<(i32, u64)> {
+        partitions.iter().map(|cached| (cached.name.index, cached.params.fetch_offset.0)).collect()
     }
 
     #[test]
-    fn a_session_remembers_what_a_request_leaves_out() {
+    fn session_keeps_omitted_partitions() {
         let mut sessions = FetchSessions::default();
-        let (new, _) = sessions.begin((0, 0), vec![wanted(0, 5), wanted(1, 7)], &[]).expect("it is the first request");
-        assert!(sessions.includes(new, &wanted(0, 5).name, &fetched(9, true)));
-        assert!(sessions.includes(new, &wanted(1, 7).name, &fetched(7, false)), "the first answer has all partitions");
+        let (new, _) =
+            sessions.begin((0, 0), vec![cached_partition(0, 5), cached_partition(1, 7)], &[]).expect("it is the first request");
+        assert!(sessions.includes(new, &cached_partition(0, 5).name, &fetched(9, true)));
+        assert!(sessions.includes(new, &cached_partition(1, 7).name, &fetched(7, false)), "the first answer has all partitions");
         // Partition 0 returned records, so it moves to the end of the list.
-        let (next, all) = sessions.begin((new.id(), 1), vec![wanted(0, 9)], &[]).expect("it is the next request");
-        assert_eq!(offsets(&all), [(1, 7), (0, 9)]);
-        assert!(!sessions.includes(next, &wanted(1, 7).name, &fetched(7, false)), "nothing has changed");
-        assert!(sessions.includes(next, &wanted(1, 7).name, &fetched(8, false)), "the high watermark has");
-        let (_, all) = sessions.begin((new.id(), 2), Vec::new(), &[wanted(1, 7).name]).expect("it is the one after");
-        assert_eq!(offsets(&all), [(0, 9)]);
+        let (next, partitions) = sessions.begin((new.id(), 1), vec![cached_partition(0, 9)], &[]).expect("it is the next request");
+        assert_eq!(offsets(&partitions), [(1, 7), (0, 9)]);
+        assert!(!sessions.includes(next, &cached_partition(1, 7).name, &fetched(7, false)), "nothing has changed");
+        assert!(sessions.includes(next, &cached_partition(1, 7).name, &fetched(8, false)), "the high watermark has");
+        let (_, partitions) =
+            sessions.begin((new.id(), 2), Vec::new(), &[cached_partition(1, 7).name]).expect("it is the one after");
+        assert_eq!(offsets(&partitions), [(0, 9)]);
     }
 
     #[test]
-    fn a_request_out_of_order_is_refused() {
+    fn rejects_out_of_order_epoch() {
         let mut sessions = FetchSessions::default();
-        let (new, _) = sessions.begin((0, 0), vec![wanted(0, 0)], &[]).expect("it is the first request");
+        let (new, _) = sessions.begin((0, 0), vec![cached_partition(0, 0)], &[]).expect("it is the first request");
         assert_eq!(sessions.begin((new.id(), 2), Vec::new(), &[]).err(), Some(code::INVALID_FETCH_SESSION_EPOCH));
         assert_eq!(sessions.begin((99, 1), Vec::new(), &[]).err(), Some(code::FETCH_SESSION_ID_NOT_FOUND));
         sessions.begin((new.id(), -1), Vec::new(), &[]).expect("the client ends its session");

@@ -39,17 +39,17 @@ pub fn contents() -> impl Iterator<Item = Entry> {
 /// Returns the page under which the table of contents lists the page `name`, or `None` if `name` is not indented there.
 #[must_use]
 pub fn parent(name: &str) -> Option<&'static str> {
-    let mut outer = None;
+    let mut parent = None;
     for line in SUMMARY.lines() {
         let Some(listed) = line.strip_suffix(".md)").and_then(|line| line.rsplit_once("](")).map(|(_, listed)| listed) else {
             continue;
         };
         let is_indented = line.starts_with(' ');
         if listed == name {
-            return outer.filter(|_| is_indented);
+            return parent.filter(|_| is_indented);
         }
         if !is_indented {
-            outer = Some(listed);
+            parent = Some(listed);
         }
     }
     None
@@ -66,7 +66,7 @@ pub struct MovedPage {
 }
 
 /// Returns the redirects listed in `book/src/moved.tsv`.
-pub fn moved() -> impl Iterator<Item = MovedPage> {
+pub fn redirects() -> impl Iterator<Item = MovedPage> {
     book_file!("moved.tsv").lines().filter(|line| !line.starts_with('#')).filter_map(|line| {
         let (old, target) = line.trim().split_once('\t')?;
         let (new, anchor) = target.split_once('#').map_or((target, None), |(new, anchor)| (new, Some(anchor)));
@@ -80,37 +80,42 @@ pub fn moved() -> impl Iterator<Item = MovedPage> {
 /// museum page `r1-truncate-hw`. Former page names also work.
 #[must_use]
 pub fn page(name: &str) -> Option<(&'static str, &'static str)> {
-    let (full, _) = place(name)?;
-    PAGES.iter().copied().find(|(known, _)| *known == full)
+    let (full_name, _) = resolve(name)?;
+    PAGES.iter().copied().find(|(page_name, _)| *page_name == full_name)
 }
 
 /// Returns the full name of the book page that [`page`] finds. If `name` belongs to a page that has moved, also returns the anchor
 /// of the section that replaced the old page.
 #[must_use]
-pub fn place(name: &str) -> Option<(&'static str, Option<&'static str>)> {
+pub fn resolve(name: &str) -> Option<(&'static str, Option<&'static str>)> {
     let padded = format!("{name:0>2}");
     let name = if !name.is_empty() && name.bytes().all(|byte| byte.is_ascii_digit()) { &padded } else { name };
-    let is_meant = |full: &str, how: fn(&str) -> Option<&str>| how(full) == Some(name);
+    let is_match = |full_name: &str, normalize: fn(&str) -> Option<&str>| normalize(full_name) == Some(name);
     // Exact names take precedence. A number such as `08` selects the first page with that number.
-    let ways: [fn(&str) -> Option<&str>; 4] = [
-        |full| Some(full),
-        |full| Some(short(full)),
-        |full| short(full).split_once('-').map(|(number, _)| number).filter(|number| has_digit(number)),
-        |full| short(full).split_once('-').filter(|(number, _)| has_digit(number)).map(|(_, bare)| bare),
+    let normalizers: [fn(&str) -> Option<&str>; 4] = [
+        |full_name| Some(full_name),
+        |full_name| Some(short_name(full_name)),
+        |full_name| short_name(full_name).split_once('-').map(|(number, _)| number).filter(|number| has_digit(number)),
+        |full_name| short_name(full_name).split_once('-').filter(|(number, _)| has_digit(number)).map(|(_, stem)| stem),
     ];
-    ways.into_iter().find_map(|how| {
-        let today = PAGES.iter().find(|(full, _)| is_meant(full, how)).map(|(full, _)| (*full, None));
-        today.or_else(|| moved().find(|page| is_meant(page.old, how)).map(|page| (page.new, page.anchor)))
+    normalizers.into_iter().find_map(|normalize| {
+        let current_page =
+            PAGES.iter().find(|(full_name, _)| is_match(full_name, normalize)).map(|(full_name, _)| (*full_name, None));
+        current_page.or_else(|| redirects().find(|page| is_match(page.old, normalize)).map(|page| (page.new, page.anchor)))
     })
 }
 
 /// Returns the name under which a page is listed, such as `r1-truncate-hw`. A directory's README is listed under the directory's
 /// name, such as `museum`.
 #[must_use]
-pub fn short(full: &str) -> &str {
-    full.strip_suffix("/README").unwrap_or_else(|| full.rsplit('/').next().unwrap_or(full))
+pub fn short_name(full_name: &str) -> &str {
+    full_name.strip_suffix("/README").unwrap_or_else(|| full_name.rsplit('/').next().unwrap_or(full_name))
 }
 
 fn has_digit(text: &str) -> bool {
     text.bytes().any(|byte| byte.is_ascii_digit())
 }
+
+// These former names remain available for existing programs.
+#[doc(hidden)]
+pub use self::{redirects as moved, resolve as place, short_name as short};

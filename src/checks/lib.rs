@@ -1,12 +1,17 @@
 //! Analyzes what happened in a run and whether Kafka's guarantees held.
 //!
-//! [`check`] evaluates a run against each guarantee, and [`marks`] reports the coverage points that the run reached. The only input
+//! [`check`] evaluates a run against each guarantee, and [`coverage`] reports the coverage points that the run reached. The only input
 //! to both modules is the run's events.
 //!
 //! Programs import these modules from the `tribunal` crate.
 
 pub mod check;
-pub mod marks;
+pub mod coverage;
+mod former_names;
 
 #[doc(hidden)]
 pub use tribunal_trace as trace;
+
+// These former names remain available for existing programs.
+#[doc(hidden)]
+pub use self::coverage as marks;

@@ -16,7 +16,7 @@ pub mod sim {
         batch => crate::trial::batch, "moved to `tribunal::trial::batch`";
         explore => crate::trial::explore, "moved to `tribunal::trial::explore`";
         live => crate::live, "moved to `tribunal::live`";
-        remedy => crate::trial::remedy, "moved to `tribunal::trial::remedy`";
+        remedy => crate::trial::fixes, "moved to `tribunal::trial::remedy`";
         scenario => crate::scenario, "moved to `tribunal::scenario`";
         trial => crate::trial, "moved to `tribunal::trial`";
     }
@@ -40,25 +40,25 @@ pub mod trial {
         pub keep_trace: bool,
     }
 
-    #[deprecated(note = "use `Trial::of(scenario).with_check(…).run(seed)`")]
+    #[deprecated(note = "use `Trial::new(scenario).with_check(…).run(seed)`")]
     #[doc(hidden)]
     #[must_use]
     pub fn run_with(scenario: &Scenario, seed: u64, mut check: impl CustomCheck) -> Outcome {
-        Trial::of(scenario).run_checked(seed, Some(&mut check))
+        Trial::new(scenario).run_checked(seed, Some(&mut check))
     }
 
-    #[deprecated(note = "use `Trial::of(scenario).run(seed)`")]
+    #[deprecated(note = "use `Trial::new(scenario).run(seed)`")]
     #[doc(hidden)]
     #[must_use]
     pub fn hold(scenario: &Scenario, options: &TrialOptions) -> Outcome {
-        Trial::of(scenario).host(options.host).keep_trace(options.keep_trace).run(options.seed)
+        Trial::new(scenario).host(options.host).keep_trace(options.keep_trace).run(options.seed)
     }
 
-    #[deprecated(note = "use `Trial::of(scenario).with_client_summary().run(seed)`")]
+    #[deprecated(note = "use `Trial::new(scenario).with_client_summary().run(seed)`")]
     #[doc(hidden)]
     #[must_use]
     pub fn hold_with_account(scenario: &Scenario, options: &TrialOptions) -> Outcome {
-        Trial::of(scenario).host(options.host).keep_trace(options.keep_trace).with_client_summary().run(options.seed)
+        Trial::new(scenario).host(options.host).keep_trace(options.keep_trace).with_client_summary().run(options.seed)
     }
 }
 
@@ -71,17 +71,17 @@ pub mod batch {
     use crate::scenario::Scenario;
     use crate::{Batch, Failure, Plan, Trial};
 
-    #[deprecated(note = "use `Trial::of(scenario).with_check(check).run_seeds(seeds)`")]
+    #[deprecated(note = "use `Trial::new(scenario).with_check(check).run_seeds(seeds)`")]
     #[doc(hidden)]
     #[must_use]
     pub fn run_seeds_with<C: CustomCheck>(scenario: &Scenario, seeds: Range<u64>, check: impl Fn() -> C + Sync) -> Batch {
-        Trial::of(scenario).with_check(check).run_seeds(seeds)
+        Trial::new(scenario).with_check(check).run_seeds(seeds)
     }
 
     #[deprecated(note = "use `Trial::run_plan`")]
     #[doc(hidden)]
     pub fn hold(scenario: &Scenario, plan: &Plan, until_failure: bool, progress: &dyn Fn(u64, u64)) -> Batch {
-        Trial::of(scenario).run_plan(plan, &BTreeSet::new(), &mut |batch, _| {
+        Trial::new(scenario).run_plan(plan, &BTreeSet::new(), &mut |batch, _| {
             progress(batch.seeds, batch.failed);
             if until_failure && batch.failed > 0 { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
         })
@@ -94,7 +94,7 @@ pub mod batch {
         plan: &Plan,
         after_each: &mut dyn FnMut(&Batch, &[Failure]) -> ControlFlow<()>,
     ) -> Batch {
-        Trial::of(scenario).run_plan(plan, &BTreeSet::new(), &mut |batch, last| after_each(batch, &last.failures))
+        Trial::new(scenario).run_plan(plan, &BTreeSet::new(), &mut |batch, last| after_each(batch, &last.failures))
     }
 
     #[deprecated(note = "use `Trial::run_plan`")]
@@ -105,6 +105,6 @@ pub mod batch {
         done: &BTreeSet<u64>,
         after_each: &mut dyn FnMut(&Batch, &Batch) -> ControlFlow<()>,
     ) -> Batch {
-        Trial::of(scenario).run_plan(plan, done, after_each)
+        Trial::new(scenario).run_plan(plan, done, after_each)
     }
 }

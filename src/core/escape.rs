@@ -2,11 +2,11 @@
 
 use std::borrow::Cow;
 
-use crate::event::keys::is_plain;
+use crate::event::keys::is_printable;
 
 /// Escapes control characters, so that user-supplied text cannot control the terminal. Escaping keeps a JSON document valid.
 pub fn shown(text: &str) -> Cow<'_, str> {
-    let is_harmless = |letter: char| is_plain(letter) || letter == '\n' || letter == '\t';
+    let is_harmless = |letter: char| is_printable(letter) || letter == '\n' || letter == '\t';
     if text.chars().all(is_harmless) {
         return Cow::Borrowed(text);
     }

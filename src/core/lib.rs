@@ -6,6 +6,7 @@
 mod compat;
 #[doc(hidden)]
 pub mod escape;
+mod former_names;
 #[doc(hidden)]
 pub mod guide;
 pub mod history;
@@ -21,7 +22,7 @@ pub mod sim {
 }
 
 #[doc(inline)]
-pub use tribunal_checks::{check, marks};
+pub use tribunal_checks::{check, coverage};
 #[doc(hidden)]
 pub use tribunal_kafka::SOURCES as KAFKA_SOURCES;
 #[doc(hidden)]
@@ -38,7 +39,7 @@ pub use tribunal_scenario::encoding;
 pub use tribunal_trace as trace;
 
 #[doc(inline)]
-pub use check::{CLAIMS, CheckResult, Claim, CustomCheck, RunState, Status};
+pub use check::{CLAIMS, CheckInfo, CheckResult, CustomCheck, RunState, Status};
 #[doc(inline)]
 pub use event::{
     ClientFact, ControllerFact, Event, Fact, FaultFact, GroupFact, LogFact, NetworkFact, RaftFact, ReplicaFact, WorldFact,
@@ -63,3 +64,7 @@ pub use trial::{Outcome, Trial, run};
 pub use trial::{batch::run_seeds_with, run_with};
 #[doc(hidden)]
 pub use {check::OwnCheck, scenario::Mistake};
+
+// These former names remain available for existing programs.
+#[doc(hidden)]
+pub use self::{CheckInfo as Claim, coverage as marks};

@@ -30,6 +30,7 @@ pub mod broker;
 pub mod client;
 pub mod controller;
 pub mod coordinator;
+mod former_names;
 
 mod handler;
 pub mod log;

@@ -42,23 +42,23 @@ pub struct NodeSetup {
 #[derive(Clone, Debug)]
 pub struct Node {
     setup: Arc<NodeSetup>,
-    machine: ServerRoles,
+    roles: ServerRoles,
 }
 
 #[derive(Clone, Debug)]
 enum ServerRoles {
     Broker(Box<Broker>),
     Controller(Box<Controller>),
-    Both(Box<Both>),
+    Combined(Box<CombinedServer>),
 }
 
 /// A broker and a controller in one process.
 #[derive(Clone, Debug)]
-struct Both {
+struct CombinedServer {
     broker: Broker,
     controller: Controller,
     /// The offset (exclusive) up to which metadata has been passed to the broker.
-    handed: Offset,
+    published_end: Offset,
     /// The quorum leader that was last reported to the broker.
     leader: Option<ProcessId>,
 }
@@ -74,26 +74,26 @@ impl Node {
     #[must_use]
     pub fn with_rules(setup: Arc<NodeSetup>, rules: Rules) -> Self {
         let is_voter = setup.controllers.contains(&setup.process);
-        let machine = match setup.process {
-            ProcessId::Broker(me) if is_voter => ServerRoles::Both(Box::new(Both {
-                broker: Broker::combined(broker_setup(&setup, me, rules)),
-                controller: Controller::new(Arc::new(setup.of_controller())),
-                handed: Offset::ZERO,
+        let roles = match setup.process {
+            ProcessId::Broker(node_id) if is_voter => ServerRoles::Combined(Box::new(CombinedServer {
+                broker: Broker::combined(broker_setup(&setup, node_id, rules)),
+                controller: Controller::new(Arc::new(setup.controller_setup())),
+                published_end: Offset::ZERO,
                 leader: None,
             })),
-            ProcessId::Broker(me) => ServerRoles::Broker(Box::new(Broker::new(broker_setup(&setup, me, rules)))),
-            ProcessId::Controller(_) => ServerRoles::Controller(Box::new(Controller::new(Arc::new(setup.of_controller())))),
+            ProcessId::Broker(node_id) => ServerRoles::Broker(Box::new(Broker::new(broker_setup(&setup, node_id, rules)))),
+            ProcessId::Controller(_) => ServerRoles::Controller(Box::new(Controller::new(Arc::new(setup.controller_setup())))),
             ProcessId::World | ProcessId::Client(_) => panic!("a server must be a broker or a controller"),
         };
-        Self { setup, machine }
+        Self { setup, roles }
     }
 
     /// Sets the records that the metadata log of a new cluster starts with, such as the initial users and ACLs.
     #[must_use]
     pub fn formatted_with(mut self, records: &Arc<Vec<MetadataRecord>>) -> Self {
-        match &mut self.machine {
-            ServerRoles::Controller(controller) => controller.first_records = Arc::clone(records),
-            ServerRoles::Both(both) => both.controller.first_records = Arc::clone(records),
+        match &mut self.roles {
+            ServerRoles::Controller(controller) => controller.bootstrap_records = Arc::clone(records),
+            ServerRoles::Combined(combined) => combined.controller.bootstrap_records = Arc::clone(records),
             ServerRoles::Broker(_) => {}
         }
         self
@@ -103,9 +103,9 @@ impl Node {
     /// state.
     #[must_use]
     pub fn broker(&self) -> Option<&Broker> {
-        match &self.machine {
+        match &self.roles {
             ServerRoles::Broker(broker) => Some(broker),
-            ServerRoles::Both(both) => Some(&both.broker),
+            ServerRoles::Combined(combined) => Some(&combined.broker),
             ServerRoles::Controller(_) => None,
         }
     }
@@ -114,9 +114,9 @@ impl Node {
     /// actual state.
     #[must_use]
     pub fn controller(&self) -> Option<&Controller> {
-        match &self.machine {
+        match &self.roles {
             ServerRoles::Controller(controller) => Some(controller),
-            ServerRoles::Both(both) => Some(&both.controller),
+            ServerRoles::Combined(combined) => Some(&combined.controller),
             ServerRoles::Broker(_) => None,
         }
     }
@@ -128,9 +128,9 @@ impl Node {
     }
 }
 
-fn broker_setup(setup: &NodeSetup, me: BrokerId, rules: Rules) -> BrokerSetup {
+fn broker_setup(setup: &NodeSetup, node_id: BrokerId, rules: Rules) -> BrokerSetup {
     BrokerSetup {
-        me,
+        me: node_id,
         controllers: setup.controllers.clone(),
         config: setup.config.clone(),
         topic_defaults: setup.topic_defaults.clone(),
@@ -143,7 +143,7 @@ impl NodeSetup {
     /// Returns the controller's part of the configuration, which is the same on every server of a cluster except for the process
     /// ID.
     #[must_use]
-    pub fn of_controller(&self) -> ControllerSetup {
+    pub fn controller_setup(&self) -> ControllerSetup {
         ControllerSetup {
             me: self.process,
             voters: self.controllers.clone(),
@@ -158,37 +158,37 @@ impl Machine for Node {
     fn step(&mut self, input: Input, cx: &mut Context<'_>) {
         // Every disk is formatted at the first startup. On later startups, a disk is empty only if it has been replaced
         // (`KafkaRaftServer.initializeLogDirs`).
-        let is_first_life = cx.incarnation() <= Incarnation(1);
-        let is_refused = !self.setup.variants.formats_disks.is_on() && !is_first_life;
-        if is_refused && matches!(input, Input::Started) && cx.folders().is_empty() {
+        let is_first_incarnation = cx.incarnation() <= Incarnation(1);
+        let is_rejected = !self.setup.variants.formats_disks.is_on() && !is_first_incarnation;
+        if is_rejected && matches!(input, Input::Started) && cx.folders().is_empty() {
             return cx
                 .halt("no `meta.properties` found, so the log directory must be formatted with kafka-storage.sh format".into());
         }
-        match &mut self.machine {
+        match &mut self.roles {
             ServerRoles::Broker(broker) => broker.step(input, cx),
             ServerRoles::Controller(controller) => controller.step(input, cx),
-            ServerRoles::Both(both) => both.step(input, cx),
+            ServerRoles::Combined(combined) => combined.step(input, cx),
         }
     }
 
     fn next_heartbeat(&self) -> Option<Instant> {
-        match &self.machine {
+        match &self.roles {
             ServerRoles::Broker(broker) => broker.next_heartbeat(),
             ServerRoles::Controller(_) => None,
-            ServerRoles::Both(both) => both.broker.next_heartbeat(),
+            ServerRoles::Combined(combined) => combined.broker.next_heartbeat(),
         }
     }
 
     fn next_deadline(&self) -> Option<Instant> {
-        match &self.machine {
+        match &self.roles {
             ServerRoles::Broker(broker) => broker.next_deadline(),
             ServerRoles::Controller(controller) => controller.next_deadline(),
-            ServerRoles::Both(both) => both.next_deadline(),
+            ServerRoles::Combined(combined) => combined.next_deadline(),
         }
     }
 }
 
-impl Machine for Both {
+impl Machine for CombinedServer {
     fn step(&mut self, input: Input, cx: &mut Context<'_>) {
         match input {
             Input::Started => {
@@ -210,7 +210,7 @@ impl Machine for Both {
             // the same process.
             Input::Command(command) => self.broker.step(Input::Command(command), cx),
         }
-        self.hand_over(cx);
+        self.publish_metadata(cx);
         if cx.is_exiting() {
             self.controller.step(Input::Command(Command::ShutDown), cx);
         }
@@ -221,16 +221,16 @@ impl Machine for Both {
     }
 }
 
-impl Both {
+impl CombinedServer {
     /// Passes newly committed metadata and the current quorum leader to the broker.
-    fn hand_over(&mut self, cx: &mut Context<'_>) {
+    fn publish_metadata(&mut self, cx: &mut Context<'_>) {
         let (end, leader) = (self.controller.committed_end(), self.controller.quorum_leader());
-        if end <= self.handed && leader == self.leader {
+        if end <= self.published_end && leader == self.leader {
             return;
         }
-        let Some(drained) = self.controller.hand_out(self.handed, cx) else { return };
-        (self.handed, self.leader) = (self.handed.max(end), leader);
-        self.broker.take_metadata(drained, self.handed, leader, cx);
+        let Some(drained) = self.controller.read_committed_metadata(self.published_end, cx) else { return };
+        (self.published_end, self.leader) = (self.published_end.max(end), leader);
+        self.broker.apply_local_metadata(drained, self.published_end, leader, cx);
     }
 }
 

@@ -111,15 +111,15 @@ pub struct Subject {
 impl Subject {
     /// Returns the subject of a choice that concerns a single process.
     #[must_use]
-    pub fn of(process: ProcessId) -> Self {
+    pub fn for_process(process: ProcessId) -> Self {
         Self { who: Self::number(process), ..Self::default() }
     }
 
-    /// Returns the subject of a choice that concerns the link between two processes, in one direction. The `what` parameter (for
+    /// Returns the subject of a choice that concerns the link between two processes, in one direction. The `detail` parameter (for
     /// example, an API key) distinguishes between choices on the same link.
     #[must_use]
-    pub fn link(from: ProcessId, to: ProcessId, what: u64) -> Self {
-        Self { who: Self::number(from), whom: Self::number(to), what }
+    pub fn link(from: ProcessId, to: ProcessId, detail: u64) -> Self {
+        Self { who: Self::number(from), whom: Self::number(to), what: detail }
     }
 
     /// Returns the subject of a choice that concerns a message in flight. The API key and the response flag distinguish the message
@@ -130,10 +130,10 @@ impl Subject {
         Self::link(from, to, u64::from(api) * 2 + u64::from(is_response))
     }
 
-    /// Returns a copy of this subject with a different value in the `what` field.
+    /// Returns a copy of this subject with a different value in the `detail` field.
     #[must_use]
-    pub fn about(self, what: u64) -> Self {
-        Self { what, ..self }
+    pub fn with_detail(self, detail: u64) -> Self {
+        Self { what: detail, ..self }
     }
 
     /// Encodes a process id as a stable number.
@@ -150,7 +150,7 @@ impl Subject {
 
 /// The distribution of a random choice, including the default (`quiet`) value that is used when randomness is disabled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Odds {
+pub enum Distribution {
     /// A uniformly distributed number in `low..=high`, or `quiet` when randomness is disabled.
     Range {
         /// The minimum value.
@@ -173,7 +173,7 @@ const CERTAIN_PPM: u32 = 1_000_000;
 
 /// The source of randomness for choices.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Luck {
+pub enum Randomness {
     /// Values are derived from the seed.
     Seeded,
     /// Randomness is disabled (`randomness = "none"`). Every choice that is not pinned takes the fixed default value of its
@@ -207,18 +207,18 @@ fn counter_key(kind: ChoiceKind, subject: Subject) -> u128 {
 struct Counter {
     next: u32,
     /// The random values for four consecutive occurrences, starting at a multiple of four.
-    ahead: [u64; 4],
+    cached: [u64; 4],
     /// The one-based index of the cached group of four random values, or 0 if nothing is cached.
-    four: u32,
+    cached_block: u32,
 }
 
 impl Counter {
-    fn draw(&mut self, key: [u8; 32], kind: ChoiceKind, subject: Subject, nth: u32) -> u64 {
-        let four = nth / 4 + 1;
-        if self.four != four {
-            (self.ahead, self.four) = (draw_four(key, kind, subject, nth - nth % 4), four);
+    fn generate(&mut self, key: [u8; 32], kind: ChoiceKind, subject: Subject, nth: u32) -> u64 {
+        let cached_block = nth / 4 + 1;
+        if self.cached_block != cached_block {
+            (self.cached, self.cached_block) = (generate_block(key, kind, subject, nth - nth % 4), cached_block);
         }
-        self.ahead.get(nth as usize % 4).copied().expect("an index modulo 4 is in bounds for 4 elements")
+        self.cached.get(nth as usize % 4).copied().expect("an index modulo 4 is in bounds for 4 elements")
     }
 }
 
@@ -227,60 +227,60 @@ impl Counter {
 #[doc(hidden)]
 pub struct Choices {
     key: [u8; 32],
-    luck: Luck,
+    randomness: Randomness,
     counters: SortedMap<u32, Arc<Counters>>,
     pins: Arc<SortedMap<(ChoiceKind, Subject, u32), u64>>,
-    met: SortedSet<(ChoiceKind, Subject, u32)>,
+    used_pins: SortedSet<(ChoiceKind, Subject, u32)>,
     /// The choices that took a non-default value, or `None` if choices are not being recorded.
-    noted: Option<Vec<Pin>>,
+    recorded: Option<Vec<Pin>>,
 }
 
 impl Choices {
     /// Creates the random state for `seed` with the given pinned choices.
     #[must_use]
-    pub fn new(seed: u64, luck: Luck, pins: &[Pin]) -> Self {
+    pub fn new(seed: u64, randomness: Randomness, pins: &[Pin]) -> Self {
         let mut key = [0; 32];
         key[..8].copy_from_slice(&seed.to_le_bytes());
         let pins = pins.iter().map(|pin| ((pin.kind, pin.subject, pin.nth), pin.answer)).collect();
-        Self { key, luck, counters: SortedMap::new(), pins: Arc::new(pins), met: SortedSet::new(), noted: None }
+        Self { key, randomness, counters: SortedMap::new(), pins: Arc::new(pins), used_pins: SortedSet::new(), recorded: None }
     }
 
     /// Switches to a different seed for all later choices. Pinned choices are unaffected.
-    pub fn change_luck(&mut self, seed: u64) {
+    pub fn reseed(&mut self, seed: u64) {
         self.key[..8].copy_from_slice(&seed.to_le_bytes());
-        self.luck = Luck::Seeded;
-        for shelf in self.counters.values_mut() {
+        self.randomness = Randomness::Seeded;
+        for process_counters in self.counters.values_mut() {
             // Discard the cached values, which came from the old seed.
-            Arc::make_mut(shelf).values_mut().for_each(|counter| counter.four = 0);
+            Arc::make_mut(process_counters).values_mut().for_each(|counter| counter.cached_block = 0);
         }
     }
 
     /// Returns the value of a named random choice and increments its occurrence count.
-    pub fn choose(&mut self, kind: ChoiceKind, subject: Subject, odds: Odds) -> u64 {
-        self.choose_counted(kind, subject, odds).0
+    pub fn choose(&mut self, kind: ChoiceKind, subject: Subject, distribution: Distribution) -> u64 {
+        self.choose_counted(kind, subject, distribution).0
     }
 
     /// Like [`Self::choose`], but also returns the number of earlier choices with this kind and subject.
-    pub fn choose_counted(&mut self, kind: ChoiceKind, subject: Subject, odds: Odds) -> (u64, u32) {
+    pub fn choose_counted(&mut self, kind: ChoiceKind, subject: Subject, distribution: Distribution) -> (u64, u32) {
         // Each process's counters are behind an `Arc`, so cloning the simulation copies only pointers.
-        let shelf = Arc::make_mut(self.counters.entry(subject.who).or_default());
-        let counter = shelf.entry(counter_key(kind, subject)).or_default();
+        let process_counters = Arc::make_mut(self.counters.entry(subject.who).or_default());
+        let counter = process_counters.entry(counter_key(kind, subject)).or_default();
         let nth = counter.next;
         counter.next += 1;
         if !self.pins.is_empty()
-            && let Some(answer) = self.pins.get(&(kind, subject, nth))
+            && let Some(value) = self.pins.get(&(kind, subject, nth))
         {
-            self.met.insert((kind, subject, nth));
-            let answer = odds.nearest_allowed(*answer);
-            self.note(Pin { kind, subject, nth, answer }, odds);
-            return (answer, nth);
+            self.used_pins.insert((kind, subject, nth));
+            let value = distribution.clamp_value(*value);
+            self.record(Pin { kind, subject, nth, answer: value }, distribution);
+            return (value, nth);
         }
-        let answer = match self.luck {
-            Luck::None => odds.quiet(),
-            Luck::Seeded => odds.answer(|| counter.draw(self.key, kind, subject, nth)),
+        let value = match self.randomness {
+            Randomness::None => distribution.default_value(),
+            Randomness::Seeded => distribution.sample(|| counter.generate(self.key, kind, subject, nth)),
         };
-        self.note(Pin { kind, subject, nth, answer }, odds);
-        (answer, nth)
+        self.record(Pin { kind, subject, nth, answer: value }, distribution);
+        (value, nth)
     }
 
     /// Returns the value of the `nth` occurrence of a choice without incrementing its counter.
@@ -288,33 +288,33 @@ impl Choices {
     /// The choices for the loss, duplication and delay of a message reuse the occurrence number of the message's latency choice. An
     /// occurrence number such as `#17` therefore identifies the same message on a link for latency, loss, duplication and delay.
     #[inline]
-    pub fn choose_nth(&mut self, kind: ChoiceKind, subject: Subject, nth: u32, odds: Odds) -> u64 {
-        let answer = match (self.pinned(kind, subject, nth), self.luck) {
-            (Some(answer), _) => odds.nearest_allowed(answer),
-            (None, Luck::None) => odds.quiet(),
-            (None, Luck::Seeded) => odds.answer(|| draw_four(self.key, kind, subject, nth)[0]),
+    pub fn choose_nth(&mut self, kind: ChoiceKind, subject: Subject, nth: u32, distribution: Distribution) -> u64 {
+        let value = match (self.pinned(kind, subject, nth), self.randomness) {
+            (Some(value), _) => distribution.clamp_value(value),
+            (None, Randomness::None) => distribution.default_value(),
+            (None, Randomness::Seeded) => distribution.sample(|| generate_block(self.key, kind, subject, nth)[0]),
         };
-        self.note(Pin { kind, subject, nth, answer }, odds);
-        answer
+        self.record(Pin { kind, subject, nth, answer: value }, distribution);
+        value
     }
 
     /// Starts recording every choice that deviates from its default value, which applies when randomness is disabled. See
-    /// [`Choices::noted`].
-    pub fn note_all(&mut self) {
-        self.noted = Some(Vec::new());
+    /// [`Choices::recorded`].
+    pub fn start_recording(&mut self) {
+        self.recorded = Some(Vec::new());
     }
 
     /// Returns the recorded choices. Pinning these choices reproduces the run even with randomness disabled.
     #[must_use]
-    pub fn noted(&self) -> &[Pin] {
-        self.noted.as_deref().unwrap_or_default()
+    pub fn recorded(&self) -> &[Pin] {
+        self.recorded.as_deref().unwrap_or_default()
     }
 
-    fn note(&mut self, pin: Pin, odds: Odds) {
-        if let Some(noted) = &mut self.noted
-            && pin.answer != odds.quiet()
+    fn record(&mut self, pin: Pin, distribution: Distribution) {
+        if let Some(recorded) = &mut self.recorded
+            && pin.answer != distribution.default_value()
         {
-            noted.push(pin);
+            recorded.push(pin);
         }
     }
 
@@ -325,22 +325,22 @@ impl Choices {
         if self.pins.is_empty() {
             return None;
         }
-        let answer = self.pins.get(&(kind, subject, nth)).copied()?;
-        self.met.insert((kind, subject, nth));
-        Some(answer)
+        let value = self.pins.get(&(kind, subject, nth)).copied()?;
+        self.used_pins.insert((kind, subject, nth));
+        Some(value)
     }
 
     /// Returns the pinned choices that never occurred.
     #[must_use]
-    pub fn unmet_pins(&self) -> Vec<Pin> {
-        let unmet = self.pins.iter().filter(|(choice, _)| !self.met.contains(choice));
-        unmet.map(|((kind, subject, nth), answer)| Pin { kind: *kind, subject: *subject, nth: *nth, answer: *answer }).collect()
+    pub fn unused_pins(&self) -> Vec<Pin> {
+        let unused = self.pins.iter().filter(|(choice, _)| !self.used_pins.contains(choice));
+        unused.map(|((kind, subject, nth), value)| Pin { kind: *kind, subject: *subject, nth: *nth, answer: *value }).collect()
     }
 }
 
 /// Generates the random values for four consecutive occurrences of a choice, starting with occurrence `nth`. Each occurrence uses
 /// one block of the choice's ChaCha8 stream.
-fn draw_four(key: [u8; 32], kind: ChoiceKind, subject: Subject, nth: u32) -> [u64; 4] {
+fn generate_block(key: [u8; 32], kind: ChoiceKind, subject: Subject, nth: u32) -> [u64; 4] {
     let mut name = [0; 18];
     name[..2].copy_from_slice(&(kind as u16).to_le_bytes());
     name[2..6].copy_from_slice(&subject.who.to_le_bytes());
@@ -355,38 +355,38 @@ fn draw_four(key: [u8; 32], kind: ChoiceKind, subject: Subject, nth: u32) -> [u6
     std::array::from_fn(|block| u64::from_le_bytes(word(block)))
 }
 
-impl Odds {
+impl Distribution {
     /// Returns a uniform distribution over `0..count` that yields 0 when randomness is disabled.
     #[must_use]
     pub fn one_of(count: usize) -> Self {
         Self::Range { low: 0, high: (count as u64).saturating_sub(1), quiet: 0 }
     }
 
-    fn quiet(self) -> u64 {
+    fn default_value(self) -> u64 {
         match self {
-            Self::Range { quiet, .. } => quiet,
+            Self::Range { quiet: default_value, .. } => default_value,
             Self::Chance { ppm } => u64::from(ppm >= CERTAIN_PPM),
         }
     }
 
-    /// Clamps `answer` to the range of this distribution.
-    fn nearest_allowed(self, answer: u64) -> u64 {
+    /// Clamps `value` to the range of this distribution.
+    fn clamp_value(self, value: u64) -> u64 {
         match self {
-            Self::Range { low, high, .. } => answer.clamp(low, high),
-            Self::Chance { .. } => answer.min(1),
+            Self::Range { low, high, .. } => value.clamp(low, high),
+            Self::Chance { .. } => value.min(1),
         }
     }
 
-    /// Samples the distribution. `draw` is not called for a single-value range or a probability of zero.
-    fn answer(self, draw: impl FnOnce() -> u64) -> u64 {
+    /// Samples the distribution. `generate` is not called for a single-value range or a probability of zero.
+    fn sample(self, generate: impl FnOnce() -> u64) -> u64 {
         match self {
             Self::Range { low, high, .. } if low >= high => low,
             Self::Range { low, high, .. } => {
                 let width = high - low;
-                if width == u64::MAX { draw() } else { low + multiply_high(draw(), width + 1) }
+                if width == u64::MAX { generate() } else { low + multiply_high(generate(), width + 1) }
             }
             Self::Chance { ppm: 0 } => 0,
-            Self::Chance { ppm } => u64::from(draw() % 1_000_000 < u64::from(ppm)),
+            Self::Chance { ppm } => u64::from(generate() % 1_000_000 < u64::from(ppm)),
         }
     }
 }
@@ -396,3 +396,7 @@ fn multiply_high(word: u64, bound: u64) -> u64 {
     let product = u128::from(word) * u128::from(bound);
     u64::try_from(product >> 64).expect("the high half of a 128-bit product has 64 bits")
 }
+
+// These former names remain available for existing programs.
+#[doc(hidden)]
+pub use self::{Distribution as Odds, Randomness as Luck};

@@ -6,7 +6,7 @@ use crate::ids::{LeaderEpoch, LogDirectory, Offset, TopicPartition};
 
 /// A directory on a server's disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Folder {
+pub enum DirectoryPath {
     /// The root of a log directory.
     Root(LogDirectory),
     /// The directory that holds one partition's log.
@@ -15,7 +15,7 @@ pub enum Folder {
     Deleted(LogDirectory, TopicPartition),
 }
 
-impl Folder {
+impl DirectoryPath {
     /// Returns the log directory that this directory belongs to.
     #[must_use]
     pub fn directory(self) -> LogDirectory {
@@ -33,7 +33,7 @@ impl Folder {
 
 /// One of the files that make up a log segment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Part {
+pub enum SegmentFile {
     /// The log file, which contains the record batches.
     Batches,
     /// The index from offset to file position.
@@ -42,13 +42,13 @@ pub enum Part {
     TimeIndex,
 }
 
-impl Part {
+impl SegmentFile {
     /// All files of a segment. The log file comes last, because a segment exists only if its log file exists.
     pub const ALL: [Self; 3] = [Self::OffsetIndex, Self::TimeIndex, Self::Batches];
 
     /// Returns the name that this file has while the segment is part of the log.
     #[must_use]
-    pub fn of(self, base: Offset) -> FileName {
+    pub fn file_name(self, base: Offset) -> FileName {
         match self {
             Self::Batches => FileName::Segment(base),
             Self::OffsetIndex => FileName::OffsetIndex(base),
@@ -93,11 +93,11 @@ pub enum FileName {
     /// A marker file indicating that the log's segments may have gaps in their offsets. Kafka has no such file.
     Sparse,
     /// A segment that the cleaner is still writing.
-    Cleaned(Part, Offset),
+    Cleaned(SegmentFile, Offset),
     /// A compacted segment that is about to replace the original segments.
-    Swap(Part, Offset),
+    Swap(SegmentFile, Offset),
     /// A segment that has been removed from its log and is awaiting deletion.
-    Removed(Part, Offset),
+    Removed(SegmentFile, Offset),
     /// A snapshot of each idempotent producer's most recent batches, up to the given offset (KIP-98).
     ProducerSnapshot(Offset),
 }
@@ -106,7 +106,7 @@ pub enum FileName {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct FilePath {
     /// The directory that contains the file.
-    pub folder: Folder,
+    pub folder: DirectoryPath,
     /// The name of the file within its directory.
     pub name: FileName,
 }
@@ -135,13 +135,13 @@ impl FilePath {
     /// Returns the path of a file in the root of the first log directory.
     #[must_use]
     pub fn root(name: FileName) -> Self {
-        Folder::Root(LogDirectory::FIRST).file(name)
+        DirectoryPath::Root(LogDirectory::FIRST).file(name)
     }
 
     /// Returns the path of a file in a partition's log, within the first log directory.
     #[must_use]
     pub fn log(partition: TopicPartition, name: FileName) -> Self {
-        Folder::Log(LogDirectory::FIRST, partition).file(name)
+        DirectoryPath::Log(LogDirectory::FIRST, partition).file(name)
     }
 
     /// Returns the temporary path to which a new version of this file is written before it is renamed into place.
@@ -172,7 +172,7 @@ impl FilePath {
     }
 }
 
-impl fmt::Display for Folder {
+impl fmt::Display for DirectoryPath {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Root(LogDirectory::FIRST) => f.write_str("."),
@@ -205,9 +205,9 @@ impl fmt::Display for FileName {
             Self::Temporary(number) => write!(f, "{number}.tmp"),
             Self::CleanerCheckpoint => f.write_str("cleaner-offset-checkpoint"),
             Self::Sparse => f.write_str("sparse"),
-            Self::Cleaned(part, base) => write!(f, "{}.cleaned", part.of(*base)),
-            Self::Swap(part, base) => write!(f, "{}.swap", part.of(*base)),
-            Self::Removed(part, base) => write!(f, "{}.deleted", part.of(*base)),
+            Self::Cleaned(part, base) => write!(f, "{}.cleaned", part.file_name(*base)),
+            Self::Swap(part, base) => write!(f, "{}.swap", part.file_name(*base)),
+            Self::Removed(part, base) => write!(f, "{}.deleted", part.file_name(*base)),
             Self::ProducerSnapshot(end) => write!(f, "{:020}.snapshot", end.0),
         }
     }
@@ -218,3 +218,7 @@ impl fmt::Display for FilePath {
         write!(f, "{}/{}", self.folder, self.name)
     }
 }
+
+// These former names remain available for existing programs.
+#[doc(hidden)]
+pub use self::{DirectoryPath as Folder, SegmentFile as Part};

@@ -129,7 +129,7 @@ impl BrokerId {
 
     /// Returns the node id of a server, or `None` for a client or the simulator itself.
     #[must_use]
-    pub fn of(process: ProcessId) -> Option<Self> {
+    pub fn from_process(process: ProcessId) -> Option<Self> {
         match process {
             ProcessId::Broker(id) => Some(id),
             ProcessId::Controller(number) => Some(Self(Self::CONTROLLERS + number)),
@@ -191,7 +191,7 @@ pub struct TopicPartition {
 /// for a faster comparison.
 impl Ord for TopicPartition {
     fn cmp(&self, other: &Self) -> Ordering {
-        let number = |of: &Self| u64::from(of.topic.0) << 32 | u64::from(of.partition.0);
+        let number = |partition: &Self| u64::from(partition.topic.0) << 32 | u64::from(partition.partition.0);
         number(self).cmp(&number(other))
     }
 }
@@ -263,14 +263,14 @@ impl Sequence {
 
     /// Returns the sequence number that is `count` records earlier.
     #[must_use]
-    pub fn back(self, count: u32) -> Self {
+    pub fn minus(self, count: u32) -> Self {
         Self(self.0.wrapping_sub(count) & Self::LAST.0)
     }
 
     /// Returns the previous sequence number.
     #[must_use]
-    pub fn before(self) -> Self {
-        self.back(1)
+    pub fn previous(self) -> Self {
+        self.minus(1)
     }
 }
 
@@ -319,7 +319,7 @@ impl Step {
 
     /// Returns this step, or `None` if it is [`Step::NONE`].
     #[must_use]
-    pub fn some(self) -> Option<Self> {
+    pub fn to_option(self) -> Option<Self> {
         (self != Self::NONE).then_some(self)
     }
 }
@@ -377,10 +377,10 @@ impl BrokerSet {
     #[must_use]
     #[inline]
     pub fn with(self, broker: BrokerId) -> Self {
-        if broker.0 <= Self::MAX && self.window().0 == 0 { Self(self.0 | 1 << broker.0) } else { self.with_far(broker) }
+        if broker.0 <= Self::MAX && self.window().0 == 0 { Self(self.0 | 1 << broker.0) } else { self.with_outside_window(broker) }
     }
 
-    fn with_far(self, broker: BrokerId) -> Self {
+    fn with_outside_window(self, broker: BrokerId) -> Self {
         let lowest = self.iter().next().map_or(broker, |first| first.min(broker));
         let highest = self.iter().last().map_or(broker, |last| last.max(broker));
         assert!(Self::can_span(lowest, highest), "the scenario parser rejects broker ids that are too far apart");
@@ -403,7 +403,7 @@ impl BrokerSet {
 
     /// Returns whether this set is a superset of `other`.
     #[must_use]
-    pub fn covers(self, other: Self) -> bool {
+    pub fn is_superset(self, other: Self) -> bool {
         let ((base, mask), (other_base, other_mask)) = (self.window(), other.window());
         if base == other_base { mask & other_mask == other_mask } else { other.iter().all(|broker| self.contains(broker)) }
     }

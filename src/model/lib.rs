@@ -9,6 +9,7 @@ pub mod context;
 pub mod error;
 pub mod event;
 pub mod files;
+mod former_names;
 pub mod ids;
 pub mod pattern;
 pub mod protocol;

@@ -15,11 +15,11 @@ use crate::error::ErrorCode;
 /// A cache of recently compiled patterns. Compiling a pattern takes as long as simulating thousands of events, and every
 /// incarnation of every client uses the same few patterns. Runs can safely share the cache, because a compiled pattern depends only
 /// on its text.
-static KNOWN: Mutex<BTreeMap<String, regex::Regex>> = Mutex::new(BTreeMap::new());
+static CACHE: Mutex<BTreeMap<String, regex::Regex>> = Mutex::new(BTreeMap::new());
 
 /// The maximum number of cached patterns. If a program cycles through more patterns than the cache holds, the cache gives no
 /// benefit but adds little overhead.
-const KEPT: usize = 64;
+const CACHE_CAPACITY: usize = 64;
 
 /// A compiled topic pattern.
 #[derive(Clone, Debug)]
@@ -29,25 +29,25 @@ pub struct Pattern {
 
 impl Pattern {
     /// Compiles a pattern. Returns INVALID_REGULAR_EXPRESSION if the pattern is invalid.
-    pub fn read(text: &str) -> Result<Self, ErrorCode> {
+    pub fn compile(text: &str) -> Result<Self, ErrorCode> {
         // Ignore mutex poisoning, because a panic cannot leave the cache inconsistent.
-        let known = || KNOWN.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
-        if let Some(regex) = known().get(text) {
+        let cache = || CACHE.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
+        if let Some(regex) = cache().get(text) {
             return Ok(Self { regex: regex.clone() });
         }
-        let read = Self::build(text)?;
-        let mut known = known();
-        if known.len() >= KEPT {
-            known.clear();
+        let compile = Self::build(text)?;
+        let mut cache = cache();
+        if cache.len() >= CACHE_CAPACITY {
+            cache.clear();
         }
-        known.insert(text.to_owned(), read.regex.clone());
-        Ok(read)
+        cache.insert(text.to_owned(), compile.regex.clone());
+        Ok(compile)
     }
 
     fn build(text: &str) -> Result<Self, ErrorCode> {
         // Validate the bare pattern first, because an invalid pattern such as `a)(b` becomes valid when wrapped in parentheses.
-        let whole = regex::Regex::new(text).and_then(|_| regex::Regex::new(&format!("^(?:{text})$")));
-        whole.map(|regex| Self { regex }).map_err(|_| ErrorCode::InvalidRegularExpression)
+        let anchored = regex::Regex::new(text).and_then(|_| regex::Regex::new(&format!("^(?:{text})$")));
+        anchored.map(|regex| Self { regex }).map_err(|_| ErrorCode::InvalidRegularExpression)
     }
 
     /// Returns whether the pattern matches the entire topic name.

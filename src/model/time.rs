@@ -106,17 +106,17 @@ impl fmt::Display for Duration {
 }
 
 /// The causal context of an action: its triggering event and its originating request. Each
-/// delayed operation and timer stores a `Trail`.
+/// delayed operation and timer stores a `CausalContext`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Trail {
+pub struct CausalContext {
     /// The event that triggered the action.
     pub cause: Step,
     /// The event at which the originating request was sent.
     pub origin: Step,
 }
 
-impl Trail {
-    /// The `Trail` used at the start of a run, with no cause and no originating request.
+impl CausalContext {
+    /// The `CausalContext` used at the start of a run, with no cause and no originating request.
     pub const NONE: Self = Self { cause: Step::NONE, origin: Step::NONE };
 }
 
@@ -125,7 +125,7 @@ impl Trail {
 #[derive(Clone, Debug)]
 #[doc(hidden)]
 pub struct Timers<K> {
-    by_key: SortedMap<K, (Instant, Trail)>,
+    by_key: SortedMap<K, (Instant, CausalContext)>,
     by_time: SortedSet<(Instant, K)>,
 }
 
@@ -137,8 +137,8 @@ impl<K> Default for Timers<K> {
 
 impl<K: Ord + Clone> Timers<K> {
     /// Sets or replaces the deadline for `key`.
-    pub fn set(&mut self, key: K, at: Instant, trail: Trail) {
-        match self.by_key.insert(key.clone(), (at, trail)) {
+    pub fn set(&mut self, key: K, at: Instant, causal_context: CausalContext) {
+        match self.by_key.insert(key.clone(), (at, causal_context)) {
             Some((before, _)) if before == at => return,
             Some((before, _)) => {
                 self.by_time.remove(&(before, key.clone()));
@@ -168,12 +168,16 @@ impl<K: Ord + Clone> Timers<K> {
     }
 
     /// Removes and returns the earliest timer if its deadline is at or before `now`.
-    pub fn pop_due(&mut self, now: Instant) -> Option<(K, Trail)> {
+    pub fn pop_due(&mut self, now: Instant) -> Option<(K, CausalContext)> {
         if self.by_time.first().is_none_or(|(at, _)| *at > now) {
             return None;
         }
         let (_, key) = self.by_time.pop_first()?;
-        let (_, trail) = self.by_key.remove(&key).expect("both indexes contain the same keys");
-        Some((key, trail))
+        let (_, causal_context) = self.by_key.remove(&key).expect("both indexes contain the same keys");
+        Some((key, causal_context))
     }
 }
+
+// These former names remain available for existing programs.
+#[doc(hidden)]
+pub use self::CausalContext as Trail;

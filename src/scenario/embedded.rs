@@ -2,7 +2,7 @@
 
 use super::error::ScenarioError;
 use crate::format::canonical::run_text;
-use crate::parts::model::Scenario;
+use crate::model::types::Scenario;
 use tribunal_model::event::RunFacts;
 
 // The build script generates these lists from the subdirectories of `scenarios`.
@@ -10,7 +10,7 @@ include!(concat!(env!("OUT_DIR"), "/scenarios.rs"));
 
 /// Returns the name and the text of each built-in scenario, excluding `scenarios/museum` and `scenarios/found`.
 #[doc(hidden)]
-pub fn stories() -> impl Iterator<Item = (&'static str, &'static str)> {
+pub fn builtin_scenarios() -> impl Iterator<Item = (&'static str, &'static str)> {
     [LESSONS, USE_CASES, CHAOS].into_iter().flatten().copied()
 }
 
@@ -22,24 +22,35 @@ pub fn stories() -> impl Iterator<Item = (&'static str, &'static str)> {
 #[must_use]
 pub fn embedded(name: &str) -> Option<(&'static str, &'static str)> {
     if name.contains('/') {
-        return BOOK.iter().chain(FOUND).chain(EXERCISES).copied().find(|(full, _)| *full == name.trim_end_matches(".toml"));
+        return BOOK
+            .iter()
+            .chain(FOUND)
+            .chain(EXERCISES)
+            .copied()
+            .find(|(full_name, _)| *full_name == name.trim_end_matches(".toml"));
     }
     // A full name such as `06-lost-ack` consists of a number and a short name, so removing the short name leaves the number.
     let is_number = !name.is_empty() && name.bytes().all(|byte| byte.is_ascii_digit());
-    let of_chapter = if is_number { format!("{name:0>2}-") } else { format!("{name}-") };
-    let is_meant = |full: &str| full == name || bare(full) == name || full.strip_suffix(bare(full)) == Some(&of_chapter);
-    let story = stories().chain(MUSEUM.iter().copied()).find(|(full, _)| is_meant(full) || number(full) == Some(name));
-    story.or_else(|| FOUND.iter().copied().find(|(full, _)| full.strip_prefix("found/") == Some(name)))
+    let chapter_prefix = if is_number { format!("{name:0>2}-") } else { format!("{name}-") };
+    let is_match = |full_name: &str| {
+        full_name == name
+            || strip_number(full_name) == name
+            || full_name.strip_suffix(strip_number(full_name)) == Some(&chapter_prefix)
+    };
+    let scenario = builtin_scenarios()
+        .chain(MUSEUM.iter().copied())
+        .find(|(full_name, _)| is_match(full_name) || exhibit_number(full_name) == Some(name));
+    scenario.or_else(|| FOUND.iter().copied().find(|(full_name, _)| full_name.strip_prefix("found/") == Some(name)))
 }
 
 /// Returns the number of a museum exhibit, such as `r1`.
-fn number(full: &str) -> Option<&str> {
-    let (number, _) = full.split_once('-')?;
-    MUSEUM.iter().any(|(exhibit, _)| *exhibit == full).then_some(number)
+fn exhibit_number(full_name: &str) -> Option<&str> {
+    let (number, _) = full_name.split_once('-')?;
+    MUSEUM.iter().any(|(exhibit, _)| *exhibit == full_name).then_some(number)
 }
 
 /// Removes the leading number from a name.
-fn bare(name: &str) -> &str {
+fn strip_number(name: &str) -> &str {
     match name.split_once('-') {
         Some((number, rest)) if number.chars().all(|digit| digit.is_ascii_digit()) => rest,
         Some(_) | None => name,
@@ -49,15 +60,15 @@ fn bare(name: &str) -> &str {
 impl Scenario {
     /// Parses the built-in scenario `name`. Returns `None` if no such scenario exists, and an error if the scenario is invalid.
     pub fn embedded(name: &str) -> Option<Result<Self, ScenarioError>> {
-        embedded(name).map(|(full, text)| Self::read(text, &format!("{full}.toml")))
+        embedded(name).map(|(full_name, text)| Self::read(text, &format!("{full_name}.toml")))
     }
 
     /// Parses the scenario of a recorded run. Traces omit the lesson guide, so this function restores it for built-in scenarios.
     ///
     /// Returns an error if the scenario is invalid.
-    pub fn of_run(run: &RunFacts) -> Result<Self, ScenarioError> {
-        let known = embedded(&run.scenario).filter(|(_, text)| run_text(text) == run.text);
-        let (name, text) = known.unwrap_or((&run.scenario, &run.text));
+    pub fn from_run(run: &RunFacts) -> Result<Self, ScenarioError> {
+        let builtin = embedded(&run.scenario).filter(|(_, text)| run_text(text) == run.text);
+        let (name, text) = builtin.unwrap_or((&run.scenario, &run.text));
         let scenario = Self::read(text, &format!("{name}.toml"))?;
         if run.settings.is_empty() { Ok(scenario) } else { scenario.with_settings(&run.settings) }
     }
@@ -68,15 +79,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_embedded_scenario_is_read_and_bears_its_files_name() {
-        for (full, text) in stories().chain(MUSEUM.iter().copied()) {
-            let scenario = Scenario::read(text, full).unwrap_or_else(|mistake| panic!("{mistake}"));
-            assert_eq!(scenario.name, bare(full), "{full}");
+    fn embedded_scenarios_parse_and_match_file_names() {
+        for (full_name, text) in builtin_scenarios().chain(MUSEUM.iter().copied()) {
+            let scenario = Scenario::read(text, full_name).unwrap_or_else(|error| panic!("{error}"));
+            assert_eq!(scenario.name, strip_number(full_name), "{full_name}");
         }
     }
 
     #[test]
-    fn a_scenario_is_found_with_and_without_its_number() {
+    fn finds_scenario_with_or_without_number() {
         assert_eq!(embedded("06-lost-ack"), embedded("lost-ack"));
         assert!(embedded("lost-ack").is_some());
         assert!(embedded("ack").is_none());
@@ -87,16 +98,16 @@ mod tests {
     }
 
     #[test]
-    fn a_fault_of_apache_kafka_is_found_with_and_without_its_folder() {
-        for (full, text) in FOUND {
-            let scenario = Scenario::read(text, full).unwrap_or_else(|mistake| panic!("{mistake}"));
-            assert_eq!(embedded(full), Some((*full, *text)));
-            assert_eq!(embedded(&scenario.name), Some((*full, *text)));
+    fn finds_kafka_bug_with_or_without_directory() {
+        for (full_name, text) in FOUND {
+            let scenario = Scenario::read(text, full_name).unwrap_or_else(|error| panic!("{error}"));
+            assert_eq!(embedded(full_name), Some((*full_name, *text)));
+            assert_eq!(embedded(&scenario.name), Some((*full_name, *text)));
         }
     }
 
     #[test]
-    fn every_scenario_of_the_book_is_found_by_its_path() {
+    fn finds_book_scenarios_by_path() {
         for entry in std::fs::read_dir("../../book/scenarios").expect("a folder of ours") {
             let path = format!("book/scenarios/{}", entry.expect("a file").file_name().display());
             // The directory also holds a history, an input for an admin tool and the files for `tribunal import`.

@@ -25,13 +25,13 @@ pub struct Decoded<R> {
 pub fn decode<R: Read>(mut input: R) -> io::Result<Decoded<R>> {
     let mut start = Vec::new();
     input.by_ref().take(3).read_to_end(&mut start)?;
-    let (mark_length, code_unit) = match start[..] {
+    let (bom_length, code_unit) = match start[..] {
         [0xEF, 0xBB, 0xBF] => (3, None),
         [0xFF, 0xFE, ..] => (2, Some(u16::from_le_bytes as fn(_) -> _)),
         [0xFE, 0xFF, ..] => (2, Some(u16::from_be_bytes as fn(_) -> _)),
         _ => (0, None),
     };
-    start.drain(..mark_length);
+    start.drain(..bom_length);
     Ok(Decoded { input: BufReader::new(Cursor::new(start).chain(input)), code_unit, pending: Cursor::default() })
 }
 
@@ -47,8 +47,8 @@ pub fn read_text(input: impl Read, bytes_max: u64) -> io::Result<String> {
         return Err(io::Error::new(ErrorKind::FileTooLarge, format!("the file is larger than {limit}")));
     }
     String::from_utf8(bytes).map_err(|error| {
-        let at = error.utf8_error().valid_up_to();
-        io::Error::new(ErrorKind::InvalidData, format!("the file is not UTF-8 text: byte {at} is invalid"))
+        let position = error.utf8_error().valid_up_to();
+        io::Error::new(ErrorKind::InvalidData, format!("the file is not UTF-8 text: byte {position} is invalid"))
     })
 }
 

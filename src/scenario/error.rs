@@ -58,7 +58,7 @@ impl fmt::Display for ScenarioError {
 
 impl std::error::Error for ScenarioError {}
 
-pub(super) type Read<T> = Result<T, ScenarioError>;
+pub(super) type ParseResult<T> = Result<T, ScenarioError>;
 
 /// The source text that is being parsed.
 #[derive(Clone, Copy, Debug)]
@@ -68,46 +68,46 @@ pub(super) struct SourceText<'a> {
     /// The text that the user wrote.
     pub text: &'a str,
     /// The number of bytes that precede `text` in the parser's input.
-    pub shift: usize,
+    pub prefix_length: usize,
 }
 
 /// Computes line numbers for spans that arrive in source order. Each byte is scanned only once, regardless of the number of spans.
 #[derive(Debug, Default)]
 pub(super) struct LineCounter {
-    at: usize,
+    position: usize,
     line: u32,
 }
 
 impl LineCounter {
     pub(super) fn next(&mut self, source: SourceText<'_>, span: &Range<usize>) -> u32 {
         let (from, _) = source.range(span);
-        let between = source.text.as_bytes().get(self.at..from);
+        let between = source.text.as_bytes().get(self.position..from);
         self.line = match between {
             Some(between) => {
                 self.line.max(1) + u32::try_from(between.iter().filter(|byte| **byte == b'\n').count()).unwrap_or(u32::MAX)
             }
             None => source.line(span),
         };
-        self.at = from;
+        self.position = from;
         self.line
     }
 }
 
 impl<'a> SourceText<'a> {
     pub(super) fn new(file: &'a str, text: &'a str) -> Self {
-        Self { file, text, shift: 0 }
+        Self { file, text, prefix_length: 0 }
     }
 
     /// Converts `span` to a range in `text` that starts and ends at character boundaries.
     fn range(self, span: &Range<usize>) -> (usize, usize) {
-        let inside = |at: usize| {
-            let mut at = at.saturating_sub(self.shift).min(self.text.len());
-            while !self.text.is_char_boundary(at) {
-                at -= 1;
+        let clamp = |position: usize| {
+            let mut position = position.saturating_sub(self.prefix_length).min(self.text.len());
+            while !self.text.is_char_boundary(position) {
+                position -= 1;
             }
-            at
+            position
         };
-        (inside(span.start), inside(span.end).max(inside(span.start)))
+        (clamp(span.start), clamp(span.end).max(clamp(span.start)))
     }
 
     pub(super) fn slice(self, span: &Range<usize>) -> &'a str {
@@ -121,7 +121,7 @@ impl<'a> SourceText<'a> {
         u32::try_from(lines).unwrap_or(u32::MAX).saturating_add(1)
     }
 
-    pub(super) fn mistake(self, span: &Range<usize>, message: impl Into<String>) -> ScenarioError {
+    pub(super) fn error(self, span: &Range<usize>, message: impl Into<String>) -> ScenarioError {
         let (from, to) = self.range(span);
         let before = self.text.get(..from).unwrap_or_default();
         let column = before.rsplit('\n').next().unwrap_or_default().chars().count();

@@ -1,13 +1,13 @@
 //! The table of faults, which gives the key, the targets and the ending of each kind of fault.
 //!
 //! The scenario parser, served clusters, the control API, the shell and the shrinker all read this table. A new fault needs a row
-//! here, a key in `format/fault_tables.rs`, a parser in `reader/faults.rs` and an example in `tui/tests/program/fault_kinds.rs`.
+//! here, a key in `format/fault_tables.rs`, a parser in `parser/faults.rs` and an example in `tui/tests/program/fault_kinds.rs`.
 
 use toml::Spanned;
 use toml::de::DeValue;
 
 use crate::format::fault_tables::FAULT;
-use crate::{AnswerSpec, Document};
+use crate::{Document, ResponseFault};
 
 macro_rules! fault_kinds {
     ($($key:literal, $syntax:ident $(($field:literal))?, $allowed:ident, $client_ids:ident, $ending:ident, $bounds:ident;)+) => {
@@ -215,7 +215,7 @@ pub fn missing_duration_key(fault: &Document) -> Option<&'static str> {
     let has_end = fault.has("heal") || Ending::KEYS.iter().any(|key| fault.has(key));
     // A fault that sets `times` ends automatically after it has affected that many calls.
     let ends_itself = match kind.key {
-        "response" => AnswerSpec::read(value.get_ref().as_str()?).ok()?.times.is_some(),
+        "response" => ResponseFault::read(value.get_ref().as_str()?).ok()?.times.is_some(),
         _ => value.get_ref().get("times").is_some(),
     };
     if ending.is_required() && !has_end && !ends_itself { ending.key() } else { None }
@@ -224,7 +224,7 @@ pub fn missing_duration_key(fault: &Document) -> Option<&'static str> {
 /// Returns the client that a response fault selects with `client=`.
 pub fn response_client(fault: &Document) -> Option<&str> {
     let (_, value) = action(fault).filter(|(kind, _)| kind.key == "response")?;
-    AnswerSpec::client_in(value.get_ref().as_str()?)
+    ResponseFault::client_filter(value.get_ref().as_str()?)
 }
 
 /// Returns the targets on each side of a fault, in document order.

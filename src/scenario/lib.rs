@@ -9,16 +9,16 @@
 //! |---|---|
 //! | `format` | Defines every key and the type of its value. The parser rejects other keys, and [`schema`] generates the JSON Schema. |
 //! | `fault_kinds` | Lists every kind of fault with its key, its targets and its ending. |
-//! | `reader` | Parses the tables in order, with one file per table. `scope` holds the names that the tables can refer to. |
-//! | `parts` | Contains the parsed data types, and derives the guarantees that the checks enforce. |
+//! | `parser` | Parses the tables in order, with one file per table. `scope` holds the names that the tables can refer to. |
+//! | `model` | Contains the parsed data types, and derives the guarantees that the checks enforce. |
 //! | `changes` | Applies `--set`, `--fault`, `--choose` and the settings in `[[rules]]`. |
 //! | `value` | Contains [`Document`], in which programs build scenarios and faults without formatting TOML. |
-//! | `code` | Contains the builder. |
+//! | `builder` | Contains the builder. |
 //!
 //! Clients always use the same Kafka release as the cluster. Mixed releases are not modeled.
 
+mod builder;
 mod changes;
-mod code;
 mod embedded;
 #[doc(hidden)]
 pub mod encoding;
@@ -26,65 +26,66 @@ mod error;
 #[doc(hidden)]
 pub mod fault_kinds;
 mod format;
-mod parts;
-mod reader;
+mod former_names;
+mod model;
+mod parser;
 mod value;
 
+#[doc(hidden)]
+pub use format::admin_commands::{ADMIN_TIMEOUT, admin_command_text, permission_text};
 #[doc(hidden)]
 pub use format::canonical::run_text;
 #[doc(hidden)]
 pub use format::limits::FAULTS_MAX;
 #[doc(hidden)]
-pub use format::orders::{ORDER_TIMEOUT, order_text, permission_text};
-#[doc(hidden)]
 pub use format::passwords::without_passwords;
+use parser::chaos::CHAOS_KINDS;
 #[doc(hidden)]
-pub use reader::amount::{time as read_time, time_text};
-use reader::chaos::CHAOS_KINDS;
+pub use parser::disk_faults::disk_fault_name;
+use parser::read::KINDS;
 #[doc(hidden)]
-pub use reader::disk_faults::disk_fault_word;
-use reader::read::KINDS;
+pub use parser::units::{format_time, time as read_time};
 
 pub use crate::encoding::utf16;
+pub use builder::scenario_builder::ScenarioBuilder;
+pub use builder::table_builders::{ConsumerBuilder, FaultBuilder, ProducerBuilder, TopicBuilder};
 pub use changes::settings::current_setting_name;
-pub use code::builder::ScenarioBuilder;
-pub use code::builder_parts::{ConsumerBuilder, FaultBuilder, ProducerBuilder, TopicBuilder};
 #[doc(hidden)]
 pub use embedded::FILES as BOOK_FILES;
-pub use embedded::{CHAOS, EXERCISES, FOUND, LESSONS, MUSEUM, USE_CASES, embedded, stories};
+pub use embedded::{CHAOS, EXERCISES, FOUND, LESSONS, MUSEUM, USE_CASES, builtin_scenarios, embedded};
 pub use error::ScenarioError;
 #[doc(hidden)]
 pub use error::ScenarioError as Mistake;
 pub use format::schema::schema;
-pub use parts::allowance::Allowance;
-pub use parts::answer_model::{AnswerHarm, AnswerSpec};
-pub use parts::fault_model::{
+pub use model::allowance::Allowance;
+pub use model::fault_model::{
     Chaos, ChaosKind, ClientAction, FaultAction, FaultSpec, FileKind, FileSpec, MessageSpec, Role, Target, Trigger, When,
 };
-pub use parts::geography::{Geography, Line, Region};
-pub use parts::guide_model::{Measure, MomentSpec, QuestionSpec, Readers};
-pub use parts::lesson_model::{FlowSpec, Layer, LessonSpec};
-pub use parts::model::{
-    ClockSpec, Cluster, Comparison, ConsumerSpec, CountSpec, DiskSpec, Expectation, Functions, Load, NetworkSpec, ProducerSpec,
-    Promise, RuleBlock, Scenario, ScenarioKind, ServerSpec, ServiceSpec, Vary,
+pub use model::geography::{ClusterLink, Geography, Region};
+pub use model::guide_model::{ConsumerSelector, GuideStepSpec, Measure, QuestionSpec};
+pub use model::lesson_model::{FlowSpec, Layer, LessonSpec};
+pub use model::releases::MixedReleases;
+#[doc(hidden)]
+pub use model::releases::ReleaseInstaller;
+pub use model::response_fault_model::{ResponseFault, ResponseFaultEffect};
+#[doc(hidden)]
+pub use model::security_model::TokenSpec;
+pub use model::security_model::{Holder, Security, SecurityFault, UserSpec, Validity};
+pub use model::strategy::{CriticalEvent, SearchStrategy, Tail};
+#[doc(hidden)]
+pub use model::trigger_match::{ActionCounter, RecordCounter};
+pub use model::types::{
+    ClockSpec, Cluster, Comparison, ConsumerSpec, CountSpec, DiskSpec, Expectation, Functions, Load, NetworkSpec,
+    ProcessingGuarantee, ProducerSpec, RuleBlock, Scenario, ScenarioKind, ServerSpec, ServiceSpec, Vary,
 };
-pub use parts::releases::MixedReleases;
+pub use parser::client_names::is_reserved;
+pub use parser::expect::CHECKS;
+pub use parser::pair::ScenarioFile;
 #[doc(hidden)]
-pub use parts::releases::ReleaseInstaller;
-#[doc(hidden)]
-pub use parts::security_model::TokenSpec;
-pub use parts::security_model::{Holder, Security, SecurityFault, UserSpec, Validity};
-pub use parts::strategy::{CriticalEvent, SearchStrategy, Tail};
-#[doc(hidden)]
-pub use parts::trigger_match::{ActionCounter, RecordCounter};
-pub use reader::answers::{ANSWERED_APIS, WITH_GROUP, WITH_TOPICS};
-pub use reader::client_names::is_reserved;
-pub use reader::expect::CHECKS;
-pub use reader::pair::ScenarioFile;
-#[doc(hidden)]
-pub use reader::read::{BYTES_MAX, DURATION_MAX};
-pub use reader::security::is_user_name;
-pub use reader::swarm::LeftOut;
+pub use parser::read::{BYTES_MAX, DURATION_MAX};
+pub use parser::response_faults::{RESPONSE_FAULT_APIS, WITH_GROUP, WITH_TOPICS};
+pub use parser::security::is_user_name;
+pub use parser::swarm::Omissions;
 pub use tribunal_model::protocol::NewTopic;
 pub use value::{Document, Literal};
 
@@ -100,3 +101,12 @@ pub type DiskLaw = DiskSpec;
 #[doc(hidden)]
 #[deprecated(note = "renamed to `NetworkSpec`")]
 pub type NetworkLaw = NetworkSpec;
+
+// These former names remain available for existing programs.
+#[doc(hidden)]
+pub use self::{
+    ADMIN_TIMEOUT as ORDER_TIMEOUT, ClusterLink as Line, ConsumerSelector as Readers, GuideStepSpec as MomentSpec,
+    Omissions as LeftOut, ProcessingGuarantee as Promise, RESPONSE_FAULT_APIS as ANSWERED_APIS, ResponseFault as AnswerSpec,
+    ResponseFaultEffect as AnswerHarm, admin_command_text as order_text, builtin_scenarios as stories,
+    disk_fault_name as disk_fault_word, format_time as time_text,
+};

@@ -12,12 +12,12 @@ use std::ops::Range;
 use toml::Spanned;
 use toml::de::{DeArray, DeInteger, DeString, DeTable, DeValue};
 
-use crate::error::{Read, ScenarioError, SourceText};
+use crate::error::{ParseResult, ScenarioError, SourceText};
 use crate::format::canonical::normalized;
-use crate::format::document::{descendants, parse, syntax};
-use crate::parts::model::Scenario;
-use crate::reader::amount::time_text;
-use crate::reader::read::read_document;
+use crate::format::document::{descendants, parse, syntax_error};
+use crate::model::types::Scenario;
+use crate::parser::read::read_document;
+use crate::parser::units::format_time;
 use tribunal_model::time::Duration;
 
 /// A TOML table whose keys keep their order, such as a scenario or one of its faults.
@@ -55,7 +55,7 @@ impl Eq for Document {}
 
 impl Document {
     /// Returns a document with one key.
-    pub fn of(key: &str, value: impl Into<Literal>) -> Self {
+    pub fn from_entry(key: &str, value: impl Into<Literal>) -> Self {
         Self::default().with(key, value)
     }
 
@@ -68,7 +68,7 @@ impl Document {
 
     /// Prints a table in the layout of the `toml` crate, and locates its values in the result.
     #[doc(hidden)]
-    pub fn from_table(table: &toml::Table) -> Read<Self> {
+    pub fn from_table(table: &toml::Table) -> ParseResult<Self> {
         Self::parse(&table.to_string(), "scenario").map_err(ScenarioError::in_generated_text)
     }
 
@@ -86,7 +86,7 @@ impl Document {
     /// is written with dotted keys.
     pub fn with(self, key: &str, value: impl Into<Literal>) -> Self {
         assert!(!self.has_header(), "a key cannot follow a table header");
-        let is_bare = !key.is_empty() && key.chars().all(|letter| letter.is_ascii_alphanumeric() || matches!(letter, '-' | '_'));
+        let is_bare = !key.is_empty() && key.chars().all(|ch| ch.is_ascii_alphanumeric() || matches!(ch, '-' | '_'));
         self.with_spelling(key, &if is_bare { key.to_owned() } else { quoted(key) }, value.into())
     }
 
@@ -98,27 +98,28 @@ impl Document {
     /// Sets `config` to Kafka configuration keys, unless there are none. If a key is repeated, its last value wins.
     #[doc(hidden)]
     pub fn with_config(self, pairs: &[(String, String)]) -> Self {
-        let config = pairs.iter().fold(Self::default(), |all, (key, value)| all.with_spelling(key, &quoted(key), value.into()));
+        let config =
+            pairs.iter().fold(Self::default(), |document, (key, value)| document.with_spelling(key, &quoted(key), value.into()));
         self.with_some("config", (!pairs.is_empty()).then_some(config))
     }
 
     fn with_spelling(mut self, key: &str, spelling: &str, value: Literal) -> Self {
         if let Some(old) = self.root.get(key) {
-            let is_inline = self.text.get(old.span()).is_some_and(|written| written.starts_with('{'));
+            let is_inline = self.text.get(old.span()).is_some_and(|raw_text| raw_text.starts_with('{'));
             assert!(is_inline || !old.get_ref().is_table(), "a table with dotted keys cannot be replaced");
             self.replace(old.span(), &value);
             return self;
         }
         let text = format!("{spelling} = {}\n", value.text);
         let (start, name) = (spelling.len() + 3, Spanned::new(0..spelling.len(), Cow::Owned(key.to_owned())));
-        let root = DeTable::from_iter([(name, value.placed(start))]);
-        self.and(Self { text, root })
+        let root = DeTable::from_iter([(name, value.spanned_at(start))]);
+        self.concat(Self { text, root })
     }
 
     /// Appends another document. The caller must ensure that the two documents have no top-level key in common, and that only
     /// table headers follow a table header.
     #[doc(hidden)]
-    pub fn and(mut self, other: Self) -> Self {
+    pub fn concat(mut self, other: Self) -> Self {
         self.end_line();
         self.root.extend(Splice::shift(self.text.len()).table(other.root));
         self.text += &other.text;
@@ -136,7 +137,7 @@ impl Document {
     #[doc(hidden)]
     pub fn push(&mut self, list: &str, table: Self) {
         if let Some(old) = self.inline_list(list) {
-            let items = old.get_ref().as_array().into_iter().flatten().map(|item| Literal::written(&self.text, item));
+            let items = old.get_ref().as_array().into_iter().flatten().map(|item| Literal::from_source(&self.text, item));
             let items: Vec<Literal> = items.chain([table.into()]).collect();
             return self.replace(old.span(), &items.into());
         }
@@ -188,7 +189,7 @@ impl Document {
     pub(super) fn without(&self, keys: &[&str]) -> Self {
         let mut kept: Vec<_> = self.root.iter().filter(|(key, _)| !keys.contains(&key.get_ref().as_ref())).collect();
         kept.sort_by_key(|(key, _)| key.span().start);
-        kept.into_iter().fold(Self::default(), |all, (key, value)| all.with(key.get_ref(), Literal::written(&self.text, value)))
+        kept.into_iter().fold(Self::default(), |all, (key, value)| all.with(key.get_ref(), Literal::from_source(&self.text, value)))
     }
 
     /// Returns whether the document has a top-level key.
@@ -217,7 +218,7 @@ impl Document {
 
     fn is_header(&self, value: &Spanned<DeValue<'_>>) -> bool {
         let table = value.get_ref().as_array().and_then(|tables| tables.first()).unwrap_or(value);
-        table.get_ref().is_table() && self.text.get(table.span()).is_some_and(|written| written.starts_with('['))
+        table.get_ref().is_table() && self.text.get(table.span()).is_some_and(|raw_text| raw_text.starts_with('['))
     }
 
     /// Returns the document as TOML.
@@ -236,11 +237,11 @@ impl Document {
     /// Returns the values in the form that the scenario reader takes.
     pub(super) fn values(&self) -> DeTable<'_> {
         fn restore<'a>(value: &mut Spanned<DeValue<'a>>, text: &'a str) {
-            let written = text.get(value.span()).unwrap_or_default();
+            let raw_text = text.get(value.span()).unwrap_or_default();
             match value.get_mut() {
                 DeValue::Array(items) => items.iter_mut().for_each(|item| restore(item, text)),
                 DeValue::Table(table) => table.iter_mut().for_each(|(_, item)| restore(item, text)),
-                number @ DeValue::Integer(_) => *number = DeValue::parse(written).expect("the number was valid").into_inner(),
+                number @ DeValue::Integer(_) => *number = DeValue::parse(raw_text).expect("the number was valid").into_inner(),
                 _ => {}
             }
         }
@@ -251,7 +252,7 @@ impl Document {
 
     /// Reads a document that a program generated. An error quotes the offending key instead of giving a line number.
     #[doc(hidden)]
-    pub fn read_generated(&self, file: &str) -> Read<Scenario> {
+    pub fn read_generated(&self, file: &str) -> ParseResult<Scenario> {
         read_document(self, file, &[]).map_err(ScenarioError::in_generated_text)
     }
 }
@@ -259,8 +260,8 @@ impl Document {
 impl Literal {
     /// Parses one TOML value that a user wrote, such as `12.5`. `name` identifies the text in a syntax error.
     pub fn parse(text: &str, name: &str) -> Result<Self, ScenarioError> {
-        let value = DeValue::parse(text).map_err(|error| syntax(SourceText::new(name, text), &error))?;
-        Ok(Self::written(text, &value))
+        let value = DeValue::parse(text).map_err(|error| syntax_error(SourceText::new(name, text), &error))?;
+        Ok(Self::from_source(text, &value))
     }
 
     /// Returns a number with the given notation.
@@ -276,17 +277,17 @@ impl Literal {
     }
 
     /// Copies a value from the document with the given text.
-    pub(super) fn written(text: &str, value: &Spanned<DeValue<'_>>) -> Self {
-        let written = text.get(value.span()).unwrap_or_default();
+    pub(super) fn from_source(text: &str, value: &Spanned<DeValue<'_>>) -> Self {
+        let raw_text = text.get(value.span()).unwrap_or_default();
         match value.get_ref() {
             // A table that is written with dotted keys or a header has no contiguous text.
-            DeValue::Table(table) if !written.starts_with('{') => Self::inline(text, table),
+            DeValue::Table(table) if !raw_text.starts_with('{') => Self::inline(text, table),
             DeValue::Array(tables) if tables.first().is_some_and(|first| first.span().start <= value.span().start) => {
-                tables.iter().map(|table| Self::written(text, table)).collect::<Vec<_>>().into()
+                tables.iter().map(|table| Self::from_source(text, table)).collect::<Vec<_>>().into()
             }
             other => {
                 let to_start = Splice { old: 0..value.span().start, length: 0, new: None };
-                Self { text: written.to_owned(), value: to_start.value(other.clone()) }
+                Self { text: raw_text.to_owned(), value: to_start.value(other.clone()) }
             }
         }
     }
@@ -296,12 +297,12 @@ impl Literal {
         entries.sort_by_key(|(key, _)| key.span().start);
         let (mut text, mut inline) = (String::from("{ "), DeTable::new());
         for (key, value) in entries {
-            let (spelling, value) = (source.get(key.span()).unwrap_or_default(), Self::written(source, value));
+            let (spelling, value) = (source.get(key.span()).unwrap_or_default(), Self::from_source(source, value));
             text += if inline.is_empty() { "" } else { ", " };
             let name = Spanned::new(text.len()..text.len() + spelling.len(), Cow::Owned(key.get_ref().to_string()));
             text += &format!("{spelling} = {}", value.text);
             let start = name.span().end + 3;
-            inline.insert(name, value.placed(start));
+            inline.insert(name, value.spanned_at(start));
         }
         Self { text: text + " }", value: DeValue::Table(inline) }
     }
@@ -312,13 +313,13 @@ impl Literal {
             text += if index == 0 { "" } else { comma };
             let start = text.len();
             text += &item.text;
-            item.placed(start)
+            item.spanned_at(start)
         });
         Self { value: DeValue::Array(values.collect()), text: text + close }
     }
 
     /// Returns the value with the locations that it has if its text begins at `start`.
-    fn placed(self, start: usize) -> Spanned<DeValue<'static>> {
+    fn spanned_at(self, start: usize) -> Spanned<DeValue<'static>> {
         Spanned::new(start..start + self.text.len(), Splice::shift(start).value(self.value))
     }
 }
@@ -348,8 +349,8 @@ macro_rules! literal_from {
 literal_from! {
     String, &String => |text| text.as_str().into();
     i32, i64, u32, usize => |number| Self::number(number);
-    bool => |truth| Self { text: truth.to_string(), value: DeValue::Boolean(truth) };
-    Duration => |time| time_text(time).into();
+    bool => |boolean| Self { text: boolean.to_string(), value: DeValue::Boolean(boolean) };
+    Duration => |time| format_time(time).into();
     Document => |table| Self::inline(&table.text, &table.root);
 }
 
@@ -367,8 +368,8 @@ impl Splice<'_> {
     }
 
     fn span(&self, span: Range<usize>) -> Range<usize> {
-        let moved = |at: usize| if at < self.old.end { at } else { at - self.old.len() + self.length };
-        moved(span.start)..moved(span.end)
+        let adjust = |position: usize| if position < self.old.end { position } else { position - self.old.len() + self.length };
+        adjust(span.start)..adjust(span.end)
     }
 
     fn table(&self, table: DeTable<'_>) -> DeTable<'static> {
@@ -378,7 +379,7 @@ impl Splice<'_> {
 
     fn spanned(&self, value: Spanned<DeValue<'_>>) -> Spanned<DeValue<'static>> {
         match self.new {
-            Some(new) if value.span() == self.old => new.clone().placed(self.old.start),
+            Some(new) if value.span() == self.old => new.clone().spanned_at(self.old.start),
             _ => Spanned::new(self.span(value.span()), self.value(value.into_inner())),
         }
     }
@@ -388,7 +389,7 @@ impl Splice<'_> {
             DeValue::Array(items) => DeValue::Array(items.into_iter().map(|item| self.spanned(item)).collect()),
             DeValue::Table(table) => DeValue::Table(self.table(table)),
             DeValue::String(text) => DeValue::String(Cow::Owned(text.into_owned())),
-            DeValue::Boolean(truth) => DeValue::Boolean(truth),
+            DeValue::Boolean(boolean) => DeValue::Boolean(boolean),
             // The `toml` crate cannot detach a number from its text. `Document::values` restores the placeholder.
             DeValue::Integer(_) | DeValue::Float(_) | DeValue::Datetime(_) => DeValue::Integer(DeInteger::default()),
         }
@@ -397,12 +398,12 @@ impl Splice<'_> {
 
 fn quoted(text: &str) -> String {
     let mut quoted = String::from("\"");
-    for letter in text.chars() {
-        match letter {
-            '"' | '\\' => quoted.extend(['\\', letter]),
+    for ch in text.chars() {
+        match ch {
+            '"' | '\\' => quoted.extend(['\\', ch]),
             // TOML strings cannot contain unescaped control characters other than tab.
-            _ if letter.is_control() => quoted += &format!("\\U{:08X}", u32::from(letter)),
-            _ => quoted.push(letter),
+            _ if ch.is_control() => quoted += &format!("\\U{:08X}", u32::from(ch)),
+            _ => quoted.push(ch),
         }
     }
     quoted + "\""

@@ -8,7 +8,7 @@ use crate::context::{ClientReply, ServiceReply};
 use crate::time::Duration;
 
 /// The bit that is set in the number of each call whose reply goes to a mailbox. [`ServiceReply::NOTICE`] has this bit too.
-const POSTED: u32 = 1 << 31;
+const POSTED_BIT: u32 = 1 << 31;
 /// The number of the host's call that waits for a shutdown request.
 pub(super) const SHUTDOWN: u32 = u32::MAX - 1;
 /// The shortest and the longest time that a wait with a timeout of zero takes. The time doubles with each such wait until the service
@@ -19,16 +19,16 @@ pub(super) type Listener = Arc<dyn Fn() + Send + Sync>;
 
 /// The event that ends a blocking call before its timeout.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Awaited {
+pub(super) enum WaitCondition {
     /// The reply to the call with this number.
     Reply(u32),
     /// An entry in a client's mailbox, which has received `seen` entries so far.
-    Mail { client: u8, seen: u64 },
+    MailboxEntry { client: u8, seen: u64 },
     /// Only the timeout ends the call.
-    Time,
+    Timeout,
 }
 
-impl Awaited {
+impl WaitCondition {
     /// Returns whether listeners run during the wait. They do not run during a request such as a commit, because its caller may hold
     /// a lock that a callback needs.
     pub(super) fn runs_listeners(self) -> bool {
@@ -43,7 +43,7 @@ pub(super) struct Calls {
     /// The mailbox of each client.
     mailboxes: Vec<Mailbox>,
     /// The clients whose listeners are due.
-    unheard: VecDeque<u8>,
+    pending_listeners: VecDeque<u8>,
     busy_wait: Duration,
 }
 
@@ -79,7 +79,7 @@ impl Calls {
             self.busy_wait = Duration::ZERO;
         }
         self.last += 1;
-        self.last | POSTED
+        self.last | POSTED_BIT
     }
 
     pub(super) fn forget(&mut self, number: u32) {
@@ -93,8 +93,8 @@ impl Calls {
     }
 
     /// Stores a reply. Returns `None` if nothing waits for the reply, and otherwise the waker of the task that waits for it, if any.
-    pub(super) fn put(&mut self, ServiceReply { client, number, reply }: ServiceReply) -> Option<Option<Waker>> {
-        if number & POSTED == 0 {
+    pub(super) fn store_reply(&mut self, ServiceReply { client, number, reply }: ServiceReply) -> Option<Option<Waker>> {
+        if number & POSTED_BIT == 0 {
             let call = self.waiting.get_mut(&number)?;
             call.reply = Some(reply);
             return Some(call.waker.take());
@@ -103,8 +103,8 @@ impl Calls {
         mailbox.entries.push_back((number, reply));
         mailbox.received += 1;
         self.busy_wait = Duration::ZERO;
-        if mailbox.listener.is_some() && !self.unheard.contains(&client) {
-            self.unheard.push_back(client);
+        if mailbox.listener.is_some() && !self.pending_listeners.contains(&client) {
+            self.pending_listeners.push_back(client);
         }
         Some(None)
     }
@@ -115,7 +115,7 @@ impl Calls {
         Some(reply)
     }
 
-    pub(super) fn take_mail(&mut self, client: u8) -> Option<(u32, ClientReply)> {
+    pub(super) fn pop_mailbox(&mut self, client: u8) -> Option<(u32, ClientReply)> {
         self.mailboxes.get_mut(usize::from(client))?.entries.pop_front()
     }
 
@@ -127,25 +127,25 @@ impl Calls {
 
     /// Returns the next listener whose mailbox has received entries since the listener was last called.
     pub(super) fn next_listener(&mut self) -> Option<Listener> {
-        let client = self.unheard.pop_front()?;
+        let client = self.pending_listeners.pop_front()?;
         self.mailboxes.get(usize::from(client))?.listener.clone()
     }
 
     /// Returns the event that occurs when a client's mailbox receives its next entry.
-    pub(super) fn next_mail(&self, client: u8) -> Awaited {
-        Awaited::Mail { client, seen: self.mailboxes.get(usize::from(client)).map_or(0, |mailbox| mailbox.received) }
+    pub(super) fn next_entry_condition(&self, client: u8) -> WaitCondition {
+        WaitCondition::MailboxEntry { client, seen: self.mailboxes.get(usize::from(client)).map_or(0, |mailbox| mailbox.received) }
     }
 
-    pub(super) fn has_occurred(&self, awaited: Awaited) -> bool {
-        match awaited {
-            Awaited::Reply(number) => self.waiting.get(&number).is_some_and(|call| call.reply.is_some()),
-            Awaited::Mail { client, .. } => self.next_mail(client) != awaited,
-            Awaited::Time => false,
+    pub(super) fn has_occurred(&self, condition: WaitCondition) -> bool {
+        match condition {
+            WaitCondition::Reply(number) => self.waiting.get(&number).is_some_and(|call| call.reply.is_some()),
+            WaitCondition::MailboxEntry { client, .. } => self.next_entry_condition(client) != condition,
+            WaitCondition::Timeout => false,
         }
     }
 
     /// Replaces a timeout of zero with the time that one iteration of a busy loop takes.
-    pub(super) fn at_least_busy_wait(&mut self, timeout: Duration) -> Duration {
+    pub(super) fn nonzero_timeout(&mut self, timeout: Duration) -> Duration {
         if timeout > Duration::ZERO {
             return timeout;
         }

@@ -12,8 +12,8 @@ use std::pin::Pin;
 use std::sync::{Arc, Weak};
 use std::task::{Context, Poll};
 
-use super::calls::Awaited;
-use super::shared::{Here, Shared};
+use super::calls::WaitCondition;
+use super::shared::{Shared, ThreadContext};
 use crate::config::{ConsumerConfig, ProducerConfig};
 use crate::context::{ClientCall, ClientReply, ServiceCall};
 use crate::ids::Incarnation;
@@ -63,18 +63,18 @@ impl KafkaClient {
     }
 
     fn open(call: ClientCall) -> Option<Self> {
-        let here = Here::get()?;
-        let number = here.running.calls().add_client();
+        let context = ThreadContext::get()?;
+        let number = context.instance.calls().add_client();
         let client = Self::with_number(number)?;
-        client.tell(call);
+        client.call_one_way(call);
         Some(client)
     }
 
     /// Returns the current service's client with the given [`KafkaClient::number`]. Returns `None` if called outside a service.
     #[must_use]
     pub fn with_number(number: u8) -> Option<Self> {
-        let running = Here::get()?.running;
-        Some(Self { run: Arc::downgrade(&running.shared), service: running.service, incarnation: running.incarnation, number })
+        let instance = ThreadContext::get()?.instance;
+        Some(Self { run: Arc::downgrade(&instance.shared), service: instance.service, incarnation: instance.incarnation, number })
     }
 
     /// Returns the client's index among the clients of its service incarnation.
@@ -92,24 +92,24 @@ impl KafkaClient {
     }
 
     /// Returns the context of this thread, if it belongs to the incarnation that owns this client.
-    fn own_thread(&self) -> Option<Here> {
-        Here::get().filter(|Here { running, .. }| {
-            Arc::as_ptr(&running.shared) == self.run.as_ptr()
-                && (running.service, running.incarnation) == (self.service, self.incarnation)
+    fn owner_context(&self) -> Option<ThreadContext> {
+        ThreadContext::get().filter(|ThreadContext { instance, .. }| {
+            Arc::as_ptr(&instance.shared) == self.run.as_ptr()
+                && (instance.service, instance.incarnation) == (self.service, self.incarnation)
         })
     }
 
     /// Returns the context of this thread, or `None` if the incarnation that owns this client has ended. A call from any other
     /// thread fails the run, even if the service ignores that thread's panic.
-    fn here(&self) -> Option<Here> {
-        let here = self.own_thread();
-        if here.is_none() && self.is_alive() {
+    fn context(&self) -> Option<ThreadContext> {
+        let context = self.owner_context();
+        if context.is_none() && self.is_alive() {
             let run = self.run.upgrade()?;
-            run.services.get(self.service)?.note_panic(WRONG_THREAD);
+            run.services.get(self.service)?.record_panic(WRONG_THREAD);
             // A destructor may call the client while its thread unwinds, and a second panic would abort the test process.
             assert!(std::thread::panicking(), "{WRONG_THREAD}");
         }
-        here.filter(|here| here.running.is_alive())
+        context.filter(|context| context.instance.is_alive())
     }
 
     /// Sends a call to the client. The call is sent immediately, even if the reply is never awaited.
@@ -119,46 +119,46 @@ impl KafkaClient {
     /// This method and all others that reach the client panic if they are called outside the service's tasks and `spawn_blocking`
     /// closures, because the simulator cannot suspend and resume other threads.
     pub fn call(&self, call: ClientCall) -> Reply {
-        let number = self.here().map(|here| {
-            let number = here.running.calls().add_call();
-            self.send(&here, number, call);
+        let number = self.context().map(|context| {
+            let number = context.instance.calls().add_call();
+            self.send(&context, number, call);
             number
         });
         Reply { client: self.clone(), number }
     }
 
     /// Sends a call to the client and discards the reply.
-    pub fn tell(&self, call: ClientCall) {
-        if let Some(here) = self.here() {
+    pub fn call_one_way(&self, call: ClientCall) {
+        if let Some(context) = self.context() {
             // Call numbers start at 1, so the host finds no waiting call for this reply and discards it.
-            self.send(&here, 0, call);
+            self.send(&context, 0, call);
         }
     }
 
     /// Sends a call whose reply goes to the client's mailbox. Returns the number that identifies the reply.
     pub fn post(&self, call: ClientCall) -> u32 {
-        let Some(here) = self.here() else { return 0 };
-        let number = here.running.calls().add_posted_call(matches!(call, ClientCall::Send { .. }));
-        self.send(&here, number, call);
+        let Some(context) = self.context() else { return 0 };
+        let number = context.instance.calls().add_posted_call(matches!(call, ClientCall::Send { .. }));
+        self.send(&context, number, call);
         number
     }
 
-    fn send(&self, here: &Here, number: u32, call: ClientCall) {
+    fn send(&self, context: &ThreadContext, number: u32, call: ClientCall) {
         let call = ServiceCall { client: self.number, number, call };
-        here.running.with_world(|world, process| world.call(process, call));
+        context.instance.with_world(|world, process| world.call(process, call));
     }
 
     /// Removes and returns the oldest entry in the mailbox, with the number of its call.
     #[must_use]
-    pub fn take_mail(&self) -> Option<(u32, ClientReply)> {
-        self.here()?.running.calls().take_mail(self.number)
+    pub fn pop_mailbox(&self) -> Option<(u32, ClientReply)> {
+        self.context()?.instance.calls().pop_mailbox(self.number)
     }
 
     /// Sets a function that is called after the mailbox has received entries. The function takes the place of a client's background
-    /// thread, so it also runs while the service is blocked in [`KafkaClient::wait_for_mail`] or [`sleep`](super::sleep).
+    /// thread, so it also runs while the service is blocked in [`KafkaClient::wait_for_mailbox`] or [`sleep`](super::sleep).
     pub fn set_listener(&self, listener: impl Fn() + Send + Sync + 'static) {
-        if let Some(here) = self.here() {
-            here.running.calls().set_listener(self.number, Arc::new(listener));
+        if let Some(context) = self.context() {
+            context.instance.calls().set_listener(self.number, Arc::new(listener));
         }
     }
 
@@ -166,44 +166,44 @@ impl KafkaClient {
     /// so that a loop of such calls makes progress.
     ///
     /// If the process crashes or the run ends during the wait, the calling task is terminated.
-    pub fn wait_for_mail(&self, timeout: Option<Duration>) {
+    pub fn wait_for_mailbox(&self, timeout: Option<Duration>) {
         // After a crash, the call must still reach `block`, which terminates the task. Otherwise, a polling loop would never end.
-        let Some(here) = self.here().or_else(|| self.own_thread()) else { return };
-        let mut calls = here.running.calls();
-        let (awaited, timeout) = (calls.next_mail(self.number), timeout.map(|timeout| calls.at_least_busy_wait(timeout)));
+        let Some(context) = self.context().or_else(|| self.owner_context()) else { return };
+        let mut calls = context.instance.calls();
+        let (condition, timeout) = (calls.next_entry_condition(self.number), timeout.map(|timeout| calls.nonzero_timeout(timeout)));
         drop(calls);
-        here.block(awaited, timeout);
+        context.block(condition, timeout);
     }
 }
 
 /// Returns the current service's wall-clock time in milliseconds, or `None` if called outside a service.
 #[must_use]
 pub fn wall_clock() -> Option<Timestamp> {
-    Some(Here::get()?.running.with_world(|world, process| world.clocks(process).1))
+    Some(ThreadContext::get()?.instance.with_world(|world, process| world.clocks(process).1))
 }
 
 /// Returns the current service's monotonic time, or `None` if called outside a service.
 #[must_use]
 pub fn monotonic_clock() -> Option<Instant> {
-    Some(Here::get()?.running.with_world(|world, process| world.clocks(process).0))
+    Some(ThreadContext::get()?.instance.with_world(|world, process| world.clocks(process).0))
 }
 
 /// Returns the addresses of all brokers in the current service's cluster, or `None` if called outside a service.
 #[must_use]
 pub fn bootstrap_servers() -> Option<String> {
-    Some(Here::get()?.running.shared.bootstrap_servers.clone())
+    Some(ThreadContext::get()?.instance.shared.bootstrap_servers.clone())
 }
 
 /// Calls `inspect` with a running broker, for the parts of a request that the simulated protocol does not carry, such as
 /// `validateOnly`. Returns `None` if no broker is running or if called outside a service.
 pub fn with_broker<T>(inspect: impl FnOnce(&Node) -> Option<T>) -> Option<T> {
-    Here::get()?.running.with_world(|world, _| inspect(world.running_nodes().find(|node| node.broker().is_some())?))
+    ThreadContext::get()?.instance.with_world(|world, _| inspect(world.running_nodes().find(|node| node.broker().is_some())?))
 }
 
-/// Adds a warning about the current service to the run's verdict. The service's name is placed before `predicate`.
-pub fn warn(predicate: &str) {
-    if let Some(Here { running, .. }) = Here::get() {
-        running.shared.warn(format!("`{}` {predicate}", running.service().name));
+/// Adds a warning about the current service to the run's verdict. The service's name is placed before `message`.
+pub fn warn(message: &str) {
+    if let Some(ThreadContext { instance, .. }) = ThreadContext::get() {
+        instance.shared.warn(format!("`{}` {message}", instance.service().name));
     }
 }
 
@@ -219,7 +219,7 @@ pub struct Reply {
 impl Reply {
     /// Takes the reply if it has arrived.
     pub fn try_take(&mut self) -> Option<ClientReply> {
-        let reply = self.client.here()?.running.calls().take(self.number?);
+        let reply = self.client.context()?.instance.calls().take(self.number?);
         if reply.is_some() {
             self.number = None;
         }
@@ -230,10 +230,10 @@ impl Reply {
     ///
     /// If the process crashes or the run ends during the wait, the calling task is terminated.
     pub fn wait(&mut self, timeout: Option<Duration>) -> Option<ClientReply> {
-        let here = self.client.here().or_else(|| self.client.own_thread())?;
+        let context = self.client.context().or_else(|| self.client.owner_context())?;
         // A call that has no number was made after a crash, or its reply has already been taken.
-        if self.number.is_some() || !here.running.is_alive() {
-            here.block(Awaited::Reply(self.number.unwrap_or(0)), timeout);
+        if self.number.is_some() || !context.instance.is_alive() {
+            context.block(WaitCondition::Reply(self.number.unwrap_or(0)), timeout);
         }
         self.try_take()
     }
@@ -246,8 +246,8 @@ impl Future for Reply {
         if let Some(reply) = self.try_take() {
             return Poll::Ready(reply);
         }
-        if let (Some(here), Some(number)) = (self.client.here(), self.number) {
-            here.running.calls().set_waker(number, task.waker());
+        if let (Some(context), Some(number)) = (self.client.context(), self.number) {
+            context.instance.calls().set_waker(number, task.waker());
         }
         Poll::Pending
     }
@@ -255,8 +255,10 @@ impl Future for Reply {
 
 impl Drop for Reply {
     fn drop(&mut self) {
-        if let (Some(number), Some(here)) = (self.number, self.client.own_thread().filter(|here| here.running.is_alive())) {
-            here.running.calls().forget(number);
+        if let (Some(number), Some(context)) =
+            (self.number, self.client.owner_context().filter(|context| context.instance.is_alive()))
+        {
+            context.instance.calls().forget(number);
         }
     }
 }

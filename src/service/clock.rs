@@ -26,7 +26,7 @@ mod simulated {
     pub struct SystemClock(Arc<Runtime>);
 
     /// A guard that keeps its thread inside a madsim runtime.
-    pub struct Attached(Coroutine<(), (), ()>);
+    pub struct AttachGuard(Coroutine<(), (), ()>);
 
     impl SystemClock {
         pub fn new(seed: u64) -> Self {
@@ -49,21 +49,21 @@ mod simulated {
             let clock = self.clone();
             let mut coroutine = Coroutine::new(move |yielder: &Yielder<(), ()>, ()| clock.enter(|| yielder.suspend(())));
             coroutine.resume(());
-            Attached(coroutine)
+            AttachGuard(coroutine)
         }
 
         /// Advances the current thread's system clock to `wall`. The clock never moves backward.
         #[allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "services read this clock")]
         pub fn set_current(wall: Timestamp) {
             let wall = std::time::Duration::from_millis(u64::try_from(wall.0).unwrap_or(0));
-            let shown = std::time::SystemTime::now().duration_since(std::time::SystemTime::UNIX_EPOCH).unwrap_or_default();
-            if let Some(behind) = wall.checked_sub(shown).filter(|behind| !behind.is_zero()) {
-                madsim::time::advance(behind);
+            let system_time = std::time::SystemTime::now().duration_since(std::time::SystemTime::UNIX_EPOCH).unwrap_or_default();
+            if let Some(lag) = wall.checked_sub(system_time).filter(|lag| !lag.is_zero()) {
+                madsim::time::advance(lag);
             }
         }
     }
 
-    impl Drop for Attached {
+    impl Drop for AttachGuard {
         fn drop(&mut self) {
             self.0.resume(());
         }

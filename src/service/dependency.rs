@@ -10,10 +10,10 @@ use std::ops::ControlFlow;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Arc, Mutex};
 
-use super::program::text_of;
-use super::shared::{Here, Running, locked, terminate_task};
-use super::{Ending, StoredRecord};
-use crate::check::account::applications::Applications;
+use super::program::panic_message;
+use super::shared::{ServiceInstance, ThreadContext, locked, terminate_task};
+use super::{ServiceReturn, StoredRecord};
+use crate::check::client_summary::applications::Applications;
 use crate::ids::{Incarnation, ProcessId};
 use crate::scenario::Scenario;
 use crate::time::Duration;
@@ -22,9 +22,9 @@ use crate::trial::verdict::{FailureKind, FailureReason, Verdict};
 /// The time that a request or a response travels if no fault delays it.
 const LATENCY: Duration = Duration::from_millis(1);
 /// The time after which a lost message is resent, which is the minimum retransmission timeout of TCP on Linux.
-const RETRANSMISSION: Duration = Duration::from_millis(200);
+const RETRANSMISSION_TIMEOUT: Duration = Duration::from_millis(200);
 /// The name of the check that reports a wrong state.
-const STATE: &str = "state";
+const STATE_CHECK: &str = "state";
 
 /// A `Mutex<T>` with the state of a dependency.
 type DependencyState = Arc<dyn Any + Send + Sync>;
@@ -126,44 +126,44 @@ impl<T> Dependency<T> {
 }
 
 impl<T, F: FnOnce(&mut T) -> R, R> Request<'_, T, F, R> {
-    fn execute(&self, execute: F, running: &Running) -> R {
-        running.with_world(|world, _| world.note_dependency_call(self.dependency.process, &running.service().name));
+    fn execute(&self, execute: F, instance: &ServiceInstance) -> R {
+        instance.with_world(|world, _| world.record_dependency_call(self.dependency.process, &instance.service().name));
         execute(&mut locked(&self.dependency.state))
     }
 
     /// Performs the next step of the request. Returns the result, or the time to wait before the following step.
     fn advance(&mut self) -> ControlFlow<Result<R, DependencyError>, Duration> {
         let (stage, process) = (self.stage.take().expect("the request has not completed"), self.dependency.process);
-        let running = Here::get().map(|here| here.running).filter(Running::is_alive);
-        let Some(running) = running else {
-            assert!(Here::get().is_some(), "a dependency must be called by a simulated service");
+        let instance = ThreadContext::get().map(|context| context.instance).filter(ServiceInstance::is_alive);
+        let Some(instance) = instance else {
+            assert!(ThreadContext::get().is_some(), "a dependency must be called by a simulated service");
             terminate_task();
             return ControlFlow::Break(Err(DependencyError::ConnectionLost));
         };
-        let (incarnation, is_paused) = running.with_world(|world, _| (world.life(process), world.is_paused(process)));
+        let (incarnation, is_paused) = instance.with_world(|world, _| (world.incarnation(process), world.is_paused(process)));
         // A restart breaks the connection too, so the request compares incarnations instead of checking that the dependency is up.
         match (self.connected_to, incarnation) {
             (None, None) => return ControlFlow::Break(Err(DependencyError::Refused)),
             (Some(_), _) if self.connected_to != incarnation => return ControlFlow::Break(Err(DependencyError::ConnectionLost)),
             _ => {}
         }
-        let carry = |is_request: bool| {
-            running.with_world(|world, service| {
+        let transmit = |is_request: bool| {
+            instance.with_world(|world, service| {
                 let (from, to) = if is_request { (service, process) } else { (process, service) };
-                world.carry_to_dependency(from, to).map(|delay| delay.plus(LATENCY))
+                world.dependency_delay(from, to).map(|delay| delay.plus(LATENCY))
             })
         };
-        let respond = |result| match carry(false) {
+        let respond = |result| match transmit(false) {
             Some(time) => (RequestStage::Returned(result), time),
-            None => (RequestStage::Responding(result), RETRANSMISSION),
+            None => (RequestStage::Responding(result), RETRANSMISSION_TIMEOUT),
         };
         let (stage, wait) = match stage {
-            RequestStage::Sending(execute) => match carry(true) {
+            RequestStage::Sending(execute) => match transmit(true) {
                 Some(time) => (RequestStage::Arrived(execute), time),
-                None => (RequestStage::Sending(execute), RETRANSMISSION),
+                None => (RequestStage::Sending(execute), RETRANSMISSION_TIMEOUT),
             },
             RequestStage::Arrived(execute) if is_paused => (RequestStage::Arrived(execute), LATENCY),
-            RequestStage::Arrived(execute) => respond(self.execute(execute, &running)),
+            RequestStage::Arrived(execute) => respond(self.execute(execute, &instance)),
             RequestStage::Responding(result) => respond(result),
             RequestStage::Returned(result) => return ControlFlow::Break(Ok(result)),
         };
@@ -176,11 +176,13 @@ impl<T, F: FnOnce(&mut T) -> R, R> Drop for Request<'_, T, F, R> {
     /// Executes a request that has been sent, because a timeout does not withdraw it. The request's closure may borrow from its
     /// caller, so it cannot wait for the time at which the dependency would have reached it.
     fn drop(&mut self) {
-        let running = Here::get().map(|here| here.running).filter(|running| running.is_alive() && !std::thread::panicking());
-        if let (Some(RequestStage::Arrived(execute)), Some(running)) = (self.stage.take(), running)
-            && running.with_world(|world, _| world.life(self.dependency.process)) == self.connected_to
+        let instance = ThreadContext::get()
+            .map(|context| context.instance)
+            .filter(|instance| instance.is_alive() && !std::thread::panicking());
+        if let (Some(RequestStage::Arrived(execute)), Some(instance)) = (self.stage.take(), instance)
+            && instance.with_world(|world, _| world.incarnation(self.dependency.process)) == self.connected_to
         {
-            self.execute(execute, &running);
+            self.execute(execute, &instance);
         }
     }
 }
@@ -240,7 +242,7 @@ impl Definitions {
         self.0.push(DependencyDefinition { name: name.to_owned(), state_type: TypeId::of::<T>(), initial, checks: Vec::new() });
     }
 
-    pub(super) fn add_check<T: Send + 'static, R: Ending>(
+    pub(super) fn add_check<T: Send + 'static, R: ServiceReturn>(
         &mut self,
         name: &str,
         check: impl Fn(&T, &Topics<'_>) -> R + Send + Sync + 'static,
@@ -267,16 +269,18 @@ impl Definitions {
             let is_unused = |failure: &&mut FailureReason| failure.kind == FailureKind::NothingTested && failure.subject == *name;
             for failure in verdict.failures.iter_mut().filter(is_unused) {
                 let summary = format!("the dependency `{name}` executed no request, so nothing was tested");
-                *failure = FailureReason::new(failure.check, FailureKind::NothingTested, summary).about(name);
+                *failure = FailureReason::new(failure.check, FailureKind::NothingTested, summary).with_subject(name);
             }
             if checks.is_empty() {
                 verdict.not_tested.push(format!("the state of `{name}`, because the test does not call `check_state` for it"));
             }
             for check in checks {
-                let error = catch_unwind(AssertUnwindSafe(|| check(state, topics))).unwrap_or_else(|panic| Some(text_of(&*panic)));
-                let failure =
-                    |error| FailureReason::new(STATE, FailureKind::WrongState, format!("the state of `{name}` is wrong: {error}"));
-                verdict.failures.extend(error.map(|error| failure(error).about(name)));
+                let error =
+                    catch_unwind(AssertUnwindSafe(|| check(state, topics))).unwrap_or_else(|panic| Some(panic_message(&*panic)));
+                let failure = |error| {
+                    FailureReason::new(STATE_CHECK, FailureKind::WrongState, format!("the state of `{name}` is wrong: {error}"))
+                };
+                verdict.failures.extend(error.map(|error| failure(error).with_subject(name)));
             }
         }
     }

@@ -11,12 +11,12 @@ use std::rc::Rc;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, sync_channel};
 use std::sync::{Arc, Mutex};
 
-use super::calls::{Awaited, SHUTDOWN};
+use super::calls::{SHUTDOWN, WaitCondition};
 use super::clock::SystemClock;
 use super::dependency::Instances;
-use super::life::{Life, Tasks, move_clock};
-use super::program::ProgramEnd;
-use super::shared::{Gone, Here, Running, Shared, SharedService, Waiter, locked};
+use super::incarnation::{ServiceIncarnation, Tasks, advance_clock};
+use super::program::ProgramExit;
+use super::shared::{ServiceInstance, Shared, SharedService, Terminated, ThreadContext, Waiter, locked};
 use super::{Env, Service, logs, panics};
 use crate::context::{ClientCall, ClientNotice, ClientReply, Disconnection, DisconnectionCause, ServiceCall, ServiceReply};
 use crate::ids::{Incarnation, ProcessId};
@@ -27,24 +27,24 @@ use crate::sim::world::{LocatedEvent, World};
 use crate::time::{Duration, Instant};
 
 /// The time at which services start even if the scenario's topics do not exist yet. A fault can prevent topics from being created.
-const BEGIN_BY: Instant = Instant(10_000_000);
+const START_DEADLINE: Instant = Instant(10_000_000);
 /// A service counts as stuck if it does not yield for this many consecutive watchdog checks. The watchdog runs once per second.
-const PATIENCE: usize = 10;
-const LOOK_EVERY: std::time::Duration = std::time::Duration::from_secs(1);
+const STUCK_CHECKS: usize = 10;
+const WATCHDOG_INTERVAL: std::time::Duration = std::time::Duration::from_secs(1);
 
 /// Describes a service function that returned or panicked.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Ended {
+pub(super) struct ServiceExit {
     pub(super) service: String,
     pub(super) at: Instant,
-    pub(super) how: ProgramEnd,
+    pub(super) exit: ProgramExit,
 }
 
 /// The results of a run.
 #[derive(Debug)]
 pub(super) struct ServiceRun {
     pub(super) summary: RunSummary,
-    pub(super) ended: Vec<Ended>,
+    pub(super) exits: Vec<ServiceExit>,
     /// The name of the service that never yielded, if the run was abandoned for that reason.
     pub(super) stuck: Option<String>,
     pub(super) warnings: Vec<String>,
@@ -64,7 +64,7 @@ struct ServiceSlot {
     service: Service,
     process: ProcessId,
     clock: SystemClock,
-    life: Mutex<Option<Life>>,
+    runtime: Mutex<Option<ServiceIncarnation>>,
 }
 
 /// The part of a run with services that only the simulation's thread uses.
@@ -75,13 +75,13 @@ pub(super) struct Host {
     grace_period: Duration,
     /// The tasks of incarnations that have ended. The tasks are dropped once the simulator is unlocked, because their destructors
     /// can call it.
-    dead: Mutex<Vec<Tasks>>,
+    dead_tasks: Mutex<Vec<Tasks>>,
     events: Mutex<EventSender>,
-    ended: Mutex<Vec<Ended>>,
+    exits: Mutex<Vec<ServiceExit>>,
     /// Progress information for the watchdog, which runs on the calling thread.
     progress: Arc<Mutex<ActiveService>>,
     /// The topics that must exist before services start. The list is cleared when the services start.
-    awaited: Mutex<Vec<String>>,
+    pending_topics: Mutex<Vec<String>>,
     end: Instant,
     seed: u64,
 }
@@ -105,25 +105,25 @@ enum PauseReason {
     /// The simulation reached the requested time.
     Reached,
     /// A service received a reply, or its process started or stopped.
-    News,
-    Over,
+    ServiceReady,
+    Finished,
 }
 
 /// Runs a scenario with its services.
 pub(super) fn run(scenario: &Scenario, options: &RunOptions, programs: Programs, observe: Observer<'_>) -> ServiceRun {
     panics::install_hook();
     let (events, batches) = EventSender::channel();
-    let running = Arc::<Mutex<ActiveService>>::default();
-    let (scenario, options, watched) = (scenario.clone(), options.clone(), Arc::clone(&running));
+    let active = Arc::<Mutex<ActiveService>>::default();
+    let (scenario, options, watched) = (scenario.clone(), options.clone(), Arc::clone(&active));
     let (result, results) = sync_channel(1);
     // Do not use a scoped thread, because joining it would block forever if a service got stuck.
     #[allow(clippy::disallowed_methods, reason = "this host runs each simulation on a dedicated thread")]
     let thread = std::thread::spawn(move || {
         let clock = SystemClock::new(options.seed);
-        let ran = clock.enter(|| logs::captured(|| Host::run(&scenario, &options, programs, &clock, events, watched)));
-        result.send(ran).ok();
+        let run_result = clock.enter(|| logs::with_capture(|| Host::run(&scenario, &options, programs, &clock, events, watched)));
+        result.send(run_result).ok();
     });
-    if let Some(name) = watch(&batches, &running, observe) {
+    if let Some(name) = watch(&batches, &active, observe) {
         let summary = RunSummary {
             host: HostKind::Inline,
             turns: 0,
@@ -133,10 +133,10 @@ pub(super) fn run(scenario: &Scenario, options: &RunOptions, programs: Programs,
             unmet_pins: Vec::new(),
             failed_assertion: None,
         };
-        return ServiceRun { summary, ended: Vec::new(), stuck: Some(name), warnings: Vec::new() };
+        return ServiceRun { summary, exits: Vec::new(), stuck: Some(name), warnings: Vec::new() };
     }
     match results.recv() {
-        Ok(ran) => ran,
+        Ok(run_result) => run_result,
         // The panic happened outside the services, so it is a bug in the simulator.
         Err(_) => {
             std::panic::resume_unwind(thread.join().expect_err("the simulation thread must have panicked if it sent no result"))
@@ -145,22 +145,22 @@ pub(super) fn run(scenario: &Scenario, options: &RunOptions, programs: Programs,
 }
 
 /// Passes events to `observe` until the run ends. If a service gets stuck, returns that service's name.
-fn watch(batches: &Receiver<Vec<LocatedEvent>>, running: &Mutex<ActiveService>, observe: Observer<'_>) -> Option<String> {
-    let (mut number, mut looks) = (0, 0);
+fn watch(batches: &Receiver<Vec<LocatedEvent>>, active: &Mutex<ActiveService>, observe: Observer<'_>) -> Option<String> {
+    let (mut number, mut stalled_checks) = (0, 0);
     loop {
-        match batches.recv_timeout(LOOK_EVERY) {
+        match batches.recv_timeout(WATCHDOG_INTERVAL) {
             Ok(batch) => {
-                looks = 0;
+                stalled_checks = 0;
                 batch.iter().for_each(|(event, source)| observe(event, source));
             }
             Err(RecvTimeoutError::Disconnected) => return None,
             Err(RecvTimeoutError::Timeout) => {
-                let running = locked(running);
+                let active = locked(active);
                 // A slow run is not a stuck run, so the count starts again whenever service code has started or stopped.
-                looks = if running.number == number { looks + 1 } else { 0 };
-                number = running.number;
-                if looks >= PATIENCE * running.closures.max(1) && running.is_running {
-                    return Some(running.name.clone());
+                stalled_checks = if active.number == number { stalled_checks + 1 } else { 0 };
+                number = active.number;
+                if stalled_checks >= STUCK_CHECKS * active.closures.max(1) && active.is_running {
+                    return Some(active.name.clone());
                 }
             }
         }
@@ -181,7 +181,7 @@ impl Host {
             let process = process_of(&service.name)?.setup.process;
             // The first service uses the clock that this thread has already entered, which saves entering it every millisecond.
             let clock = if index == 0 { clock.clone() } else { SystemClock::new(options.seed ^ index << 48) };
-            Some(ServiceSlot { service, process, clock, life: Mutex::new(None) })
+            Some(ServiceSlot { service, process, clock, runtime: Mutex::new(None) })
         });
         let slots: Vec<ServiceSlot> = slots.collect();
         let shared = Arc::new(Shared {
@@ -200,11 +200,11 @@ impl Host {
             slots,
             dependencies,
             grace_period,
-            dead: Mutex::default(),
+            dead_tasks: Mutex::default(),
             events: Mutex::new(events),
-            ended: Mutex::default(),
+            exits: Mutex::default(),
             progress,
-            awaited: Mutex::new(scenario.topics.iter().map(|topic| topic.name.clone()).collect()),
+            pending_topics: Mutex::new(scenario.topics.iter().map(|topic| topic.name.clone()).collect()),
             end: Instant::ZERO.plus(scenario.duration),
             seed: options.seed,
         });
@@ -212,37 +212,37 @@ impl Host {
         let mut world = locked(&host.shared.world);
         // This call emits the final event, which marks the end of the run.
         assert!(world.begin().is_none(), "the simulation must have no work left at the end of the run");
-        locked(&host.events).take(&mut world);
+        locked(&host.events).collect(&mut world);
         locked(&host.events).flush();
         let summary = summary(&world, HostKind::Inline);
         drop(world);
-        let (ended, warnings) = (std::mem::take(&mut *locked(&host.ended)), std::mem::take(&mut *locked(&host.shared.warnings)));
-        ServiceRun { summary, ended, stuck: None, warnings }
+        let (exits, warnings) = (std::mem::take(&mut *locked(&host.exits)), std::mem::take(&mut *locked(&host.shared.warnings)));
+        ServiceRun { summary, exits, stuck: None, warnings }
     }
 
     fn run_to_end(self: &Rc<Self>) {
         loop {
             match self.advance(self.next_tick()) {
-                PauseReason::Over => break,
-                PauseReason::News | PauseReason::Reached => (0..self.slots.len()).for_each(|index| self.run_service(index)),
+                PauseReason::Finished => break,
+                PauseReason::ServiceReady | PauseReason::Reached => (0..self.slots.len()).for_each(|index| self.run_service(index)),
             }
         }
         for (slot, service) in self.slots.iter().zip(&self.shared.services) {
-            if locked(&slot.life).as_ref().is_some_and(|life| life.killed_at.is_some()) {
+            if locked(&slot.runtime).as_ref().is_some_and(|runtime| runtime.kill_deadline.is_some()) {
                 self.shared.warn(format!("`{}` had not returned after its shutdown signal when the run ended", slot.service.name));
             }
             service.set_incarnation(None);
-            locked(&self.dead).extend(locked(&slot.life).take().and_then(|life| life.tasks));
+            locked(&self.dead_tasks).extend(locked(&slot.runtime).take().and_then(|runtime| runtime.tasks));
         }
         self.drop_dead_tasks();
     }
 
     fn drop_dead_tasks(&self) {
-        let dead = std::mem::take(&mut *locked(&self.dead));
-        if !dead.is_empty() {
+        let dead_tasks = std::mem::take(&mut *locked(&self.dead_tasks));
+        if !dead_tasks.is_empty() {
             // This thread may be in a blocking call of another service, to which the destructors must not be attributed.
-            let _outside = Here::replace(None);
-            dead.into_iter().for_each(Tasks::end);
+            let _guard = ThreadContext::replace(None);
+            dead_tasks.into_iter().for_each(Tasks::end);
         }
     }
 
@@ -250,9 +250,9 @@ impl Host {
     fn next_tick(&self) -> Instant {
         let world = locked(&self.shared.world);
         let tick = |slot: &ServiceSlot| {
-            let life = locked(&slot.life);
+            let runtime = locked(&slot.runtime);
             // A paused process needs no timer, because resuming the process wakes its service.
-            Some(world.time_at(slot.process, life.as_ref()?.next_tick())).filter(|_| !world.is_paused(slot.process))
+            Some(world.time_at(slot.process, runtime.as_ref()?.next_tick())).filter(|_| !world.is_paused(slot.process))
         };
         self.slots.iter().filter_map(tick).min().unwrap_or(Instant(u64::MAX)).max(world.now())
     }
@@ -261,7 +261,7 @@ impl Host {
     fn advance(&self, limit: Instant) -> PauseReason {
         let mut world = locked(&self.shared.world);
         let mut events = locked(&self.events);
-        let kills = self.slots.iter().filter_map(|slot| locked(&slot.life).as_ref()?.killed_at);
+        let kills = self.slots.iter().filter_map(|slot| locked(&slot.runtime).as_ref()?.kill_deadline);
         // Stop at the end of the earliest grace period, so that the service is killed on time even if the cluster is idle.
         let limit = kills.fold(limit, Instant::min).max(world.now());
         let stop = loop {
@@ -271,12 +271,12 @@ impl Host {
                 world.step(&mut turn);
                 world.end(turn);
             }
-            events.take(&mut world);
+            events.collect(&mut world);
             if self.deliver(&mut world) {
-                break PauseReason::News;
+                break PauseReason::ServiceReady;
             }
             if !is_turn {
-                break if world.is_over() || world.now() >= self.end { PauseReason::Over } else { PauseReason::Reached };
+                break if world.is_over() || world.now() >= self.end { PauseReason::Finished } else { PauseReason::Reached };
             }
         };
         drop((world, events));
@@ -288,37 +288,38 @@ impl Host {
     /// was affected.
     fn deliver(&self, world: &mut World) -> bool {
         // Services start only after the topics exist. Otherwise, their first requests would race with the creation of the topics.
-        let mut awaited = locked(&self.awaited);
-        if !awaited.is_empty() && world.now() < BEGIN_BY && !world.has_topics(awaited.iter()) {
+        let mut pending_topics = locked(&self.pending_topics);
+        if !pending_topics.is_empty() && world.now() < START_DEADLINE && !world.has_topics(pending_topics.iter()) {
             return false;
         }
-        awaited.clear();
-        drop(awaited);
-        let mut has_news = false;
+        pending_topics.clear();
+        drop(pending_topics);
+        let mut has_work = false;
         for (process, reply) in world.take_replies() {
-            has_news |= self.deliver_reply(process, reply, world);
+            has_work |= self.deliver_reply(process, reply, world);
         }
         for (index, (slot, service)) in self.slots.iter().zip(&self.shared.services).enumerate() {
-            let mut life = locked(&slot.life);
-            if life.as_ref().and_then(|life| life.killed_at).is_some_and(|at| at <= world.now())
-                && world.life(slot.process).is_some()
+            let mut runtime = locked(&slot.runtime);
+            if runtime.as_ref().and_then(|runtime| runtime.kill_deadline).is_some_and(|at| at <= world.now())
+                && world.incarnation(slot.process).is_some()
             {
                 let (name, grace_period) = (&slot.service.name, self.grace_period);
                 self.shared
                     .warn(format!("`{name}` was killed, because it did not return within {grace_period} of a shutdown signal"));
                 world.kill_service(slot.process);
             }
-            let incarnation = world.life(slot.process);
-            if life.as_ref().map(|life| life.incarnation) != incarnation {
-                has_news = true;
+            let incarnation = world.incarnation(slot.process);
+            if runtime.as_ref().map(|runtime| runtime.incarnation) != incarnation {
+                has_work = true;
                 // Once a service function has finished, it is not called again until its process restarts.
-                locked(&self.dead).extend(life.take().and_then(|life| life.tasks));
-                *life = incarnation.map(|incarnation| self.begin(slot, index, incarnation, world));
-                service
-                    .set_incarnation(life.as_ref().and_then(|life| Some((life.incarnation, life.tasks.as_ref()?.panics.clone()))));
+                locked(&self.dead_tasks).extend(runtime.take().and_then(|runtime| runtime.tasks));
+                *runtime = incarnation.map(|incarnation| self.start_incarnation(slot, index, incarnation, world));
+                service.set_incarnation(
+                    runtime.as_ref().and_then(|runtime| Some((runtime.incarnation, runtime.tasks.as_ref()?.panics.clone()))),
+                );
             }
         }
-        has_news
+        has_work
     }
 
     /// Passes a reply to its service, and returns whether the service has to run.
@@ -326,35 +327,41 @@ impl Host {
         let Some((slot, service)) = self.slots.iter().zip(&self.shared.services).find(|(slot, _)| slot.process == process) else {
             return false;
         };
-        let mut life = locked(&slot.life);
-        let Some(life) = life.as_mut() else { return false };
+        let mut runtime = locked(&slot.runtime);
+        let Some(runtime) = runtime.as_mut() else { return false };
         if reply.number == SHUTDOWN {
-            if !life.signal.request() {
+            if !runtime.signal.request() {
                 let name = &slot.service.name;
                 self.shared.warn(format!("`{name}` does not handle `Env::shutdown_signal`, so a shutdown killed it immediately"));
                 world.kill_service(process);
             }
             // A second shutdown request does not extend the grace period.
-            life.killed_at.get_or_insert(world.now().plus(self.grace_period));
-        } else if is_false_refusal(&reply.reply, world) || !service.put(reply) {
+            runtime.kill_deadline.get_or_insert(world.now().plus(self.grace_period));
+        } else if is_spurious_refusal(&reply.reply, world) || !service.store_reply(reply) {
             return false;
         }
-        life.has_news = true;
+        runtime.has_work = true;
         true
     }
 
-    fn begin(&self, slot: &ServiceSlot, index: usize, incarnation: Incarnation, world: &mut World) -> Life {
+    fn start_incarnation(
+        &self,
+        slot: &ServiceSlot,
+        index: usize,
+        incarnation: Incarnation,
+        world: &mut World,
+    ) -> ServiceIncarnation {
         let env = Env {
             name: slot.service.name.clone(),
-            life: incarnation.0,
+            incarnation: incarnation.0,
             bootstrap_servers: self.shared.bootstrap_servers.clone(),
             signal: Arc::default(),
             dependencies: self.dependencies.clone(),
         };
         // A `shutdown` fault reaches the host as the reply to this call, in order with the service's other replies.
         world.call(slot.process, ServiceCall { client: 0, number: SHUTDOWN, call: ClientCall::AwaitShutdown });
-        let running = Running { shared: Arc::clone(&self.shared), service: index, incarnation };
-        Life::begin(&slot.service, env, running, &slot.clock, world.clocks(slot.process).0, self.seed)
+        let instance = ServiceInstance { shared: Arc::clone(&self.shared), service: index, incarnation };
+        ServiceIncarnation::start(&slot.service, env, instance, &slot.clock, world.clocks(slot.process).0, self.seed)
     }
 
     /// Runs a service if it has work to do.
@@ -365,92 +372,101 @@ impl Host {
             let (mono, wall) = world.clocks(slot.process);
             (mono, wall, world.is_paused(slot.process))
         };
-        let mut life = locked(&slot.life);
-        let Some(present) = life.as_mut().filter(|life| !is_paused && (life.has_news || mono >= life.next_tick())) else { return };
+        let mut runtime = locked(&slot.runtime);
+        let Some(current) = runtime.as_mut().filter(|runtime| !is_paused && (runtime.has_work || mono >= runtime.next_tick()))
+        else {
+            return;
+        };
         // The tasks run without the lock, because a blocking call steps the simulator, which may end this incarnation.
-        let Some(mut tasks) = present.tasks.take() else { return };
-        let (passed, incarnation) = (present.pass(mono), present.incarnation);
-        present.has_news = false;
-        drop(life);
-        let running = Running { shared: Arc::clone(&self.shared), service: index, incarnation };
-        let here = Here::replace(Some(Here { running, waiter: Waiter::Host(Rc::clone(self)) }));
-        self.note_running(Some(slot), 0);
+        let Some(mut tasks) = current.tasks.take() else { return };
+        let (elapsed, incarnation) = (current.advance_to(mono), current.incarnation);
+        current.has_work = false;
+        drop(runtime);
+        let instance = ServiceInstance { shared: Arc::clone(&self.shared), service: index, incarnation };
+        let context = ThreadContext::replace(Some(ThreadContext { instance, waiter: Waiter::Host(Rc::clone(self)) }));
+        self.record_progress(Some(slot), 0);
         let mut run = || {
             SystemClock::set_current(wall);
-            tasks.run(passed, |closures| self.note_running(Some(slot), closures))
+            tasks.run(elapsed, |closures| self.record_progress(Some(slot), closures))
         };
         let end = if index == 0 { run() } else { slot.clock.enter(run) };
-        self.note_running(None, 0);
-        drop(here);
-        let mut life = locked(&slot.life);
-        let Some(present) = life.as_mut().filter(|life| life.incarnation == incarnation) else {
+        self.record_progress(None, 0);
+        drop(context);
+        let mut runtime = locked(&slot.runtime);
+        let Some(current) = runtime.as_mut().filter(|runtime| runtime.incarnation == incarnation) else {
             // The service's process crashed during a blocking call.
-            drop(life);
+            drop(runtime);
             return tasks.end();
         };
-        present.tasks = Some(tasks);
-        drop(life);
+        current.tasks = Some(tasks);
+        drop(runtime);
         // The end of the run interrupts a blocking call, which is not an exit of the service.
-        let Some(how) = end.filter(|_| self.shared.services.get(index).is_some_and(|service| service.is_alive(incarnation))) else {
+        let Some(exit) = end.filter(|_| self.shared.services.get(index).is_some_and(|service| service.is_alive(incarnation)))
+        else {
             return;
         };
         let mut world = locked(&self.shared.world);
-        let error = match &how {
-            ProgramEnd::Returned => None,
-            ProgramEnd::Failed(error) => Some(format!("it returned an error: {error}")),
-            ProgramEnd::Panicked(message) => Some(format!("it panicked: {message}")),
+        let error = match &exit {
+            ProgramExit::Returned => None,
+            ProgramExit::Failed(error) => Some(format!("it returned an error: {error}")),
+            ProgramExit::Panicked(message) => Some(format!("it panicked: {message}")),
         };
-        locked(&self.ended).push(Ended { service: slot.service.name.clone(), at: world.now(), how });
+        locked(&self.exits).push(ServiceExit { service: slot.service.name.clone(), at: world.now(), exit });
         world.end_service(slot.process, error);
     }
 
-    fn note_running(&self, slot: Option<&ServiceSlot>, closures: usize) {
+    fn record_progress(&self, slot: Option<&ServiceSlot>, closures: usize) {
         let mut progress = locked(&self.progress);
         // This method is called twice per simulated millisecond, so it must not allocate.
         slot.into_iter().for_each(|slot| progress.name.clone_from(&slot.service.name));
         (progress.is_running, progress.number, progress.closures) = (slot.is_some(), progress.number + 1, closures);
     }
 
-    /// Runs the simulation until `awaited` occurs or the service's monotonic clock reaches `deadline`, without running any other
+    /// Runs the simulation until `condition` occurs or the service's monotonic clock reaches `deadline`, without running any other
     /// service task. This behavior models a blocking call on a single-threaded runtime.
     ///
     /// Returns an error if the process crashes or the run ends.
-    pub(super) fn block(&self, running: &Running, awaited: Awaited, deadline: Option<Instant>) -> Result<(), Gone> {
-        let slot = self.slots.get(running.service).ok_or(Gone)?;
+    pub(super) fn block(
+        &self,
+        instance: &ServiceInstance,
+        condition: WaitCondition,
+        deadline: Option<Instant>,
+    ) -> Result<(), Terminated> {
+        let slot = self.slots.get(instance.service).ok_or(Terminated)?;
         // A panic in another task ends the incarnation, so this task must not keep the host from noticing it.
-        while !running.service().has_panicked() {
+        while !instance.service().has_panicked() {
             let world = locked(&self.shared.world);
             let ((mono, wall), is_paused) = (world.clocks(slot.process), world.is_paused(slot.process));
             let due = deadline.map_or(self.end, |deadline| world.time_at(slot.process, deadline));
             // A paused process notices neither replies nor timeouts, and does not report when it resumes.
             let limit = if is_paused { world.now().plus(Duration::from_millis(1)) } else { due }.min(self.end);
             drop(world);
-            let is_over = running.has_occurred(awaited) || deadline.is_some_and(|deadline| mono >= deadline);
-            if !is_paused && (is_over || awaited.runs_listeners()) {
+            let is_over = instance.has_occurred(condition) || deadline.is_some_and(|deadline| mono >= deadline);
+            if !is_paused && (is_over || condition.runs_listeners()) {
                 // A callback or the resumed task may read the time, so both of the service's clocks must catch up first.
-                move_clock(locked(&slot.life).as_mut().map(|life| life.pass(mono)).unwrap_or_default());
+                advance_clock(locked(&slot.runtime).as_mut().map(|runtime| runtime.advance_to(mono)).unwrap_or_default());
                 SystemClock::set_current(wall);
-                if awaited.runs_listeners() {
-                    running.run_listeners();
+                if condition.runs_listeners() {
+                    instance.run_listeners();
                 }
                 if is_over {
                     return Ok(());
                 }
             }
-            if self.advance(limit) == PauseReason::Over {
-                running.service().set_incarnation(None);
+            if self.advance(limit) == PauseReason::Finished {
+                instance.service().set_incarnation(None);
             }
-            if !running.is_alive() {
+            if !instance.is_alive() {
                 break;
             }
         }
-        Err(Gone)
+        Err(Terminated)
     }
 }
 
 /// Returns whether a reply reports a refused connection although the broker accepts connections. A simulated client cannot tell a
 /// refusal from a connection that fails before its first response, for example because of a network partition.
-fn is_false_refusal(reply: &ClientReply, world: &World) -> bool {
+fn is_spurious_refusal(reply: &ClientReply, world: &World) -> bool {
     let ClientReply::Notice(notice) = reply else { return false };
     matches!(**notice, ClientNotice::Disconnected(Disconnection { cause: DisconnectionCause::Refused, broker, .. })
         if !world.refuses_connections(ProcessId::Broker(broker)))

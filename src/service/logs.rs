@@ -9,32 +9,32 @@ use tracing::span::{Attributes, Id, Record};
 use tracing::{Event, Level, Metadata, Subscriber};
 
 /// The log target prefixes of the simulator's own crates. Lines with these targets are not recorded.
-const NOT_OF_SERVICES: [&str; 3] = ["madsim", "tokio", "tribunal::"];
+const INTERNAL_TARGETS: [&str; 3] = ["madsim", "tokio", "tribunal::"];
 
-struct Lines;
+struct LogCapture;
 
 /// Calls `run` and records its log output as events.
-pub(super) fn captured<T>(run: impl FnOnce() -> T) -> T {
+pub(super) fn with_capture<T>(run: impl FnOnce() -> T) -> T {
     // The `log` crate has a single global logger. If the program has already installed its own logger, that logger receives the
     // output instead.
-    if log::set_logger(&Lines).is_ok() {
+    if log::set_logger(&LogCapture).is_ok() {
         log::set_max_level(log::LevelFilter::Info);
     }
-    tracing::subscriber::with_default(Lines, run)
+    tracing::subscriber::with_default(LogCapture, run)
 }
 
 /// Records the `tracing` output of the current thread as events, until the guard is dropped.
 pub(super) fn capture_thread() -> tracing::subscriber::DefaultGuard {
-    tracing::subscriber::set_default(Lines)
+    tracing::subscriber::set_default(LogCapture)
 }
 
-fn is_of_service(target: &str) -> bool {
-    !NOT_OF_SERVICES.iter().any(|other| target.starts_with(other))
+fn is_service_target(target: &str) -> bool {
+    !INTERNAL_TARGETS.iter().any(|other| target.starts_with(other))
 }
 
-impl log::Log for Lines {
+impl log::Log for LogCapture {
     fn enabled(&self, line: &log::Metadata<'_>) -> bool {
-        line.level() <= log::Level::Info && is_of_service(line.target())
+        line.level() <= log::Level::Info && is_service_target(line.target())
     }
 
     fn log(&self, line: &log::Record<'_>) {
@@ -49,9 +49,9 @@ impl log::Log for Lines {
     fn flush(&self) {}
 }
 
-impl Subscriber for Lines {
+impl Subscriber for LogCapture {
     fn enabled(&self, line: &Metadata<'_>) -> bool {
-        *line.level() <= Level::INFO && is_of_service(line.target())
+        *line.level() <= Level::INFO && is_service_target(line.target())
     }
 
     fn max_level_hint(&self) -> Option<LevelFilter> {
@@ -68,7 +68,7 @@ impl Subscriber for Lines {
     fn record_follows_from(&self, _: &Id, _: &Id) {}
 
     fn event(&self, event: &Event<'_>) {
-        let mut text = LineText(String::new());
+        let mut text = MessageVisitor(String::new());
         if *event.metadata().level() != Level::INFO {
             // Writing to a `String` cannot fail.
             let _ = write!(text.0, "{}: ", event.metadata().level());
@@ -82,9 +82,9 @@ impl Subscriber for Lines {
     fn exit(&self, _: &Id) {}
 }
 
-struct LineText(String);
+struct MessageVisitor(String);
 
-impl Visit for LineText {
+impl Visit for MessageVisitor {
     fn record_debug(&mut self, field: &Field, value: &dyn Debug) {
         let _ = match field.name() {
             "message" => write!(self.0, "{value:?}"),

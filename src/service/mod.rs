@@ -24,21 +24,21 @@
 //! | `clock` | gives each service its own system clock and random numbers |
 //! | `program` | polls the service's main future |
 //! | `panics` | detects panics in spawned tasks |
-//! | `closures` | runs `spawn_blocking` closures |
+//! | `blocking_pool` | runs `spawn_blocking` closures |
 //! | [`client`], `calls` | handle blocking and async calls to Kafka clients |
 //! | `dependency` | simulates another system that a service calls |
 //! | `shutdown` | delivers the shutdown signal |
 //! | `logs` | captures log output |
 //! | `trial` | runs seeds, reports failures and writes traces |
 
+mod blocking_pool;
 mod calls;
 #[doc(hidden)]
 pub mod client;
 mod clock;
-mod closures;
 mod dependency;
 mod host;
-mod life;
+mod incarnation;
 mod logs;
 mod panics;
 mod program;
@@ -51,7 +51,7 @@ use std::future::Future;
 use std::pin::Pin;
 use std::sync::Arc;
 
-pub use crate::check::account::applications::StoredRecord;
+pub use crate::check::client_summary::applications::StoredRecord;
 pub use dependency::{Dependency, DependencyError, Topics};
 pub use trial::{ServiceOutcome, ServiceTrial};
 
@@ -59,7 +59,7 @@ pub use trial::{ServiceOutcome, ServiceTrial};
 #[derive(Clone, Debug)]
 pub struct Env {
     name: String,
-    life: u32,
+    incarnation: u32,
     bootstrap_servers: String,
     signal: Arc<shutdown::Signal>,
     dependencies: dependency::Instances,
@@ -67,7 +67,7 @@ pub struct Env {
 
 impl PartialEq for Env {
     fn eq(&self, other: &Self) -> bool {
-        (&self.name, self.life, &self.bootstrap_servers) == (&other.name, other.life, &other.bootstrap_servers)
+        (&self.name, self.incarnation, &self.bootstrap_servers) == (&other.name, other.incarnation, &other.bootstrap_servers)
     }
 }
 
@@ -83,7 +83,7 @@ impl Env {
     /// Returns the service's incarnation number, which is 1 after the first start and increases by 1 with each restart.
     #[must_use]
     pub fn incarnation(&self) -> u32 {
-        self.life
+        self.incarnation
     }
 
     /// The former name of [`Env::incarnation`].
@@ -132,23 +132,24 @@ impl Env {
 ///
 /// Panics if called outside a service.
 pub fn sleep(duration: std::time::Duration) {
-    let here = shared::Here::get().expect("`tribunal::service::sleep` must be called by a simulated service");
-    here.block(calls::Awaited::Time, Some(crate::time::Duration(u64::try_from(duration.as_micros()).unwrap_or(u64::MAX))));
+    let context = shared::ThreadContext::get().expect("`tribunal::service::sleep` must be called by a simulated service");
+    context
+        .block(calls::WaitCondition::Timeout, Some(crate::time::Duration(u64::try_from(duration.as_micros()).unwrap_or(u64::MAX))));
 }
 
 /// A type that a service function can return: `()`, a `Result` or `!`.
-pub trait Ending: 'static {
+pub trait ServiceReturn: 'static {
     /// Returns the error message if the service failed.
     fn error(self) -> Option<String>;
 }
 
-impl Ending for () {
+impl ServiceReturn for () {
     fn error(self) -> Option<String> {
         None
     }
 }
 
-impl<T: 'static, E: Display + 'static> Ending for Result<T, E> {
+impl<T: 'static, E: Display + 'static> ServiceReturn for Result<T, E> {
     fn error(self) -> Option<String> {
         // The alternate format includes the chain of causes for error types that support it.
         self.err().map(|error| format!("{error:#}"))
@@ -167,7 +168,7 @@ mod never {
 }
 
 /// Allows a service function to have the return type `!`, so that it can loop forever.
-impl Ending for <fn() -> ! as never::Returning>::Output {
+impl ServiceReturn for <fn() -> ! as never::Returning>::Output {
     fn error(self) -> Option<String> {
         self
     }
@@ -192,7 +193,7 @@ impl Service {
     fn new<F, R>(name: &str, program: F) -> Self
     where
         F: Fn(Env) -> R + Send + Sync + 'static,
-        R: Future<Output: Ending> + 'static,
+        R: Future<Output: ServiceReturn> + 'static,
     {
         let program = Arc::new(program);
         let program: ProgramFunction = Arc::new(move |env| {
@@ -230,7 +231,11 @@ impl Service {
 pub fn service<F, R>(name: &str, program: F) -> ServiceTrial
 where
     F: Fn(Env) -> R + Send + Sync + 'static,
-    R: Future<Output: Ending> + 'static,
+    R: Future<Output: ServiceReturn> + 'static,
 {
     ServiceTrial::new(Service::new(name, program))
 }
+
+// These former names remain available for existing programs.
+#[doc(hidden)]
+pub use self::ServiceReturn as Ending;

@@ -7,7 +7,7 @@ use std::cell::RefCell;
 use std::panic::{PanicHookInfo, catch_unwind, panic_any, set_hook, take_hook};
 use std::sync::{Arc, Mutex};
 
-use super::program::text_of;
+use super::program::panic_message;
 use super::shared::locked;
 
 /// The message of the first panic in one incarnation of a service.
@@ -33,7 +33,7 @@ impl Panics {
     }
 
     /// Records a panic, unless the incarnation has already panicked.
-    pub(super) fn note(&self, message: impl FnOnce() -> String) {
+    pub(super) fn record(&self, message: impl FnOnce() -> String) {
         locked(&self.0).get_or_insert_with(message);
     }
 
@@ -62,7 +62,7 @@ pub(super) fn install_hook() {
     }
     let previous = take_hook();
     set_hook(Box::new(move |panic| {
-        note(panic);
+        record_panic(panic);
         // The previous hook prints the message, which a user should see for every panic except the probe.
         if !panic.payload().is::<Probe>() {
             previous(panic);
@@ -71,11 +71,11 @@ pub(super) fn install_hook() {
     *is_installed = true;
 }
 
-fn note(panic: &PanicHookInfo<'_>) {
+fn record_panic(panic: &PanicHookInfo<'_>) {
     // The thread-local variable is gone if the thread panics while it exits.
-    let _ = RUNNING.try_with(|running| {
-        if let Some(panics) = &*running.borrow() {
-            panics.note(|| text_of(panic.payload()));
+    let _ = RUNNING.try_with(|current| {
+        if let Some(panics) = &*current.borrow() {
+            panics.record(|| panic_message(panic.payload()));
         }
     });
 }

@@ -8,8 +8,8 @@ use std::panic::resume_unwind;
 use std::rc::Rc;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use super::calls::{Awaited, Calls};
-use super::closures::Parker;
+use super::blocking_pool::Parker;
+use super::calls::{Calls, WaitCondition};
 use super::host::Host;
 use super::panics::Panics;
 use crate::context::ServiceReply;
@@ -67,27 +67,27 @@ impl SharedService {
     }
 
     /// Fails the running incarnation as if one of its tasks had panicked.
-    pub(super) fn note_panic(&self, message: &str) {
-        locked(&self.current).iter().for_each(|(_, panics)| panics.note(|| message.to_owned()));
+    pub(super) fn record_panic(&self, message: &str) {
+        locked(&self.current).iter().for_each(|(_, panics)| panics.record(|| message.to_owned()));
     }
 
     /// Stores a reply and wakes the task that waits for it. Returns `false` if the service has discarded the reply.
-    pub(super) fn put(&self, reply: ServiceReply) -> bool {
+    pub(super) fn store_reply(&self, reply: ServiceReply) -> bool {
         // The lock is released before the task is woken, because a waker can run arbitrary code.
-        let waker = locked(&self.calls).put(reply);
+        let waker = locked(&self.calls).store_reply(reply);
         waker.map(|waker| waker.into_iter().for_each(std::task::Waker::wake)).is_some()
     }
 }
 
 /// Identifies one incarnation of a service in a run.
 #[derive(Clone)]
-pub(super) struct Running {
+pub(super) struct ServiceInstance {
     pub(super) shared: Arc<Shared>,
     pub(super) service: usize,
     pub(super) incarnation: Incarnation,
 }
 
-impl Running {
+impl ServiceInstance {
     pub(super) fn service(&self) -> &SharedService {
         self.shared.services.get(self.service).expect("the host creates incarnations only for its own services")
     }
@@ -100,12 +100,12 @@ impl Running {
         locked(&self.service().calls)
     }
 
-    pub(super) fn has_occurred(&self, awaited: Awaited) -> bool {
-        self.calls().has_occurred(awaited)
+    pub(super) fn has_occurred(&self, condition: WaitCondition) -> bool {
+        self.calls().has_occurred(condition)
     }
 
-    pub(super) fn with_world<T>(&self, act: impl FnOnce(&mut World, ProcessId) -> T) -> T {
-        act(&mut locked(&self.shared.world), self.service().process)
+    pub(super) fn with_world<T>(&self, action: impl FnOnce(&mut World, ProcessId) -> T) -> T {
+        action(&mut locked(&self.shared.world), self.service().process)
     }
 
     /// Calls the listeners of the mailboxes that have new entries, and returns whether there were any.
@@ -126,48 +126,48 @@ pub(super) enum Waiter {
 
 /// The context of a thread that is running a service's code.
 #[derive(Clone)]
-pub(super) struct Here {
-    pub(super) running: Running,
+pub(super) struct ThreadContext {
+    pub(super) instance: ServiceInstance,
     pub(super) waiter: Waiter,
 }
 
 thread_local! {
-    static HERE: RefCell<Option<Here>> = const { RefCell::new(None) };
+    static HERE: RefCell<Option<ThreadContext>> = const { RefCell::new(None) };
 }
 
 /// A guard that restores the previous context of this thread when it is dropped.
-pub(super) struct Entered(Option<Here>);
+pub(super) struct ContextGuard(Option<ThreadContext>);
 
-impl Drop for Entered {
+impl Drop for ContextGuard {
     fn drop(&mut self) {
         // A thread-local destructor may drop the guard after `HERE` has been destroyed.
-        let _ = HERE.try_with(|here| here.replace(self.0.take()));
+        let _ = HERE.try_with(|context| context.replace(self.0.take()));
     }
 }
 
 /// The unwind payload that terminates a blocked task when its process crashes or the run ends.
 #[derive(Debug)]
-pub(super) struct Gone;
+pub(super) struct Terminated;
 
-impl Here {
-    pub(super) fn replace(here: Option<Self>) -> Entered {
-        Entered(HERE.replace(here))
+impl ThreadContext {
+    pub(super) fn replace(context: Option<Self>) -> ContextGuard {
+        ContextGuard(HERE.replace(context))
     }
 
     pub(super) fn get() -> Option<Self> {
-        HERE.try_with(|here| here.borrow().clone()).ok().flatten()
+        HERE.try_with(|context| context.borrow().clone()).ok().flatten()
     }
 
-    /// Blocks until `awaited` occurs or `timeout` expires. Terminates the calling task if its process crashes or the run ends.
-    pub(super) fn block(&self, awaited: Awaited, timeout: Option<Duration>) {
+    /// Blocks until `condition` occurs or `timeout` expires. Terminates the calling task if its process crashes or the run ends.
+    pub(super) fn block(&self, condition: WaitCondition, timeout: Option<Duration>) {
         let wait = || {
-            let deadline = timeout.map(|timeout| self.running.with_world(|world, process| world.clocks(process).0.plus(timeout)));
+            let deadline = timeout.map(|timeout| self.instance.with_world(|world, process| world.clocks(process).0.plus(timeout)));
             match &self.waiter {
-                Waiter::Host(host) => host.block(&self.running, awaited, deadline),
-                Waiter::Closure(parker) => parker.park(awaited, deadline),
+                Waiter::Host(host) => host.block(&self.instance, condition, deadline),
+                Waiter::Closure(parker) => parker.park(condition, deadline),
             }
         };
-        if !self.running.is_alive() || wait().is_err() {
+        if !self.instance.is_alive() || wait().is_err() {
             terminate_task();
         }
     }
@@ -176,16 +176,16 @@ impl Here {
 /// Unwinds the calling task without printing a panic message, unless the task is already unwinding.
 pub(super) fn terminate_task() {
     if !std::thread::panicking() {
-        resume_unwind(Box::new(Gone));
+        resume_unwind(Box::new(Terminated));
     }
 }
 
 /// Logs a line for the service that is running on this thread, if any.
 pub(super) fn log(line: String) {
     // If a line is logged while this thread holds the simulator, waiting for the lock would deadlock, so the line is dropped.
-    if let Some(Here { running, .. }) = Here::get().filter(|here| here.running.is_alive())
-        && let Ok(mut world) = running.shared.world.try_lock()
+    if let Some(ThreadContext { instance, .. }) = ThreadContext::get().filter(|context| context.instance.is_alive())
+        && let Ok(mut world) = instance.shared.world.try_lock()
     {
-        world.log(running.service().process, line);
+        world.log(instance.service().process, line);
     }
 }

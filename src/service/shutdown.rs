@@ -14,7 +14,7 @@ struct SignalState {
     /// Whether the service has shown interest in the signal, which is the equivalent of installing a handler.
     is_handled: bool,
     is_requested: bool,
-    waiting: Vec<Waker>,
+    wakers: Vec<Waker>,
 }
 
 impl Signal {
@@ -22,9 +22,9 @@ impl Signal {
     pub(super) fn request(&self) -> bool {
         let mut state = locked(&self.0);
         state.is_requested = true;
-        let (waiting, is_handled) = (std::mem::take(&mut state.waiting), state.is_handled);
+        let (wakers, is_handled) = (std::mem::take(&mut state.wakers), state.is_handled);
         drop(state);
-        waiting.into_iter().for_each(Waker::wake);
+        wakers.into_iter().for_each(Waker::wake);
         is_handled
     }
 
@@ -43,8 +43,8 @@ impl Signal {
             if state.is_requested {
                 return Poll::Ready(());
             }
-            if !state.waiting.iter().any(|waker| waker.will_wake(task.waker())) {
-                state.waiting.push(task.waker().clone());
+            if !state.wakers.iter().any(|waker| waker.will_wake(task.waker())) {
+                state.wakers.push(task.waker().clone());
             }
             Poll::Pending
         })

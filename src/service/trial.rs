@@ -9,11 +9,11 @@ use std::panic::Location;
 use std::sync::Once;
 
 use super::dependency::{Definitions, Topics};
-use super::host::{self, Ended, Programs, ServiceRun};
-use super::program::ProgramEnd;
-use super::{Ending, Env, Service};
-use crate::check::account::applications::{Applications, Findings};
-use crate::check::{Account, CustomCheck, Watched};
+use super::host::{self, Programs, ServiceExit, ServiceRun};
+use super::program::ProgramExit;
+use super::{Env, Service, ServiceReturn};
+use crate::check::client_summary::applications::{Applications, Findings};
+use crate::check::{ClientSummary, CustomCheck, CustomCheckRunner};
 use crate::client::service::{SENDS_PER_CLIENT, ServiceSetup};
 use crate::event::{ClientFact, ConnectionNumber, Event, Fact, WorldFact};
 use crate::ids::{ProcessId, SendId};
@@ -28,22 +28,22 @@ use crate::trial::{Outcome, test_output};
 
 /// The default time that services are given to finish their work after the scenario ends. [`ServiceTrial::settling`] overrides this
 /// value.
-const SETTLING: Duration = Duration::from_secs(10);
+const SETTLE_TIME: Duration = Duration::from_secs(10);
 /// The default time that a service has to return after a shutdown signal, which is also the default in Kubernetes.
 const GRACE_PERIOD: Duration = Duration::from_secs(30);
 /// The maximum number of trace files to write for the failing runs of a batch.
 const TRACES_MAX: usize = 10;
 /// The maximum number of warnings to print for a batch.
-const NOTES_MAX: usize = 5;
+const WARNINGS_MAX: usize = 5;
 /// The check name that is reported when a service itself fails.
-const SERVICE: &str = "service";
+const SERVICE_CHECK: &str = "service";
 
 /// A test that consists of one or more services and the results that they must produce.
 #[derive(Clone, Debug)]
 pub struct ServiceTrial {
     services: Vec<Service>,
     requirements: Requirements,
-    settling: Duration,
+    settle_time: Duration,
     grace_period: Duration,
     dependencies: Definitions,
 }
@@ -64,7 +64,7 @@ pub struct ServiceOutcome {
 impl ServiceTrial {
     pub(super) fn new(service: Service) -> Self {
         let (requirements, dependencies) = (Requirements::default(), Definitions::default());
-        Self { services: vec![service], requirements, settling: SETTLING, grace_period: GRACE_PERIOD, dependencies }
+        Self { services: vec![service], requirements, settle_time: SETTLE_TIME, grace_period: GRACE_PERIOD, dependencies }
     }
 
     /// Adds another service to the test.
@@ -72,7 +72,7 @@ impl ServiceTrial {
     pub fn and<F, R>(mut self, name: &str, program: F) -> Self
     where
         F: Fn(Env) -> R + Send + Sync + 'static,
-        R: Future<Output: Ending> + 'static,
+        R: Future<Output: ServiceReturn> + 'static,
     {
         self.services.push(Service::new(name, program));
         self
@@ -95,7 +95,7 @@ impl ServiceTrial {
     ///
     /// Panics if [`ServiceTrial::dependency`] has not added a dependency with this name and type.
     #[must_use]
-    pub fn check_state<T: Send + 'static, R: Ending>(
+    pub fn check_state<T: Send + 'static, R: ServiceReturn>(
         mut self,
         name: &str,
         check: impl Fn(&T, &Topics<'_>) -> R + Send + Sync + 'static,
@@ -151,7 +151,7 @@ impl ServiceTrial {
     /// send no new records during this time. The default is 10 seconds.
     #[must_use]
     pub fn settling(mut self, time: Duration) -> Self {
-        self.settling = time;
+        self.settle_time = time;
         self
     }
 
@@ -166,7 +166,7 @@ impl ServiceTrial {
     #[must_use]
     #[track_caller]
     pub fn run_seeds(&self, scenario: &Scenario, seeds: Range<u64>) -> Batch {
-        self.with_traces(scenario, self.judge_seeds(scenario, seeds))
+        self.with_traces(scenario, self.evaluate_seeds(scenario, seeds))
     }
 
     /// Like [`ServiceTrial::run_seeds`], but also runs a custom check. See [`Trial::with_check`](crate::Trial::with_check) for an
@@ -174,46 +174,46 @@ impl ServiceTrial {
     #[must_use]
     #[track_caller]
     pub fn run_seeds_with<C: CustomCheck>(&self, scenario: &Scenario, seeds: Range<u64>, check: impl Fn() -> C + Sync) -> Batch {
-        self.with_traces(scenario, self.judge_seeds_with(scenario, seeds, check))
+        self.with_traces(scenario, self.evaluate_seeds_with(scenario, seeds, check))
     }
 
     /// Like [`ServiceTrial::run_seeds`], but writes no trace files.
-    pub(crate) fn judge_seeds(&self, scenario: &Scenario, seeds: Range<u64>) -> Batch {
-        gather(seeds, &|seed| self.run_one(scenario, seed, false, None))
+    pub(crate) fn evaluate_seeds(&self, scenario: &Scenario, seeds: Range<u64>) -> Batch {
+        collect_outcomes(seeds, &|seed| self.run_one(scenario, seed, false, None))
     }
 
     /// Like [`ServiceTrial::run_seeds_with`], but writes no trace files.
-    pub(crate) fn judge_seeds_with<C: CustomCheck>(
+    pub(crate) fn evaluate_seeds_with<C: CustomCheck>(
         &self,
         scenario: &Scenario,
         seeds: Range<u64>,
         check: impl Fn() -> C + Sync,
     ) -> Batch {
-        gather(seeds, &|seed| self.run_one(scenario, seed, false, Some(&mut check())))
+        collect_outcomes(seeds, &|seed| self.run_one(scenario, seed, false, Some(&mut check())))
     }
 
     /// Tests the services for determinism by running every seed twice. Each failure identifies the first event that differs between
     /// the two runs. The first differing event shows where a service used an input that the simulator does not control.
     #[must_use]
     pub fn verify(&self, scenario: &Scenario, seeds: Range<u64>) -> Vec<Failure> {
-        seeds.filter_map(|seed| self.difference(scenario, seed)).collect()
+        seeds.filter_map(|seed| self.find_nondeterminism(scenario, seed)).collect()
     }
 
-    fn difference(&self, scenario: &Scenario, seed: u64) -> Option<Failure> {
+    fn find_nondeterminism(&self, scenario: &Scenario, seed: u64) -> Option<Failure> {
         let [first, second] = [(), ()].map(|()| self.run_one(scenario, seed, true, None).outcome);
         if first.hash == second.hash {
             return None;
         }
-        let (events, others) = (first.events(), second.events());
+        let (events, second_events) = (first.events(), second.events());
         // If no pair of events differs, one trace is a prefix of the other, so the first run's last event is reported.
-        let differs = events.iter().zip(others).find(|(one, other)| one != other).map_or(events.last(), |(one, _)| Some(one));
-        let place = differs.zip(first.trace.as_ref()).map(|(event, trace)| {
+        let mismatch = events.iter().zip(second_events).find(|(a, b)| a != b).map_or(events.last(), |(a, _)| Some(a));
+        let location = mismatch.zip(first.trace.as_ref()).map(|(event, trace)| {
             let (names, text) = (trace.names(), event.text(&trace.names(), &trace.events).words);
             format!("step {} ({}): {} {text}", event.step.0, event.at, names.process(event.process))
         });
         let detail = format!(
             "two runs with this seed diverge at {}. A service depends on an input that the simulator does not control{}",
-            place.unwrap_or_default(),
+            location.unwrap_or_default(),
             missing_flags().map(|flags| format!(". {flags}")).unwrap_or_default()
         );
         Some(Failure { seed, check: "repeatable", detail })
@@ -221,19 +221,19 @@ impl ServiceTrial {
 
     /// Returns a copy of the scenario that has the seed's settings and includes every service. The copy runs longer than the
     /// original, by the time set with [`ServiceTrial::settling`].
-    fn prepared(&self, scenario: &Scenario, seed: u64) -> Scenario {
+    fn prepare_scenario(&self, scenario: &Scenario, seed: u64) -> Scenario {
         static ONCE: Once = Once::new();
         ONCE.call_once(|| missing_flags().into_iter().for_each(|flags| eprintln!("tribunal: {flags}")));
         // Choosing the settings of `[[vary]]` parses the scenario's text again, which would discard the changes below.
-        let mut scenario = Scenario { vary: Vec::new(), ..scenario.drawn(seed).into_owned() };
+        let mut scenario = Scenario { vary: Vec::new(), ..scenario.for_seed(seed).into_owned() };
         let end = Instant::ZERO.plus(scenario.duration);
         // The load ends at the original duration, because a service could not catch up with records that arrive while it settles.
         for producer in &mut scenario.producers {
             producer.load.iter_mut().for_each(|load| load.until = load.until.min(end));
         }
-        scenario.duration = scenario.duration.plus(self.settling);
+        scenario.duration = scenario.duration.plus(self.settle_time);
         for name in self.names() {
-            if scenario.services.iter().any(|known| known.setup.name == name) {
+            if scenario.services.iter().any(|existing| existing.setup.name == name) {
                 continue;
             }
             assert!(
@@ -256,17 +256,17 @@ impl ServiceTrial {
     /// Returns a failure for each function whose service the scenario does not declare, if faults target another service. The
     /// function would run without any of these faults, which is probably the result of a misspelled name.
     fn undeclared(&self, scenario: &Scenario) -> Vec<FailureReason> {
-        let is_target = |service: &&ServiceSpec| scenario.faults.iter().any(|fault| targets(fault, service));
+        let is_target = |service: &&ServiceSpec| scenario.faults.iter().any(|fault| targets_service(fault, service));
         let Some(target) = scenario.services.iter().find(is_target) else { return Vec::new() };
         let undeclared =
-            self.services.iter().filter(|service| scenario.services.iter().all(|known| known.setup.name != service.name));
+            self.services.iter().filter(|service| scenario.services.iter().all(|existing| existing.setup.name != service.name));
         let failure = |Service { name, .. }: &Service| {
             let summary = format!(
                 "the scenario does not declare the service `{name}`, and its faults target `{}` instead; correct the name or declare the \
                  service",
                 target.setup.name
             );
-            FailureReason::new(SERVICE, FailureKind::UndeclaredService, summary).about(name)
+            FailureReason::new(SERVICE_CHECK, FailureKind::UndeclaredService, summary).with_subject(name)
         };
         undeclared.map(failure).collect()
     }
@@ -281,36 +281,47 @@ impl ServiceTrial {
         }
     }
 
-    fn run_one(&self, original: &Scenario, seed: u64, keep_trace: bool, own: Option<&mut dyn CustomCheck>) -> ServiceOutcome {
-        let scenario = &self.prepared(original, seed);
-        let mut applications = Applications::judged_by(scenario.promises());
+    fn run_one(
+        &self,
+        original: &Scenario,
+        seed: u64,
+        keep_trace: bool,
+        custom_check: Option<&mut dyn CustomCheck>,
+    ) -> ServiceOutcome {
+        let scenario = &self.prepare_scenario(original, seed);
+        let mut applications = Applications::with_guarantees(scenario.guarantees());
         for service in &scenario.services {
-            applications.admit(&service.setup.name, service.setup.process);
+            applications.register_client(&service.setup.name, service.setup.process);
         }
-        let mut own = own.map(Watched::new);
-        let (mut recorder, mut senders) = (Recorder::new(keep_trace), Senders::default());
+        let mut custom_check = custom_check.map(CustomCheckRunner::new);
+        let (mut recorder, mut senders) = (Recorder::new(keep_trace), ProducerNumbers::default());
         let mut observe = |event: &Event, source: &'static Location<'static>| {
             recorder.observe(event, source);
-            applications.observe_with(event, senders.of(event), own.as_mut());
+            applications.observe_with(event, senders.number_for(event), custom_check.as_mut());
         };
         let dependencies = self.dependencies.instantiate(scenario);
         let programs =
             Programs { services: self.services.clone(), dependencies: dependencies.clone(), grace_period: self.grace_period };
-        let ServiceRun { summary, ended, stuck, warnings } = host::run(scenario, &RunOptions::of(seed), programs, &mut observe);
+        let ServiceRun { summary, exits: exited, stuck, warnings } =
+            host::run(scenario, &RunOptions::from_seed(seed), programs, &mut observe);
         let checks = applications.checks();
-        let (findings, account) = (applications.findings(checks.names()), applications.summary());
-        let ended: Vec<_> = ended.iter().filter_map(|ended| failure(ended, &account)).collect();
+        let (findings, client_summary) = (applications.findings(checks.names()), applications.summary());
+        let exited: Vec<_> = exited.iter().filter_map(|exited| exit_failure(exited, &client_summary)).collect();
         let functions: Vec<&str> = self.names().collect();
-        let own = own.map(|own| own.finish(checks));
-        let mut outcome =
-            Outcome::of_checks(scenario, (seed, summary), (checks.clone(), own, account), ServiceCode::Provided(&functions));
+        let custom_check = custom_check.map(|custom_check| custom_check.finish(checks));
+        let mut outcome = Outcome::from_checks(
+            scenario,
+            (seed, summary),
+            (checks.clone(), custom_check, client_summary),
+            ServiceCode::Provided(&functions),
+        );
 
         let mut verdict = std::mem::take(&mut outcome.verdict);
-        verdict.add_services_records(scenario, (&applications, checks.names(), &findings), &self.requirements);
+        verdict.add_service_records(scenario, (&applications, checks.names(), &findings), &self.requirements);
         // A service that has failed leaves its work unfinished, so its failure is the cause of the others.
         verdict
             .failures
-            .retain(|idle| idle.allowance() != Some(Allowance::Idle) || ended.iter().all(|it| it.subject != idle.subject));
+            .retain(|idle| idle.allowance() != Some(Allowance::Idle) || exited.iter().all(|it| it.subject != idle.subject));
         for failure in &mut verdict.failures {
             let hint = self.hint(failure);
             failure.detail += hint;
@@ -320,14 +331,14 @@ impl ServiceTrial {
         if stuck.is_none() {
             self.dependencies.evaluate(&dependencies, &Topics::new(&applications, scenario), &mut verdict);
         }
-        verdict.failures.splice(0..0, self.undeclared(original).into_iter().chain(ended));
+        verdict.failures.splice(0..0, self.undeclared(original).into_iter().chain(exited));
         if let Some(name) = stuck {
             // The run was abandoned partway, so every other failure could be an effect of the missing events.
             let summary = format!(
                 "`{name}` ran for 10 s without yielding, which blocks the whole simulation; look for a busy loop, or for a thread that \
                  sleeps or waits for a lock or a channel"
             );
-            verdict.failures = vec![FailureReason::new(SERVICE, FailureKind::ServiceStuck, summary).about(&name)];
+            verdict.failures = vec![FailureReason::new(SERVICE_CHECK, FailureKind::ServiceStuck, summary).with_subject(&name)];
         }
         let failure =
             |reason: &FailureReason| (Failure { seed, check: reason.check, detail: reason.detail.clone() }, reason.kind.clone());
@@ -359,18 +370,18 @@ impl ServiceTrial {
 }
 
 /// Calls the given closure once per seed, combines the outcomes, and prints the first distinct warnings.
-fn gather(seeds: Range<u64>, one: &(dyn Fn(u64) -> ServiceOutcome + Sync)) -> Batch {
+fn collect_outcomes(seeds: Range<u64>, run_seed: &(dyn Fn(u64) -> ServiceOutcome + Sync)) -> Batch {
     let (mut batch, mut printed) = (Batch::default(), BTreeSet::new());
-    explore(&Plan::of(seeds), one, |_, ran| {
+    explore(&Plan::from_seeds(seeds), run_seed, |_, run_result| {
         // A batch holds no verdicts, so these notes would otherwise be lost.
-        let Verdict { warnings, doubts, .. } = &ran.outcome.verdict;
-        for note in warnings.iter().chain(doubts) {
-            if printed.len() < NOTES_MAX && printed.insert(note.clone()) {
+        let Verdict { warnings, doubts, .. } = &run_result.outcome.verdict;
+        for warning in warnings.iter().chain(doubts) {
+            if printed.len() < WARNINGS_MAX && printed.insert(warning.clone()) {
                 // Unlike the output of `eprintln!`, this line is shown even if the test passes.
-                writeln!(std::io::stderr(), "tribunal: warning: {note}").ok();
+                writeln!(std::io::stderr(), "tribunal: warning: {warning}").ok();
             }
         }
-        batch.add(&Batch::of(&ran.outcome));
+        batch.add(&Batch::from_outcome(&run_result.outcome));
         ControlFlow::Continue(())
     });
     let untested = batch.take_untested();
@@ -380,7 +391,7 @@ fn gather(seeds: Range<u64>, one: &(dyn Fn(u64) -> ServiceOutcome + Sync)) -> Ba
 }
 
 /// Returns whether a fault names a service.
-fn targets(fault: &FaultSpec, service: &ServiceSpec) -> bool {
+fn targets_service(fault: &FaultSpec, service: &ServiceSpec) -> bool {
     let (targets, others) = fault.action.sides().unwrap_or((fault.action.victims(), &[]));
     let is_service = |target: &Target| match target {
         Target::Process(process) => *process == service.setup.process,
@@ -394,15 +405,15 @@ fn targets(fault: &FaultSpec, service: &ServiceSpec) -> bool {
 /// Numbers the producers of a run. Records have no defined order across the producers of one service, or across the incarnations of
 /// one producer.
 #[derive(Default)]
-struct Senders {
+struct ProducerNumbers {
     /// The number of each producer that is alive, by process and by the producer's index in its process.
     alive: BTreeMap<(ProcessId, u32), u32>,
     count: u32,
 }
 
-impl Senders {
+impl ProducerNumbers {
     /// Returns the producer that an event belongs to.
-    fn of(&mut self, event: &Event) -> ConnectionNumber {
+    fn number_for(&mut self, event: &Event) -> ConnectionNumber {
         match &event.fact {
             Fact::Client(ClientFact::SendInvoked { send: SendId(send), .. }) => {
                 ConnectionNumber(*self.alive.entry((event.process, send / SENDS_PER_CLIENT)).or_insert_with(|| {
@@ -421,15 +432,15 @@ impl Senders {
 
 /// Returns the failure for a service that panicked or returned an error. Returning normally is not a failure, because the service
 /// may have finished its work.
-fn failure(ended: &Ended, account: &Account) -> Option<FailureReason> {
-    let Ended { service, at, how } = ended;
-    let (kind, summary) = match how {
-        ProgramEnd::Returned => return None,
-        ProgramEnd::Failed(error) => (FailureKind::ServiceError, format!("`{service}` returned an error at {at}: {error}")),
-        ProgramEnd::Panicked(message) => (FailureKind::ServicePanicked, format!("`{service}` panicked at {at}: {message}")),
+fn exit_failure(exited: &ServiceExit, client_summary: &ClientSummary) -> Option<FailureReason> {
+    let ServiceExit { service, at, exit } = exited;
+    let (kind, summary) = match exit {
+        ProgramExit::Returned => return None,
+        ProgramExit::Failed(error) => (FailureKind::ServiceError, format!("`{service}` returned an error at {at}: {error}")),
+        ProgramExit::Panicked(message) => (FailureKind::ServicePanicked, format!("`{service}` panicked at {at}: {message}")),
     };
-    let step = account.activity.halts.iter().find(|halt| halt.at == *at).map(|halt| halt.step);
-    Some(FailureReason::new(SERVICE, kind, summary).about(service).at(step))
+    let step = client_summary.activity.halts.iter().find(|halt| halt.at == *at).map(|halt| halt.step);
+    Some(FailureReason::new(SERVICE_CHECK, kind, summary).with_subject(service).at(step))
 }
 
 /// Returns a warning if this build lacks a compiler flag that services need for determinism. The warning explains how to add the
@@ -441,12 +452,12 @@ fn missing_flags() -> Option<String> {
     ];
     let missing: Vec<_> = missing.into_iter().filter(|(is_missing, ..)| *is_missing).collect();
     let flags: Vec<String> = missing.iter().map(|(_, flag, _)| format!("\"--cfg\", \"{flag}\"")).collect();
-    let what: Vec<&str> = missing.iter().map(|(.., what)| *what).collect();
+    let effects: Vec<&str> = missing.iter().map(|(.., effects)| *effects).collect();
     (!missing.is_empty()).then(|| {
         format!(
             "{} may differ between runs with the same seed. To fix this, add `rustflags = [{}]` under `[build]` in \
              .cargo/config.toml",
-            what.join(", and "),
+            effects.join(", and "),
             flags.join(", ")
         )
     })

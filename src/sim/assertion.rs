@@ -18,47 +18,51 @@ static HOOK: Once = Once::new();
 
 /// Runs one step of a state machine. If the step panics, returns the panic message with its file and line as an error.
 #[doc(hidden)]
-pub fn guarded(step: impl FnOnce()) -> Result<(), String> {
+pub fn catch_assertion(step: impl FnOnce()) -> Result<(), String> {
     HOOK.call_once(|| {
         // Only a panic hook can see the location of a panic. The hook is global, so panics outside a step are forwarded to the
         // previous hook.
         let previous = take_hook();
         set_hook(Box::new(move |panic| {
-            if !note(panic) {
+            if !record_panic(panic) {
                 previous(panic);
             }
         }));
     });
-    // Calls to `guarded` can nest, because a replay catches panics both around the whole session and around each step.
-    let outer = IS_GUARDED.replace(true);
+    // Calls to `catch_assertion` can nest, because a replay catches panics both around the whole session and around each step.
+    let was_guarded = IS_GUARDED.replace(true);
     let outcome = catch_unwind(AssertUnwindSafe(step));
-    IS_GUARDED.set(outer);
+    IS_GUARDED.set(was_guarded);
     outcome.map_err(|_| MESSAGE.take())
 }
 
 /// Saves the message of a panic inside a step. Returns `false` if this thread is not running a step.
-fn note(panic: &PanicHookInfo<'_>) -> bool {
+fn record_panic(panic: &PanicHookInfo<'_>) -> bool {
     if !IS_GUARDED.get() {
         return false;
     }
-    MESSAGE.with_borrow_mut(|noted| {
+    MESSAGE.with_borrow_mut(|recorded| {
         let payload = panic.payload();
         let text = payload.downcast_ref::<&str>().copied().or_else(|| payload.downcast_ref::<String>().map(String::as_str));
         let location = panic.location().map_or_else(String::new, |location| format!(" at {}:{}", location.file(), location.line()));
-        *noted = format!("{}{location}", text.unwrap_or("a panic without a message"));
+        *recorded = format!("{}{location}", text.unwrap_or("a panic without a message"));
         true
     })
 }
+
+// These former names remain available for existing programs.
+#[doc(hidden)]
+pub use self::catch_assertion as guarded;
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
-    fn a_failed_assertion_is_a_value() {
-        assert_eq!(guarded(|| {}), Ok(()));
-        let failure = guarded(|| panic!("offsets do not go back")).expect_err("the step failed");
+    fn returns_failed_assertion_as_error() {
+        assert_eq!(catch_assertion(|| {}), Ok(()));
+        let failure = catch_assertion(|| panic!("offsets do not go back")).expect_err("the step failed");
         assert!(failure.starts_with("offsets do not go back at "), "{failure}");
-        assert_eq!(guarded(|| {}), Ok(()));
+        assert_eq!(catch_assertion(|| {}), Ok(()));
     }
 }

@@ -18,13 +18,13 @@
 //! | `file` | the contents of a file, and which bytes are durable |
 //! | `entries` | the entries of a directory, and its unsynced operations |
 //! | `faults` | the rules that make disk calls fail |
-//! | `struck` | the behavior of appends and reads under a fault |
+//! | `faulty_io` | the behavior of appends and reads under a fault |
 
 mod entries;
 mod faults;
+mod faulty_io;
 mod file;
 mod power;
-mod struck;
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -32,14 +32,14 @@ use tribunal_model::sorted::SortedMap;
 
 use bytes::Bytes;
 
-pub use faults::{DiskRule, Faulted, RuleScope, SECTOR_BYTES};
+pub use faults::{DiskRule, FaultedCall, RuleScope, SECTOR_BYTES};
 
 /// A deprecated alias for [`RuleScope`].
 #[doc(hidden)]
 #[deprecated(note = "renamed to `RuleScope`")]
 pub type Place = RuleScope;
 
-pub use power::{Loss, PowerLuck};
+pub use power::{Loss, PowerLossModel};
 
 use entries::{DirectoryChange, DirectoryEntries};
 use faults::{CallFault, DiskCall, DiskRules};
@@ -47,15 +47,15 @@ use file::DiskFile;
 use tribunal_model::context::{Disk, DiskView};
 use tribunal_model::error::StorageError;
 use tribunal_model::event::{DiskFault, FaultIndex};
-use tribunal_model::files::{FileName, FilePath, Folder};
+use tribunal_model::files::{DirectoryPath, FileName, FilePath};
 use tribunal_model::time::{Duration, Timestamp};
 
 /// A server's simulated disk. Clones share each directory until one of the clones modifies it.
 #[derive(Clone, Debug, Default)]
 pub struct SimDisk {
-    folders: SortedMap<Folder, Arc<DirectoryEntries>>,
+    directories: SortedMap<DirectoryPath, Arc<DirectoryEntries>>,
     /// The subdirectory operations performed since the last sync of the enclosing log directory.
-    unsynced: Vec<FolderOperation>,
+    unsynced: Vec<DirectoryOperation>,
     calls: Calls,
     faults: DiskRules,
     /// The total size of all files, in bytes.
@@ -81,15 +81,15 @@ pub struct Calls {
 
 /// An operation on a subdirectory of a log directory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum FolderOperation {
-    Made(Folder),
-    Renamed { from: Folder, to: Folder },
+enum DirectoryOperation {
+    Created(DirectoryPath),
+    Renamed { from: DirectoryPath, to: DirectoryPath },
 }
 
-impl FolderOperation {
-    fn subject(self) -> Folder {
+impl DirectoryOperation {
+    fn subject(self) -> DirectoryPath {
         match self {
-            Self::Made(folder) | Self::Renamed { to: folder, .. } => folder,
+            Self::Created(dir) | Self::Renamed { to: dir, .. } => dir,
         }
     }
 }
@@ -138,45 +138,45 @@ impl SimDisk {
     /// Returns whether a fault has affected any disk call that has not been reported yet.
     #[must_use]
     pub fn has_faulted(&self) -> bool {
-        self.faults.has_struck()
+        self.faults.has_faulted()
     }
 
     /// Removes and returns the affected disk calls that have not been reported yet, in order.
-    pub fn take_faulted(&mut self) -> Vec<Faulted> {
-        self.faults.take_struck()
+    pub fn take_faulted(&mut self) -> Vec<FaultedCall> {
+        self.faults.take_faulted()
     }
 
     /// Removes a file as if it had never existed. Returns the file's length, or `None` if the file does not exist.
     pub fn lose_file(&mut self, file: FilePath) -> Option<u64> {
-        let entries = Arc::make_mut(self.folders.get_mut(&file.folder)?);
+        let entries = Arc::make_mut(self.directories.get_mut(&file.folder)?);
         let lost = entries.take(file.name)?.length();
         // Discard the file's unsynced operations, because a power failure could otherwise undo a rename or deletion and restore the
         // file.
-        entries.unsynced.retain(|operation| operation.subject() != file.name);
+        entries.unsynced.retain(|operation| operation.entry_name() != file.name);
         self.used -= lost;
         Some(lost)
     }
 
     fn file(&self, path: FilePath) -> Option<&DiskFile> {
-        self.folders.get(&path.folder)?.get(path.name)
+        self.directories.get(&path.folder)?.get(path.name)
     }
 
     fn file_mut(&mut self, path: FilePath) -> Result<&mut DiskFile, StorageError> {
         let missing = || StorageError::NoSuchFile(path.to_string());
-        let entries = self.folders.get_mut(&path.folder).ok_or_else(missing)?;
+        let entries = self.directories.get_mut(&path.folder).ok_or_else(missing)?;
         let index = entries.index_of(path.name).map_err(|_| missing())?;
         let (_, file) = Arc::make_mut(entries).files.get_mut(index).ok_or_else(missing)?;
         Ok(file)
     }
 
     /// Returns the entries of a directory, creating the directory if it does not exist.
-    fn make_folder(&mut self, folder: Folder) -> &mut DirectoryEntries {
+    fn ensure_directory(&mut self, dir: DirectoryPath) -> &mut DirectoryEntries {
         let unsynced = &mut self.unsynced;
-        let entries = self.folders.entry(folder).or_insert_with(|| {
+        let entries = self.directories.entry(dir).or_insert_with(|| {
             // Record a directory creation only for a partition directory. Log directories exist from the start of the run, and the
             // directory of a deleted partition is produced by renaming the original.
-            if let Folder::Log(..) = folder {
-                unsynced.push(FolderOperation::Made(folder));
+            if let DirectoryPath::Log(..) = dir {
+                unsynced.push(DirectoryOperation::Created(dir));
             }
             Arc::default()
         });
@@ -184,63 +184,63 @@ impl SimDisk {
     }
 
     /// Returns the fault that makes this call fail, if any. A stall only adds latency and does not fail the call.
-    fn strike(&mut self, call: DiskCall, file: FilePath) -> Option<CallFault> {
-        if self.faults.is_quiet() {
+    fn injected_fault(&mut self, call: DiskCall, file: FilePath) -> Option<CallFault> {
+        if self.faults.is_empty() {
             return None;
         }
-        let strike = self.faults.strike(call, file)?;
-        if strike.fault == DiskFault::Stalled {
-            self.calls.stalled = Duration(self.calls.stalled.0.saturating_add(strike.stall.0));
-            self.faults.note(file, strike, None);
+        let call_fault = self.faults.fire(call, file)?;
+        if call_fault.fault == DiskFault::Stalled {
+            self.calls.stalled = Duration(self.calls.stalled.0.saturating_add(call_fault.stall.0));
+            self.faults.record(file, call_fault, None);
             return None;
         }
-        Some(strike)
+        Some(call_fault)
     }
 
     /// Returns an error if a fault rule matches this change to a directory entry or file length. Such changes are atomic, so they
     /// never partially succeed.
-    fn fail_change(&mut self, file: FilePath) -> Result<(), StorageError> {
+    fn check_change_fault(&mut self, file: FilePath) -> Result<(), StorageError> {
         self.calls.writes += 1;
-        let Some(strike) = self.strike(DiskCall::Change, file) else { return Ok(()) };
-        self.faults.note(file, strike, None);
+        let Some(call_fault) = self.injected_fault(DiskCall::Change, file) else { return Ok(()) };
+        self.faults.record(file, call_fault, None);
         Err(StorageError::Io(file.to_string()))
     }
 
     /// Appends bytes without applying fault rules. If the disk fills up, the bytes that fit stay in the file, as in a short write.
-    fn put(&mut self, file: FilePath, bytes: Bytes) -> Result<u64, StorageError> {
+    fn append_raw(&mut self, file: FilePath, bytes: Bytes) -> Result<u64, StorageError> {
         let limit = self.limits.iter().min().copied();
         let capacity = limit.map(|(bytes, _)| bytes).or(self.capacity);
-        let room = capacity.map_or(u64::MAX, |capacity| capacity.saturating_sub(self.used));
-        let is_too_much = bytes.len() as u64 > room;
-        if let Some((_, rule)) = limit.filter(|_| is_too_much) {
-            self.faults.note(file, CallFault { fault: DiskFault::Full, rule, luck: 0, stall: Duration::ZERO }, None);
+        let free_bytes = capacity.map_or(u64::MAX, |capacity| capacity.saturating_sub(self.used));
+        let exceeds_capacity = bytes.len() as u64 > free_bytes;
+        if let Some((_, rule)) = limit.filter(|_| exceeds_capacity) {
+            self.faults.record(file, CallFault { fault: DiskFault::Full, rule, seed: 0, stall: Duration::ZERO }, None);
         }
-        let fits = if is_too_much { bytes.slice(..usize::try_from(room).unwrap_or(0)) } else { bytes };
+        let fits = if exceeds_capacity { bytes.slice(..usize::try_from(free_bytes).unwrap_or(0)) } else { bytes };
         self.used += fits.len() as u64;
         let wall = self.wall;
-        let written = self.make_folder(file.folder).make(file.name);
+        let written = self.ensure_directory(file.folder).get_or_create(file.name);
         written.modified = wall;
-        let at = written.append(fits);
-        if is_too_much { Err(StorageError::DiskFull) } else { Ok(at) }
+        let position = written.append(fits);
+        if exceeds_capacity { Err(StorageError::DiskFull) } else { Ok(position) }
     }
 }
 
 impl Disk for SimDisk {
     fn append(&mut self, file: FilePath, bytes: Bytes) -> Result<u64, StorageError> {
         self.calls.writes += 1;
-        match self.strike(DiskCall::Append, file) {
-            None => self.put(file, bytes),
-            Some(strike) => self.put_struck(file, &bytes, strike),
+        match self.injected_fault(DiskCall::Append, file) {
+            None => self.append_raw(file, bytes),
+            Some(call_fault) => self.append_with_fault(file, &bytes, call_fault),
         }
     }
 
-    fn read(&mut self, file: FilePath, at: u64, count: u64) -> Result<Bytes, StorageError> {
+    fn read(&mut self, file: FilePath, position: u64, count: u64) -> Result<Bytes, StorageError> {
         self.calls.reads += 1;
-        if let Some(strike) = self.strike(DiskCall::Read, file) {
-            return self.read_struck(file, at, count, strike);
+        if let Some(call_fault) = self.injected_fault(DiskCall::Read, file) {
+            return self.read_with_fault(file, position, count, call_fault);
         }
         let found = self.file(file).ok_or_else(|| StorageError::NoSuchFile(file.to_string()))?;
-        found.read(at, count).ok_or_else(|| StorageError::ShortRead { file: file.to_string(), at, wanted: count })
+        found.read(position, count).ok_or_else(|| StorageError::ShortRead { file: file.to_string(), at: position, wanted: count })
     }
 
     fn len(&mut self, file: FilePath) -> Option<u64> {
@@ -248,23 +248,23 @@ impl Disk for SimDisk {
     }
 
     fn truncate(&mut self, file: FilePath, to: u64) -> Result<(), StorageError> {
-        self.fail_change(file)?;
+        self.check_change_fault(file)?;
         let wall = self.wall;
         let found = self.file_mut(file)?;
         let before = found.length();
         found.modified = wall;
         found.truncate(to);
-        let cut = before - found.length();
-        self.used -= cut;
+        let truncated = before - found.length();
+        self.used -= truncated;
         Ok(())
     }
 
     fn rename(&mut self, from: FilePath, to: FilePath) -> Result<(), StorageError> {
         assert!(from.folder == to.folder, "a file can only be renamed within its directory");
         // Match fault rules against the new file name, because a rule for a file must also apply when a rename replaces that file.
-        self.fail_change(to)?;
+        self.check_change_fault(to)?;
         let missing = || StorageError::NoSuchFile(from.to_string());
-        let entries = Arc::make_mut(self.folders.get_mut(&from.folder).ok_or_else(missing)?);
+        let entries = Arc::make_mut(self.directories.get_mut(&from.folder).ok_or_else(missing)?);
         let file = entries.take(from.name).ok_or_else(missing)?;
         // Keep the replaced file until the directory is synced, because a power failure could still undo the rename.
         let replaced = entries.put(to.name, file);
@@ -273,21 +273,21 @@ impl Disk for SimDisk {
         Ok(())
     }
 
-    fn rename_folder(&mut self, from: Folder, to: Folder) -> Result<(), StorageError> {
+    fn rename_folder(&mut self, from: DirectoryPath, to: DirectoryPath) -> Result<(), StorageError> {
         assert!(from.directory() == to.directory(), "a directory can only be renamed within its log directory");
         // Fault rules match on file paths, so use a file name that no real file has. The placeholder name prevents fault rules for
         // individual files from matching the directory rename.
-        self.fail_change(from.file(FileName::Temporary(u8::MAX)))?;
-        let Some(entries) = self.folders.remove(&from) else { return Ok(()) };
-        let replaced = self.folders.insert(to, entries);
+        self.check_change_fault(from.file(FileName::Temporary(u8::MAX)))?;
+        let Some(entries) = self.directories.remove(&from) else { return Ok(()) };
+        let replaced = self.directories.insert(to, entries);
         assert!(replaced.is_none_or(|old| old.files.is_empty()), "a rename can only replace an empty directory");
-        self.unsynced.push(FolderOperation::Renamed { from, to });
+        self.unsynced.push(DirectoryOperation::Renamed { from, to });
         Ok(())
     }
 
     fn delete(&mut self, file: FilePath) -> Result<(), StorageError> {
-        self.fail_change(file)?;
-        if let Some(entries) = self.folders.get_mut(&file.folder) {
+        self.check_change_fault(file)?;
+        if let Some(entries) = self.directories.get_mut(&file.folder) {
             let entries = Arc::make_mut(entries);
             if let Some(old) = entries.take(file.name) {
                 self.used -= old.length();
@@ -297,45 +297,45 @@ impl Disk for SimDisk {
         Ok(())
     }
 
-    fn list(&mut self, folder: Folder) -> Vec<FileName> {
+    fn list(&mut self, dir: DirectoryPath) -> Vec<FileName> {
         self.calls.reads += 1;
-        DiskView::files(self, folder)
+        DiskView::files(self, dir)
     }
 
-    fn folders(&mut self) -> Vec<Folder> {
+    fn folders(&mut self) -> Vec<DirectoryPath> {
         self.calls.reads += 1;
         DiskView::folders(self)
     }
 
     fn sync(&mut self, file: FilePath) -> Result<(), StorageError> {
         self.calls.syncs += 1;
-        let Some(strike) = self.strike(DiskCall::Sync, file) else {
+        let Some(call_fault) = self.injected_fault(DiskCall::Sync, file) else {
             // Sync only the file's contents. As with fsync on Linux, a new file's directory entry is durable only after
             // `sync_folder`.
             self.file_mut(file)?.sync();
             return Ok(());
         };
-        self.faults.note(file, strike, None);
-        if strike.fault == DiskFault::SyncLied {
+        self.faults.record(file, call_fault, None);
+        if call_fault.fault == DiskFault::SyncLied {
             return self.file_mut(file).map(|_| ());
         }
-        self.file_mut(file)?.fail_sync(strike.draw(0, 1) == 1);
+        self.file_mut(file)?.fail_sync(call_fault.sample(0, 1) == 1);
         Err(StorageError::Io(file.to_string()))
     }
 
-    fn sync_folder(&mut self, folder: Folder) -> Result<(), StorageError> {
+    fn sync_folder(&mut self, dir: DirectoryPath) -> Result<(), StorageError> {
         self.calls.syncs += 1;
-        let any_file = folder.file(FileName::Temporary(u8::MAX));
-        if let Some(strike) = self.strike(DiskCall::SyncFolder, any_file) {
-            self.faults.note(any_file, strike, None);
-            return if strike.fault == DiskFault::SyncLied { Ok(()) } else { Err(StorageError::Io(folder.to_string())) };
+        let any_file = dir.file(FileName::Temporary(u8::MAX));
+        if let Some(call_fault) = self.injected_fault(DiskCall::SyncDirectory, any_file) {
+            self.faults.record(any_file, call_fault, None);
+            return if call_fault.fault == DiskFault::SyncLied { Ok(()) } else { Err(StorageError::Io(dir.to_string())) };
         }
         // Call `make_mut` only if there is something to change, because it copies the directory if a clone of the disk shares it.
-        if let Some(entries) = self.folders.get_mut(&folder).filter(|entries| !entries.unsynced.is_empty()) {
+        if let Some(entries) = self.directories.get_mut(&dir).filter(|entries| !entries.unsynced.is_empty()) {
             Arc::make_mut(entries).unsynced.clear();
         }
         // Partition directories are entries of their log directory, so syncing the log directory makes them durable.
-        if let Folder::Root(directory) = folder {
+        if let DirectoryPath::Root(directory) = dir {
             self.unsynced.retain(|operation| operation.subject().directory() != directory);
         }
         Ok(())
@@ -350,19 +350,19 @@ impl Disk for SimDisk {
     }
 
     fn set_modified(&mut self, file: FilePath, to: Timestamp) -> Result<(), StorageError> {
-        self.fail_change(file)?;
+        self.check_change_fault(file)?;
         self.file_mut(file)?.modified = to;
         Ok(())
     }
 }
 
 impl DiskView for SimDisk {
-    fn folders(&self) -> Vec<Folder> {
-        self.folders.iter().filter(|(_, entries)| !entries.files.is_empty()).map(|(folder, _)| *folder).collect()
+    fn folders(&self) -> Vec<DirectoryPath> {
+        self.directories.iter().filter(|(_, entries)| !entries.files.is_empty()).map(|(dir, _)| *dir).collect()
     }
 
-    fn files(&self, folder: Folder) -> Vec<FileName> {
-        self.folders.get(&folder).map_or_else(Vec::new, |entries| entries.files.iter().map(|(name, _)| *name).collect())
+    fn files(&self, dir: DirectoryPath) -> Vec<FileName> {
+        self.directories.get(&dir).map_or_else(Vec::new, |entries| entries.files.iter().map(|(name, _)| *name).collect())
     }
 
     fn content(&self, file: FilePath) -> Option<Bytes> {
@@ -375,8 +375,12 @@ impl DiskView for SimDisk {
     }
 
     fn is_entry_durable(&self, file: FilePath) -> bool {
-        let is_new = |entries: &Arc<DirectoryEntries>| entries.unsynced.iter().any(|operation| operation.subject() == file.name);
-        let is_folder_new = self.unsynced.iter().any(|operation| operation.subject() == file.folder);
-        !is_folder_new && !self.folders.get(&file.folder).is_some_and(is_new)
+        let is_new = |entries: &Arc<DirectoryEntries>| entries.unsynced.iter().any(|operation| operation.entry_name() == file.name);
+        let is_directory_new = self.unsynced.iter().any(|operation| operation.subject() == file.folder);
+        !is_directory_new && !self.directories.get(&file.folder).is_some_and(is_new)
     }
 }
+
+// These former names remain available for existing programs.
+#[doc(hidden)]
+pub use self::{FaultedCall as Faulted, PowerLossModel as PowerLuck};

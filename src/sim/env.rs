@@ -5,9 +5,9 @@
 use std::sync::Arc;
 use tribunal_model::sorted::{SortedMap, SortedSet};
 
-use super::effect::Impact;
 use super::event_log::EventLog;
 use super::faults::{FaultTask, is_random};
+use super::impact::Impact;
 use super::process::ProcessIndex;
 use super::queue::EventQueue;
 use super::roles::Roles;
@@ -15,7 +15,7 @@ use super::setup::Setup;
 use tribunal_model::choice::Choices;
 use tribunal_model::event::{Fact, FaultFact, FaultIndex};
 use tribunal_model::ids::{ProcessId, Step};
-use tribunal_model::time::{Instant, Trail};
+use tribunal_model::time::{CausalContext, Instant};
 
 #[derive(Clone, Debug)]
 pub(super) struct SimEnv {
@@ -32,7 +32,7 @@ pub(super) struct SimEnv {
 
 impl SimEnv {
     pub fn new(setup: Arc<Setup>, choices: Choices) -> Self {
-        let (queue, roles) = (EventQueue::new(setup.ids()), Arc::new(Roles::new(setup.first_voters())));
+        let (queue, roles) = (EventQueue::new(setup.ids()), Arc::new(Roles::new(setup.initial_voters())));
         Self {
             setup,
             now: Instant::ZERO,
@@ -54,8 +54,8 @@ impl SimEnv {
     }
 
     #[track_caller]
-    pub fn emit(&mut self, process: ProcessId, trail: Trail, fact: impl Into<Fact>) -> Step {
-        self.events.emit(self.now, process, trail, fact.into())
+    pub fn emit(&mut self, process: ProcessId, causal_context: CausalContext, fact: impl Into<Fact>) -> Step {
+        self.events.emit(self.now, process, causal_context, fact.into())
     }
 
     pub fn schedule_fault(&mut self, at: Instant, task: FaultTask) {
@@ -65,7 +65,7 @@ impl SimEnv {
             FaultTask::Restart(fault, index) if self.is_bounded(fault) => index.number(),
             _ => 0,
         };
-        self.queue.push_fault(at, task.order(), rank.into(), task);
+        self.queue.push_fault(at, task.sort_key(), rank.into(), task);
     }
 
     /// Returns whether the limits on random faults apply to a fault (see `chaos::bounds`).
@@ -75,9 +75,9 @@ impl SimEnv {
 
     /// Reports that a fault was not injected because it has no eligible target.
     #[track_caller]
-    pub fn miss(&mut self, fault: FaultIndex) {
+    pub fn report_no_target(&mut self, fault: FaultIndex) {
         self.add_impact(Some(fault), |impact| impact.was_missed = true);
-        self.emit(ProcessId::World, Trail::NONE, FaultFact::FaultMissed { fault });
+        self.emit(ProcessId::World, CausalContext::NONE, FaultFact::FaultMissed { fault });
     }
 
     /// Updates the recorded impact of a fault. Does nothing if `fault` is `None`.

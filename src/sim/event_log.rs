@@ -6,7 +6,7 @@ use super::world::LocatedEvent;
 use tribunal_model::context::{Effect, Outbox};
 use tribunal_model::event::{Event, Fact, Purpose};
 use tribunal_model::ids::{ProcessId, Step};
-use tribunal_model::time::{Instant, Trail};
+use tribunal_model::time::{CausalContext, Instant};
 
 #[derive(Clone, Debug)]
 pub(super) struct EventLog {
@@ -28,9 +28,9 @@ impl EventLog {
     }
 
     #[track_caller]
-    pub(super) fn emit(&mut self, at: Instant, process: ProcessId, trail: Trail, fact: Fact) -> Step {
+    pub(super) fn emit(&mut self, at: Instant, process: ProcessId, causal_context: CausalContext, fact: Fact) -> Step {
         let step = self.next_step;
-        self.events.push((Event { step, at, process, trail, fact }, Location::caller()));
+        self.events.push((Event { step, at, process, trail: causal_context, fact }, Location::caller()));
         self.next_step = step.next();
         step
     }
@@ -58,9 +58,9 @@ impl EventLog {
         }
     }
 
-    /// Moves the buffered events to the end of `into`.
-    pub(super) fn take(&mut self, into: &mut Vec<LocatedEvent>) {
-        into.append(&mut self.events);
+    /// Moves the buffered events to the end of `out`.
+    pub(super) fn take(&mut self, out: &mut Vec<LocatedEvent>) {
+        out.append(&mut self.events);
     }
 
     /// Passes each buffered event to `observe` and then clears the buffer.

@@ -12,7 +12,7 @@ use tribunal_model::event::canonical::tagged_union;
 use tribunal_model::event::{ConnectionNumber, Fact, FaultIndex};
 use tribunal_model::ids::{CorrelationId, ProcessId};
 use tribunal_model::protocol::Request;
-use tribunal_model::security::{Identity, Login};
+use tribunal_model::security::{Authentication, Identity};
 use tribunal_model::time::Instant;
 
 /// A recorded call to a [`World`](super::world::World) method.
@@ -38,8 +38,8 @@ pub enum WorldInput {
     EndFault { fault: FaultIndex, at: Instant },
     /// A call to `begin_call`, or to `end_call` if `api` is `None`.
     Call { connection: ConnectionNumber, api: Option<u8> },
-    /// A call to `log_in`.
-    LogIn { connection: ConnectionNumber, identity: Arc<Identity>, login: Option<Login> },
+    /// A call to `authenticate`.
+    LogIn { connection: ConnectionNumber, identity: Arc<Identity>, login: Option<Authentication> },
     /// A call to `set_client_id`.
     ClientId { connection: ConnectionNumber, id: String },
 }
@@ -57,11 +57,11 @@ impl InputLog {
         self.0.as_ref().map_or(0, Vec::len)
     }
 
-    pub(super) fn take(&mut self, into: &mut Vec<WorldInput>) {
-        self.0.iter_mut().for_each(|inputs| into.append(inputs));
+    pub(super) fn take(&mut self, out: &mut Vec<WorldInput>) {
+        self.0.iter_mut().for_each(|inputs| out.append(inputs));
     }
 
-    pub(super) fn note(&mut self, input: impl FnOnce() -> WorldInput) {
+    pub(super) fn record(&mut self, input: impl FnOnce() -> WorldInput) {
         if let Some(inputs) = &mut self.0 {
             inputs.push(input());
         }
@@ -69,7 +69,7 @@ impl InputLog {
 
     /// Logs a request to advance the simulation to `end`. Most inputs only advance the time, so consecutive identical requests are
     /// stored as one entry with a repeat count.
-    pub(super) fn note_advance(&mut self, end: Instant, queue: &EventQueue) {
+    pub(super) fn record_advance(&mut self, end: Instant, queue: &EventQueue) {
         let Some(inputs) = &mut self.0 else { return };
         let is_next = queue.next_time() == Some(end);
         match inputs.last_mut() {

@@ -15,14 +15,14 @@
 //! |---|---|
 //! | [`world`] | the simulation loop, the code that connects the parts, and the calls for hosts and services |
 //! | `env`, `queue`, `event_log` | the time, the event queue, random choices and the buffered events |
-//! | `setup`, `distances` | the immutable configuration |
+//! | `setup`, `latencies` | the immutable configuration |
 //! | `process`, `lifecycle`, `script` | per-process state; starts, pauses and timers; scripted commands |
 //! | `startup` | the order in which brokers, topics and clients appear at the start of a run |
 //! | `transport` | connections, authentication, message delivery and TCP's behavior under network faults |
 //! | [`clock`], [`disk`] | the clocks and disk of each process |
 //! | `faults`, `chaos` | the state of each fault, and random fault generation |
 //! | `roles` | the current leaders and voters, derived from events |
-//! | [`outside`], [`inputs`] | external clients that connect over sockets, and the recorded inputs needed to replay such a run |
+//! | [`external_clients`], [`inputs`] | external clients that connect over sockets, and the recorded inputs needed to replay such a run |
 //! | [`host`] | three interchangeable ways to drive a simulation |
 
 #[doc(hidden)]
@@ -32,17 +32,18 @@ mod chaos;
 pub mod clock;
 #[doc(hidden)]
 pub mod disk;
-mod distances;
-pub mod effect;
 mod env;
 mod event_log;
+#[doc(hidden)]
+pub mod external_clients;
 mod faults;
+mod former_names;
 pub mod host;
+pub mod impact;
 #[doc(hidden)]
 pub mod inputs;
+mod latencies;
 mod lifecycle;
-#[doc(hidden)]
-pub mod outside;
 mod process;
 mod queue;
 pub mod report;
@@ -53,3 +54,7 @@ mod startup;
 mod transport;
 #[doc(hidden)]
 pub mod world;
+
+// These former names remain available for existing programs.
+#[doc(hidden)]
+pub use self::{external_clients as outside, impact as effect};

@@ -9,26 +9,26 @@
 
 use std::sync::Arc;
 
-use super::disk::PowerLuck;
+use super::disk::PowerLossModel;
 use super::env::SimEnv;
-use super::process::{PendingInput, Process, Slot, worse};
+use super::process::{PendingInput, Process, Slot, more_severe};
 use super::queue::Timer;
 use super::startup::InitialLogs;
-use super::transport::{Flight, Unfinished};
-use tribunal_model::choice::{ChoiceKind, Choices, Odds, Subject};
+use super::transport::{InFlightMessage, UndeliveredMessages};
+use tribunal_model::choice::{ChoiceKind, Choices, Distribution, Subject};
 use tribunal_model::context::Effect;
 use tribunal_model::event::canonical::Field;
 use tribunal_model::event::{CrashKind, FaultIndex, WorldFact};
-use tribunal_model::files::{FilePath, Folder};
+use tribunal_model::files::{DirectoryPath, FilePath};
 use tribunal_model::ids::ProcessId;
-use tribunal_model::time::{Duration, Instant, Trail};
+use tribunal_model::time::{CausalContext, Duration, Instant};
 
 /// The simulated time that a process takes to handle one input, excluding disk latency.
-pub(super) const TURN_TIME: Duration = Duration(5);
+pub(super) const PROCESSING_TIME: Duration = Duration(5);
 
 impl Slot {
     /// Starts the next incarnation. The process counts as busy until it receives its first input.
-    pub fn start(&mut self, process: Option<Arc<Process>>, trail: Trail, env: &mut SimEnv) {
+    pub fn start(&mut self, process: Option<Arc<Process>>, causal_context: CausalContext, env: &mut SimEnv) {
         assert!(!self.is_up, "cannot start a process that is already running");
         self.process = process;
         self.incarnation = self.incarnation.next();
@@ -42,18 +42,18 @@ impl Slot {
         if self.disk.bytes() == 0 {
             self.formatted_by = self.incarnation;
         }
-        let started = env.emit(self.id, trail, WorldFact::ProcessStarted { incarnation: self.incarnation });
+        let started = env.emit(self.id, causal_context, WorldFact::ProcessStarted { incarnation: self.incarnation });
         // Go through the event queue, so that the process runs only after all faults scheduled for this instant.
         self.inbox.push_back(PendingInput::Started(started));
         env.queue.set(self.index, Timer::TurnEnd, env.now);
     }
 
     /// Ends the current incarnation and returns the messages that are lost with it.
-    pub fn end(&mut self, crash: CrashKind, env: &mut SimEnv) -> Unfinished {
+    pub fn terminate(&mut self, crash: CrashKind, env: &mut SimEnv) -> UndeliveredMessages {
         // If a random fault has affected the disk, the data loss can be worse than this crash alone would cause.
         let suspected = self.suspected_loss.take().unwrap_or(crash);
         let faulted = self.disk_fault.map_or(crash, |fault| fault.worst_loss);
-        self.last_crash = worse(worse(crash, suspected), faulted);
+        self.last_crash = more_severe(more_severe(crash, suspected), faulted);
         self.process = None;
         self.is_up = false;
         self.is_busy = false;
@@ -66,12 +66,13 @@ impl Slot {
         env.queue.clear(self.index, Timer::TurnEnd);
         env.queue.clear(self.index, Timer::Deadline);
         let unsent = self.pending_effects.drain(..).filter_map(|it| if let Effect::Send(sent) = it { Some(sent) } else { None });
-        let unread = self.inbox.drain(..).filter_map(|it| if let PendingInput::Message(flight) = it { Some(flight) } else { None });
+        let unread =
+            self.inbox.drain(..).filter_map(|it| if let PendingInput::Message(message) = it { Some(message) } else { None });
         (unsent.collect(), unread.collect())
     }
 
     /// Applies the data loss from the last crash to the disk, and returns the severity of that crash.
-    pub fn lose_data(&mut self, fault: Option<FaultIndex>, trail: Trail, env: &mut SimEnv) -> CrashKind {
+    pub fn lose_data(&mut self, fault: Option<FaultIndex>, causal_context: CausalContext, env: &mut SimEnv) -> CrashKind {
         let crash = std::mem::replace(&mut self.last_crash, CrashKind::Process);
         self.has_lost_data |= crash != CrashKind::Process;
         match crash {
@@ -80,7 +81,7 @@ impl Slot {
                 let losses =
                     Arc::make_mut(&mut self.disk).lose_power(&mut PowerChoices { process: self.id, choices: &mut env.choices });
                 for loss in losses {
-                    env.emit(self.id, trail, WorldFact::DiskLost { file: loss.file, bytes: loss.bytes });
+                    env.emit(self.id, causal_context, WorldFact::DiskLost { file: loss.file, bytes: loss.bytes });
                     env.add_impact(fault, |impact| impact.bytes_lost += loss.bytes);
                 }
             }
@@ -88,7 +89,7 @@ impl Slot {
                 // The fault's rules were attached to the old disk.
                 self.disk_fault = None;
                 let bytes = std::mem::take(&mut self.disk).bytes();
-                env.emit(self.id, trail, WorldFact::DiskReplaced { bytes });
+                env.emit(self.id, causal_context, WorldFact::DiskReplaced { bytes });
                 env.add_impact(fault, |impact| impact.bytes_lost += bytes);
             }
         }
@@ -102,38 +103,38 @@ impl Slot {
     }
 
     /// Queues requests that were waiting for a response, behind the inputs that the server has already read.
-    pub fn queue_requests(&mut self, requests: Vec<Arc<Flight>>) {
-        requests.into_iter().for_each(|flight| self.inbox.push_back(PendingInput::Message(flight)));
+    pub fn queue_requests(&mut self, requests: Vec<Arc<InFlightMessage>>) {
+        requests.into_iter().for_each(|message| self.inbox.push_back(PendingInput::Message(message)));
     }
 
     /// Wakes the process if it is idle and has queued inputs. For example, a response that is sent outside a state machine step
     /// unblocks the next request on its connection.
     pub fn wake(&mut self, env: &mut SimEnv) {
-        if self.is_free() && !self.inbox.is_empty() {
+        if self.is_ready() && !self.inbox.is_empty() {
             // Mark the process as busy so that no message arriving at this instant is handled first.
             self.is_busy = true;
             env.queue.set(self.index, Timer::TurnEnd, env.now);
         }
     }
 
-    pub fn pause(&mut self, trail: Trail, env: &mut SimEnv) {
+    pub fn pause(&mut self, causal_context: CausalContext, env: &mut SimEnv) {
         if !self.is_up {
             return;
         }
         self.pauses += 1;
         if self.pauses == 1 {
-            env.emit(self.id, trail, WorldFact::ProcessPaused {});
+            env.emit(self.id, causal_context, WorldFact::ProcessPaused {});
         }
     }
 
     /// Ends one pause. The process resumes only when no other pause is active.
-    pub fn resume(&mut self, trail: Trail, env: &mut SimEnv) {
+    pub fn resume(&mut self, causal_context: CausalContext, env: &mut SimEnv) {
         self.pauses = self.pauses.saturating_sub(1);
         if self.pauses > 0 {
             return;
         }
         let has_work = self.is_busy || !self.inbox.is_empty();
-        env.emit(self.id, trail, WorldFact::ProcessResumed {});
+        env.emit(self.id, causal_context, WorldFact::ProcessResumed {});
         // If the pause ended before the current input was due to finish, the `TurnEnd` timer is still set. If the
         // timer fired during the pause, set the timer again.
         if has_work && !env.queue.is_set(self.index, Timer::TurnEnd) {
@@ -162,32 +163,32 @@ impl Slot {
         if let Some(at) = heartbeat {
             // Handling a heartbeat must take simulated time, like handling any other input. If it took no time, an overdue
             // heartbeat could fire repeatedly without the clock ever advancing.
-            let at = self.clock.true_time(at).max(env.now.plus(TURN_TIME));
+            let at = self.clock.true_time(at).max(env.now.plus(PROCESSING_TIME));
             env.queue.set(self.index, Timer::Deadline, at);
         }
     }
 
-    pub fn jump_clock(&mut self, by_us: i64, fault: Option<FaultIndex>, trail: Trail, env: &mut SimEnv) {
+    pub fn jump_clock(&mut self, by_us: i64, fault: Option<FaultIndex>, causal_context: CausalContext, env: &mut SimEnv) {
         self.clock.jump(by_us);
         self.clock_fault = fault;
-        env.emit(self.id, trail, WorldFact::ClockJumped { by_us });
+        env.emit(self.id, causal_context, WorldFact::ClockJumped { by_us });
     }
 
-    pub fn drift_clock(&mut self, drift_ppm: i32, fault: Option<FaultIndex>, trail: Trail, env: &mut SimEnv) {
+    pub fn drift_clock(&mut self, drift_ppm: i32, fault: Option<FaultIndex>, causal_context: CausalContext, env: &mut SimEnv) {
         self.clock.drift(env.now, drift_ppm);
         self.clock_fault = fault;
         let offset_us = self.clock.offset_us(env.now);
-        env.emit(self.id, trail, WorldFact::ClockSet { offset_us, drift_ppm });
+        env.emit(self.id, causal_context, WorldFact::ClockSet { offset_us, drift_ppm });
         // Deadlines use the process's local clock, so a change in drift moves them in global simulated time.
         self.set_deadline_timer(env.now, env);
     }
 
     /// Requests a controlled shutdown on behalf of a fault.
-    pub fn request_shutdown(&mut self, fault: FaultIndex, trail: Trail, env: &mut SimEnv) {
+    pub fn request_shutdown(&mut self, fault: FaultIndex, causal_context: CausalContext, env: &mut SimEnv) {
         if !self.is_up {
             return;
         }
-        let requested = env.emit(self.id, trail, WorldFact::ShutdownRequested {});
+        let requested = env.emit(self.id, causal_context, WorldFact::ShutdownRequested {});
         env.add_impact(Some(fault), |impact| impact.asked += 1);
         self.shutdown_faults.push(fault);
         self.deliver_after_faults(PendingInput::ShutDown(requested), env);
@@ -203,14 +204,15 @@ impl Slot {
         if initial_logs.take_untimed() {
             return (calls.stalled, calls.stalled > Duration::ZERO);
         }
-        let law = env.setup.disk;
+        let disk_spec = env.setup.disk;
         let mut latency = calls.stalled.0;
-        let kinds = [(calls.writes, law.write), (calls.reads, law.read), (calls.syncs, law.sync)];
-        for (kind, (count, odds)) in kinds.into_iter().enumerate().filter(|(_, (count, _))| *count > 0) {
+        let kinds = [(calls.writes, disk_spec.write), (calls.reads, disk_spec.read), (calls.syncs, disk_spec.sync)];
+        for (kind, (count, distribution)) in kinds.into_iter().enumerate().filter(|(_, (count, _))| *count > 0) {
             // Choose one random latency for all disk calls of the same type, so that the number of calls does not affect later
             // random choices.
-            let each = env.choices.choose(ChoiceKind::DiskLatency, Subject::of(self.id).about(kind as u64), odds);
-            latency += each * u64::from(count);
+            let per_call =
+                env.choices.choose(ChoiceKind::DiskLatency, Subject::for_process(self.id).with_detail(kind as u64), distribution);
+            latency += per_call * u64::from(count);
         }
         (Duration(latency), calls.stalled > Duration::ZERO)
     }
@@ -223,19 +225,19 @@ struct PowerChoices<'a> {
 }
 
 impl PowerChoices<'_> {
-    fn choose(&mut self, kind: ChoiceKind, about: &impl Field, high: u64, quiet: u64) -> u64 {
+    fn choose(&mut self, kind: ChoiceKind, key: &impl Field, high: u64, default: u64) -> u64 {
         // Identify the random choice by a hash of the file name rather than by the file's position in a list. Adding a file then
         // does not change the random choices for other files.
         let mut name = Vec::new();
-        about.put(&mut name);
-        let subject = Subject::of(self.process).about(xxhash_rust::xxh64::xxh64(&name, 0));
-        self.choices.choose(kind, subject, Odds::Range { low: 0, high, quiet })
+        key.put(&mut name);
+        let subject = Subject::for_process(self.process).with_detail(xxhash_rust::xxh64::xxh64(&name, 0));
+        self.choices.choose(kind, subject, Distribution::Range { low: 0, high, quiet: default })
     }
 }
 
-impl PowerLuck for PowerChoices<'_> {
-    fn folder_survives(&mut self, folder: Folder) -> bool {
-        self.choose(ChoiceKind::SurvivingEntry, &folder, 1, 0) == 1
+impl PowerLossModel for PowerChoices<'_> {
+    fn folder_survives(&mut self, directory: DirectoryPath) -> bool {
+        self.choose(ChoiceKind::SurvivingEntry, &directory, 1, 0) == 1
     }
 
     fn entry_survives(&mut self, file: FilePath) -> bool {

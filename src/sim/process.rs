@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use super::clock::Clock;
 use super::disk::SimDisk;
-use super::transport::Flight;
+use super::transport::InFlightMessage;
 use tribunal_kafka::client::admin::{Admin, AdminSetup};
 use tribunal_kafka::client::consumer::{Consumer, ConsumerSetup};
 use tribunal_kafka::client::producer::{Producer, ProducerSetup};
@@ -184,7 +184,7 @@ pub(super) struct RandomDiskFault {
 
 impl RandomDiskFault {
     /// Returns whether this fault can lose or corrupt written data.
-    pub(super) fn may_lose(self) -> bool {
+    pub(super) fn may_lose_data(self) -> bool {
         self.worst_loss != CrashKind::Process
     }
 }
@@ -203,7 +203,7 @@ pub(super) struct PendingCrash {
 pub(super) enum PendingInput {
     /// The first input of an incarnation, with the step number of its `ProcessStarted` event.
     Started(Step),
-    Message(Arc<Flight>),
+    Message(Arc<InFlightMessage>),
     Deadline,
     Command(Command),
     /// A controlled shutdown request, with the step number of its `ShutdownRequested` event.
@@ -251,19 +251,19 @@ impl Slot {
     }
 
     /// Returns whether the process's machine has lost power and therefore sends no packets at all.
-    pub(super) fn is_silent(&self) -> bool {
+    pub(super) fn is_powered_off(&self) -> bool {
         !self.is_up && self.last_crash != CrashKind::Process
     }
 
     /// Returns whether the process can handle an input now.
-    pub(super) fn is_free(&self) -> bool {
+    pub(super) fn is_ready(&self) -> bool {
         !self.is_busy && self.pauses == 0
     }
 }
 
 /// Returns whichever of two kinds of crash causes more data loss.
-pub(super) fn worse(one: CrashKind, other: CrashKind) -> CrashKind {
-    match (one, other) {
+pub(super) fn more_severe(a: CrashKind, b: CrashKind) -> CrashKind {
+    match (a, b) {
         (CrashKind::DiskReplaced, _) | (_, CrashKind::DiskReplaced) => CrashKind::DiskReplaced,
         (CrashKind::Power, _) | (_, CrashKind::Power) => CrashKind::Power,
         (CrashKind::Process, CrashKind::Process) => CrashKind::Process,

@@ -4,7 +4,7 @@
 //! Among entries that are due at the same instant, faults run first, then timers and then messages. This order applies even if a
 //! fault is added at the instant when it is due.
 //!
-//! `tie` is a random tiebreaker that is chosen only when two entries of the same class are due at the same instant. With
+//! `tiebreaker` is a random tiebreaker that is chosen only when two entries of the same class are due at the same instant. With
 //! `randomness = "none"`, all tiebreakers are equal, so the last three fields of the tuple determine the order. Faults have no
 //! tiebreaker and run in the order of the scenario file. Messages in the same direction on one connection need no tiebreaker,
 //! because each message arrives strictly later than the previous message.
@@ -18,8 +18,8 @@ use tribunal_model::sorted::{SortedSet, StableSort};
 
 use super::faults::FaultTask;
 use super::process::ProcessIndex;
-use super::transport::Flight;
-use tribunal_model::choice::{ChoiceKind, Choices, Odds, Subject};
+use super::transport::InFlightMessage;
+use tribunal_model::choice::{ChoiceKind, Choices, Distribution, Subject};
 use tribunal_model::ids::ProcessId;
 use tribunal_model::time::Instant;
 
@@ -41,17 +41,17 @@ const TIMERS: [Timer; 3] = [Timer::TurnEnd, Timer::Deadline, Timer::Script];
 pub(super) enum DueEntry {
     Fault(FaultTask),
     Timer(ProcessIndex, Timer),
-    Message(Arc<Flight>),
+    Message(Arc<InFlightMessage>),
 }
 
 #[derive(Clone, Debug)]
 pub(super) struct EventQueue {
     names: Arc<[ProcessId]>,
     faults: BinaryHeap<Reverse<QueueEntry<FaultTask>>>,
-    messages: BinaryHeap<Reverse<QueueEntry<Arc<Flight>>>>,
+    messages: BinaryHeap<Reverse<QueueEntry<Arc<InFlightMessage>>>>,
     timers: TimerTree,
-    /// The tiebreaker of each timer, or [`UNDRAWN`] if none has been chosen.
-    ties: Vec<u64>,
+    /// The tiebreaker of each timer, or [`UNASSIGNED`] if none has been chosen.
+    tiebreakers: Vec<u64>,
     /// A cache of the most recent group of timers that were all due at the same instant.
     tied: TiedTimers,
 }
@@ -61,41 +61,41 @@ pub(super) struct EventQueue {
 #[derive(Clone, Debug, Default)]
 struct TiedTimers {
     at: Instant,
-    drawn: SortedSet<(u64, usize)>,
+    assigned: SortedSet<(u64, usize)>,
     /// The timers that are due at this instant but have not been assigned a tiebreaker yet.
-    undrawn: Vec<usize>,
+    unassigned: Vec<usize>,
 }
 
 impl TiedTimers {
     fn count(&self) -> usize {
-        self.drawn.len() + self.undrawn.len()
+        self.assigned.len() + self.unassigned.len()
     }
 
-    fn remove(&mut self, index: usize, tie: u64) {
-        if !self.drawn.remove(&(tie, index)) {
-            self.undrawn.retain(|other| *other != index);
+    fn remove(&mut self, index: usize, tiebreaker: u64) {
+        if !self.assigned.remove(&(tiebreaker, index)) {
+            self.unassigned.retain(|other| *other != index);
         }
     }
 }
 
 /// Marks an entry that has no tiebreaker yet. This value sorts before every real tiebreaker.
-const UNDRAWN: u64 = 0;
+const UNASSIGNED: u64 = 0;
 /// The smallest tiebreaker, which every entry gets with `randomness = "none"`.
-const LEAST_TIE: u64 = 1;
+const MIN_TIEBREAKER: u64 = 1;
 
 #[derive(Clone, Debug)]
 struct QueueEntry<T> {
     at: Instant,
-    tie: u64,
+    tiebreaker: u64,
     process: u32,
     source: u32,
     sequence: u64,
-    what: T,
+    payload: T,
 }
 
 impl<T> QueueEntry<T> {
     fn key(&self) -> (Instant, u64, u32, u32, u64) {
-        (self.at, self.tie, self.process, self.source, self.sequence)
+        (self.at, self.tiebreaker, self.process, self.source, self.sequence)
     }
 }
 
@@ -126,20 +126,20 @@ const NEVER: Instant = Instant(u64::MAX);
 /// node stores the earliest time in its subtree. The root is node 1, and the children of node n are nodes 2n and 2n + 1.
 #[derive(Clone, Debug)]
 struct TimerTree {
-    least: Vec<Instant>,
+    earliest: Vec<Instant>,
 }
 
 impl TimerTree {
     fn new(count: usize) -> Self {
-        Self { least: vec![NEVER; 2 * count.next_power_of_two()] }
+        Self { earliest: vec![NEVER; 2 * count.next_power_of_two()] }
     }
 
     fn at(&self, number: usize) -> Instant {
-        self.least.get(number).copied().unwrap_or(NEVER)
+        self.earliest.get(number).copied().unwrap_or(NEVER)
     }
 
     fn width(&self) -> usize {
-        self.least.len() / 2
+        self.earliest.len() / 2
     }
 
     fn time(&self, index: usize) -> Instant {
@@ -154,16 +154,16 @@ impl TimerTree {
     /// Sets a timer and returns its previous time.
     fn set(&mut self, index: usize, at: Instant) -> Instant {
         let mut number = self.width() + index;
-        let Some(entry) = self.least.get_mut(number) else { return NEVER };
+        let Some(entry) = self.earliest.get_mut(number) else { return NEVER };
         let before = std::mem::replace(entry, at);
         // Keep the running minimum in a local variable while walking up the tree, so that only the sibling node has to be read at
         // each level.
-        let mut least = at;
+        let mut earliest = at;
         while number > 1 {
-            least = least.min(self.at(number ^ 1));
+            earliest = earliest.min(self.at(number ^ 1));
             number /= 2;
-            match self.least.get_mut(number) {
-                Some(entry) if *entry != least => *entry = least,
+            match self.earliest.get_mut(number) {
+                Some(entry) if *entry != earliest => *entry = earliest,
                 // The minimum of this subtree is unchanged, so its ancestors need no update.
                 _ => break,
             }
@@ -173,26 +173,26 @@ impl TimerTree {
 
     /// Returns the earliest timer and whether any other timer is due at the same time.
     fn first_timer(&self) -> (usize, bool) {
-        let (pairs, _) = self.least.as_chunks::<2>();
-        let (mut number, mut is_shared) = (1, false);
+        let (pairs, _) = self.earliest.as_chunks::<2>();
+        let (mut number, mut is_tied) = (1, false);
         // `pairs[n]` holds the two children of node `n`, and leaves have no entry. Descend into the child with the earlier time.
         while let Some([left, right]) = pairs.get(number) {
-            is_shared |= left == right;
+            is_tied |= left == right;
             number = 2 * number + usize::from(right < left);
         }
-        (number - self.width(), is_shared)
+        (number - self.width(), is_tied)
     }
 
     /// Returns all timers that are due at the earliest time, in index order.
     fn first_timers(&self) -> Vec<usize> {
-        let (first, mut open, mut timers) = (self.first(), vec![1], Vec::new());
-        while let Some(number) = open.pop() {
+        let (first, mut stack, mut timers) = (self.first(), vec![1], Vec::new());
+        while let Some(number) = stack.pop() {
             if self.at(number) != first {
                 continue;
             }
             if number < self.width() {
                 // Push the left child last, so that the left subtree is visited first.
-                open.extend([2 * number + 1, 2 * number]);
+                stack.extend([2 * number + 1, 2 * number]);
             } else {
                 timers.push(number - self.width());
             }
@@ -204,42 +204,42 @@ impl TimerTree {
 impl EventQueue {
     pub(super) fn new(names: Arc<[ProcessId]>) -> Self {
         let count = names.len() * TIMERS.len();
-        let (timers, ties) = (TimerTree::new(count), vec![UNDRAWN; count]);
-        Self { names, faults: BinaryHeap::new(), messages: BinaryHeap::new(), timers, ties, tied: TiedTimers::default() }
+        let (timers, tiebreakers) = (TimerTree::new(count), vec![UNASSIGNED; count]);
+        Self { names, faults: BinaryHeap::new(), messages: BinaryHeap::new(), timers, tiebreakers, tied: TiedTimers::default() }
     }
 
     /// Adds timers for new processes after the existing processes.
     pub(super) fn grow(&mut self, names: Arc<[ProcessId]>) {
         let count = names.len() * TIMERS.len();
-        // Growing the tree moves its leaves, but the timer indexes do not change, so `ties` and `tied` remain valid.
+        // Growing the tree moves its leaves, but the timer indexes do not change, so `tiebreakers` and `tied` remain valid.
         let before = std::mem::replace(&mut self.timers, TimerTree::new(count));
-        for index in 0..self.ties.len() {
+        for index in 0..self.tiebreakers.len() {
             self.timers.set(index, before.time(index));
         }
-        self.ties.resize(count, UNDRAWN);
+        self.tiebreakers.resize(count, UNASSIGNED);
         self.names = names;
     }
 
-    /// Schedules a fault task. Tasks that are due at the same instant are sorted by `order` and then by `rank`.
-    pub(super) fn push_fault(&mut self, at: Instant, order: u64, rank: u64, task: FaultTask) {
-        self.faults.push(Reverse(QueueEntry { at, tie: order, process: 0, source: 0, sequence: rank, what: task }));
+    /// Schedules a fault task. Tasks that are due at the same instant are sorted by `sort_key` and then by `rank`.
+    pub(super) fn push_fault(&mut self, at: Instant, sort_key: u64, rank: u64, task: FaultTask) {
+        self.faults.push(Reverse(QueueEntry { at, tiebreaker: sort_key, process: 0, source: 0, sequence: rank, payload: task }));
     }
 
     /// Schedules a message to arrive at time `at`.
-    pub(super) fn push_message(&mut self, at: Instant, flight: Arc<Flight>) {
-        let (process, source, sequence) = (flight.to.number(), flight.from.number(), flight.sequence);
-        self.messages.push(Reverse(QueueEntry { at, tie: UNDRAWN, process, source, sequence, what: flight }));
+    pub(super) fn push_message(&mut self, at: Instant, message: Arc<InFlightMessage>) {
+        let (process, source, sequence) = (message.to.number(), message.from.number(), message.sequence);
+        self.messages.push(Reverse(QueueEntry { at, tiebreaker: UNASSIGNED, process, source, sequence, payload: message }));
     }
 
-    /// Removes the in-flight messages that match `is_meant`, and returns them in send order.
-    pub(super) fn take_messages(&mut self, is_meant: impl Fn(&Flight) -> bool) -> Vec<Arc<Flight>> {
+    /// Removes the in-flight messages that match `predicate`, and returns them in send order.
+    pub(super) fn take_messages(&mut self, predicate: impl Fn(&InFlightMessage) -> bool) -> Vec<Arc<InFlightMessage>> {
         let mut taken = Vec::new();
         self.messages.retain(|Reverse(entry)| {
-            let is_taken = is_meant(&entry.what);
-            taken.extend(is_taken.then(|| Arc::clone(&entry.what)));
+            let is_taken = predicate(&entry.payload);
+            taken.extend(is_taken.then(|| Arc::clone(&entry.payload)));
             !is_taken
         });
-        taken.stable_sort_by_key(|flight| flight.sequence);
+        taken.stable_sort_by_key(|message| message.sequence);
         taken
     }
 
@@ -250,16 +250,16 @@ impl EventQueue {
 
     #[inline]
     fn set_timer(&mut self, index: usize, at: Instant) {
-        let Some(tie) = self.ties.get_mut(index) else { return };
-        let tie = std::mem::replace(tie, UNDRAWN);
+        let Some(tiebreaker) = self.tiebreakers.get_mut(index) else { return };
+        let tiebreaker = std::mem::replace(tiebreaker, UNASSIGNED);
         let before = self.timers.set(index, at);
-        // `draw_timer` searches only the `tied` cache, so the cache must contain exactly the timers that are due at `tied.at`.
+        // `break_timer_tie` searches only the `tied` cache, so the cache must contain exactly the timers that are due at `tied.at`.
         if (before == self.tied.at || at == self.tied.at) && self.tied.count() > 0 {
             if before == self.tied.at {
-                self.tied.remove(index, tie);
+                self.tied.remove(index, tiebreaker);
             }
             if at == self.tied.at {
-                self.tied.undrawn.push(index);
+                self.tied.unassigned.push(index);
             }
         }
     }
@@ -273,8 +273,8 @@ impl EventQueue {
     }
 
     /// Returns the in-flight messages and their arrival times, in no particular order.
-    pub(super) fn in_flight(&self) -> impl Iterator<Item = (Instant, &Flight)> {
-        self.messages.iter().map(|Reverse(entry)| (entry.at, &*entry.what))
+    pub(super) fn in_flight(&self) -> impl Iterator<Item = (Instant, &InFlightMessage)> {
+        self.messages.iter().map(|Reverse(entry)| (entry.at, &*entry.payload))
     }
 
     /// Returns the time of the next entry.
@@ -291,7 +291,7 @@ impl EventQueue {
         // A fault always fires before any process runs at the same instant, so a scripted fault and an interactively injected fault
         // produce the same run.
         if self.faults.peek().is_some_and(|Reverse(entry)| entry.at == at) {
-            return self.faults.pop().map(|Reverse(entry)| (at, DueEntry::Fault(entry.what)));
+            return self.faults.pop().map(|Reverse(entry)| (at, DueEntry::Fault(entry.payload)));
         }
         if self.timers.first() == at {
             return Some((at, self.pop_timer(choices)));
@@ -304,8 +304,8 @@ impl EventQueue {
     }
 
     fn pop_timer(&mut self, choices: &mut Choices) -> DueEntry {
-        let (first, is_shared) = self.timers.first_timer();
-        let index = if is_shared { self.draw_timer(choices) } else { first };
+        let (first, is_tied) = self.timers.first_timer();
+        let index = if is_tied { self.break_timer_tie(choices) } else { first };
         self.set_timer(index, NEVER);
         let timer = TIMERS.get(index % TIMERS.len()).copied().expect("a remainder is smaller than the divisor");
         DueEntry::Timer(ProcessIndex::new(index / TIMERS.len()), timer)
@@ -313,50 +313,51 @@ impl EventQueue {
 
     /// Picks the first of several timers that are due at the same instant. A timer gets its tiebreaker the first time it ties with
     /// another timer.
-    fn draw_timer(&mut self, choices: &mut Choices) -> usize {
+    fn break_timer_tie(&mut self, choices: &mut Choices) -> usize {
         let at = self.timers.first();
         if self.tied.at != at || self.tied.count() == 0 {
-            self.tied = TiedTimers { at, drawn: SortedSet::new(), undrawn: self.timers.first_timers() };
+            self.tied = TiedTimers { at, assigned: SortedSet::new(), unassigned: self.timers.first_timers() };
         }
         if self.tied.count() > 1 {
-            let mut undrawn = std::mem::take(&mut self.tied.undrawn);
+            let mut unassigned = std::mem::take(&mut self.tied.unassigned);
             // The random choices must not depend on the order in which the timers were set.
-            undrawn.stable_sort();
-            for index in undrawn {
+            unassigned.stable_sort();
+            for index in unassigned {
                 let process = self.names.get(index / TIMERS.len()).copied().unwrap_or(ProcessId::World);
-                let Some(tie) = self.ties.get_mut(index) else { continue };
-                if *tie == UNDRAWN {
-                    *tie = draw(Subject::of(process).about(1 + (index % TIMERS.len()) as u64), choices);
+                let Some(tiebreaker) = self.tiebreakers.get_mut(index) else { continue };
+                if *tiebreaker == UNASSIGNED {
+                    *tiebreaker =
+                        sample_tiebreaker(Subject::for_process(process).with_detail(1 + (index % TIMERS.len()) as u64), choices);
                 }
-                self.tied.drawn.insert((*tie, index));
+                self.tied.assigned.insert((*tiebreaker, index));
             }
         }
-        let first = self.tied.drawn.first().map(|(_, index)| *index);
-        first.or_else(|| self.tied.undrawn.first().copied()).unwrap_or(0)
+        let first = self.tied.assigned.first().map(|(_, index)| *index);
+        first.or_else(|| self.tied.unassigned.first().copied()).unwrap_or(0)
     }
 
-    fn pop_message(&mut self, at: Instant, choices: &mut Choices) -> Option<Arc<Flight>> {
+    fn pop_message(&mut self, at: Instant, choices: &mut Choices) -> Option<Arc<InFlightMessage>> {
         let Reverse(first) = self.messages.pop()?;
         let is_alone = self.messages.peek().is_none_or(|Reverse(second)| second.at != at);
         // Entries without a tiebreaker sort first. If the first queue entry has a tiebreaker, then every other entry that is due at
         // the same instant also has one.
-        if is_alone || first.tie != UNDRAWN {
-            return Some(first.what);
+        if is_alone || first.tiebreaker != UNASSIGNED {
+            return Some(first.payload);
         }
         // The heap returns entries in key order, so the random choices do not depend on the heap's internal layout.
-        let mut undrawn = vec![first];
-        while self.messages.peek().is_some_and(|Reverse(next)| next.at == at && next.tie == UNDRAWN) {
-            undrawn.extend(self.messages.pop().map(|Reverse(next)| next));
+        let mut unassigned = vec![first];
+        while self.messages.peek().is_some_and(|Reverse(next)| next.at == at && next.tiebreaker == UNASSIGNED) {
+            unassigned.extend(self.messages.pop().map(|Reverse(next)| next));
         }
-        for entry in &mut undrawn {
+        for entry in &mut unassigned {
             let name = |index: ProcessIndex| self.names.get(index.as_usize()).copied().unwrap_or(ProcessId::World);
-            entry.tie = draw(Subject::link(name(entry.what.from), name(entry.what.to), 0), choices);
+            entry.tiebreaker = sample_tiebreaker(Subject::link(name(entry.payload.from), name(entry.payload.to), 0), choices);
         }
-        self.messages.extend(undrawn.into_iter().map(Reverse));
-        self.messages.pop().map(|Reverse(first)| first.what)
+        self.messages.extend(unassigned.into_iter().map(Reverse));
+        self.messages.pop().map(|Reverse(first)| first.payload)
     }
 }
 
-fn draw(subject: Subject, choices: &mut Choices) -> u64 {
-    LEAST_TIE + choices.choose(ChoiceKind::Tie, subject, Odds::Range { low: 0, high: 0xffff_ffff, quiet: 0 })
+fn sample_tiebreaker(subject: Subject, choices: &mut Choices) -> u64 {
+    MIN_TIEBREAKER + choices.choose(ChoiceKind::Tie, subject, Distribution::Range { low: 0, high: 0xffff_ffff, quiet: 0 })
 }

@@ -1,6 +1,6 @@
 //! The impact of each fault, as hosts and reports present it.
 
-use super::effect::Impact;
+use super::impact::Impact;
 
 /// A fault and its impact on the run so far.
 #[derive(Clone, Debug, PartialEq)]

@@ -49,12 +49,12 @@ impl Roles {
     }
 
     pub(super) fn delete_topic(&mut self, topic: TopicId) {
-        self.topics.retain(|_, facts| facts.id != topic);
+        self.topics.retain(|_, metadata| metadata.id != topic);
         self.partitions.retain(|partition, _| partition.topic != topic);
     }
 
-    pub(super) fn change_partition(&mut self, partition: TopicPartition, now: &Arc<PartitionFacts>) {
-        self.partitions.insert(partition, Arc::clone(now));
+    pub(super) fn change_partition(&mut self, partition: TopicPartition, metadata: &Arc<PartitionFacts>) {
+        self.partitions.insert(partition, Arc::clone(metadata));
     }
 
     pub(super) fn set_fenced(&mut self, broker: BrokerId, is_fenced: bool) {
@@ -85,9 +85,9 @@ impl Roles {
 
     /// Returns the group member that a partition was most recently assigned to.
     pub(super) fn owner(&self, group: &str, topic: &str, partition: PartitionIndex) -> Option<ProcessId> {
-        let named = self.partition_named(topic, partition)?;
+        let topic_partition = self.partition_named(topic, partition)?;
         let owners = self.owners.iter().find(|(name, _)| name.as_str() == group).map(|(_, owners)| owners);
-        owners.and_then(|owners| owners.get(&named)).copied()
+        owners.and_then(|owners| owners.get(&topic_partition)).copied()
     }
 
     /// Returns a group's coordinator, which is the leader of the group's partition in the offsets topic.
@@ -150,13 +150,13 @@ impl Roles {
 
     /// Returns the in-sync follower with the lowest broker ID.
     pub(super) fn follower(&self, topic: &str, partition: PartitionIndex) -> Option<BrokerId> {
-        let facts = self.partition(topic, partition)?;
-        facts.isr.iter().find(|broker| Some(*broker) != facts.leader)
+        let metadata = self.partition(topic, partition)?;
+        metadata.isr.iter().find(|broker| Some(*broker) != metadata.leader)
     }
 
     pub(super) fn followers(&self, topic: &str, partition: PartitionIndex) -> Vec<BrokerId> {
-        let Some(facts) = self.partition(topic, partition) else { return Vec::new() };
-        facts.replicas.iter().copied().filter(|broker| Some(*broker) != facts.leader).collect()
+        let Some(metadata) = self.partition(topic, partition) else { return Vec::new() };
+        metadata.replicas.iter().copied().filter(|broker| Some(*broker) != metadata.leader).collect()
     }
 
     pub(super) fn is_unfenced(&self, broker: BrokerId) -> bool {
@@ -165,21 +165,21 @@ impl Roles {
 
     /// Returns whether a broker is in the ISR of every partition that it replicates.
     pub(super) fn is_in_sync(&self, broker: BrokerId) -> bool {
-        self.partitions.values().all(|facts| facts.isr.contains(broker) || !facts.replicas.contains(&broker))
+        self.partitions.values().all(|metadata| metadata.isr.contains(broker) || !metadata.replicas.contains(&broker))
     }
 
     pub(super) fn partitions(&self) -> impl Iterator<Item = (TopicPartition, &PartitionFacts)> {
-        self.partitions.iter().map(|(partition, facts)| (*partition, facts.as_ref()))
+        self.partitions.iter().map(|(partition, metadata)| (*partition, metadata.as_ref()))
     }
 
     /// Returns the partitions of a topic, or an empty list if the topic does not exist.
     pub(super) fn partitions_of(&self, topic: &str) -> Vec<TopicPartition> {
-        let id = self.topics.get(topic).map(|facts| facts.id);
+        let id = self.topics.get(topic).map(|metadata| metadata.id);
         self.partitions.keys().copied().filter(|partition| Some(partition.topic) == id).collect()
     }
 
     pub(super) fn topic(&self, id: TopicId) -> Option<&TopicFacts> {
-        self.topics.values().find(|facts| facts.id == id)
+        self.topics.values().find(|metadata| metadata.id == id)
     }
 
     /// Looks up a partition by topic name and index. The metadata log can also be looked up by name.
@@ -187,7 +187,7 @@ impl Roles {
         if topic == METADATA {
             return Some(TopicPartition::METADATA);
         }
-        self.topics.get(topic).map(|facts| TopicPartition { topic: facts.id, partition })
+        self.topics.get(topic).map(|metadata| TopicPartition { topic: metadata.id, partition })
     }
 
     pub(super) fn partition(&self, topic: &str, partition: PartitionIndex) -> Option<&PartitionFacts> {
@@ -206,7 +206,7 @@ mod tests {
     }
 
     #[test]
-    fn until_a_voter_change_is_committed_both_sets_may_be_the_quorum() {
+    fn uncommitted_voter_change_keeps_both_sets() {
         let mut roles = Roles::new(voters(0, &[2, 3]));
         roles.change_voters(ProcessId::Controller(2), &Arc::new(voters(483, &[1, 2, 3])));
         let counts = |roles: &Roles| roles.voter_sets().map(<[VoterKey]>::len);

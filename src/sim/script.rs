@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use tribunal_model::choice::{ChoiceKind, Choices, Odds, Subject};
+use tribunal_model::choice::{ChoiceKind, Choices, Distribution, Subject};
 use tribunal_model::context::{Command, NewRecord};
 use tribunal_model::ids::ProcessId;
 use tribunal_model::sorted::StableSort;
@@ -50,7 +50,7 @@ impl ScriptPlan {
         Self { start: Instant::ZERO, name, commands: Vec::new(), load: None, keys: Vec::new() }
     }
 
-    pub(super) fn busy(name: String, mut commands: Vec<(Instant, Command)>, load: Option<Load>) -> Self {
+    pub(super) fn with_commands(name: String, mut commands: Vec<(Instant, Command)>, load: Option<Load>) -> Self {
         // The sort is stable, so commands scheduled for the same instant stay in file order.
         commands.stable_sort_by_key(|(at, _)| *at);
         let keys = (0..load.map_or(0, |load| load.keys)).map(|key| Bytes::from(format!("k{key}"))).collect();
@@ -116,9 +116,9 @@ impl Script {
         // Keep the random range symmetric around the mean interval. For intervals below 100 µs, the rounding error in `gap / 2`
         // would otherwise change the send rate by more than 1%.
         let low = if gap < 100 { gap - gap / 2 } else { gap / 2 };
-        let odds = Odds::Range { low, high: gap + gap / 2, quiet: gap };
+        let distribution = Distribution::Range { low, high: gap + gap / 2, quiet: gap };
         // Wait at least 1 µs, so that time always advances between records.
-        let wait = choices.choose(ChoiceKind::WorkloadTime, Subject::of(process), odds).max(1);
+        let wait = choices.choose(ChoiceKind::WorkloadTime, Subject::for_process(process), distribution).max(1);
         self.next_load = Some(now.plus(Duration(wait))).filter(|at| *at < load.until);
         Some(ScriptStep::Command(Command::Send(self.generate(load, now, process, choices))))
     }
@@ -130,9 +130,9 @@ impl Script {
             let us = u128::from(number) * 1_000_000_000_000 / u128::from(load.rate_ppm.max(1));
             u64::try_from(us).unwrap_or(u64::MAX)
         };
-        let usual = at(1);
+        let mean = at(1);
         let sent = u64::from(self.generated);
-        if usual < 100 { at(sent + 1) - at(sent) } else { usual }
+        if mean < 100 { at(sent + 1) - at(sent) } else { mean }
     }
 
     fn command_time(&self) -> Option<Instant> {
@@ -144,8 +144,8 @@ impl Script {
         let key = match self.plan.keys.len() {
             0 => None,
             count => {
-                let drawn = choices.choose(ChoiceKind::WorkloadKey, Subject::of(process), Odds::one_of(count));
-                usize::try_from(drawn).ok().and_then(|index| self.plan.keys.get(index)).cloned()
+                let sample = choices.choose(ChoiceKind::WorkloadKey, Subject::for_process(process), Distribution::one_of(count));
+                usize::try_from(sample).ok().and_then(|index| self.plan.keys.get(index)).cloned()
             }
         };
         let width = usize::try_from(load.value_bytes).unwrap_or(usize::MAX);
@@ -154,14 +154,14 @@ impl Script {
         value.resize(width.max(value.len()), b'.');
         let value = Bytes::from(value);
         let is_tombstone = load.tombstones > 0 && {
-            let odds = Odds::Range { low: 1, high: 1_000, quiet: 1_000 };
-            choices.choose(ChoiceKind::WorkloadTombstone, Subject::of(process), odds) <= u64::from(load.tombstones)
+            let distribution = Distribution::Range { low: 1, high: 1_000, quiet: 1_000 };
+            choices.choose(ChoiceKind::WorkloadTombstone, Subject::for_process(process), distribution) <= u64::from(load.tombstones)
         };
-        let timestamp = load.timestamps.map(|(least, most)| {
-            let spread = most.abs_diff(least);
-            let odds = Odds::Range { low: 0, high: spread, quiet: spread / 2 };
-            let drawn = choices.choose(ChoiceKind::WorkloadTimestamp, Subject::of(process), odds);
-            timestamp_at(now, least.saturating_add_unsigned(drawn))
+        let timestamp = load.timestamps.map(|(min, max)| {
+            let spread = max.abs_diff(min);
+            let distribution = Distribution::Range { low: 0, high: spread, quiet: spread / 2 };
+            let sample = choices.choose(ChoiceKind::WorkloadTimestamp, Subject::for_process(process), distribution);
+            timestamp_at(now, min.saturating_add_unsigned(sample))
         });
         NewRecord { key, value: (!is_tombstone).then_some(value), timestamp, ..NewRecord::default() }
     }
@@ -176,17 +176,18 @@ fn timestamp_at(now: Instant, shift_us: i64) -> Timestamp {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use tribunal_model::choice::Luck;
+    use tribunal_model::choice::Randomness;
 
-    fn plain(until: Instant, value_bytes: u32) -> Load {
+    fn simple_load(until: Instant, value_bytes: u32) -> Load {
         Load { from: Instant(0), until, rate: 200, rate_ppm: 200_000_000, keys: 4, value_bytes, tombstones: 0, timestamps: None }
     }
 
     #[test]
-    fn a_load_sends_as_many_tombstones_as_it_says_and_old_records_are_old() {
-        let load = Load { tombstones: 250, timestamps: Some((-7_200_000_000, -3_600_000_000)), ..plain(Instant(10_000_000), 0) };
-        let mut script = Script::new(Arc::new(ScriptPlan::busy("p1".to_owned(), Vec::new(), Some(load))));
-        let mut choices = Choices::new(1, Luck::Seeded, &[]);
+    fn load_honors_tombstone_ratio_and_timestamps() {
+        let load =
+            Load { tombstones: 250, timestamps: Some((-7_200_000_000, -3_600_000_000)), ..simple_load(Instant(10_000_000), 0) };
+        let mut script = Script::new(Arc::new(ScriptPlan::with_commands("p1".to_owned(), Vec::new(), Some(load))));
+        let mut choices = Choices::new(1, Randomness::Seeded, &[]);
         let (mut records, mut tombstones) = (0_u32, 0_u32);
         while let Some(at) = script.next_time() {
             if let Some(ScriptStep::Command(Command::Send(record))) = script.next(at, ProcessId::Client(1), &mut choices) {
@@ -200,27 +201,27 @@ mod tests {
     }
 
     #[test]
-    fn very_high_and_very_low_rates_are_kept() {
+    fn load_sustains_extreme_rates() {
         for (rate_ppm, seconds) in
             [(300_000_000_000, 1), (200_000_000_000, 1), (1_000_000_000_000, 1), (70_000_000_000, 1), (500_000, 4_000)]
         {
-            let load = Load { rate_ppm, ..plain(Instant(seconds * 1_000_000), 0) };
-            let mut script = Script::new(Arc::new(ScriptPlan::busy("p1".to_owned(), Vec::new(), Some(load))));
-            let mut choices = Choices::new(1, Luck::Seeded, &[]);
+            let load = Load { rate_ppm, ..simple_load(Instant(seconds * 1_000_000), 0) };
+            let mut script = Script::new(Arc::new(ScriptPlan::with_commands("p1".to_owned(), Vec::new(), Some(load))));
+            let mut choices = Choices::new(1, Randomness::Seeded, &[]);
             while let Some(at) = script.next_time() {
                 script.next(at, ProcessId::Client(1), &mut choices);
             }
-            let wanted = rate_ppm * seconds / 1_000_000;
+            let expected = rate_ppm * seconds / 1_000_000;
             let sent = u64::from(script.generated);
-            assert!(sent.abs_diff(wanted) * 50 <= wanted, "{sent} of {wanted}");
+            assert!(sent.abs_diff(expected) * 50 <= expected, "{sent} of {expected}");
         }
     }
 
     #[test]
-    fn a_load_keeps_its_rate_and_its_values_are_unique() {
-        let load = plain(Instant(1_000_000), 12);
-        let mut script = Script::new(Arc::new(ScriptPlan::busy("p1".to_owned(), Vec::new(), Some(load))));
-        let mut choices = Choices::new(1, Luck::Seeded, &[]);
+    fn load_keeps_rate_with_unique_values() {
+        let load = simple_load(Instant(1_000_000), 12);
+        let mut script = Script::new(Arc::new(ScriptPlan::with_commands("p1".to_owned(), Vec::new(), Some(load))));
+        let mut choices = Choices::new(1, Randomness::Seeded, &[]);
         let mut values = tribunal_model::sorted::SortedSet::new();
         while let Some(at) = script.next_time() {
             match script.next(at, ProcessId::Client(1), &mut choices) {

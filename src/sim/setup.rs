@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use super::chaos::ChaosPlan;
 use super::clock::Clock;
-use super::distances::Latencies;
+use super::latencies::Latencies;
 use super::process::{Process, ProcessIndex, ProcessSetup, Slot, Slots};
 use super::script::{Script, ScriptPlan};
 use tribunal_kafka::controller::records::MetadataRecord;
@@ -30,7 +30,7 @@ pub(super) struct Setup {
     /// The index of each broker, by ID.
     broker_indexes: Vec<Option<usize>>,
     /// The number of dedicated controllers, which are not also brokers.
-    lone_controllers: usize,
+    dedicated_controllers: usize,
     /// The servers that have the controller role. The initial voters come before the standby controllers.
     pub controllers: Vec<ProcessId>,
     /// The number of initial voters.
@@ -46,14 +46,14 @@ pub(super) struct Setup {
     pub disk: DiskSpec,
     pub chaos: Option<Chaos>,
     pub chaos_plan: ChaosPlan,
-    pub spares_single_copies: bool,
+    pub protects_single_replicas: bool,
     functions: Functions,
     pub installer: ReleaseInstaller,
     /// Whether a client overrides `connections.max.idle.ms`.
     pub has_idle_limits: bool,
     default_idle_limit: Duration,
     /// The records that bootstrap the metadata log.
-    first_records: Arc<Vec<MetadataRecord>>,
+    bootstrap_records: Arc<Vec<MetadataRecord>>,
     /// The admin client's connection setup timeouts, which are the profile's defaults.
     admin_setup_timeouts: (Duration, Duration),
 }
@@ -86,7 +86,7 @@ impl Setup {
     pub(super) fn new(scenario: &Scenario) -> Self {
         let mut processes = servers(scenario);
         let brokers = usize::from(scenario.cluster.brokers);
-        let lone_controllers = processes.len() - brokers;
+        let dedicated_controllers = processes.len() - brokers;
         processes.extend(clients(scenario));
         let racks: Vec<_> = processes.iter().map(|process| (process.id, process.rack.as_deref())).collect();
         let default_idle_limit = ProducerConfig::of(scenario.profile).connection_idle_max;
@@ -99,7 +99,7 @@ impl Setup {
             processes,
             brokers,
             broker_indexes: broker_indexes(scenario),
-            lone_controllers,
+            dedicated_controllers,
             controllers: scenario.cluster.controllers(),
             voters: usize::from(scenario.cluster.voters),
             has_transaction_epochs: scenario.weakest_variants().transactions == TransactionRules::Version2,
@@ -109,9 +109,9 @@ impl Setup {
             disk: scenario.disk,
             chaos: scenario.chaos.clone().filter(|chaos| !chaos.kinds.is_empty()),
             chaos_plan: ChaosPlan::new(scenario),
-            spares_single_copies: scenario.spares_single_copies,
+            protects_single_replicas: scenario.spares_single_copies,
             functions: scenario.functions,
-            first_records: Arc::new(super::transport::first_records(&scenario.security)),
+            bootstrap_records: Arc::new(super::transport::bootstrap_records(&scenario.security)),
             admin_setup_timeouts: {
                 let config = ProducerConfig::of(scenario.profile);
                 (config.connection_setup_timeout, config.connection_setup_timeout_max)
@@ -127,7 +127,9 @@ impl Setup {
         let position = match process {
             ProcessId::Broker(id) => self.broker_indexes.get(usize::from(id.0)).copied().flatten(),
             ProcessId::Controller(number) => usize::from(number).checked_sub(1).map(|nth| self.brokers + nth),
-            ProcessId::Client(number) => usize::from(number).checked_sub(1).map(|nth| self.brokers + self.lone_controllers + nth),
+            ProcessId::Client(number) => {
+                usize::from(number).checked_sub(1).map(|nth| self.brokers + self.dedicated_controllers + nth)
+            }
             ProcessId::World => None,
         };
         let index = ProcessIndex::new(position.expect("the process must be a server or a client of this scenario"));
@@ -167,7 +169,7 @@ impl Setup {
     }
 
     /// Returns the initial voters of the metadata quorum. Each voter's directory ID is derived from its first incarnation.
-    pub(super) fn first_voters(&self) -> VoterSetFacts {
+    pub(super) fn initial_voters(&self) -> VoterSetFacts {
         let directory = self.is_voter_uuid_on.then_some(DirectoryId(1));
         let voters = self.controllers.iter().take(self.voters).map(|voter| VoterKey { voter: *voter, directory });
         VoterSetFacts { offset: Offset::ZERO, epoch: LeaderEpoch::ZERO, voters: voters.collect() }
@@ -190,7 +192,7 @@ impl Setup {
     }
 
     pub(super) fn broker_ids(&self) -> impl Iterator<Item = BrokerId> + use<> {
-        let ids = self.processes.iter().take(self.brokers).filter_map(|process| BrokerId::of(process.id));
+        let ids = self.processes.iter().take(self.brokers).filter_map(|process| BrokerId::from_process(process.id));
         ids.collect::<Vec<_>>().into_iter()
     }
 
@@ -229,7 +231,7 @@ impl Setup {
             *protocol = if *protocol == GroupProtocol::Classic { GroupProtocol::Consumer } else { GroupProtocol::Classic };
         }
         match setup.build(self.functions) {
-            Process::Node(node) => Process::Node(node.formatted_with(&self.first_records)),
+            Process::Node(node) => Process::Node(node.formatted_with(&self.bootstrap_records)),
             client => client,
         }
     }
@@ -253,7 +255,7 @@ impl Setup {
     }
 
     /// Returns a process's initial clock drift, in parts per million.
-    pub(super) fn first_drift(&self, index: ProcessIndex) -> i32 {
+    pub(super) fn initial_drift(&self, index: ProcessIndex) -> i32 {
         self.process(index).clock.drift_ppm
     }
 
@@ -330,27 +332,31 @@ fn clients(scenario: &Scenario) -> Vec<ProcessSpec> {
     };
     let producers = scenario.producers.iter().map(|producer| {
         let setup = &producer.setup;
-        let plan = ScriptPlan { start: producer.start, ..ScriptPlan::busy(setup.name.clone(), producer.commands(), producer.load) };
+        let plan = ScriptPlan {
+            start: producer.start,
+            ..ScriptPlan::with_commands(setup.name.clone(), producer.commands(), producer.load)
+        };
         process(setup.process, &setup.name, ProcessSetup::Producer(Arc::new(setup.clone())), plan)
     });
     let consumers = scenario.consumers.iter().map(|consumer| {
         let setup = &consumer.setup;
-        let plan = ScriptPlan { start: consumer.start, ..ScriptPlan::busy(setup.name.clone(), consumer.commands.clone(), None) };
+        let plan =
+            ScriptPlan { start: consumer.start, ..ScriptPlan::with_commands(setup.name.clone(), consumer.commands.clone(), None) };
         process(setup.process, &setup.name, ProcessSetup::Consumer(Arc::new(setup.clone())), plan)
     });
-    let mut all = producers.chain(consumers).collect::<Vec<_>>();
+    let mut specs = producers.chain(consumers).collect::<Vec<_>>();
     let admin = &scenario.admin;
-    let plan = ScriptPlan::busy(admin.name.clone(), admin_commands(scenario), None);
-    all.push(process(admin.process, &admin.name, ProcessSetup::Admin(Arc::new(admin.clone())), plan));
-    all.extend(scenario.services.iter().map(|service| {
+    let plan = ScriptPlan::with_commands(admin.name.clone(), admin_commands(scenario), None);
+    specs.push(process(admin.process, &admin.name, ProcessSetup::Admin(Arc::new(admin.clone())), plan));
+    specs.extend(scenario.services.iter().map(|service| {
         let setup = &service.setup;
         let plan = ScriptPlan { start: service.start, ..ScriptPlan::idle(setup.name.clone()) };
         process(setup.process, &setup.name, ProcessSetup::Service(Arc::new(setup.clone())), plan)
     }));
     // Sort by ID, because `index_of` computes indexes from client IDs. A live session adds clients with higher IDs, so the existing
     // clients keep their indexes.
-    all.stable_sort_by_key(|client| client.id);
-    all
+    specs.stable_sort_by_key(|client| client.id);
+    specs
 }
 
 /// The maximum number of partitions that Kafka creates in one request.

@@ -67,20 +67,20 @@ impl InitialLogs {
         Self { names: scenario.topics.iter().filter(|_| has_many).map(|topic| topic.name.clone()).collect(), ..Self::default() }
     }
 
-    pub(super) fn note_topic(&mut self, topic: &TopicFacts) {
+    pub(super) fn record_topic(&mut self, topic: &TopicFacts) {
         if self.names.remove(&topic.name) {
             self.topics.insert(topic.id, topic.partitions);
         }
     }
 
-    pub(super) fn note_partition(&mut self, partition: TopicPartition, now: &PartitionFacts) {
+    pub(super) fn record_partition(&mut self, partition: TopicPartition, metadata: &PartitionFacts) {
         let is_initial = self.topics.get(&partition.topic).is_some_and(|count| partition.partition.0 < *count);
-        if is_initial && now.partition_epoch == PartitionEpoch::default() {
-            self.missing.extend(now.replicas.iter().map(|broker| (partition, ProcessId::Broker(*broker))));
+        if is_initial && metadata.partition_epoch == PartitionEpoch::default() {
+            self.missing.extend(metadata.replicas.iter().map(|broker| (partition, ProcessId::Broker(*broker))));
         }
     }
 
-    pub(super) fn note_log(&mut self, partition: TopicPartition, broker: ProcessId) {
+    pub(super) fn record_log(&mut self, partition: TopicPartition, broker: ProcessId) {
         if self.missing.remove(&(partition, broker)) {
             let created = self.created.entry(broker).or_default();
             *created += 1;
@@ -115,7 +115,7 @@ impl Startup {
         }
     }
 
-    pub(super) fn note_topic(&mut self, name: &str) {
+    pub(super) fn record_topic(&mut self, name: &str) {
         self.missing_topics.retain(|missing| missing != name);
     }
 
@@ -135,7 +135,13 @@ impl Startup {
 
     /// Returns whether the next scheduled action of a process must wait for the brokers or for the topics. `is_blocked` returns
     /// whether a fault prevents a broker from being unfenced.
-    pub(super) fn delays(&self, index: ProcessIndex, script: &Script, is_blocked: impl Fn(BrokerId) -> bool, env: &SimEnv) -> bool {
+    pub(super) fn must_wait(
+        &self,
+        index: ProcessIndex,
+        script: &Script,
+        is_blocked: impl Fn(BrokerId) -> bool,
+        env: &SimEnv,
+    ) -> bool {
         if script.is_before_start() {
             return !self.missing_topics.is_empty() && env.now < self.topics_deadline && env.setup.uses_topics(index);
         }

@@ -11,10 +11,10 @@
 //! Invariant: a clone of the simulation made between two turns continues exactly as the original does. The outcome depends only on
 //! the scenario, the seed and the pinned choices.
 
+mod extend;
+mod external_clients;
 mod faults;
-mod follow;
-mod growth;
-mod outside;
+mod observe;
 mod report;
 mod service;
 mod turns;
@@ -22,14 +22,14 @@ mod turns;
 use std::panic::Location;
 use std::sync::Arc;
 
-use super::assertion::guarded;
+use super::assertion::catch_assertion;
 use super::chaos::{RandomFaults, schedule_first_faults};
 use super::disk::SimDisk;
 use super::env::SimEnv;
+use super::external_clients::ExternalClients;
 use super::faults::Faults;
 use super::inputs::InputLog;
-use super::lifecycle::TURN_TIME;
-use super::outside::Outside;
+use super::lifecycle::PROCESSING_TIME;
 use super::process::{PendingInput, Process, ProcessIndex, Slots};
 use super::queue::{DueEntry, Timer};
 use super::script::{Script, ScriptStep};
@@ -37,16 +37,16 @@ use super::setup::Setup;
 use super::startup::{POLL_INTERVAL, Startup};
 use super::transport::Transport;
 use tribunal_model::choice::{Choices, Pin};
-use tribunal_model::context::{Context, Effect, Input, Machine, Message, Moment, Outbox};
+use tribunal_model::context::{Context, Effect, Input, Machine, Message, Outbox, StepInfo};
 use tribunal_model::event::{Event, FaultIndex, WorldFact};
 use tribunal_model::ids::{BrokerId, ProcessId};
 use tribunal_model::protocol::Response;
-use tribunal_model::time::{Duration, Instant, Trail};
+use tribunal_model::time::{CausalContext, Duration, Instant};
 use tribunal_scenario::{FaultSpec, Scenario, When};
 
 /// If disk latency blocks a process for at least this long, the process keeps sending heartbeats while it is blocked. A shorter
 /// disk wait simply delays the heartbeats.
-const LONG_TURN: Duration = Duration::from_secs(1);
+const STALL_THRESHOLD: Duration = Duration::from_secs(1);
 
 /// An event and the source location that emitted it.
 pub type LocatedEvent = (Event, &'static Location<'static>);
@@ -63,13 +63,13 @@ pub struct World {
     env: SimEnv,
     slots: Slots,
     transport: Transport,
-    outside: Outside,
+    external: ExternalClients,
     inputs: InputLog,
     faults: Faults,
     chaos: RandomFaults,
     scripts: Vec<Script>,
     startup: Startup,
-    keeps_processes: bool,
+    owns_processes: bool,
     process_changes: Vec<ProcessChange>,
     turns: u64,
     is_over: bool,
@@ -89,7 +89,7 @@ pub enum ProcessChange {
 #[derive(Debug)]
 pub struct Turn {
     index: ProcessIndex,
-    moment: Moment,
+    step_info: StepInfo,
     input: Option<Input>,
     out: Outbox,
     deadline: Option<Instant>,
@@ -118,7 +118,7 @@ impl Turn {
     /// Returns the ID of the process that handles the input.
     #[must_use]
     pub fn process(&self) -> ProcessId {
-        self.moment.process
+        self.step_info.process
     }
 
     /// Returns the response that is being handled, or `None` if the input is not a response.
@@ -132,11 +132,11 @@ impl Turn {
 }
 
 impl World {
-    /// Creates the simulation of a scenario at time zero. If `keeps_processes` is true, the simulation owns the state machines.
+    /// Creates the simulation of a scenario at time zero. If `owns_processes` is true, the simulation owns the state machines.
     /// Otherwise, the host owns them.
     #[must_use]
-    pub fn new(scenario: &Scenario, seed: u64, pins: &[Pin], keeps_processes: bool) -> Self {
-        let scenario = &*scenario.drawn(seed);
+    pub fn new(scenario: &Scenario, seed: u64, pins: &[Pin], owns_processes: bool) -> Self {
+        let scenario = &*scenario.for_seed(seed);
         let setup = Arc::new(Setup::new(scenario));
         // Put the caller's pinned choices after the scenario's, because the last value wins if a choice is pinned twice.
         let pins = scenario.pins.iter().chain(pins).copied().collect::<Vec<_>>();
@@ -145,23 +145,23 @@ impl World {
             transport: Transport::new(scenario, seed, &mut env),
             env,
             slots: setup.slots(),
-            outside: Outside::default(),
+            external: ExternalClients::default(),
             inputs: InputLog::default(),
             faults: Faults::default(),
             chaos: RandomFaults::default(),
             scripts: setup.scripts(),
             startup: Startup::new(scenario),
-            keeps_processes,
+            owns_processes,
             process_changes: Vec::new(),
             turns: 0,
             is_over: false,
             failed_assertion: None,
         };
         let run = Arc::new(setup.run_facts(scenario, seed, &pins));
-        world.env.emit(ProcessId::World, Trail::NONE, WorldFact::RunStarted { run });
+        world.env.emit(ProcessId::World, CausalContext::NONE, WorldFact::RunStarted { run });
         for clock in &scenario.clocks {
             let fact = WorldFact::ClockSet { offset_us: clock.offset_us, drift_ppm: clock.drift_ppm };
-            world.env.emit(clock.process, Trail::NONE, fact);
+            world.env.emit(clock.process, CausalContext::NONE, fact);
         }
         for index in setup.indexes() {
             world.set_script_timer(index);
@@ -176,26 +176,26 @@ impl World {
     }
 
     /// Switches to a different seed for all future random choices. Scripted faults and pinned choices are unaffected.
-    pub fn change_luck(&mut self, seed: u64) {
-        self.env.choices.change_luck(seed);
+    pub fn reseed(&mut self, seed: u64) {
+        self.env.choices.reseed(seed);
     }
 
     /// Starts recording the outcomes of random choices.
-    pub fn note_choices(&mut self) {
-        self.env.choices.note_all();
+    pub fn record_choices(&mut self) {
+        self.env.choices.start_recording();
     }
 
     /// Returns the recorded choices that differ from their default values. Pinning these choices reproduces the run with randomness
     /// turned off.
     #[must_use]
-    pub fn noted_choices(&self) -> Vec<Pin> {
-        self.env.choices.noted().to_vec()
+    pub fn recorded_choices(&self) -> Vec<Pin> {
+        self.env.choices.recorded().to_vec()
     }
 
     /// Returns the random faults that were injected, in order.
     #[must_use]
     pub fn random_faults(&self) -> Vec<FaultSpec> {
-        self.faults.random_struck()
+        self.faults.injected_random()
     }
 
     /// Advances the simulation until a process has an input to handle, and returns the corresponding [`Turn`]. Returns `None` when
@@ -211,7 +211,7 @@ impl World {
     /// Advances the simulation to the next [`Turn`] that begins at or before `end`. If no such turn exists, advances the time to
     /// `end` and returns `None`.
     pub fn begin_by(&mut self, end: Instant) -> Option<Turn> {
-        self.inputs.note_advance(end, &self.env.queue);
+        self.inputs.record_advance(end, &self.env.queue);
         let end = end.min(self.env.setup.end);
         while !self.is_over {
             let Some((at, due)) = self.env.queue.pop(end, &mut self.env.choices) else {
@@ -226,9 +226,9 @@ impl World {
                     self.run_fault_task(task);
                     None
                 }
-                DueEntry::Message(flight) => self.arrive(flight),
+                DueEntry::Message(message) => self.arrive(message),
                 DueEntry::Timer(index, Timer::TurnEnd) => self.take_next_input(index),
-                DueEntry::Timer(index, Timer::Deadline) => self.reach_deadline(index),
+                DueEntry::Timer(index, Timer::Deadline) => self.on_deadline(index),
                 DueEntry::Timer(index, Timer::Script) => self.run_script(index),
             };
             if turn.is_some() {
@@ -238,7 +238,7 @@ impl World {
         None
     }
 
-    /// Runs the process's state machine on the input in `turn`. The simulation must own its state machines (see `keeps_processes`).
+    /// Runs the process's state machine on the input in `turn`. The simulation must own its state machines (see `owns_processes`).
     pub fn step(&mut self, turn: &mut Turn) {
         // Move the state machine out of its `Slot`, because the step also needs to borrow the rest of the simulation. `make_mut`
         // copies the state machine only if a clone of the simulation shares it.
@@ -251,7 +251,7 @@ impl World {
     pub fn step_with(&mut self, process: &mut Process, turn: &mut Turn) {
         let Some(input) = turn.input.take() else { return };
         let disk = Arc::make_mut(&mut self.slots[turn.index].disk);
-        let mut context = Context::new(turn.moment, disk, &mut self.env.choices, &mut turn.out);
+        let mut context = Context::new(turn.step_info, disk, &mut self.env.choices, &mut turn.out);
         match &input {
             Input::Message(Message::Request { from: client @ ProcessId::Client(_), reply_to, .. }) => {
                 let name = || self.env.setup.name_at(self.env.setup.index_of(*client));
@@ -259,7 +259,7 @@ impl World {
             }
             _ => context.set_throttle_time(turn.throttle),
         }
-        let outcome = guarded(|| {
+        let outcome = catch_assertion(|| {
             process.step(input, &mut context);
             // Read the deadlines inside the closure that catches panics, because a failed assertion leaves the state machine in an
             // undefined state.
@@ -276,20 +276,20 @@ impl World {
 
     /// Like [`World::end`], but borrows the [`Turn`] to avoid copying a large value.
     pub(super) fn end_in_place(&mut self, turn: &mut Turn) {
-        let Turn { index, moment, deadline, heartbeat, is_for_heartbeat, .. } = *turn;
+        let Turn { index, step_info, deadline, heartbeat, is_for_heartbeat, .. } = *turn;
         let (out, failed_assertion) = (std::mem::take(&mut turn.out), turn.failed_assertion.take());
         self.turns += 1;
-        out.events.iter().for_each(|(event, _)| self.follow(index, event));
+        out.events.iter().for_each(|(event, _)| self.observe(index, event));
         self.env.events.append(out.events, out.next_step);
         // If the process crashes while handling an input, all later effects are discarded, but the state machine still finishes its
         // step. Ignore any failed assertion in that case, because the assertion describes a state that never existed.
         if let Some(message) = failed_assertion.filter(|_| !out.is_dead) {
             let message = Arc::new(message);
-            self.env.emit(moment.process, moment.trail, WorldFact::AssertionFailed { message: Arc::clone(&message) });
+            self.env.emit(step_info.process, step_info.trail, WorldFact::AssertionFailed { message: Arc::clone(&message) });
             self.failed_assertion = Some(message);
             return self.finish();
         }
-        self.slots[index].report_disk_faults(moment.trail, &mut self.env);
+        self.slots[index].report_disk_faults(step_info.trail, &mut self.env);
         if is_for_heartbeat {
             // The process is still blocked on its disk, so it stays busy. Apply only the effects of the heartbeat.
             self.apply_effects(index, out.effects);
@@ -299,7 +299,10 @@ impl World {
         }
         // Collect the disk calls even if the process is about to terminate, so that they do not slow down the next incarnation.
         let (latency, is_stalled) = self.slots[index].disk_latency(&mut self.startup.initial_logs, &mut self.env);
-        let error = out.effects.iter().find_map(|effect| if let Effect::Halt { why } = effect { Some(why.clone()) } else { None });
+        let error = out
+            .effects
+            .iter()
+            .find_map(|effect| if let Effect::Halt { why: reason } = effect { Some(reason.clone()) } else { None });
         // If a crash is pending, crash the process now, even if it has performed fewer effects (such as message sends) than were
         // planned before the crash.
         let crash = self.slots[index].pending_crash;
@@ -307,12 +310,12 @@ impl World {
             // The effects that the process produced before terminating still take place.
             self.apply_effects(index, out.effects);
             match crash {
-                Some(crash) => self.crash(index, crash.kind, Some(crash.fault), moment.trail),
-                None => self.exit(index, error, moment.trail),
+                Some(crash) => self.crash(index, crash.kind, Some(crash.fault), step_info.trail),
+                None => self.exit(index, error, step_info.trail),
             }
             return;
         }
-        let end = self.env.now.plus(TURN_TIME).plus(latency);
+        let end = self.env.now.plus(PROCESSING_TIME).plus(latency);
         let slot = &mut self.slots[index];
         slot.is_busy = true;
         slot.deadline = deadline;
@@ -320,7 +323,7 @@ impl World {
         self.env.queue.set(index, Timer::TurnEnd, end);
         // A busy process handles no inputs, so an expired deadline does not fire until the process is free.
         slot.set_deadline_timer(end, &mut self.env);
-        if is_stalled || latency >= LONG_TURN {
+        if is_stalled || latency >= STALL_THRESHOLD {
             slot.set_heartbeat_timer(heartbeat, &mut self.env);
         }
     }
@@ -330,9 +333,9 @@ impl World {
         self.env.events.drain(observe);
     }
 
-    /// Moves the events emitted since the previous call to the end of `into`.
-    pub fn take_events(&mut self, into: &mut Vec<LocatedEvent>) {
-        self.env.events.take(into);
+    /// Moves the events emitted since the previous call to the end of `out`.
+    pub fn take_events(&mut self, out: &mut Vec<LocatedEvent>) {
+        self.env.events.take(out);
     }
 
     /// Returns which processes have started or terminated since the previous call, in order. The changes are recorded only if the
@@ -381,7 +384,7 @@ impl World {
     }
 
     fn run_script(&mut self, index: ProcessIndex) -> Option<Turn> {
-        if self.startup.delays(index, self.scripts.get(index.as_usize())?, |broker| self.is_blocked(broker), &self.env) {
+        if self.startup.must_wait(index, self.scripts.get(index.as_usize())?, |broker| self.is_blocked(broker), &self.env) {
             self.env.queue.set(index, Timer::Script, self.env.now.plus(POLL_INTERVAL));
             return None;
         }
@@ -392,7 +395,7 @@ impl World {
             ScriptStep::Start => {
                 // Faults that are due at the same instant fire first, so a fault may already have started the process.
                 if !self.slots[index].is_up {
-                    self.start(index, Trail::NONE);
+                    self.start(index, CausalContext::NONE);
                 }
                 None
             }
@@ -405,12 +408,12 @@ impl World {
         let slot = &self.slots[self.env.index_of(ProcessId::Broker(broker))];
         // A broker in incarnation 0 is about to start at this instant.
         let is_stopped = (!slot.is_up && slot.incarnation.0 > 0) || slot.pauses > 0;
-        let is_cut_off = |controller| self.transport.links().separates(slot.index, self.env.index_of(controller));
-        is_stopped || self.env.roles.controller().is_some_and(is_cut_off)
+        let is_partitioned = |controller| self.transport.links().separates(slot.index, self.env.index_of(controller));
+        is_stopped || self.env.roles.controller().is_some_and(is_partitioned)
     }
 
     fn finish(&mut self) {
         self.is_over = true;
-        self.env.emit(ProcessId::World, Trail::NONE, WorldFact::RunEnded { turns: self.turns });
+        self.env.emit(ProcessId::World, CausalContext::NONE, WorldFact::RunEnded { turns: self.turns });
     }
 }

@@ -8,7 +8,7 @@ use std::panic::Location;
 use crate::check::CustomCheck;
 use crate::scenario::Scenario;
 use crate::trial::batch::{Batch, Failure, FailureKind, run_seeds};
-use crate::trial::shrink::{Tested, shrink_by};
+use crate::trial::shrink::{TestOutcome, shrink_by};
 use crate::trial::verdict::Verdict;
 use crate::trial::{Outcome, Trial, test_output};
 
@@ -29,7 +29,7 @@ struct Details {
     seeds: u64,
     scenario: Scenario,
     /// Whether the scenario was shrunk, in which case the report includes its text.
-    is_small: bool,
+    is_shrunk: bool,
     command: Option<String>,
 }
 
@@ -57,14 +57,14 @@ impl TestFailure {
 
 impl fmt::Display for TestFailure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Details { failure, kind, failed, seeds, scenario, is_small, command } = &*self.0;
+        let Details { failure, kind, failed, seeds, scenario, is_shrunk, command } = &*self.0;
         write!(f, "{}: {}", failure.check, failure.detail)?;
         if *kind == Some(FailureKind::NothingTested) {
             return Ok(());
         }
         let count = format!("{failed} of {seeds} seeds failed, starting with seed {}", failure.seed);
         let command = command.as_ref().map(|command| format!("\n  {command}")).unwrap_or_default();
-        if *is_small {
+        if *is_shrunk {
             let text = scenario.text.trim_end();
             write!(f, "\n{count}. This shrunk scenario reproduces the failure:\n\n{text}\n\nTo replay the run:{command}")?;
         } else {
@@ -84,14 +84,14 @@ impl fmt::Debug for TestFailure {
 impl std::error::Error for TestFailure {}
 
 /// A function that runs a scenario with a range of seeds.
-pub(super) type Judge<'a> = dyn Fn(&Scenario, Range<u64>) -> Batch + Sync + 'a;
+pub(super) type Evaluator<'a> = dyn Fn(&Scenario, Range<u64>) -> Batch + Sync + 'a;
 
 /// A function that runs a scenario with the scenario's own seed and keeps the trace.
 type RecordingRun<'a> = dyn Fn(&Scenario) -> Outcome + 'a;
 
 /// The subject of an assertion: Kafka's guarantees, a custom check or a service.
 pub(super) struct Subject<'a> {
-    pub judge: &'a Judge<'a>,
+    pub evaluate: &'a Evaluator<'a>,
     /// Captures the trace of a run that includes a service. A scenario file alone cannot reproduce such a run.
     pub trace: Option<&'a RecordingRun<'a>>,
 }
@@ -104,7 +104,7 @@ pub(super) enum Mode {
     /// Shrinks the first failure. The test also fails if every run has a doubt.
     Assert,
     /// Shrinks the first failure and ignores doubts, as the assertions did under their former names.
-    FormerAssert,
+    LegacyAssert,
 }
 
 impl Subject<'_> {
@@ -112,12 +112,12 @@ impl Subject<'_> {
     #[track_caller]
     pub fn test(&self, scenario: &Scenario, seeds: Range<u64>, mode: Mode) -> Result<(), TestFailure> {
         let first = seeds.start;
-        let mut batch = (self.judge)(scenario, seeds);
+        let mut batch = (self.evaluate)(scenario, seeds);
         if batch.seeds == 0 {
             batch.add_untested(first, "seeds", "the seed range is empty");
         }
         if mode == Mode::Assert && batch.failed == 0 {
-            let verdict = Verdict::of_batch(&batch);
+            let verdict = Verdict::from_batch(&batch);
             for detail in verdict.doubts.iter().cloned() {
                 batch.add_failure(Failure { seed: first, check: "doubts", detail }, FailureKind::NothingTested);
             }
@@ -133,17 +133,17 @@ impl Subject<'_> {
             failed,
             seeds,
             scenario: scenario.clone(),
-            is_small: false,
+            is_shrunk: false,
             command: None,
         };
         if kind.is_none_or(FailureKind::can_be_rerun) {
-            let small = (mode != Mode::Check && !kind.is_some_and(FailureKind::is_error_in_test))
-                .then(|| self.small(scenario, failure, kind))
+            let shrunk = (mode != Mode::Check && !kind.is_some_and(FailureKind::is_error_in_test))
+                .then(|| self.shrink(scenario, failure, kind))
                 .flatten();
-            details.is_small = small.is_some();
+            details.is_shrunk = shrunk.is_some();
             // The scenario's text alone must reproduce the run. A scenario that cannot be expressed as text is left unchanged.
             let with_seed = || scenario.with_settings_in_text()?.with_seed(details.failure.seed);
-            details.scenario = small.or_else(|| with_seed().ok()).unwrap_or(details.scenario);
+            details.scenario = shrunk.or_else(|| with_seed().ok()).unwrap_or(details.scenario);
             details.command = self.write(&details.scenario, &details.failure, Location::caller());
         }
         Err(TestFailure(Box::new(details)))
@@ -151,33 +151,33 @@ impl Subject<'_> {
 
     /// Shrinks the scenario so that it still fails the same check with the same kind of failure. Returns `None` if the run is not
     /// reproducible. `ServiceTrial::verify` can diagnose that problem.
-    fn small(&self, scenario: &Scenario, failure: &Failure, kind: Option<&FailureKind>) -> Option<Scenario> {
-        let (judge, is_service) = (self.judge, self.trace.is_some());
+    fn shrink(&self, scenario: &Scenario, failure: &Failure, kind: Option<&FailureKind>) -> Option<Scenario> {
+        let (evaluate, is_service) = (self.evaluate, self.trace.is_some());
         let run = |scenario: &Scenario| {
-            let batch = judge(scenario, scenario.seed..scenario.seed.saturating_add(1));
+            let batch = evaluate(scenario, scenario.seed..scenario.seed.saturating_add(1));
             let found = batch.failures_with_kinds().find(|(other, other_kind)| other.check == failure.check && *other_kind == kind);
             (found.map(|(failure, _)| failure.detail.clone()), batch.events)
         };
-        let endless = |scenario: &Scenario| scenario.faults.iter().filter(|fault| fault.lasts.is_none()).count();
-        let endless_max = endless(scenario);
+        let permanent_faults = |scenario: &Scenario| scenario.faults.iter().filter(|fault| fault.lasts.is_none()).count();
+        let permanent_max = permanent_faults(scenario);
         let without_faults = |scenario: &Scenario| Scenario { faults: Vec::new(), chaos: None, ..scenario.clone() };
         let needs_faults = run(&Scenario { seed: failure.seed, ..without_faults(scenario) }).0.is_none();
         let test = |scenario: &Scenario| {
             // A service that never restarts leaves its work unfinished, which would mask the original bug.
-            if is_service && endless(scenario) > endless_max {
-                return Tested::default();
+            if is_service && permanent_faults(scenario) > permanent_max {
+                return TestOutcome::default();
             }
             let (found, mut events) = run(scenario);
             // A cluster that is too small would also mask the bug. For example, no consumer group can start with only one broker.
             let is_other = found.is_some() && needs_faults && {
-                let (still_found, more) = run(&without_faults(scenario));
-                events += more;
+                let (still_found, extra_events) = run(&without_faults(scenario));
+                events += extra_events;
                 still_found.is_some()
             };
             let found = found.filter(|_| !is_other);
-            Tested { kind: found.is_some().then(|| failure.check.to_owned()), detail: found.unwrap_or_default(), events }
+            TestOutcome { kind: found.is_some().then(|| failure.check.to_owned()), detail: found.unwrap_or_default(), events }
         };
-        shrink_by(scenario, failure.seed, EVENTS_MAX, &test).ok().map(|small| small.scenario)
+        shrink_by(scenario, failure.seed, EVENTS_MAX, &test).ok().map(|shrunk| shrunk.scenario)
     }
 
     /// Writes the scenario to a file, along with a trace if the scenario alone cannot reproduce the run. Returns the command that
@@ -195,7 +195,7 @@ impl Subject<'_> {
 
 /// Checks Kafka's guarantees for a range of seeds. The batch also fails if no record was acknowledged or read, because then no
 /// guarantee was tested.
-fn judge_promises(scenario: &Scenario, seeds: Range<u64>) -> Batch {
+fn check_guarantees(scenario: &Scenario, seeds: Range<u64>) -> Batch {
     let first = seeds.start;
     let mut batch = run_seeds(scenario, seeds);
     if batch.seeds > 0 && batch.failed == 0 && batch.counts.acked == 0 && batch.counts.reads == 0 {
@@ -204,7 +204,7 @@ fn judge_promises(scenario: &Scenario, seeds: Range<u64>) -> Batch {
     batch
 }
 
-const PROMISES: Subject<'static> = Subject { judge: &judge_promises, trace: None };
+const GUARANTEES: Subject<'static> = Subject { evaluate: &check_guarantees, trace: None };
 
 /// Runs a scenario with every seed in `seeds` and checks Kafka's guarantees.
 ///
@@ -217,7 +217,7 @@ const PROMISES: Subject<'static> = Subject { judge: &judge_promises, trace: None
 /// includes a command that replays the failing run.
 #[track_caller]
 pub fn check_seeds(scenario: &Scenario, seeds: Range<u64>) -> Result<(), TestFailure> {
-    PROMISES.test(scenario, seeds, Mode::Check)
+    GUARANTEES.test(scenario, seeds, Mode::Check)
 }
 
 /// Like [`check_seeds`], but also runs a custom check.
@@ -232,8 +232,8 @@ pub fn check_seeds_with<C: CustomCheck>(
     seeds: Range<u64>,
     check: impl Fn() -> C + Sync,
 ) -> Result<(), TestFailure> {
-    let judge = |scenario: &Scenario, seeds: Range<u64>| Trial::of(scenario).with_check(&check).run_seeds(seeds);
-    Subject { judge: &judge, trace: None }.test(scenario, seeds, Mode::Check)
+    let evaluate = |scenario: &Scenario, seeds: Range<u64>| Trial::new(scenario).with_check(&check).run_seeds(seeds);
+    Subject { evaluate: &evaluate, trace: None }.test(scenario, seeds, Mode::Check)
 }
 
 /// Runs a scenario with every seed in `seeds` on all cores, and panics with a shrunk scenario if a run fails.
@@ -262,7 +262,7 @@ pub fn check_seeds_with<C: CustomCheck>(
 /// Panics if [`check_seeds`] would return an error, or if every run has a [doubt](crate::Verdict::doubts).
 #[track_caller]
 pub fn assert_passed(scenario: &Scenario, seeds: Range<u64>) {
-    pass(PROMISES.test(scenario, seeds, Mode::Assert));
+    assert_ok(GUARANTEES.test(scenario, seeds, Mode::Assert));
 }
 
 /// Like [`assert_passed`], but also runs a custom check.
@@ -272,26 +272,26 @@ pub fn assert_passed(scenario: &Scenario, seeds: Range<u64>) {
 /// Panics if [`check_seeds_with`] would return an error.
 #[track_caller]
 pub fn assert_passed_with<C: CustomCheck>(scenario: &Scenario, seeds: Range<u64>, check: impl Fn() -> C + Sync) {
-    let judge = |scenario: &Scenario, seeds: Range<u64>| Trial::of(scenario).with_check(&check).run_seeds(seeds);
-    pass(Subject { judge: &judge, trace: None }.test(scenario, seeds, Mode::Assert));
+    let evaluate = |scenario: &Scenario, seeds: Range<u64>| Trial::new(scenario).with_check(&check).run_seeds(seeds);
+    assert_ok(Subject { evaluate: &evaluate, trace: None }.test(scenario, seeds, Mode::Assert));
 }
 
 #[doc(hidden)]
 #[track_caller]
 pub fn assert_kept(scenario: &Scenario, seeds: Range<u64>) {
-    pass(PROMISES.test(scenario, seeds, Mode::FormerAssert));
+    assert_ok(GUARANTEES.test(scenario, seeds, Mode::LegacyAssert));
 }
 
 #[doc(hidden)]
 #[track_caller]
 pub fn assert_kept_with<C: CustomCheck>(scenario: &Scenario, seeds: Range<u64>, check: impl Fn() -> C + Sync) {
-    let judge = |scenario: &Scenario, seeds: Range<u64>| Trial::of(scenario).with_check(&check).run_seeds(seeds);
-    pass(Subject { judge: &judge, trace: None }.test(scenario, seeds, Mode::FormerAssert));
+    let evaluate = |scenario: &Scenario, seeds: Range<u64>| Trial::new(scenario).with_check(&check).run_seeds(seeds);
+    assert_ok(Subject { evaluate: &evaluate, trace: None }.test(scenario, seeds, Mode::LegacyAssert));
 }
 
 /// Panics with the failure report as the entire message. Using `expect` would add a prefix.
 #[track_caller]
-pub(super) fn pass(result: Result<(), TestFailure>) {
+pub(super) fn assert_ok(result: Result<(), TestFailure>) {
     if let Err(failure) = result {
         panic!("{failure}");
     }

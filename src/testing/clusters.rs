@@ -2,9 +2,9 @@
 
 use proptest::prelude::*;
 
-use super::drawn::DrawnScenario;
 use super::faults::{self, KINDS};
-use super::loads;
+use super::generated::GeneratedScenario;
+use super::workloads;
 use crate::scenario::Scenario;
 use crate::time::Duration;
 
@@ -16,7 +16,7 @@ const DURATION: Duration = Duration::from_secs(8);
 const RELEASES: [&str; 3] = ["", "4.1", "4.0"];
 
 #[derive(Clone, Debug)]
-struct ClusterDraw {
+struct ClusterParams {
     brokers: u16,
     has_quorum: bool,
     release: usize,
@@ -24,13 +24,13 @@ struct ClusterDraw {
     topics: Vec<(u32, u16, bool)>,
 }
 
-fn draws() -> impl Strategy<Value = ClusterDraw> + use<> {
+fn params_strategy() -> impl Strategy<Value = ClusterParams> + use<> {
     let topics = prop::collection::vec((1..=3_u32, 1..=3_u16, any::<bool>()), 1..=2);
-    let draw = (1..=5_u16, any::<bool>(), 0..RELEASES.len(), topics);
-    draw.prop_map(|(brokers, has_quorum, release, topics)| ClusterDraw { brokers, has_quorum, release, topics })
+    let params = (1..=5_u16, any::<bool>(), 0..RELEASES.len(), topics);
+    params.prop_map(|(brokers, has_quorum, release, topics)| ClusterParams { brokers, has_quorum, release, topics })
 }
 
-impl ClusterDraw {
+impl ClusterParams {
     fn build(&self) -> Scenario {
         let mut scenario = Scenario::builder("generated").duration(DURATION).brokers(self.brokers);
         if self.has_quorum {
@@ -47,16 +47,16 @@ impl ClusterDraw {
         if let Some(release) = RELEASES.get(self.release).filter(|release| !release.is_empty()) {
             scenario = scenario.kafka(release);
         }
-        for ((partitions, replicas, needs_two), name) in self.topics.iter().zip(["orders", "payments"]) {
+        for ((partitions, replicas, has_min_isr_two), name) in self.topics.iter().zip(["orders", "payments"]) {
             let replicas = (*replicas).min(self.brokers);
             scenario = scenario.topic(name, |topic| {
                 let topic = topic.partitions(*partitions).replication_factor(replicas);
                 // Require two in-sync replicas only if the topic has more than two replicas. Otherwise, a single crash would cause
                 // all writes to be rejected.
-                if *needs_two && replicas > 2 { topic.config("min.insync.replicas", 2) } else { topic }
+                if *has_min_isr_two && replicas > 2 { topic.config("min.insync.replicas", 2) } else { topic }
             });
         }
-        scenario.build().unwrap_or_else(|mistake| panic!("the generated cluster is invalid: {mistake}"))
+        scenario.build().unwrap_or_else(|error| panic!("the generated cluster is invalid: {error}"))
     }
 }
 
@@ -73,8 +73,8 @@ impl ClusterDraw {
 ///     prop_assert!((1..=5).contains(&cluster.cluster.brokers) && !cluster.topics.is_empty());
 /// });
 /// ```
-pub fn clusters() -> impl Strategy<Value = DrawnScenario> + use<> {
-    draws().prop_map(|cluster| DrawnScenario::new(cluster.build()))
+pub fn clusters() -> impl Strategy<Value = GeneratedScenario> + use<> {
+    params_strategy().prop_map(|cluster| GeneratedScenario::new(cluster.build()))
 }
 
 /// Generates complete scenarios, each with a cluster, a workload and faults. Use this strategy to test properties that should hold
@@ -88,11 +88,11 @@ pub fn clusters() -> impl Strategy<Value = DrawnScenario> + use<> {
 ///     testing::check_seeds(&scenario, 0..1)?;
 /// });
 /// ```
-pub fn scenarios() -> impl Strategy<Value = DrawnScenario> + use<> {
+pub fn scenarios() -> impl Strategy<Value = GeneratedScenario> + use<> {
     // The cluster, workload and faults are generated independently, so that proptest can shrink one of them without changing the
     // others.
-    (draws(), loads::draws(), faults::draws()).prop_map(|(cluster, load, faults)| {
-        let loaded = loads::with_load(&cluster.build(), &load);
+    (params_strategy(), workloads::params_strategy(), faults::params_strategy()).prop_map(|(cluster, load, faults)| {
+        let loaded = workloads::with_load(&cluster.build(), &load);
         faults::with_faults(&loaded, &KINDS, &faults)
     })
 }

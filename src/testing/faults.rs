@@ -15,7 +15,7 @@ use std::ops::Range;
 
 use proptest::prelude::*;
 
-use super::drawn::DrawnScenario;
+use super::generated::GeneratedScenario;
 use crate::ids::ProcessId;
 use crate::protocol::NewTopic;
 use crate::scenario::fault_kinds::duration_key;
@@ -40,12 +40,12 @@ pub(super) const KINDS: [ChaosKind; 14] = [
     ChaosKind::ClockJump,
 ];
 /// The maximum number of generated faults. Additional faults rarely find more bugs, and they make a run harder to read.
-const FAULTS: usize = 4;
+const FAULTS_MAX: usize = 4;
 /// The granularity of generated times. A time such as `1.25s` is easier to read than `1.251738s`, and the seed still varies the
 /// exact timing.
 const TICK: Duration = Duration(50_000);
 /// The maximum number of partition leaders to target. Faults on additional leaders would not exercise any new behavior.
-const LEADERS: u32 = 3;
+const LEADERS_MAX: u32 = 3;
 
 /// Generates copies of `scenario` with zero to four additional faults.
 ///
@@ -69,7 +69,7 @@ const LEADERS: u32 = 3;
 /// });
 /// # Ok::<(), tribunal::ScenarioError>(())
 /// ```
-pub fn faults_for(scenario: &Scenario) -> impl Strategy<Value = DrawnScenario> + use<> {
+pub fn faults_for(scenario: &Scenario) -> impl Strategy<Value = GeneratedScenario> + use<> {
     faults_of(scenario, &KINDS)
 }
 
@@ -95,56 +95,56 @@ pub fn faults_for(scenario: &Scenario) -> impl Strategy<Value = DrawnScenario> +
 ///
 /// Panics if this strategy does not support one of the kinds. To inject random faults of any kind, add a `[chaos]` table to the
 /// scenario.
-pub fn faults_of(scenario: &Scenario, kinds: &[ChaosKind]) -> impl Strategy<Value = DrawnScenario> + use<> {
+pub fn faults_of(scenario: &Scenario, kinds: &[ChaosKind]) -> impl Strategy<Value = GeneratedScenario> + use<> {
     for kind in kinds {
-        let drawn = || KINDS.map(ChaosKind::word).join(", ");
-        assert!(KINDS.contains(kind), "cannot generate faults of kind `{}`: expected one of {}", kind.word(), drawn());
+        let supported = || KINDS.map(ChaosKind::word).join(", ");
+        assert!(KINDS.contains(kind), "cannot generate faults of kind `{}`: expected one of {}", kind.word(), supported());
     }
     let (scenario, kinds) = (scenario.clone(), kinds.to_vec());
-    draws().prop_map(move |draws| with_faults(&scenario, &kinds, &draws))
+    params_strategy().prop_map(move |samples| with_faults(&scenario, &kinds, &samples))
 }
 
 /// A generated fault that is not yet tied to a scenario. The numeric fields are later mapped to a fault kind, a target and times
 /// that are valid in the scenario.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct FaultDraw {
+pub(super) struct FaultParams {
     kind: usize,
     target: usize,
     /// The fault's start time, as a fraction (in thousandths) of the time window in which faults can start.
     at: u64,
     /// The fault's duration, as a fraction (in thousandths) of the maximum duration.
-    lasts: u64,
+    duration: u64,
 }
 
-pub(super) fn draws() -> impl Strategy<Value = Vec<FaultDraw>> + use<> {
-    let draw = (0..KINDS.len(), 0..16_usize, 0..1000_u64, 0..1000_u64);
-    let draw = draw.prop_map(|(kind, target, at, lasts)| FaultDraw { kind, target, at, lasts });
-    prop::collection::vec(draw, 0..=FAULTS)
+pub(super) fn params_strategy() -> impl Strategy<Value = Vec<FaultParams>> + use<> {
+    let params = (0..KINDS.len(), 0..16_usize, 0..1000_u64, 0..1000_u64);
+    let params = params.prop_map(|(kind, target, at, duration)| FaultParams { kind, target, at, duration });
+    prop::collection::vec(params, 0..=FAULTS_MAX)
 }
 
 /// Returns the scenario with the generated faults added. A fault is skipped if it has no target or does not fit into the run.
-pub(super) fn with_faults(scenario: &Scenario, kinds: &[ChaosKind], draws: &[FaultDraw]) -> DrawnScenario {
-    let targets = FaultTargets::of(scenario);
-    let kinds: Vec<_> = kinds.iter().filter(|kind| !targets.of_kind(**kind).is_empty()).copied().collect();
-    let mut times = Times::of(scenario);
+pub(super) fn with_faults(scenario: &Scenario, kinds: &[ChaosKind], samples: &[FaultParams]) -> GeneratedScenario {
+    let targets = FaultTargets::from_scenario(scenario);
+    let kinds: Vec<_> = kinds.iter().filter(|kind| !targets.for_kind(**kind).is_empty()).copied().collect();
+    let mut schedule = FaultSchedule::from_scenario(scenario);
     let mut faults: Vec<(Duration, Document)> = Vec::new();
-    for draw in draws {
-        let Some(kind) = kinds.get(draw.kind % kinds.len().max(1)).copied() else { continue };
-        let targets = targets.of_kind(kind);
-        let Some([target, other]) = targets.get(draw.target % targets.len().max(1)) else { continue };
-        let Some(time) = times.take(draw, kind) else { continue };
-        faults.push((time.start, table(kind, target, other, &time)));
+    for params in samples {
+        let Some(kind) = kinds.get(params.kind % kinds.len().max(1)).copied() else { continue };
+        let targets = targets.for_kind(kind);
+        let Some([target, b]) = targets.get(params.target % targets.len().max(1)) else { continue };
+        let Some(time) = schedule.reserve(params, kind) else { continue };
+        faults.push((time.start, table(kind, target, b, &time)));
     }
-    faults.sort_by(|(one_at, one), (other_at, other)| (one_at, one.text()).cmp(&(other_at, other.text())));
+    faults.sort_by(|(a_time, a), (b_time, b)| (a_time, a.text()).cmp(&(b_time, b.text())));
     // All names and times come from the scenario, so an error here is a bug in this module.
-    DrawnScenario::with_entries(scenario, faults.into_iter().map(|(_, table)| ("faults", table)).collect())
-        .unwrap_or_else(|mistake| panic!("a generated fault is invalid: {mistake}"))
+    GeneratedScenario::with_entries(scenario, faults.into_iter().map(|(_, table)| ("faults", table)).collect())
+        .unwrap_or_else(|error| panic!("a generated fault is invalid: {error}"))
 }
 
 /// Returns the keys of one fault.
 fn table(kind: ChaosKind, target: &str, other: &str, time: &Range<Duration>) -> Document {
-    let (fault, lasts) = (Document::of("at", time.start), Duration(time.end.0 - time.start.0));
-    let link = Document::of("from", target).with("to", other);
+    let (fault, duration) = (Document::from_entry("at", time.start), Duration(time.end.0 - time.start.0));
+    let link = Document::from_entry("from", target).with("to", other);
     let fault = match kind {
         ChaosKind::Crash | ChaosKind::ClientCrash => fault.with("crash", target),
         ChaosKind::Power => fault.with("power-off", target),
@@ -154,13 +154,13 @@ fn table(kind: ChaosKind, target: &str, other: &str, time: &Range<Duration>) -> 
         ChaosKind::Loss => fault.with("loss", link.with("percent", 20)),
         ChaosKind::Delay => fault.with("delay", link.with("by", "100ms")),
         ChaosKind::Jitter => fault.with("delay", link.with("by", "1ms").with("up-to", "200ms")),
-        ChaosKind::Stalls => fault.with("disk", Document::of("of", target).with("fault", "stalls").with("stall", "300ms")),
+        ChaosKind::Stalls => fault.with("disk", Document::from_entry("of", target).with("fault", "stalls").with("stall", "300ms")),
         // A clock jump has no duration, so the generated duration is used as the size of the jump.
-        ChaosKind::ClockJump => return fault.with("clock-jump", Document::of("process", target).with("by", lasts)),
+        ChaosKind::ClockJump => return fault.with("clock-jump", Document::from_entry("process", target).with("by", duration)),
         _ => fault.with("cut", vec![target, other]),
     };
     let end = duration_key(&fault).expect("each of these faults has a duration");
-    fault.with(end, lasts)
+    fault.with(end, duration)
 }
 
 /// The possible fault targets, simplest first. Each fault target is stored as two strings. For a link fault, the strings name the
@@ -168,7 +168,7 @@ fn table(kind: ChaosKind, target: &str, other: &str, time: &Range<Duration>) -> 
 struct FaultTargets {
     servers: Vec<[String; 2]>,
     /// The brokers that can lose power without losing acknowledged records.
-    powered: Vec<[String; 2]>,
+    power_off_safe: Vec<[String; 2]>,
     brokers: Vec<[String; 2]>,
     links: Vec<[String; 2]>,
     clients: Vec<[String; 2]>,
@@ -177,11 +177,11 @@ struct FaultTargets {
 }
 
 impl FaultTargets {
-    fn of(scenario: &Scenario) -> Self {
-        let alone = |names: Vec<String>| names.into_iter().map(|name| [name, String::new()]).collect::<Vec<_>>();
+    fn from_scenario(scenario: &Scenario) -> Self {
+        let without_peer = |names: Vec<String>| names.into_iter().map(|name| [name, String::new()]).collect::<Vec<_>>();
         let leaders =
             scenario.topics.iter().flat_map(|topic| (0..topic.partitions).map(move |index| format!("{}-{index}", topic.name)));
-        let partitions: Vec<String> = leaders.take(LEADERS as usize).collect();
+        let partitions: Vec<String> = leaders.take(LEADERS_MAX as usize).collect();
         let mut brokers: Vec<String> = partitions.iter().map(|partition| format!("leader({partition})")).collect();
         brokers.extend(scenario.cluster.broker_ids().map(|broker| broker.to_string()));
         let servers = brokers.iter().cloned().chain(["controller".to_owned()]).collect();
@@ -195,14 +195,14 @@ impl FaultTargets {
         let is_tested = |_: &ProcessId| scenario.services.is_empty();
         let closable: Vec<_> = services.chain(consumers.filter(is_tested)).collect();
         let names = scenario.processes();
-        let name = |process| names.iter().find(|(known, _)| *known == process).map(|(_, name)| name.clone());
+        let name = |process| names.iter().find(|(candidate, _)| *candidate == process).map(|(_, name)| name.clone());
         let closable: Vec<String> = closable.into_iter().filter_map(name).collect();
         let clients: Vec<String> = closable.iter().cloned().chain(producers.filter(is_tested).filter_map(name)).collect();
 
         let replicated = scenario
             .topics
             .iter()
-            .filter(|topic| topic.assignment.first().map_or(topic.replication_factor > 1, |one| one.len() > 1));
+            .filter(|topic| topic.assignment.first().map_or(topic.replication_factor > 1, |assigned| assigned.len() > 1));
         let replicas =
             replicated.take(1).map(|topic| [format!("leader({}-0)", topic.name), format!("followers({}-0)", topic.name)]);
         let reached = partitions
@@ -212,21 +212,22 @@ impl FaultTargets {
         let services = || scenario.services.iter().map(|service| service.setup.name.clone());
         let calls = services().flat_map(|from| services().map(move |to| [from.clone(), to])).filter(|[from, to]| from != to);
         let links = replicas.chain(calls).chain(clients.iter().map(|client| [client.clone(), reached.clone()]));
-        let keeps_two = !scenario.topics.is_empty() && scenario.topics.iter().all(|topic| min_insync_replicas(scenario, topic) > 1);
+        let is_replicated =
+            !scenario.topics.is_empty() && scenario.topics.iter().all(|topic| min_insync_replicas(scenario, topic) > 1);
         Self {
             links: links.collect(),
-            powered: if keeps_two { alone(brokers.clone()) } else { Vec::new() },
-            brokers: alone(brokers),
-            servers: alone(servers),
-            clients: alone(clients),
-            closable: alone(closable),
+            power_off_safe: if is_replicated { without_peer(brokers.clone()) } else { Vec::new() },
+            brokers: without_peer(brokers),
+            servers: without_peer(servers),
+            clients: without_peer(clients),
+            closable: without_peer(closable),
         }
     }
 
-    fn of_kind(&self, kind: ChaosKind) -> &[[String; 2]] {
+    fn for_kind(&self, kind: ChaosKind) -> &[[String; 2]] {
         match kind {
             ChaosKind::Crash | ChaosKind::ShutDown | ChaosKind::Pause | ChaosKind::ClockJump => &self.servers,
-            ChaosKind::Power => &self.powered,
+            ChaosKind::Power => &self.power_off_safe,
             ChaosKind::Stalls => &self.brokers,
             ChaosKind::ClientCrash | ChaosKind::ClientPause => &self.clients,
             ChaosKind::ClientClose => &self.closable,
@@ -245,7 +246,7 @@ fn min_insync_replicas(scenario: &Scenario, topic: &NewTopic) -> i64 {
 }
 
 /// Tracks the times that are available for faults.
-struct Times {
+struct FaultSchedule {
     /// The earliest start time, which leaves time for the topics to be created.
     from: Duration,
     /// The latest end time. Every fault must end before the run does.
@@ -256,10 +257,10 @@ struct Times {
     busy: Vec<Range<Duration>>,
 }
 
-impl Times {
-    fn of(scenario: &Scenario) -> Self {
+impl FaultSchedule {
+    fn from_scenario(scenario: &Scenario) -> Self {
         let session = scenario.cluster.config.broker_session_timeout;
-        let own = scenario.faults.iter().filter_map(|fault| match fault.when {
+        let scripted = scenario.faults.iter().filter_map(|fault| match fault.when {
             When::At(at) | When::Bounded(at) => Some((at.since(Instant::ZERO), fault.lasts.unwrap_or_default())),
             When::After(..) => None,
         });
@@ -267,35 +268,35 @@ impl Times {
             from: Duration(scenario.duration.0 / 10).min(Duration::from_secs(1)),
             until: Duration(scenario.duration.0.saturating_sub(1)),
             session,
-            busy: own.map(|(at, lasts)| at..at.plus(lasts).plus(session)).collect(),
+            busy: scripted.map(|(at, duration)| at..at.plus(duration).plus(session)).collect(),
         }
     }
 
     /// Reserves a period for a fault. Returns `None` if the run is too short for the fault.
-    fn take(&mut self, draw: &FaultDraw, kind: ChaosKind) -> Option<Range<Duration>> {
+    fn reserve(&mut self, params: &FaultParams, kind: ChaosKind) -> Option<Range<Duration>> {
         let span = self.until.0.checked_sub(self.from.0)?;
-        let on_grid = |time: u64| Duration(time / TICK.0 * TICK.0);
-        let mut start = on_grid(self.from.0 + span * draw.at / 1000);
-        let mut lasts = on_grid(span / 3 * draw.lasts / 1000).max(Duration(2 * TICK.0));
+        let round_to_tick = |time: u64| Duration(time / TICK.0 * TICK.0);
+        let mut start = round_to_tick(self.from.0 + span * params.at / 1000);
+        let mut duration = round_to_tick(span / 3 * params.duration / 1000).max(Duration(2 * TICK.0));
         if kind == ChaosKind::Power {
             // Wait for 1.5 session timeouts, because the controller checks for expired sessions only periodically.
-            lasts = lasts.max(on_grid(self.session.0 * 3 / 2));
+            duration = duration.max(round_to_tick(self.session.0 * 3 / 2));
         }
-        let is_of_client = matches!(kind, ChaosKind::ClientCrash | ChaosKind::ClientPause | ChaosKind::ClientClose);
-        if !is_of_client {
+        let is_client_fault = matches!(kind, ChaosKind::ClientCrash | ChaosKind::ClientPause | ChaosKind::ClientClose);
+        if !is_client_fault {
             self.busy.sort_by_key(|busy| busy.start);
             for busy in &self.busy {
-                let is_before = start.plus(lasts).plus(self.session) <= busy.start;
+                let is_before = start.plus(duration).plus(self.session) <= busy.start;
                 if !is_before && start < busy.end {
-                    start = on_grid(busy.end.0 + TICK.0 - 1);
+                    start = round_to_tick(busy.end.0 + TICK.0 - 1);
                 }
             }
         }
-        let end = start.plus(lasts);
+        let end = start.plus(duration);
         if end > self.until {
             return None;
         }
-        if !is_of_client {
+        if !is_client_fault {
             self.busy.push(start..end.plus(self.session));
         }
         Some(start..end)

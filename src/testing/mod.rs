@@ -51,24 +51,28 @@
 //! | module | purpose |
 //! |---|---|
 //! | `faults` | generates the kinds, times and targets of faults |
-//! | `clusters`, `loads` | generate the clusters and clients for [`scenarios`] |
+//! | `clusters`, `workloads` | generate the clusters and clients for [`scenarios`] |
 //! | `assertion` | implements the assertions and their failure reports |
 
 mod assertion;
 mod clusters;
-mod drawn;
 mod faults;
-mod loads;
+mod generated;
 mod runner;
 #[cfg(feature = "service")]
 mod services;
+mod workloads;
 
 pub use assertion::{TestFailure, assert_passed, assert_passed_with, check_seeds, check_seeds_with};
 // Aliases that keep the former names of the assertions working.
 #[doc(hidden)]
 pub use assertion::{TestFailure as NotKept, assert_kept, assert_kept_with, check_seeds as kept, check_seeds_with as kept_with};
 pub use clusters::{clusters, scenarios};
-pub use drawn::DrawnScenario;
 pub use faults::{faults_for, faults_of};
-pub use loads::loads_for;
+pub use generated::GeneratedScenario;
 pub use runner::config;
+pub use workloads::loads_for;
+
+// These former names remain available for existing programs.
+#[doc(hidden)]
+pub use self::GeneratedScenario as DrawnScenario;

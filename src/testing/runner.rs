@@ -33,7 +33,7 @@ pub fn config(cases: u32) -> Config {
 mod tests {
     #[test]
     #[should_panic(expected = "needs at least one case")]
-    fn a_property_test_without_cases_is_rejected() {
+    fn rejects_zero_cases() {
         let _ = super::config(0);
     }
 }

@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use super::assertion::{Judge, Mode, Subject, TestFailure, pass};
+use super::assertion::{Evaluator, Mode, Subject, TestFailure, assert_ok};
 use crate::check::CustomCheck;
 use crate::scenario::Scenario;
 use crate::service::ServiceTrial;
@@ -16,8 +16,8 @@ impl ServiceTrial {
     /// Returns the first failure, including a command that replays the failing run.
     #[track_caller]
     pub fn check_seeds(&self, scenario: &Scenario, seeds: Range<u64>) -> Result<(), TestFailure> {
-        let judge = |scenario: &Scenario, seeds: Range<u64>| self.judge_seeds(scenario, seeds);
-        self.test(scenario, seeds, Mode::Check, &judge)
+        let evaluate = |scenario: &Scenario, seeds: Range<u64>| self.evaluate_seeds(scenario, seeds);
+        self.test(scenario, seeds, Mode::Check, &evaluate)
     }
 
     /// Like [`ServiceTrial::check_seeds`], but also runs a custom check. At least one run must exercise the custom check.
@@ -32,8 +32,8 @@ impl ServiceTrial {
         seeds: Range<u64>,
         check: impl Fn() -> C + Sync,
     ) -> Result<(), TestFailure> {
-        let judge = |scenario: &Scenario, seeds: Range<u64>| self.judge_seeds_with(scenario, seeds, &check);
-        self.test(scenario, seeds, Mode::Check, &judge)
+        let evaluate = |scenario: &Scenario, seeds: Range<u64>| self.evaluate_seeds_with(scenario, seeds, &check);
+        self.test(scenario, seeds, Mode::Check, &evaluate)
     }
 
     /// Runs the services with every seed in `seeds`, and panics with a shrunk scenario if a run fails.
@@ -46,8 +46,8 @@ impl ServiceTrial {
     /// Panics if [`ServiceTrial::check_seeds`] would return an error, or if every run has a [doubt](crate::Verdict::doubts).
     #[track_caller]
     pub fn assert_passed(&self, scenario: &Scenario, seeds: Range<u64>) {
-        let judge = |scenario: &Scenario, seeds: Range<u64>| self.judge_seeds(scenario, seeds);
-        pass(self.test(scenario, seeds, Mode::Assert, &judge));
+        let evaluate = |scenario: &Scenario, seeds: Range<u64>| self.evaluate_seeds(scenario, seeds);
+        assert_ok(self.test(scenario, seeds, Mode::Assert, &evaluate));
     }
 
     /// Like [`ServiceTrial::assert_passed`], but also runs a custom check.
@@ -57,15 +57,15 @@ impl ServiceTrial {
     /// Panics if [`ServiceTrial::check_seeds_with`] would return an error.
     #[track_caller]
     pub fn assert_passed_with<C: CustomCheck>(&self, scenario: &Scenario, seeds: Range<u64>, check: impl Fn() -> C + Sync) {
-        let judge = |scenario: &Scenario, seeds: Range<u64>| self.judge_seeds_with(scenario, seeds, &check);
-        pass(self.test(scenario, seeds, Mode::Assert, &judge));
+        let evaluate = |scenario: &Scenario, seeds: Range<u64>| self.evaluate_seeds_with(scenario, seeds, &check);
+        assert_ok(self.test(scenario, seeds, Mode::Assert, &evaluate));
     }
 
     #[track_caller]
-    fn test(&self, scenario: &Scenario, seeds: Range<u64>, mode: Mode, judge: &Judge<'_>) -> Result<(), TestFailure> {
+    fn test(&self, scenario: &Scenario, seeds: Range<u64>, mode: Mode, evaluate: &Evaluator<'_>) -> Result<(), TestFailure> {
         // The scenario behaves differently without the service, so the replay command opens a recorded trace.
         let trace = |scenario: &Scenario| self.run(scenario, scenario.seed).outcome;
-        Subject { judge, trace: Some(&trace) }.test(scenario, seeds, mode)
+        Subject { evaluate, trace: Some(&trace) }.test(scenario, seeds, mode)
     }
 }
 
@@ -89,13 +89,13 @@ impl ServiceTrial {
 
     #[track_caller]
     pub fn assert_kept(&self, scenario: &Scenario, seeds: Range<u64>) {
-        let judge = |scenario: &Scenario, seeds: Range<u64>| self.judge_seeds(scenario, seeds);
-        pass(self.test(scenario, seeds, Mode::FormerAssert, &judge));
+        let evaluate = |scenario: &Scenario, seeds: Range<u64>| self.evaluate_seeds(scenario, seeds);
+        assert_ok(self.test(scenario, seeds, Mode::LegacyAssert, &evaluate));
     }
 
     #[track_caller]
     pub fn assert_kept_with<C: CustomCheck>(&self, scenario: &Scenario, seeds: Range<u64>, check: impl Fn() -> C + Sync) {
-        let judge = |scenario: &Scenario, seeds: Range<u64>| self.judge_seeds_with(scenario, seeds, &check);
-        pass(self.test(scenario, seeds, Mode::FormerAssert, &judge));
+        let evaluate = |scenario: &Scenario, seeds: Range<u64>| self.evaluate_seeds_with(scenario, seeds, &check);
+        assert_ok(self.test(scenario, seeds, Mode::LegacyAssert, &evaluate));
     }
 }

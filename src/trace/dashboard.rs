@@ -39,7 +39,7 @@ pub struct Dashboard {
 
 /// A metric with its value at a step.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Reading {
+pub struct MetricReading {
     /// The last part of the metric's name, such as `UnderReplicatedPartitions` or `TotalTimeMs Produce 99th`.
     pub name: String,
     pub value: Value,
@@ -47,7 +47,7 @@ pub struct Reading {
 
 impl Dashboard {
     #[must_use]
-    pub fn of(events: &[Event]) -> Self {
+    pub fn from_events(events: &[Event]) -> Self {
         let mut dashboard = Self::default();
         let mut meter = IsrMeter::default();
         for event in events {
@@ -66,7 +66,7 @@ impl Dashboard {
     /// Returns the metrics at the step of `view`. Gauges are summed over all running processes, except for consumer lag, which
     /// reports the maximum. ISR changes are counted from the start of the run.
     #[must_use]
-    pub fn at(&self, events: &[Event], view: &View) -> Vec<Reading> {
+    pub fn at(&self, events: &[Event], view: &View) -> Vec<MetricReading> {
         let mut sums: SortedMap<&str, u64> = GAUGES.into_iter().map(|name| (name, 0)).collect();
         for sample in gauges(view, &self.min_insync, &self.read_committed, view.at()) {
             let name = sample.metric.rsplit_once("name=").map_or(sample.attribute, |(_, name)| name);
@@ -76,8 +76,8 @@ impl Dashboard {
         }
         let until = view.step().unwrap_or(Step(0));
         let count = |steps: &[Step]| steps.partition_point(|step| *step <= until) as u64;
-        let mut readings: Vec<Reading> = Vec::new();
-        let mut add = |name: &str, count| readings.push(Reading { name: name.to_owned(), value: Value::Count(count) });
+        let mut readings: Vec<MetricReading> = Vec::new();
+        let mut add = |name: &str, count| readings.push(MetricReading { name: name.to_owned(), value: Value::Count(count) });
         GAUGES.into_iter().for_each(|name| add(name, sums.get(name).copied().unwrap_or(0)));
         add("IsrShrinksPerSec", count(&self.shrinks));
         add("IsrExpandsPerSec", count(&self.expands));
@@ -88,31 +88,35 @@ impl Dashboard {
 
 /// Returns the request rate and the 99th percentile latency, from arrival to response, for produce requests and consumer fetch
 /// requests.
-fn requests(events: &[Event], view: &View) -> Vec<Reading> {
+fn requests(events: &[Event], view: &View) -> Vec<MetricReading> {
     let end = view.step().and_then(|step| usize::try_from(step.0).ok()).map_or(0, |step| step + 1).min(events.len());
-    let past = events.get(end.saturating_sub(WINDOW_EVENTS)..end).unwrap_or(&[]);
+    let recent = events.get(end.saturating_sub(WINDOW_EVENTS)..end).unwrap_or(&[]);
     let now = view.at();
-    let mut times: SortedMap<String, Vec<Duration>> = SortedMap::new();
-    for event in past.iter().rev().take_while(|event| now.since(event.at) < WINDOW) {
+    let mut latencies: SortedMap<String, Vec<Duration>> = SortedMap::new();
+    for event in recent.iter().rev().take_while(|event| now.since(event.at) < WINDOW) {
         if let Fact::Network(NetworkFact::MessageSent { message, .. }) = &event.fact
             && message.is_response
             && let Some(arrived) = usize::try_from(event.trail.origin.0).ok().and_then(|step| events.get(step))
         {
-            times.entry(request_name(message)).or_default().push(event.at.since(arrived.at));
+            latencies.entry(request_name(message)).or_default().push(event.at.since(arrived.at));
         }
     }
-    let covered = past.first().map_or(WINDOW, |first| now.since(first.at)).min(WINDOW).max(Duration(1));
+    let covered = recent.first().map_or(WINDOW, |first| now.since(first.at)).min(WINDOW).max(Duration(1));
     let mut readings = Vec::new();
     for request in ["Produce", "FetchConsumer"] {
-        let mut times = times.remove(request).unwrap_or_default();
-        times.stable_sort();
+        let mut latencies = latencies.remove(request).unwrap_or_default();
+        latencies.stable_sort();
         // Compute the rate over the whole time window, unless the scan stopped early after `WINDOW_EVENTS` events.
-        let span = if past.len() < WINDOW_EVENTS { WINDOW } else { covered };
-        let rate = (times.len() as u64).saturating_mul(Duration::from_secs(1).0) / span.0;
-        readings.push(Reading { name: format!("RequestsPerSec {request}"), value: Value::Count(rate) });
-        if let Some(time) = times.get(times.len() * 99 / 100) {
-            readings.push(Reading { name: format!("TotalTimeMs {request} 99th"), value: Value::Time(*time) });
+        let span = if recent.len() < WINDOW_EVENTS { WINDOW } else { covered };
+        let rate = (latencies.len() as u64).saturating_mul(Duration::from_secs(1).0) / span.0;
+        readings.push(MetricReading { name: format!("RequestsPerSec {request}"), value: Value::Count(rate) });
+        if let Some(time) = latencies.get(latencies.len() * 99 / 100) {
+            readings.push(MetricReading { name: format!("TotalTimeMs {request} 99th"), value: Value::Time(*time) });
         }
     }
     readings
 }
+
+// These former names remain available for existing programs.
+#[doc(hidden)]
+pub use self::MetricReading as Reading;

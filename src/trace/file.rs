@@ -1,7 +1,7 @@
 //! Reads and writes trace files. The `--trace` option writes a trace file. The `watch`, `explain`, `check` and `diff` commands read
 //! trace files.
 //!
-//! The file's body (see [`sealed`]) contains a table of source locations, followed by the events, each with an index into that
+//! The file's body (see [`container`]) contains a table of source locations, followed by the events, each with an index into that
 //! table.
 //!
 //! Invariant: reading never panics, regardless of the file's contents.
@@ -14,8 +14,8 @@ use flate2::read::GzDecoder;
 use thiserror::Error;
 use xxhash_rust::xxh64::Xxh64;
 
+use super::container::{self, ContainerError, ContainerWriter, Kind};
 use super::recorder::CHECKPOINT_EVENTS;
-use super::sealed::{self, Kind, SealedFile, Unsealed};
 use super::trace::{Source, Trace};
 use super::{FORMAT, PROGRAM};
 use tribunal_model::error::StorageError;
@@ -24,9 +24,9 @@ use tribunal_model::event::canonical::Field;
 
 pub(super) const KIND: Kind = Kind { magic: b"TRIBUNAL", format: FORMAT };
 /// The magic number of a gzip file.
-const PACKED: &[u8] = &[0x1f, 0x8b];
+const GZIP_MAGIC: &[u8] = &[0x1f, 0x8b];
 /// The maximum size of a decompressed trace. The limit is needed because a small compressed file can expand enormously.
-const UNPACKED_MAX: u64 = 1 << 30;
+const DECOMPRESSED_MAX: u64 = 1 << 30;
 
 /// An error that occurs while reading or writing a trace.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
@@ -82,44 +82,51 @@ impl Trace {
     /// Returns [`TraceError::Unwritable`] if writing fails, or if `path` is a device, a pipe or another special file that the
     /// rename would replace.
     pub fn write(&self, path: &Path) -> Result<(), TraceError> {
-        self.write_to(path).map_err(|why| unwritable(path, &why))
+        self.write_to(path).map_err(|reason| write_error(path, &reason))
     }
 
     /// Reads a trace file, which may be compressed with gzip. On failure, the error can be any [`TraceError`] variant except
     /// `Unwritable`.
     pub fn read(path: &Path) -> Result<Self, TraceError> {
-        let shown = path.display().to_string();
+        let path_text = path.display().to_string();
         let mut bytes = Vec::new();
         File::open(path)
             .and_then(|mut file| file.read_to_end(&mut bytes))
-            .map_err(|why| TraceError::Unreadable { path: shown.clone(), why: why.to_string() })?;
-        Self::from_file_bytes(&bytes, &shown)
+            .map_err(|reason| TraceError::Unreadable { path: path_text.clone(), why: reason.to_string() })?;
+        Self::from_file_bytes(&bytes, &path_text)
     }
 
     /// Like [`Trace::from_bytes`], but also accepts gzip-compressed bytes. Returns the same errors as [`Trace::read`].
     pub fn from_file_bytes(bytes: &[u8], path: &str) -> Result<Self, TraceError> {
-        if !bytes.starts_with(PACKED) {
+        if !bytes.starts_with(GZIP_MAGIC) {
             return Self::from_bytes(bytes, path);
         }
-        let bytes = unpacked(bytes).map_err(|why| TraceError::Damaged { path: path.to_owned(), why })?;
+        let bytes = decompressed(bytes).map_err(|reason| TraceError::Damaged { path: path.to_owned(), why: reason })?;
         Self::from_bytes(&bytes, path)
     }
 
     /// Decodes a trace from bytes, using `path` in error messages. Returns the same errors as [`Trace::read`].
     pub fn from_bytes(bytes: &[u8], path: &str) -> Result<Self, TraceError> {
-        let damaged = |why: String| TraceError::Damaged { path: path.to_owned(), why };
-        let (written_by, body) = sealed::body(bytes, KIND).map_err(|error| match error {
-            Unsealed::OtherKind => TraceError::NotATrace { path: path.to_owned() },
-            Unsealed::OtherFormat { format, written_by } => TraceError::OtherFormat { path: path.to_owned(), format, written_by },
-            Unsealed::Truncated { has, wants } => TraceError::Truncated { path: path.to_owned(), has, wants },
-            Unsealed::Damaged(why) => damaged(why),
+        let damaged = |reason: String| TraceError::Damaged { path: path.to_owned(), why: reason };
+        let (written_by, body) = container::body(bytes, KIND).map_err(|error| match error {
+            ContainerError::OtherKind => TraceError::NotATrace { path: path.to_owned() },
+            ContainerError::OtherFormat { format, written_by } => {
+                TraceError::OtherFormat { path: path.to_owned(), format, written_by }
+            }
+            ContainerError::Truncated { has, wants } => TraceError::Truncated { path: path.to_owned(), has, wants },
+            ContainerError::Damaged(reason) => damaged(reason),
         })?;
-        let trace = Self::from_body(body, written_by).map_err(|(at, why)| damaged(format!("event {at}: {why}")))?;
-        if trace.is_whole() { Ok(trace) } else { Err(TraceError::Unfinished { path: path.to_owned(), events: trace.events.len() }) }
+        let trace =
+            Self::from_body(body, written_by).map_err(|(event_index, reason)| damaged(format!("event {event_index}: {reason}")))?;
+        if trace.is_complete() {
+            Ok(trace)
+        } else {
+            Err(TraceError::Unfinished { path: path.to_owned(), events: trace.events.len() })
+        }
     }
 
     fn write_to(&self, path: &Path) -> io::Result<()> {
-        let mut file = SealedFile::create(path, KIND, &self.written_by)?;
+        let mut file = ContainerWriter::create(path, KIND, &self.written_by)?;
         let mut bytes = Vec::new();
         let table: Vec<(String, u32)> = self.sources.iter().map(|source| (source.file.clone(), source.line)).collect();
         table.put(&mut bytes);
@@ -140,26 +147,26 @@ impl Trace {
     /// Decodes the body, which lies between the header and the checksum. On failure, returns the index of the first invalid event
     /// and the reason why that event is invalid.
     fn from_body(mut body: &[u8], written_by: String) -> Result<Self, (usize, StorageError)> {
-        let head = |fault: StorageError| (0, fault);
-        let table: Vec<(String, u32)> = Vec::take(&mut body).map_err(head)?;
-        let count = u64::take(&mut body).map_err(head)?;
+        let header_error = |error: StorageError| (0, error);
+        let table: Vec<(String, u32)> = Vec::take(&mut body).map_err(header_error)?;
+        let count = u64::take(&mut body).map_err(header_error)?;
         let sources = table.into_iter().map(|(file, line)| Source { file, line }).collect();
-        let (mut events, mut source_of, mut checkpoints) = (Vec::new(), Vec::new(), Vec::new());
+        let (mut events, mut source_indexes, mut checkpoints) = (Vec::new(), Vec::new(), Vec::new());
         let mut hasher = Xxh64::new(0);
         for index in 0..count {
-            let at = events.len();
+            let event_index = events.len();
             let before = body;
-            let event = Event::take(&mut body).map_err(|fault| (at, fault))?;
+            let event = Event::take(&mut body).map_err(|error| (event_index, error))?;
             let used = before.len() - body.len();
             // The hash must not depend on the build that recorded the run, so do not hash the source location index that follows
             // each event.
             hasher.update(before.get(..used).unwrap_or_default());
             if u64::from(event.step.0) != index {
-                let why = format!("the event is labeled as step {}", event.step.0);
-                return Err((at, StorageError::Corrupt { what: "step", why }));
+                let reason = format!("the event is labeled as step {}", event.step.0);
+                return Err((event_index, StorageError::Corrupt { what: "step", why: reason }));
             }
             events.push(event);
-            source_of.push(u16::take(&mut body).map_err(|fault| (at, fault))?);
+            source_indexes.push(u16::take(&mut body).map_err(|error| (event_index, error))?);
             if (index + 1).is_multiple_of(CHECKPOINT_EVENTS) {
                 checkpoints.push(hasher.digest());
             }
@@ -170,22 +177,22 @@ impl Trace {
                 StorageError::Corrupt { what: "body", why: format!("{} unexpected bytes after the last event", body.len()) },
             ));
         }
-        Ok(Self { events, sources, source_of, checkpoints, hash: hasher.digest(), written_by })
+        Ok(Self { events, sources, source_of: source_indexes, checkpoints, hash: hasher.digest(), written_by })
     }
 }
 
 /// Decompresses gzip data. Returns an error message if the data is invalid or too large.
-fn unpacked(bytes: &[u8]) -> Result<Vec<u8>, String> {
-    let mut unpacked = Vec::new();
-    let mut input = GzDecoder::new(bytes).take(UNPACKED_MAX + 1);
-    input.read_to_end(&mut unpacked).map_err(|why| format!("decompression failed: {why}"))?;
-    if unpacked.len() as u64 > UNPACKED_MAX {
+fn decompressed(bytes: &[u8]) -> Result<Vec<u8>, String> {
+    let mut decompressed = Vec::new();
+    let mut input = GzDecoder::new(bytes).take(DECOMPRESSED_MAX + 1);
+    input.read_to_end(&mut decompressed).map_err(|reason| format!("decompression failed: {reason}"))?;
+    if decompressed.len() as u64 > DECOMPRESSED_MAX {
         return Err("the decompressed trace exceeds 1 GiB; decompress it with gunzip first".to_owned());
     }
-    Ok(unpacked)
+    Ok(decompressed)
 }
 
 /// Creates the error for a trace that cannot be written.
-pub(super) fn unwritable(path: &Path, why: &io::Error) -> TraceError {
-    TraceError::Unwritable { path: path.display().to_string(), why: why.to_string() }
+pub(super) fn write_error(path: &Path, reason: &io::Error) -> TraceError {
+    TraceError::Unwritable { path: path.display().to_string(), why: reason.to_string() }
 }

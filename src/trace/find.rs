@@ -66,7 +66,7 @@ impl Kind {
     /// Returns whether an event is of this kind. Appends, truncations and high watermark changes in the metadata log never match.
     #[must_use]
     pub fn matches(self, event: &Event) -> bool {
-        let data = |partition: &TopicPartition| *partition != TopicPartition::METADATA;
+        let is_data = |partition: &TopicPartition| *partition != TopicPartition::METADATA;
         match (self, &event.fact) {
             (Self::Election, Fact::Controller(ControllerFact::LeaderElected { .. }))
             | (
@@ -136,27 +136,31 @@ impl Kind {
             | (
                 Self::Append,
                 Fact::Log(LogFact::RecordsAppended { partition, .. } | LogFact::RecordsReplicated { partition, .. }),
-            ) => data(partition),
+            ) => is_data(partition),
             (Self::Poll, Fact::Client(ClientFact::PollReturned { poll })) => !poll.records.is_empty(),
             _ => false,
         }
     }
 }
 
-/// Returns the step of the first event after `from` that satisfies `wanted`.
-pub fn next(events: &[Event], from: Step, wanted: impl Fn(&Event) -> bool) -> Option<Step> {
+/// Returns the step of the first event after `from` that satisfies `predicate`.
+pub fn next(events: &[Event], from: Step, predicate: impl Fn(&Event) -> bool) -> Option<Step> {
     let after = usize::try_from(from.0).ok()?.checked_add(1)?;
-    events.get(after..)?.iter().find(|event| wanted(event)).map(|event| event.step)
+    events.get(after..)?.iter().find(|event| predicate(event)).map(|event| event.step)
 }
 
-/// Returns the step of the last event before `from` that satisfies `wanted`.
-pub fn previous(events: &[Event], from: Step, wanted: impl Fn(&Event) -> bool) -> Option<Step> {
+/// Returns the step of the last event before `from` that satisfies `predicate`.
+pub fn previous(events: &[Event], from: Step, predicate: impl Fn(&Event) -> bool) -> Option<Step> {
     let before = usize::try_from(from.0).ok()?.min(events.len());
-    events.get(..before)?.iter().rev().find(|event| wanted(event)).map(|event| event.step)
+    events.get(..before)?.iter().rev().find(|event| predicate(event)).map(|event| event.step)
 }
 
 /// Returns the steps of all key events, in order.
 #[must_use]
-pub fn beats(events: &[Event]) -> Vec<Step> {
-    events.iter().filter(|event| event.is_beat()).map(|event| event.step).collect()
+pub fn key_events(events: &[Event]) -> Vec<Step> {
+    events.iter().filter(|event| event.is_key_event()).map(|event| event.step).collect()
 }
+
+// These former names remain available for existing programs.
+#[doc(hidden)]
+pub use self::key_events as beats;

@@ -21,18 +21,18 @@ use tribunal_model::ids::{Step, TopicId, TopicPartition};
 pub const LINES: usize = 200;
 
 /// The maximum number of event categories that a summary line lists.
-const SUBJECTS: usize = 3;
+const CATEGORIES_MAX: usize = 3;
 
 /// Either a single event to show or a summary of several collapsed events.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Part {
     Shown(Step),
-    Folded(Folded),
+    Folded(CollapsedEvents),
 }
 
 /// Two or more consecutive key events that are collapsed into one line.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Folded {
+pub struct CollapsedEvents {
     pub first: Step,
     pub last: Step,
     /// The number of key events from `first` to `last`.
@@ -44,24 +44,24 @@ pub struct Folded {
 /// Returns the step of the first send or the first fault, whichever is earlier. All earlier events belong to the setup of the
 /// cluster.
 #[must_use]
-pub fn opening(events: &[Event]) -> Option<Step> {
-    let opens = |event: &&Event| {
+pub fn first_activity(events: &[Event]) -> Option<Step> {
+    let is_activity = |event: &&Event| {
         matches!(event.fact, Fact::Client(ClientFact::SendInvoked { .. }) | Fact::Fault(FaultFact::FaultStruck { .. }))
     };
-    events.iter().find(opens).map(|event| event.step)
+    events.iter().find(is_activity).map(|event| event.step)
 }
 
-/// Returns the last key event before the first send or fault (see [`opening`]).
+/// Returns the last key event before the first send or fault (see [`first_activity`]).
 #[must_use]
-pub fn before_opening(events: &[Event]) -> Option<Step> {
-    find::previous(events, opening(events)?, Event::is_beat)
+pub fn before_first_activity(events: &[Event]) -> Option<Step> {
+    find::previous(events, first_activity(events)?, Event::is_key_event)
 }
 
 /// Divides a run's key events into individual events and summaries, and tries to fit them into `lines` lines. The steps in
 /// `violations` are always shown, even if they are not key events.
 #[must_use]
 pub fn fold(events: &[Event], names: &Names, violations: &[Step], lines: usize) -> Vec<Part> {
-    divide(&classify(events, names, violations, opening(events)), events, names, lines)
+    split_into_parts(&classify(events, names, violations, first_activity(events)), events, names, lines)
 }
 
 /// Like [`fold`], but covers only the key events between the steps `after` (exclusive) and `until`. The summary lines do not
@@ -75,24 +75,24 @@ pub fn fold_between(
     after: Option<Step>,
     until: Step,
 ) -> Vec<Part> {
-    let seen = events.get(..events.partition_point(|event| event.step <= until)).unwrap_or(events);
-    let mut beats = classify(seen, names, violations, opening(events));
-    beats.retain(|beat| after.is_none_or(|after| beat.step > after));
-    divide(&beats, seen, names, lines)
+    let prefix = events.get(..events.partition_point(|event| event.step <= until)).unwrap_or(events);
+    let mut key_events = classify(prefix, names, violations, first_activity(events));
+    key_events.retain(|key_event| after.is_none_or(|after| key_event.step > after));
+    split_into_parts(&key_events, prefix, names, lines)
 }
 
-fn divide(beats: &[Beat], events: &[Event], names: &Names, lines: usize) -> Vec<Part> {
-    let shown = (0..=LIMITS.len()).map(Limits::after).find(|limits| limits.parts(beats) <= lines);
-    let limits = shown.unwrap_or_else(|| Limits::after(LIMITS.len()));
+fn split_into_parts(key_events: &[KeyEvent], events: &[Event], names: &Names, lines: usize) -> Vec<Part> {
+    let fitting = (0..=LIMITS.len()).map(Limits::after).find(|limits| limits.parts(key_events) <= lines);
+    let limits = fitting.unwrap_or_else(|| Limits::after(LIMITS.len()));
     let mut parts = Vec::new();
-    for run in beats.chunk_by(|one, next| !limits.shows(one) && !limits.shows(next)) {
+    for run in key_events.chunk_by(|current, next| !limits.shows(current) && !limits.shows(next)) {
         match run {
             [] => {}
             // A summary of a single event would take as much space as the event itself.
-            [beat] => parts.push(Part::Shown(beat.step)),
+            [key_event] => parts.push(Part::Shown(key_event.step)),
             [first, .., last] => {
                 let text = describe(run, events, names);
-                parts.push(Part::Folded(Folded { first: first.step, last: last.step, count: run.len(), text }));
+                parts.push(Part::Folded(CollapsedEvents { first: first.step, last: last.step, count: run.len(), text }));
             }
         }
     }
@@ -101,7 +101,7 @@ fn divide(beats: &[Beat], events: &[Event], names: &Names, lines: usize) -> Vec<
 
 /// The category of an event. A summary line lists the categories in this order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum FoldSubject {
+enum EventCategory {
     Fault,
     Recovery,
     Election,
@@ -110,7 +110,7 @@ enum FoldSubject {
     /// A client's request failed.
     Failure,
     /// A server rejected a request.
-    Refusal,
+    Rejection,
     /// An application could not process a record, or did not finish before its lock expired.
     Unprocessed,
     /// A share group archived records.
@@ -130,7 +130,7 @@ enum FoldSubject {
     Setup,
 }
 
-impl FoldSubject {
+impl EventCategory {
     /// Returns this category's wording for a summary line, as a singular noun and a suffix.
     fn nouns(self) -> (&'static str, &'static str) {
         match self {
@@ -140,7 +140,7 @@ impl FoldSubject {
             Self::Isr => ("ISR change", ""),
             Self::Truncation => ("truncation", ""),
             Self::Failure => ("failed request", ""),
-            Self::Refusal => ("rejected request", ""),
+            Self::Rejection => ("rejected request", ""),
             Self::Unprocessed => ("processing failure", ""),
             Self::Archiving => ("archiving step", ""),
             Self::Sent => ("record", " sent"),
@@ -165,7 +165,7 @@ impl FoldSubject {
             }
             Self::Stable | Self::Other => Importance::Other,
             Self::Unprocessed | Self::Archiving => Importance::Key,
-            Self::Fault | Self::Recovery | Self::Election | Self::Isr | Self::Truncation | Self::Failure | Self::Refusal => {
+            Self::Fault | Self::Recovery | Self::Election | Self::Isr | Self::Truncation | Self::Failure | Self::Rejection => {
                 Importance::Key
             }
         }
@@ -184,9 +184,9 @@ enum Importance {
     Pinned,
 }
 
-struct Beat {
+struct KeyEvent {
     step: Step,
-    subject: FoldSubject,
+    category: EventCategory,
     importance: Importance,
     /// The number of events of the same kind that occur before or after this event, whichever is smaller. For a routine event, this
     /// field counts only the earlier events of the same kind. As a result, the output shows just one example of a record's path
@@ -243,141 +243,143 @@ impl Limits {
         limits
     }
 
-    fn shows(self, beat: &Beat) -> bool {
-        match beat.importance {
+    fn shows(self, key_event: &KeyEvent) -> bool {
+        match key_event.importance {
             Importance::None => false,
-            Importance::Routine => beat.from_end < self.routine,
-            Importance::Other => beat.from_end < self.other,
-            Importance::Key => beat.from_end < self.key,
+            Importance::Routine => key_event.from_end < self.routine,
+            Importance::Other => key_event.from_end < self.other,
+            Importance::Key => key_event.from_end < self.key,
             Importance::Pinned => true,
         }
     }
 
-    fn parts(self, beats: &[Beat]) -> usize {
-        beats.chunk_by(|one, next| !self.shows(one) && !self.shows(next)).count()
+    fn parts(self, key_events: &[KeyEvent]) -> usize {
+        key_events.chunk_by(|current, next| !self.shows(current) && !self.shows(next)).count()
     }
 }
 
-fn classify(events: &[Event], names: &Names, violations: &[Step], opening: Option<Step>) -> Vec<Beat> {
+fn classify(events: &[Event], names: &Names, violations: &[Step], first_activity: Option<Step>) -> Vec<KeyEvent> {
     let internal: SortedSet<TopicId> = names.topics().filter(|(_, name)| is_internal(name)).map(|(topic, _)| topic).collect();
     let violations: SortedSet<Step> = violations.iter().copied().collect();
-    let opening = opening.unwrap_or(Step(0));
+    let first_activity = first_activity.unwrap_or(Step(0));
     let mut totals: SortedMap<u16, usize> = SortedMap::new();
-    let mut beats = Vec::new();
+    let mut key_events = Vec::new();
     let mut first_records = SortedSet::new();
-    for event in events.iter().filter(|event| event.is_beat() || violations.contains(&event.step)) {
-        let mut subject = subject(&event.fact);
+    for event in events.iter().filter(|event| event.is_key_event() || violations.contains(&event.step)) {
+        let mut category = category(&event.fact);
         let is_internal = partition(&event.fact).is_some_and(|partition| internal.contains(&partition.topic));
         // Elections and truncations matter even for internal topics, because an election moves the group coordinator and a
         // truncation loses offset commits.
-        if is_internal && !matches!(subject, FoldSubject::Election | FoldSubject::Truncation) {
-            subject = FoldSubject::Internal;
+        if is_internal && !matches!(category, EventCategory::Election | EventCategory::Truncation) {
+            category = EventCategory::Internal;
         }
         // Unfencing a broker before the first fault is part of setup, not a recovery.
-        if event.step < opening && !matches!(subject, FoldSubject::Fault | FoldSubject::Truncation | FoldSubject::Failure) {
-            subject = FoldSubject::Setup;
+        if event.step < first_activity
+            && !matches!(category, EventCategory::Fault | EventCategory::Truncation | EventCategory::Failure)
+        {
+            category = EventCategory::Setup;
         }
-        let is_first_record =
-            matches!(subject, FoldSubject::Sent | FoldSubject::Acknowledged | FoldSubject::Read) && first_records.insert(subject);
+        let is_first_record = matches!(category, EventCategory::Sent | EventCategory::Acknowledged | EventCategory::Read)
+            && first_records.insert(category);
         let is_pinned = is_first_record || violations.contains(&event.step);
-        let importance = if is_pinned { Importance::Pinned } else { subject.importance() };
+        let importance = if is_pinned { Importance::Pinned } else { category.importance() };
         let earlier = totals.entry(event.fact.tag()).or_default();
-        beats.push(Beat { step: event.step, subject, importance, from_end: *earlier });
+        key_events.push(KeyEvent { step: event.step, category, importance, from_end: *earlier });
         *earlier += 1;
     }
-    for beat in beats.iter_mut().filter(|beat| beat.importance != Importance::Routine) {
-        let total = event_at(events, beat.step).and_then(|event| totals.get(&event.fact.tag())).copied().unwrap_or_default();
-        beat.from_end = beat.from_end.min(total.saturating_sub(beat.from_end + 1));
+    for key_event in key_events.iter_mut().filter(|key_event| key_event.importance != Importance::Routine) {
+        let total = event_at(events, key_event.step).and_then(|event| totals.get(&event.fact.tag())).copied().unwrap_or_default();
+        key_event.from_end = key_event.from_end.min(total.saturating_sub(key_event.from_end + 1));
     }
-    beats
+    key_events
 }
 
-fn subject(fact: &Fact) -> FoldSubject {
+fn category(fact: &Fact) -> EventCategory {
     match fact {
-        Fact::Client(fact) => client_subject(fact),
+        Fact::Client(fact) => client_category(fact),
         Fact::Group(fact) => match fact {
-            GroupFact::CommitRefused { .. } | GroupFact::MemberFenced { .. } => FoldSubject::Refusal,
-            GroupFact::OffsetCommitted { .. } => FoldSubject::Commit,
+            GroupFact::CommitRefused { .. } | GroupFact::MemberFenced { .. } => EventCategory::Rejection,
+            GroupFact::OffsetCommitted { .. } => EventCategory::Commit,
             // Show one line per rebalance, when the group becomes stable.
-            GroupFact::GroupStateChanged { state: GroupState::Stable, .. } => FoldSubject::Stable,
-            _ => FoldSubject::Rebalance,
+            GroupFact::GroupStateChanged { state: GroupState::Stable, .. } => EventCategory::Stable,
+            _ => EventCategory::Rebalance,
         },
-        Fact::Share(fact) => share_subject(fact),
+        Fact::Share(fact) => share_category(fact),
         Fact::Transaction(fact) => match fact {
-            TransactionFact::TransactionRefused { .. } | TransactionFact::TransactionTimedOut { .. } => FoldSubject::Refusal,
-            _ => FoldSubject::Other,
+            TransactionFact::TransactionRefused { .. } | TransactionFact::TransactionTimedOut { .. } => EventCategory::Rejection,
+            _ => EventCategory::Other,
         },
         Fact::Replica(fact) => match fact {
             // The initial leader of a new partition does not count as an election.
-            ReplicaFact::BecameLeader { epoch, .. } if epoch.0 > 0 => FoldSubject::Election,
-            ReplicaFact::IsrProposed { .. } | ReplicaFact::IsrAdopted { .. } => FoldSubject::Isr,
+            ReplicaFact::BecameLeader { epoch, .. } if epoch.0 > 0 => EventCategory::Election,
+            ReplicaFact::IsrProposed { .. } | ReplicaFact::IsrAdopted { .. } => EventCategory::Isr,
             ReplicaFact::IsrProposalRefused { .. } | ReplicaFact::RequestRefused { .. } | ReplicaFact::MarkersUnanswered { .. } => {
-                FoldSubject::Refusal
+                EventCategory::Rejection
             }
-            ReplicaFact::ReplicaOffline { .. } => FoldSubject::Fault,
+            ReplicaFact::ReplicaOffline { .. } => EventCategory::Fault,
             ReplicaFact::HighWatermarkAdvanced { .. }
             | ReplicaFact::HighWatermarkLearned { .. }
             | ReplicaFact::FollowerProgressed { .. }
-            | ReplicaFact::ProduceCommitted { .. } => FoldSubject::Replication,
-            _ => FoldSubject::Other,
+            | ReplicaFact::ProduceCommitted { .. } => EventCategory::Replication,
+            _ => EventCategory::Other,
         },
         Fact::Log(fact) => match fact {
-            LogFact::RecordsAppended { .. } | LogFact::RecordsReplicated { .. } => FoldSubject::Replication,
-            LogFact::LogTruncated { .. } => FoldSubject::Truncation,
-            LogFact::LogRecovered { .. } => FoldSubject::Recovery,
-            LogFact::LogFenced { .. } | LogFact::LogRefused { .. } | LogFact::LogDirectoryFailed { .. } => FoldSubject::Fault,
-            _ => FoldSubject::Other,
+            LogFact::RecordsAppended { .. } | LogFact::RecordsReplicated { .. } => EventCategory::Replication,
+            LogFact::LogTruncated { .. } => EventCategory::Truncation,
+            LogFact::LogRecovered { .. } => EventCategory::Recovery,
+            LogFact::LogFenced { .. } | LogFact::LogRefused { .. } | LogFact::LogDirectoryFailed { .. } => EventCategory::Fault,
+            _ => EventCategory::Other,
         },
         Fact::Controller(fact) => match fact {
-            ControllerFact::LeaderElected { .. } | ControllerFact::ControllerActivated { .. } => FoldSubject::Election,
-            ControllerFact::BrokerFenced { .. } | ControllerFact::UncleanShutdownFound { .. } => FoldSubject::Fault,
-            ControllerFact::BrokerUnfenced { .. } => FoldSubject::Recovery,
+            ControllerFact::LeaderElected { .. } | ControllerFact::ControllerActivated { .. } => EventCategory::Election,
+            ControllerFact::BrokerFenced { .. } | ControllerFact::UncleanShutdownFound { .. } => EventCategory::Fault,
+            ControllerFact::BrokerUnfenced { .. } => EventCategory::Recovery,
             ControllerFact::RegistrationRefused { .. }
             | ControllerFact::AlterPartitionRefused { .. }
-            | ControllerFact::AdminRefused { .. } => FoldSubject::Refusal,
-            _ => FoldSubject::Other,
+            | ControllerFact::AdminRefused { .. } => EventCategory::Rejection,
+            _ => EventCategory::Other,
         },
-        Fact::Raft(RaftFact::QuorumLeaderElected { .. } | RaftFact::QuorumLeaderResigned { .. }) => FoldSubject::Election,
+        Fact::Raft(RaftFact::QuorumLeaderElected { .. } | RaftFact::QuorumLeaderResigned { .. }) => EventCategory::Election,
         Fact::Fault(FaultFact::FaultHealed { .. })
-        | Fact::World(WorldFact::ProcessStarted { .. } | WorldFact::ProcessResumed {}) => FoldSubject::Recovery,
+        | Fact::World(WorldFact::ProcessStarted { .. } | WorldFact::ProcessResumed {}) => EventCategory::Recovery,
         Fact::World(WorldFact::RunStarted { .. } | WorldFact::RunEnded { .. }) | Fact::Raft(_) | Fact::Network(_) => {
-            FoldSubject::Other
+            EventCategory::Other
         }
-        Fact::Fault(_) | Fact::World(_) => FoldSubject::Fault,
+        Fact::Fault(_) | Fact::World(_) => EventCategory::Fault,
     }
 }
 
-fn share_subject(fact: &ShareFact) -> FoldSubject {
+fn share_category(fact: &ShareFact) -> EventCategory {
     match fact {
         ShareFact::AcknowledgmentRefused { .. }
         | ShareFact::ShareStateTopicUnavailable { .. }
-        | ShareFact::ShareMembershipFailed { .. } => FoldSubject::Refusal,
-        ShareFact::ShareAcknowledgmentFailed { .. } | ShareFact::ShareStartOffsetMovedBack { .. } => FoldSubject::Failure,
-        ShareFact::RecordsAcquired { .. } => FoldSubject::Read,
-        ShareFact::ShareRecordProcessed { .. } => FoldSubject::Processed,
+        | ShareFact::ShareMembershipFailed { .. } => EventCategory::Rejection,
+        ShareFact::ShareAcknowledgmentFailed { .. } | ShareFact::ShareStartOffsetMovedBack { .. } => EventCategory::Failure,
+        ShareFact::RecordsAcquired { .. } => EventCategory::Read,
+        ShareFact::ShareRecordProcessed { .. } => EventCategory::Processed,
         ShareFact::ShareRecordFailed { .. } | ShareFact::RecordsSettled { why: SettleReason::LockExpired, .. } => {
-            FoldSubject::Unprocessed
+            EventCategory::Unprocessed
         }
-        ShareFact::SettlingStarted { .. } => FoldSubject::Archiving,
-        _ => FoldSubject::Other,
+        ShareFact::SettlingStarted { .. } => EventCategory::Archiving,
+        _ => EventCategory::Other,
     }
 }
 
-fn client_subject(fact: &ClientFact) -> FoldSubject {
+fn client_category(fact: &ClientFact) -> EventCategory {
     match fact {
-        ClientFact::SendInvoked { .. } => FoldSubject::Sent,
-        ClientFact::SendAcknowledged { .. } => FoldSubject::Acknowledged,
-        ClientFact::PollReturned { .. } => FoldSubject::Read,
-        ClientFact::RecordProcessed { .. } => FoldSubject::Processed,
-        ClientFact::RecordFailed { .. } => FoldSubject::Unprocessed,
-        ClientFact::TruncationDetected { .. } => FoldSubject::Truncation,
-        ClientFact::CommitInvoked { .. } | ClientFact::CommitAnswered { code: None, .. } => FoldSubject::Commit,
+        ClientFact::SendInvoked { .. } => EventCategory::Sent,
+        ClientFact::SendAcknowledged { .. } => EventCategory::Acknowledged,
+        ClientFact::PollReturned { .. } => EventCategory::Read,
+        ClientFact::RecordProcessed { .. } => EventCategory::Processed,
+        ClientFact::RecordFailed { .. } => EventCategory::Unprocessed,
+        ClientFact::TruncationDetected { .. } => EventCategory::Truncation,
+        ClientFact::CommitInvoked { .. } | ClientFact::CommitAnswered { code: None, .. } => EventCategory::Commit,
         ClientFact::PositionSet { .. }
         | ClientFact::Subscribed { .. }
         | ClientFact::GroupJoined { .. }
         | ClientFact::GroupLeft { .. }
         | ClientFact::PartitionsAssigned { .. }
-        | ClientFact::PartitionsRevoked { .. } => FoldSubject::Rebalance,
+        | ClientFact::PartitionsRevoked { .. } => EventCategory::Rebalance,
         ClientFact::SendUnknown { .. }
         | ClientFact::SendFailed { .. }
         | ClientFact::SendRetried { .. }
@@ -388,8 +390,8 @@ fn client_subject(fact: &ClientFact) -> FoldSubject {
         | ClientFact::PollOverdue { .. }
         | ClientFact::RecordGivenUp { .. }
         | ClientFact::AdminAnswered { code: Some(_), .. }
-        | ClientFact::CommitAnswered { code: Some(_), .. } => FoldSubject::Failure,
-        _ => FoldSubject::Other,
+        | ClientFact::CommitAnswered { code: Some(_), .. } => EventCategory::Failure,
+        _ => EventCategory::Other,
     }
 }
 
@@ -429,23 +431,23 @@ pub fn partition(fact: &Fact) -> Option<TopicPartition> {
     }
 }
 
-fn describe(beats: &[Beat], events: &[Event], names: &Names) -> String {
-    let folded = || beats.iter().filter_map(|beat| event_at(events, beat.step));
-    if beats.iter().all(|beat| beat.subject == FoldSubject::Setup) {
+fn describe(key_events: &[KeyEvent], events: &[Event], names: &Names) -> String {
+    let folded = || key_events.iter().filter_map(|key_event| event_at(events, key_event.step));
+    if key_events.iter().all(|key_event| key_event.category == EventCategory::Setup) {
         let contents = describe_setup(folded(), names);
         if !contents.is_empty() {
             return format!("setup: {contents}");
         }
     }
-    if beats.iter().all(|beat| beat.subject == FoldSubject::Internal) {
+    if key_events.iter().all(|key_event| key_event.category == EventCategory::Internal) {
         let topics: SortedSet<TopicId> =
             folded().filter_map(|event| partition(&event.fact)).map(|partition| partition.topic).collect();
         let topics: Vec<_> = topics.into_iter().map(|topic| names.topic(topic)).collect();
-        return format!("{} on {}", counted(thousands(beats.len()), "step"), topics.join(" and "));
+        return format!("{} on {}", counted(thousands(key_events.len()), "step"), topics.join(" and "));
     }
-    let mut counts: SortedMap<FoldSubject, usize> = SortedMap::new();
-    for (beat, event) in beats.iter().zip(folded()) {
-        *counts.entry(beat.subject).or_default() += match &event.fact {
+    let mut counts: SortedMap<EventCategory, usize> = SortedMap::new();
+    for (key_event, event) in key_events.iter().zip(folded()) {
+        *counts.entry(key_event.category).or_default() += match &event.fact {
             Fact::Client(ClientFact::PollReturned { poll }) => poll.records.len(),
             Fact::Share(ShareFact::RecordsAcquired { records, .. }) => {
                 records.iter().map(|range| (range.first.0..=range.last.0).count()).sum()
@@ -453,12 +455,12 @@ fn describe(beats: &[Beat], events: &[Event], names: &Names) -> String {
             _ => 1,
         };
     }
-    let rest = if counts.len() > SUBJECTS { ", …" } else { "" };
-    let contents = counts.into_iter().take(SUBJECTS).map(|(subject, count)| {
-        let (noun, suffix) = subject.nouns();
+    let ellipsis = if counts.len() > CATEGORIES_MAX { ", …" } else { "" };
+    let contents = counts.into_iter().take(CATEGORIES_MAX).map(|(category, count)| {
+        let (noun, suffix) = category.nouns();
         format!("{}{suffix}", counted(thousands(count), noun))
     });
-    format!("{}{rest}", contents.collect::<Vec<_>>().join(", "))
+    format!("{}{ellipsis}", contents.collect::<Vec<_>>().join(", "))
 }
 
 fn describe_setup<'e>(events: impl Iterator<Item = &'e Event>, names: &Names) -> String {
@@ -497,3 +499,7 @@ pub fn thousands(count: impl std::fmt::Display) -> String {
     let groups: Vec<&str> = digits.as_bytes().rchunks(3).rev().filter_map(|group| std::str::from_utf8(group).ok()).collect();
     groups.join(",")
 }
+
+// These former names remain available for existing programs.
+#[doc(hidden)]
+pub use self::{CollapsedEvents as Folded, before_first_activity as before_opening, first_activity as opening};

@@ -25,10 +25,10 @@ pub fn is_replication(events: &[Event], event: &Event) -> bool {
 
 /// Returns the event that explains a coordinator's event better than the replica fetch that directly caused it. Loading groups is
 /// explained by the election of the coordinator, and a commit or a response is explained by the member's request.
-pub(super) fn behind(events: &[Event], event: &Event) -> Option<Step> {
+pub(super) fn find_cause(events: &[Event], event: &Event) -> Option<Step> {
     let mut earlier = tribunal_model::event::split_at_step(events, event.step).0.iter().rev();
     let if_recent = |step: Step| {
-        let request = event_at(events, step.some().filter(|step| *step < event.step)?)?;
+        let request = event_at(events, step.to_option().filter(|step| *step < event.step)?)?;
         (event.at.since(request.at) < SLOW_REPLICATION).then_some(request)
     };
     let is_local = |other: &&Event| other.process == event.process;

@@ -2,10 +2,10 @@
 //! broker's state.
 //!
 //! * [`recorder`] hashes every event as it occurs and optionally retains the events.
-//! * [`trace`](mod@trace) holds a recorded run in memory, and [`file`](mod@file) stores it on disk in the format that [`sealed`]
+//! * [`trace`](mod@trace) holds a recorded run in memory, and [`file`](mod@file) stores it on disk in the format that [`container`]
 //!   defines.
 //! * [`narration`] turns events into English.
-//! * [`view`] reconstructs the state of the cluster at one step, and [`course`] provides that state for any step.
+//! * [`view`] reconstructs the state of the cluster at one step, and [`cursor`] provides that state for any step.
 //! * [`cause`] finds an event's causes, [`find`] finds the next event of a given kind, and [`diff`] finds the first difference
 //!   between two runs.
 //! * [`metrics`] computes Kafka's metrics over the whole run, and [`dashboard`] computes them at one step.
@@ -15,15 +15,20 @@
 //! Invariant: nothing in this module affects a run, and the same events always produce the same hash, texts and views.
 
 pub mod cause;
-pub mod course;
+#[doc(hidden)]
+pub mod container;
+pub mod cursor;
 #[doc(hidden)]
 pub mod dashboard;
+mod denials;
 pub mod diff;
+mod failure_cause;
 #[doc(hidden)]
 pub mod file;
 pub mod find;
 #[doc(hidden)]
 pub mod fold;
+mod former_names;
 #[doc(hidden)]
 pub mod groups;
 #[doc(hidden)]
@@ -31,22 +36,18 @@ pub mod metrics;
 pub mod narration;
 #[doc(hidden)]
 pub mod recorder;
-mod refusals;
-#[doc(hidden)]
-pub mod sealed;
 #[doc(hidden)]
 pub mod stream;
 #[allow(clippy::module_inception, reason = "the module is named after the `Trace` type that it defines")]
 #[doc(hidden)]
 pub mod trace;
-mod trouble;
 pub mod view;
 
 pub use file::TraceError;
-pub use narration::{life, line, story};
+pub use narration::{explanation, line, record_history};
 pub use recorder::Recorder;
 pub use trace::{Source, Trace};
-pub use tribunal_model::event::{Keys, Names, keys, names};
+pub use tribunal_model::event::{KeyEncoding, Names, keys, names};
 pub use view::View;
 
 /// The version of the trace format, which is stored in the `RunStarted` event and in the file header.
@@ -54,3 +55,7 @@ pub const FORMAT: u32 = 1;
 
 /// The version of this program, which is recorded in trace files.
 pub const PROGRAM: &str = env!("CARGO_PKG_VERSION");
+
+// These former names remain available for existing programs.
+#[doc(hidden)]
+pub use self::{KeyEncoding as Keys, container as sealed, cursor as course, explanation as story, record_history as life};

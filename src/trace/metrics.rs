@@ -17,7 +17,7 @@ use std::fmt::{self, Display, Formatter};
 use tribunal_model::sorted::{SortedMap, StableSort};
 
 use super::View;
-use super::view::{PartitionView, ProcessState, ProcessView, ReplicaView, Standing};
+use super::view::{FencingState, PartitionView, ProcessState, ProcessView, ReplicaView};
 use tribunal_model::event::{
     ApiKey, ControllerFact, Event, Fact, MessageFacts, Names, NetworkFact, Purpose, ReplicaFact, WorldFact,
 };
@@ -98,7 +98,7 @@ pub(super) type MinInsync = SortedMap<TopicPartition, u32>;
 struct Meters {
     counts: SortedMap<(ProcessId, String), u64>,
     /// The request latencies in the current interval, measured from arrival to response.
-    times: SortedMap<(ProcessId, String), Vec<Duration>>,
+    latencies: SortedMap<(ProcessId, String), Vec<Duration>>,
     min_insync: MinInsync,
     isr: IsrMeter,
 }
@@ -129,11 +129,11 @@ impl IsrMeter {
             // Count only changes that the leader itself proposed. Kafka's meters do not change when the controller removes a fenced
             // broker from the ISR (`AlterPartitionListener`).
             Fact::Replica(ReplicaFact::IsrAdopted { partition, isr, .. }) => {
-                let is_own = self.proposed.remove(&(process, *partition)) == Some(*isr);
+                let is_proposed = self.proposed.remove(&(process, *partition)) == Some(*isr);
                 let before = self.sizes.insert((process, *partition), isr.len()).unwrap_or(isr.len());
                 return match isr.len().cmp(&before) {
-                    std::cmp::Ordering::Less if is_own => Some(IsrChange::Shrink),
-                    std::cmp::Ordering::Greater if is_own => Some(IsrChange::Expand),
+                    std::cmp::Ordering::Less if is_proposed => Some(IsrChange::Shrink),
+                    std::cmp::Ordering::Greater if is_proposed => Some(IsrChange::Expand),
                     _ => None,
                 };
             }
@@ -174,7 +174,7 @@ impl Meters {
                 self.count(process, &format!("kafka.network:type=RequestMetrics,name=RequestsPerSec,request={request}"));
                 let arrived = usize::try_from(event.trail.origin.0).ok().and_then(|step| events.get(step));
                 if let Some(arrived) = arrived {
-                    self.times.entry((process, request)).or_default().push(event.at.since(arrived.at));
+                    self.latencies.entry((process, request)).or_default().push(event.at.since(arrived.at));
                 }
             }
             _ => {}
@@ -183,7 +183,7 @@ impl Meters {
 
     /// Returns the cumulative counts and the latencies recorded since the previous call.
     fn take(&mut self, view: &View, at: Instant) -> Vec<Sample> {
-        let is_up = |process: &ProcessId| view.process(*process).is_some_and(|known| known.state == ProcessState::Up);
+        let is_up = |process: &ProcessId| view.process(*process).is_some_and(|entry| entry.state == ProcessState::Up);
         let counts = self.counts.iter().filter(|((process, _), _)| is_up(process)).map(|((process, metric), count)| Sample {
             at,
             process: *process,
@@ -192,13 +192,15 @@ impl Meters {
             value: Value::Count(*count),
         });
         let mut samples: Vec<Sample> = counts.collect();
-        for ((process, request), mut times) in std::mem::take(&mut self.times) {
-            times.stable_sort();
+        for ((process, request), mut latencies) in std::mem::take(&mut self.latencies) {
+            latencies.stable_sort();
             let metric = format!("kafka.network:type=RequestMetrics,name=TotalTimeMs,request={request}");
-            for (attribute, index) in
-                [("50thPercentile", times.len() / 2), ("99thPercentile", times.len() * 99 / 100), ("Max", times.len() - 1)]
-            {
-                let value = Value::Time(times.get(index).copied().unwrap_or_default());
+            for (attribute, index) in [
+                ("50thPercentile", latencies.len() / 2),
+                ("99thPercentile", latencies.len() * 99 / 100),
+                ("Max", latencies.len() - 1),
+            ] {
+                let value = Value::Time(latencies.get(index).copied().unwrap_or_default());
                 samples.push(Sample { at, process, metric: metric.clone(), attribute, value });
             }
         }
@@ -224,19 +226,19 @@ pub(super) fn gauges(view: &View, min_insync: &MinInsync, read_committed: &BTree
             samples.push(Sample { at, process: process.process, metric: metric.to_owned(), attribute, value });
         };
         if let ProcessId::Broker(broker) = process.process {
-            of_broker(view, min_insync, broker, &mut |name, count| {
+            broker_gauges(view, min_insync, broker, &mut |name, count| {
                 add(&format!("kafka.server:type=ReplicaManager,name={name}"), "Value", count);
             });
         }
         // In combined mode, one process is both a broker and a controller.
         if matches!(process.process, ProcessId::Controller(_)) || view.is_voter(process.process) {
-            of_controller(view, process, &mut |name, count| {
+            controller_gauges(view, process, &mut |name, count| {
                 add(&format!("kafka.controller:type=KafkaController,name={name}"), "Value", count);
             });
         }
         if let ProcessId::Client(_) = process.process {
-            let is_committed = read_committed.contains(&process.process);
-            let lags = view.partitions().filter_map(|partition| lag(partition, process.process, is_committed));
+            let is_read_committed = read_committed.contains(&process.process);
+            let lags = view.partitions().filter_map(|partition| lag(partition, process.process, is_read_committed));
             if let Some(lag) = lags.max() {
                 let lag = usize::try_from(lag).unwrap_or(usize::MAX);
                 add("kafka.consumer:type=consumer-fetch-manager-metrics", "records-lag-max", lag);
@@ -248,33 +250,39 @@ pub(super) fn gauges(view: &View, min_insync: &MinInsync, read_committed: &BTree
 
 /// Returns a consumer's lag, measured against the high watermark, or against the last stable offset for a `read_committed` consumer
 /// (`SubscriptionState.partitionLag`).
-fn lag(partition: &PartitionView, consumer: ProcessId, is_committed: bool) -> Option<u64> {
-    let reader = partition.reader(consumer)?;
-    let high_watermark = reader.high_watermark?;
-    let leader = partition.leader().filter(|_| is_committed);
+fn lag(partition: &PartitionView, consumer: ProcessId, is_read_committed: bool) -> Option<u64> {
+    let consumer_view = partition.consumer_view(consumer)?;
+    let high_watermark = consumer_view.high_watermark?;
+    let leader = partition.leader().filter(|_| is_read_committed);
     let end = leader.map_or(high_watermark, |leader| partition.transactions_of(leader).last_stable_offset(high_watermark));
-    Some(end.since(reader.position))
+    Some(end.since(consumer_view.position))
 }
 
 /// The age at which a transaction counts as late, which is `transaction.max.timeout.ms` plus five minutes
 /// (`ProducerStateManager.LATE_TRANSACTION_BUFFER_MS`).
 const LATE_MS: u64 = 20 * 60 * 1_000;
 
-fn of_broker(view: &View, min_insync: &MinInsync, broker: BrokerId, add: &mut dyn FnMut(&str, usize)) {
-    let replicas = || view.partitions().filter(|known| !known.is_deleted).filter_map(|known| Some((known, known.replica(broker)?)));
-    let led = || replicas().filter(|(_, replica)| replica.leads());
+fn broker_gauges(view: &View, min_insync: &MinInsync, broker: BrokerId, add: &mut dyn FnMut(&str, usize)) {
+    let replicas = || view.partitions().filter(|entry| !entry.is_deleted).filter_map(|entry| Some((entry, entry.replica(broker)?)));
+    let leader_replicas = || replicas().filter(|(_, replica)| replica.leads());
     add("PartitionCount", replicas().filter(|(_, replica)| !replica.is_deleted).count());
-    add("LeaderCount", led().count());
-    add("UnderReplicatedPartitions", led().filter(|(partition, replica)| is_under_replicated(partition, replica)).count());
+    add("LeaderCount", leader_replicas().count());
+    add(
+        "UnderReplicatedPartitions",
+        leader_replicas().filter(|(partition, replica)| is_under_replicated(partition, replica)).count(),
+    );
     let under_min_isr = |(partition, replica): &(&PartitionView, &ReplicaView)| {
-        let known = partition.min_insync.or(min_insync.get(&partition.partition).copied()).unwrap_or(1);
+        let entry = partition.min_insync.or(min_insync.get(&partition.partition).copied()).unwrap_or(1);
         // The effective minimum ISR size cannot exceed the number of replicas (`Partition.effectiveMinIsr`).
-        isr_size(replica) < usize::try_from(known).unwrap_or(usize::MAX).min(replica_count(partition))
+        isr_size(replica) < usize::try_from(entry).unwrap_or(usize::MAX).min(replica_count(partition))
     };
-    add("UnderMinIsrPartitionCount", led().filter(under_min_isr).count());
+    add("UnderMinIsrPartitionCount", leader_replicas().filter(under_min_isr).count());
     let open_too_long = |id| view.transaction_age(id).is_some_and(|age| age.as_millis() > LATE_MS);
     let late: Vec<_> = view.transactions().filter(|(id, _)| open_too_long(*id)).flat_map(|(_, now)| &now.partitions).collect();
-    add("PartitionsWithLateTransactionsCount", led().filter(|(partition, _)| late.contains(&&partition.partition)).count());
+    add(
+        "PartitionsWithLateTransactionsCount",
+        leader_replicas().filter(|(partition, _)| late.contains(&&partition.partition)).count(),
+    );
 }
 
 /// Returns the replication factor, excluding replicas that a reassignment is still adding
@@ -291,7 +299,7 @@ fn is_under_replicated(partition: &PartitionView, replica: &ReplicaView) -> bool
     isr_size(replica) < replica_count(partition)
 }
 
-fn of_controller(view: &View, process: &ProcessView, add: &mut dyn FnMut(&str, usize)) {
+fn controller_gauges(view: &View, process: &ProcessView, add: &mut dyn FnMut(&str, usize)) {
     add("ActiveControllerCount", usize::from(process.quorum.active.is_some()));
     // In Kafka, every controller reports these metrics from its own metadata. In the simulator, only the active controller reports
     // these metrics, because its metadata is complete.
@@ -303,7 +311,7 @@ fn of_controller(view: &View, process: &ProcessView, add: &mut dyn FnMut(&str, u
     add("OfflinePartitionsCount", view.partitions().filter(is_offline).count());
     let brokers = |fenced| {
         let registered = view.processes().iter().filter_map(|process| process.registration.as_ref());
-        registered.filter(|registration| (registration.standing == Standing::Fenced) == fenced).count()
+        registered.filter(|registration| (registration.standing == FencingState::Fenced) == fenced).count()
     };
     add("ActiveBrokerCount", brokers(false));
     add("FencedBrokerCount", brokers(true));

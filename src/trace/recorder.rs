@@ -18,7 +18,7 @@ use tribunal_model::event::Event;
 pub const CHECKPOINT_EVENTS: u64 = 1_000;
 
 /// The approximate number of encoded bytes to hash in one chunk.
-const HASHED_AT_ONCE: usize = 4_096;
+const HASH_CHUNK_BYTES: usize = 4_096;
 
 #[derive(Clone)]
 pub struct Recorder {
@@ -26,11 +26,11 @@ pub struct Recorder {
     pending: Vec<u8>,
     count: u64,
     checkpoints: Vec<u64>,
-    kept: Option<Kept>,
+    retained: Option<RetainedEvents>,
 }
 
 #[derive(Clone, Default)]
-struct Kept {
+struct RetainedEvents {
     events: Vec<Event>,
     lines: Vec<&'static Location<'static>>,
 }
@@ -41,10 +41,10 @@ impl Recorder {
     pub fn new(keep: bool) -> Self {
         Self {
             hasher: Xxh64::new(0),
-            pending: Vec::with_capacity(2 * HASHED_AT_ONCE),
+            pending: Vec::with_capacity(2 * HASH_CHUNK_BYTES),
             count: 0,
             checkpoints: Vec::new(),
-            kept: keep.then(Kept::default),
+            retained: keep.then(RetainedEvents::default),
         }
     }
 
@@ -54,7 +54,7 @@ impl Recorder {
         event.put(&mut self.pending);
         self.count += 1;
         // Hashing many events in one call is faster and produces the same hash.
-        if self.pending.len() >= HASHED_AT_ONCE {
+        if self.pending.len() >= HASH_CHUNK_BYTES {
             self.hash_pending();
         }
         // Hash any pending events first so that the checkpoint includes them.
@@ -62,9 +62,9 @@ impl Recorder {
             self.hash_pending();
             self.checkpoints.push(self.hasher.digest());
         }
-        if let Some(kept) = &mut self.kept {
-            kept.events.push(event.clone());
-            kept.lines.push(line);
+        if let Some(retained) = &mut self.retained {
+            retained.events.push(event.clone());
+            retained.lines.push(line);
         }
     }
 
@@ -90,19 +90,19 @@ impl Recorder {
     /// Returns the events so far, or an empty slice if the recorder does not retain events.
     #[must_use]
     pub fn events(&self) -> &[Event] {
-        self.kept.as_ref().map_or(&[], |kept| &kept.events)
+        self.retained.as_ref().map_or(&[], |retained| &retained.events)
     }
 
     /// Returns the recorded trace. The trace has no events if the recorder did not retain them.
     #[must_use]
     pub fn into_trace(self) -> Trace {
         let hash = self.hash();
-        let kept = self.kept.unwrap_or_default();
-        let (sources, source_of) = table_of(&kept.lines);
+        let retained = self.retained.unwrap_or_default();
+        let (sources, source_indexes) = source_table(&retained.lines);
         Trace {
-            events: kept.events,
+            events: retained.events,
             sources,
-            source_of,
+            source_of: source_indexes,
             checkpoints: self.checkpoints,
             hash,
             written_by: super::PROGRAM.to_owned(),
@@ -119,20 +119,20 @@ impl Recorder {
 ///
 /// One source line can have several `Location` values in a program, so locations are compared by file name and line number. Caching
 /// the result by `Location` address avoids millions of file name comparisons.
-fn table_of(lines: &[&'static Location<'static>]) -> (Vec<Source>, Vec<u16>) {
+fn source_table(lines: &[&'static Location<'static>]) -> (Vec<Source>, Vec<u16>) {
     let mut sources: Vec<Source> = Vec::new();
     let mut by_address: SortedMap<usize, u16> = SortedMap::new();
-    let mut source_of = Vec::with_capacity(lines.len());
+    let mut source_indexes = Vec::with_capacity(lines.len());
     for line in lines {
         let index = *by_address.entry(std::ptr::from_ref(*line).addr()).or_insert_with(|| {
-            let known = sources.iter().position(|source| source.line == line.line() && source.file == line.file());
-            let index = known.unwrap_or_else(|| {
+            let existing = sources.iter().position(|source| source.line == line.line() && source.file == line.file());
+            let index = existing.unwrap_or_else(|| {
                 sources.push(Source { file: line.file().to_owned(), line: line.line() });
                 sources.len() - 1
             });
             u16::try_from(index).unwrap_or(u16::MAX)
         });
-        source_of.push(index);
+        source_indexes.push(index);
     }
-    (sources, source_of)
+    (sources, source_indexes)
 }

@@ -10,14 +10,14 @@ use std::panic::Location;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use super::file::{KIND, TraceError, unwritable};
-use super::sealed::SealedFile;
+use super::container::ContainerWriter;
+use super::file::{KIND, TraceError, write_error};
 use super::trace::Source;
 use tribunal_model::event::canonical::Field as _;
 use tribunal_model::event::{Event, Fact, RunFacts, WorldFact};
 use tribunal_model::ids::{ProcessId, Step};
 use tribunal_model::sorted::SortedMap;
-use tribunal_model::time::{Instant, Trail};
+use tribunal_model::time::{CausalContext, Instant};
 
 /// The events of a run so far, stored in a temporary file.
 #[derive(Debug)]
@@ -103,14 +103,14 @@ impl TraceStream {
 
     /// Writes the events recorded so far to a trace file. `run` describes the run. Returns [`TraceError::Unwritable`] on failure.
     pub fn save(&mut self, path: &Path, run: RunFacts) -> Result<(), TraceError> {
-        self.write_to(path, run).map_err(|why| unwritable(path, &why))
+        self.write_to(path, run).map_err(|reason| write_error(path, &reason))
     }
 
     fn write_to(&mut self, path: &Path, run: RunFacts) -> io::Result<()> {
         self.file.flush()?;
         let Some((first, source)) = &self.first else { return Err(io::Error::other("no events have been recorded yet")) };
-        let (started, ended) = ends(first, self.count, self.last, run);
-        let mut out = SealedFile::create(path, KIND, super::PROGRAM)?;
+        let (started, ended) = boundary_events(first, self.count, self.last, run);
+        let mut out = ContainerWriter::create(path, KIND, super::PROGRAM)?;
         let mut head = Vec::new();
         self.sources.iter().map(|source| (source.file.clone(), source.line)).collect::<Vec<_>>().put(&mut head);
         (self.count + 1).put(&mut head);
@@ -119,13 +119,13 @@ impl TraceStream {
         out.write(&head)?;
         let file = self.file.get_mut();
         file.seek(SeekFrom::Start(0))?;
-        let mut part = vec![0; 1 << 18];
+        let mut buffer = vec![0; 1 << 18];
         loop {
-            let count = file.read(&mut part)?;
+            let count = file.read(&mut buffer)?;
             if count == 0 {
                 break;
             }
-            out.write(part.get(..count).unwrap_or_default())?;
+            out.write(buffer.get(..count).unwrap_or_default())?;
         }
         let mut tail = Vec::new();
         ended.put(&mut tail);
@@ -138,11 +138,11 @@ impl TraceStream {
 /// Builds the first and last events for the trace of an unfinished run. The `RunStarted` event is rebuilt from `run`, because the
 /// original event (`first`) does not list processes that joined later. `count` is the number of events so far.
 #[must_use]
-pub fn ends(first: &Event, count: u64, last: Instant, run: RunFacts) -> (Event, Event) {
+pub fn boundary_events(first: &Event, count: u64, last: Instant, run: RunFacts) -> (Event, Event) {
     let started = Event { fact: Fact::World(WorldFact::RunStarted { run: Arc::new(run) }), ..first.clone() };
     let step = Step(u32::try_from(count).unwrap_or(u32::MAX));
     let fact = Fact::World(WorldFact::RunEnded { turns: count });
-    (started, Event { step, at: last, process: ProcessId::World, trail: Trail::NONE, fact })
+    (started, Event { step, at: last, process: ProcessId::World, trail: CausalContext::NONE, fact })
 }
 
 impl Drop for TraceStream {
@@ -151,3 +151,7 @@ impl Drop for TraceStream {
         drop(fs::remove_file(&self.path));
     }
 }
+
+// These former names remain available for existing programs.
+#[doc(hidden)]
+pub use self::boundary_events as ends;

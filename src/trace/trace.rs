@@ -66,12 +66,12 @@ impl Trace {
     /// Returns the names of the run's processes and topics.
     #[must_use]
     pub fn names(&self) -> Names {
-        Names::of(&self.events)
+        Names::from_events(&self.events)
     }
 
     /// Returns whether the run was recorded to its end.
     #[must_use]
-    pub fn is_whole(&self) -> bool {
+    pub fn is_complete(&self) -> bool {
         matches!(self.events.last().map(|event| &event.fact), Some(Fact::World(WorldFact::RunEnded { .. })))
     }
 

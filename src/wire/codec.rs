@@ -66,7 +66,7 @@ impl Reader {
     pub fn varint(&mut self) -> Result<u32, WireError> {
         let mut value = 0_u32;
         for shift in [0, 7, 14, 21, 28] {
-            let byte = u8::read(self, PLAIN)?;
+            let byte = u8::read(self, NON_FLEXIBLE)?;
             value |= u32::from(byte & 0x7f).wrapping_shl(shift);
             if byte & 0x80 == 0 {
                 return Ok(value);
@@ -77,8 +77,12 @@ impl Reader {
 
     /// Reads the length of a string, a byte sequence or an array, and returns `None` for null. Non-flexible versions use
     /// `read_plain` to read the length.
-    fn length(&mut self, at: Version, read_plain: fn(&mut Self) -> Result<i32, WireError>) -> Result<Option<usize>, WireError> {
-        let length = if at.is_flexible {
+    fn length(
+        &mut self,
+        version: Version,
+        read_plain: fn(&mut Self) -> Result<i32, WireError>,
+    ) -> Result<Option<usize>, WireError> {
+        let length = if version.is_flexible {
             self.varint()?.checked_sub(1)
         } else {
             // Older Kafka clients treat any negative length as null, although only -1 is ever written.
@@ -117,7 +121,7 @@ impl Reader {
     }
 }
 
-const PLAIN: Version = Version { number: 0, is_flexible: false };
+const NON_FLEXIBLE: Version = Version { number: 0, is_flexible: false };
 
 /// The tags and raw contents of unrecognized tagged fields.
 pub type Tags = Vec<(u32, Bytes)>;
@@ -125,8 +129,8 @@ pub type Tags = Vec<(u32, Bytes)>;
 /// A field type that can be encoded and decoded in the Kafka protocol.
 pub trait Wire: Sized {
     /// Decodes a value. Returns an error if the input is not a valid encoding of this type.
-    fn read(input: &mut Reader, at: Version) -> Result<Self, WireError>;
-    fn write(&self, out: &mut Vec<u8>, at: Version);
+    fn read(input: &mut Reader, version: Version) -> Result<Self, WireError>;
+    fn write(&self, out: &mut Vec<u8>, version: Version);
 }
 
 /// A struct in the Kafka protocol, which can also be used as the element type of an array. A nullable struct is preceded by a byte
@@ -154,8 +158,8 @@ macro_rules! numbers {
 numbers!(u8 get_u8 1, i8 get_i8 1, i16 get_i16 2, u16 get_u16 2, i32 get_i32 4, u32 get_u32 4, i64 get_i64 8, f64 get_f64 8);
 
 impl Wire for bool {
-    fn read(input: &mut Reader, at: Version) -> Result<Self, WireError> {
-        Ok(u8::read(input, at)? != 0)
+    fn read(input: &mut Reader, version: Version) -> Result<Self, WireError> {
+        Ok(u8::read(input, version)? != 0)
     }
 
     fn write(&self, out: &mut Vec<u8>, _: Version) {
@@ -189,107 +193,107 @@ pub fn put_varint(mut value: u32, out: &mut Vec<u8>) {
 /// # Panics
 ///
 /// Panics if the protocol cannot represent the length. Tribunal's responses stay far below that limit.
-fn put_length(length: Option<usize>, is_short: bool, out: &mut Vec<u8>, at: Version) {
+fn put_length(length: Option<usize>, is_short: bool, out: &mut Vec<u8>, version: Version) {
     let length = length.map(|length| i32::try_from(length).expect("messages are shorter than 2 GiB"));
-    if at.is_flexible {
+    if version.is_flexible {
         put_varint(length.map_or(0, |length| length.cast_unsigned() + 1), out);
     } else if is_short {
         let length = length.map_or(-1, |length| i16::try_from(length).expect("strings are shorter than 32 KiB"));
-        length.write(out, at);
+        length.write(out, version);
     } else {
-        length.unwrap_or(-1).write(out, at);
+        length.unwrap_or(-1).write(out, version);
     }
 }
 
 impl Wire for Option<String> {
-    fn read(input: &mut Reader, at: Version) -> Result<Self, WireError> {
-        let Some(length) = input.length(at, |input| i16::read(input, PLAIN).map(i32::from))? else { return Ok(None) };
+    fn read(input: &mut Reader, version: Version) -> Result<Self, WireError> {
+        let Some(length) = input.length(version, |input| i16::read(input, NON_FLEXIBLE).map(i32::from))? else { return Ok(None) };
         let text = input.take(length)?;
         std::str::from_utf8(&text).map(|text| Some(text.to_owned())).map_err(|_| WireError::NotText)
     }
 
-    fn write(&self, out: &mut Vec<u8>, at: Version) {
-        put_length(self.as_ref().map(String::len), true, out, at);
+    fn write(&self, out: &mut Vec<u8>, version: Version) {
+        put_length(self.as_ref().map(String::len), true, out, version);
         out.extend_from_slice(self.as_deref().unwrap_or_default().as_bytes());
     }
 }
 
 impl Wire for String {
-    fn read(input: &mut Reader, at: Version) -> Result<Self, WireError> {
-        Option::<Self>::read(input, at)?.ok_or(WireError::Null)
+    fn read(input: &mut Reader, version: Version) -> Result<Self, WireError> {
+        Option::<Self>::read(input, version)?.ok_or(WireError::Null)
     }
 
-    fn write(&self, out: &mut Vec<u8>, at: Version) {
-        put_length(Some(self.len()), true, out, at);
+    fn write(&self, out: &mut Vec<u8>, version: Version) {
+        put_length(Some(self.len()), true, out, version);
         out.extend_from_slice(self.as_bytes());
     }
 }
 
 impl Wire for Option<Bytes> {
-    fn read(input: &mut Reader, at: Version) -> Result<Self, WireError> {
-        let length = input.length(at, |input| i32::read(input, PLAIN))?;
+    fn read(input: &mut Reader, version: Version) -> Result<Self, WireError> {
+        let length = input.length(version, |input| i32::read(input, NON_FLEXIBLE))?;
         length.map(|length| input.take(length)).transpose()
     }
 
-    fn write(&self, out: &mut Vec<u8>, at: Version) {
-        put_length(self.as_ref().map(Bytes::len), false, out, at);
+    fn write(&self, out: &mut Vec<u8>, version: Version) {
+        put_length(self.as_ref().map(Bytes::len), false, out, version);
         out.extend_from_slice(self.as_deref().unwrap_or_default());
     }
 }
 
 impl Wire for Bytes {
-    fn read(input: &mut Reader, at: Version) -> Result<Self, WireError> {
-        Option::<Self>::read(input, at)?.ok_or(WireError::Null)
+    fn read(input: &mut Reader, version: Version) -> Result<Self, WireError> {
+        Option::<Self>::read(input, version)?.ok_or(WireError::Null)
     }
 
-    fn write(&self, out: &mut Vec<u8>, at: Version) {
-        put_length(Some(self.len()), false, out, at);
+    fn write(&self, out: &mut Vec<u8>, version: Version) {
+        put_length(Some(self.len()), false, out, version);
         out.extend_from_slice(self);
     }
 }
 
 impl<T: Wire> Wire for Option<Vec<T>> {
-    fn read(input: &mut Reader, at: Version) -> Result<Self, WireError> {
-        let Some(length) = input.length(at, |input| i32::read(input, PLAIN))? else { return Ok(None) };
+    fn read(input: &mut Reader, version: Version) -> Result<Self, WireError> {
+        let Some(length) = input.length(version, |input| i32::read(input, NON_FLEXIBLE))? else { return Ok(None) };
         input.count_elements(length)?;
         // Grow the list as elements are decoded instead of preallocating it, because a struct takes far more memory than its
         // minimum encoded size.
         let mut list = Vec::new();
         for _ in 0..length {
-            list.push(T::read(input, at)?);
+            list.push(T::read(input, version)?);
         }
         Ok(Some(list))
     }
 
-    fn write(&self, out: &mut Vec<u8>, at: Version) {
-        put_length(self.as_ref().map(Vec::len), false, out, at);
-        self.iter().flatten().for_each(|element| element.write(out, at));
+    fn write(&self, out: &mut Vec<u8>, version: Version) {
+        put_length(self.as_ref().map(Vec::len), false, out, version);
+        self.iter().flatten().for_each(|element| element.write(out, version));
     }
 }
 
 impl<T: Wire> Wire for Vec<T> {
-    fn read(input: &mut Reader, at: Version) -> Result<Self, WireError> {
-        Option::<Self>::read(input, at)?.ok_or(WireError::Null)
+    fn read(input: &mut Reader, version: Version) -> Result<Self, WireError> {
+        Option::<Self>::read(input, version)?.ok_or(WireError::Null)
     }
 
-    fn write(&self, out: &mut Vec<u8>, at: Version) {
-        put_length(Some(self.len()), false, out, at);
-        self.iter().for_each(|element| element.write(out, at));
+    fn write(&self, out: &mut Vec<u8>, version: Version) {
+        put_length(Some(self.len()), false, out, version);
+        self.iter().for_each(|element| element.write(out, version));
     }
 }
 
 impl<T: Struct> Wire for Option<T> {
-    fn read(input: &mut Reader, at: Version) -> Result<Self, WireError> {
-        if i8::read(input, at)? < 0 { Ok(None) } else { T::read(input, at).map(Some) }
+    fn read(input: &mut Reader, version: Version) -> Result<Self, WireError> {
+        if i8::read(input, version)? < 0 { Ok(None) } else { T::read(input, version).map(Some) }
     }
 
-    fn write(&self, out: &mut Vec<u8>, at: Version) {
+    fn write(&self, out: &mut Vec<u8>, version: Version) {
         match self {
             Some(value) => {
                 out.push(1);
-                value.write(out, at);
+                value.write(out, version);
             }
-            None => (-1_i8).write(out, at),
+            None => (-1_i8).write(out, version),
         }
     }
 }

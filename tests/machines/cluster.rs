@@ -39,77 +39,78 @@ fn three_brokers(min_isr: &str, truncation: Option<tribunal::config::Truncation>
             .map(|(key, value)| (key.to_owned(), value.to_owned()))
             .to_vec(),
     };
-    let requested = cluster.ask(broker(2), CreateTopicsRequest { topics: vec![topic], timeout: millis(3_000) });
+    let correlation = cluster.send_request(broker(2), CreateTopicsRequest { topics: vec![topic], timeout: millis(3_000) });
     cluster.run(millis(200));
-    let Some(Response::CreateTopics(created)) = cluster.answer(requested) else { panic!("no answer to CreateTopics") };
+    let Some(Response::CreateTopics(created)) = cluster.response(correlation) else { panic!("no answer to CreateTopics") };
     assert_eq!(created.topics[0].result, Ok(TopicId(1)));
     cluster
 }
 
 fn produce(cluster: &mut Cluster, server: u16, value: &'static str, acks: Acks) -> CorrelationId {
-    cluster.ask(broker(server), produce_request(ORDERS, batch_of_one(value), acks, millis(3_000)))
+    cluster.send_request(broker(server), produce_request(ORDERS, batch_of_one(value), acks, millis(3_000)))
 }
 
-fn produced(cluster: &Cluster, requested: CorrelationId) -> Option<Result<Offset, ErrorCode>> {
-    match cluster.answer(requested)? {
-        Response::Produce(answer) => Some(answer.partitions[0].result),
+fn produce_result(cluster: &Cluster, correlation: CorrelationId) -> Option<Result<Offset, ErrorCode>> {
+    match cluster.response(correlation)? {
+        Response::Produce(response) => Some(response.partitions[0].result),
         other => panic!("{other:?}"),
     }
 }
 
 fn consume(cluster: &mut Cluster, server: u16, from: u64) -> FetchResponse {
-    let requested = cluster.ask(broker(server), fetch_request(fetch_from(ORDERS, Offset(from)), millis(50)));
+    let correlation = cluster.send_request(broker(server), fetch_request(fetch_from(ORDERS, Offset(from)), millis(50)));
     cluster.run(millis(100));
-    match cluster.answer(requested) {
-        Some(Response::Fetch(answer)) => answer.clone(),
+    match cluster.response(correlation) {
+        Some(Response::Fetch(response)) => response.clone(),
         other => panic!("{other:?}"),
     }
 }
 
 /// Returns the leader of `orders-0` according to the given broker.
 fn leader_at(cluster: &mut Cluster, server: u16) -> Option<BrokerId> {
-    let requested =
-        cluster.ask(broker(server), MetadataRequest { topics: vec!["orders".to_owned()], ..MetadataRequest::default() });
+    let correlation =
+        cluster.send_request(broker(server), MetadataRequest { topics: vec!["orders".to_owned()], ..MetadataRequest::default() });
     cluster.run(millis(5));
-    match cluster.answer(requested) {
-        Some(Response::Metadata(answer)) => answer.topics[0].partitions.first().and_then(|known| known.leader),
+    match cluster.response(correlation) {
+        Some(Response::Metadata(response)) => response.topics[0].partitions.first().and_then(|metadata| metadata.leader),
         other => panic!("{other:?}"),
     }
 }
 
 #[test]
-fn an_acks_all_record_is_acknowledged_once_every_replica_has_it_and_read_back() {
+fn acks_all_waits_for_every_replica() {
     let mut cluster = three_brokers("2", None);
     assert_eq!(leader_at(&mut cluster, 3), Some(BrokerId(1)));
-    let requested = produce(&mut cluster, 1, "one", Acks::All);
+    let correlation = produce(&mut cluster, 1, "one", Acks::All);
     cluster.run(millis(20));
-    assert_eq!(produced(&cluster, requested), Some(Ok(Offset(0))));
+    assert_eq!(produce_result(&cluster, correlation), Some(Ok(Offset(0))));
     for follower in [2, 3] {
-        let has_it = cluster.facts_of(broker(follower)).any(|fact| matches!(fact, Fact::Log(LogFact::RecordsReplicated { .. })));
-        assert!(has_it, "b{follower} holds what was acknowledged");
+        let is_replicated =
+            cluster.facts_of(broker(follower)).any(|fact| matches!(fact, Fact::Log(LogFact::RecordsReplicated { .. })));
+        assert!(is_replicated, "b{follower} holds what was acknowledged");
     }
     let read = consume(&mut cluster, 1, 0);
     assert_eq!(read.partitions[0].batches.len(), 1);
     assert_eq!(read.partitions[0].high_watermark, Offset(1));
-    let refused = consume(&mut cluster, 2, 0);
-    assert_eq!(refused.partitions[0].error, Some(ErrorCode::NotLeaderOrFollower));
-    assert_eq!(refused.partitions[0].current_leader.map(|hint| hint.leader), Some(BrokerId(1)));
+    let rejected = consume(&mut cluster, 2, 0);
+    assert_eq!(rejected.partitions[0].error, Some(ErrorCode::NotLeaderOrFollower));
+    assert_eq!(rejected.partitions[0].current_leader.map(|hint| hint.leader), Some(BrokerId(1)));
 }
 
 #[test]
-fn a_follower_that_dies_leaves_the_isr_and_the_produce_that_waits_for_it_goes_on() {
+fn isr_shrink_completes_delayed_produce() {
     let mut cluster = three_brokers("2", None);
     cluster.crash(broker(3));
-    let requested = produce(&mut cluster, 1, "one", Acks::All);
+    let correlation = produce(&mut cluster, 1, "one", Acks::All);
     cluster.run(millis(100));
-    assert_eq!(produced(&cluster, requested), None, "b3 is still in the ISR");
+    assert_eq!(produce_result(&cluster, correlation), None, "b3 is still in the ISR");
     cluster.run(millis(2_000));
-    assert_eq!(produced(&cluster, requested), Some(Ok(Offset(0))), "its session has ended");
+    assert_eq!(produce_result(&cluster, correlation), Some(Ok(Offset(0))), "its session has ended");
     cluster.start(broker(3));
     cluster.run(millis(3_000));
-    let requested = produce(&mut cluster, 1, "two", Acks::All);
+    let correlation = produce(&mut cluster, 1, "two", Acks::All);
     cluster.run(millis(20));
-    assert_eq!(produced(&cluster, requested), Some(Ok(Offset(1))));
+    assert_eq!(produce_result(&cluster, correlation), Some(Ok(Offset(1))));
     let isr = cluster.facts_of(broker(1)).filter_map(|fact| match fact {
         Fact::Replica(ReplicaFact::IsrAdopted { isr, .. }) => Some(isr.len()),
         _ => None,
@@ -118,16 +119,16 @@ fn a_follower_that_dies_leaves_the_isr_and_the_produce_that_waits_for_it_goes_on
 }
 
 #[test]
-fn a_leader_that_dies_is_followed_by_another_and_cuts_what_nobody_else_has() {
+fn old_leader_truncates_unreplicated_records() {
     let mut cluster = three_brokers("2", None);
-    let requested = produce(&mut cluster, 1, "one", Acks::All);
+    let correlation = produce(&mut cluster, 1, "one", Acks::All);
     cluster.run(millis(200));
-    assert_eq!(produced(&cluster, requested), Some(Ok(Offset(0))));
-    cluster.cut(broker(1), broker(2));
-    cluster.cut(broker(1), broker(3));
-    let alone = produce(&mut cluster, 1, "alone", Acks::Leader);
+    assert_eq!(produce_result(&cluster, correlation), Some(Ok(Offset(0))));
+    cluster.partition_link(broker(1), broker(2));
+    cluster.partition_link(broker(1), broker(3));
+    let unreplicated = produce(&mut cluster, 1, "alone", Acks::Leader);
     cluster.run(millis(50));
-    assert_eq!(produced(&cluster, alone), Some(Ok(Offset(1))));
+    assert_eq!(produce_result(&cluster, unreplicated), Some(Ok(Offset(1))));
     cluster.crash(broker(1));
     cluster.heal();
     cluster.run(millis(2_500));
@@ -135,20 +136,20 @@ fn a_leader_that_dies_is_followed_by_another_and_cuts_what_nobody_else_has() {
     assert_ne!(leader, BrokerId(1));
     let after = produce(&mut cluster, leader.0, "two", Acks::All);
     cluster.run(millis(100));
-    assert_eq!(produced(&cluster, after), Some(Ok(Offset(1))));
+    assert_eq!(produce_result(&cluster, after), Some(Ok(Offset(1))));
     cluster.start(broker(1));
     cluster.run(millis(4_000));
-    let cut = cluster
+    let truncated = cluster
         .facts_of(broker(1))
         .any(|fact| matches!(fact, Fact::Log(LogFact::LogTruncated { from: Offset(2), to: Offset(1), .. })));
-    assert!(cut, "b1 gives up what it alone had");
+    assert!(truncated, "b1 gives up what it alone had");
     let third = produce(&mut cluster, leader.0, "three", Acks::All);
     cluster.run(millis(100));
-    assert_eq!(produced(&cluster, third), Some(Ok(Offset(2))));
+    assert_eq!(produce_result(&cluster, third), Some(Ok(Offset(2))));
 }
 
 #[test]
-fn under_the_old_rule_a_log_longer_than_the_leaders_is_cut_to_the_leaders_end() {
+fn legacy_truncation_uses_leader_log_end() {
     let mut cluster = three_brokers("1", Some(tribunal::config::Truncation::HighWatermark));
     produce(&mut cluster, 1, "one", Acks::All);
     cluster.run(millis(200));
@@ -156,9 +157,9 @@ fn under_the_old_rule_a_log_longer_than_the_leaders_is_cut_to_the_leaders_end() 
     cluster.crash(broker(3));
     cluster.run(millis(2_500));
     for value in ["two", "three"] {
-        let requested = produce(&mut cluster, 1, value, Acks::All);
+        let correlation = produce(&mut cluster, 1, value, Acks::All);
         cluster.run(millis(600));
-        assert!(matches!(produced(&cluster, requested), Some(Ok(_))), "b1 is the whole ISR");
+        assert!(matches!(produce_result(&cluster, correlation), Some(Ok(_))), "b1 is the whole ISR");
     }
     cluster.crash(broker(1));
     cluster.run(millis(2_000));
@@ -167,65 +168,65 @@ fn under_the_old_rule_a_log_longer_than_the_leaders_is_cut_to_the_leaders_end() 
     assert_eq!(leader_at(&mut cluster, 2), Some(BrokerId(2)), "unclean: b2 was not in the ISR");
     cluster.start(broker(1));
     cluster.run(millis(5_000));
-    let cut = cluster
+    let truncated = cluster
         .facts_of(broker(1))
         .any(|fact| matches!(fact, Fact::Log(LogFact::LogTruncated { from: Offset(3), to: Offset(1), .. })));
-    assert!(cut, "its own high watermark, 3, lies beyond the leader's end, 1: the fetch is out of range");
+    assert!(truncated, "its own high watermark, 3, lies beyond the leader's end, 1: the fetch is out of range");
 }
 
 #[test]
-fn with_too_few_in_sync_nothing_is_appended() {
+fn rejects_produce_below_min_isr() {
     let mut cluster = three_brokers("3", None);
     cluster.crash(broker(3));
     cluster.run(millis(2_500));
-    let requested = produce(&mut cluster, 1, "one", Acks::All);
+    let correlation = produce(&mut cluster, 1, "one", Acks::All);
     cluster.run(millis(20));
-    assert_eq!(produced(&cluster, requested), Some(Err(ErrorCode::NotEnoughReplicas)));
+    assert_eq!(produce_result(&cluster, correlation), Some(Err(ErrorCode::NotEnoughReplicas)));
 }
 
 #[test]
-fn a_broker_that_comes_back_inside_its_old_session_waits_for_its_end() {
+fn restarted_broker_waits_for_old_session_to_expire() {
     let mut cluster = three_brokers("2", None);
     cluster.crash(broker(2));
     cluster.run(millis(20));
     cluster.start(broker(2));
     cluster.run(millis(400));
     let request = MetadataRequest { topics: vec!["orders".to_owned()], ..MetadataRequest::default() };
-    let requested = cluster.ask(broker(2), request);
+    let correlation = cluster.send_request(broker(2), request);
     let sent = produce(&mut cluster, 1, "replicated by its former life's right", Acks::All);
     cluster.run(millis(20));
-    assert!(cluster.answer(requested).is_none(), "its port is closed before it is registered and unfenced");
-    assert_eq!(produced(&cluster, sent), Some(Ok(Offset(0))), "it is still in the ISR, and replicates");
+    assert!(cluster.response(correlation).is_none(), "its port is closed before it is registered and unfenced");
+    assert_eq!(produce_result(&cluster, sent), Some(Ok(Offset(0))), "it is still in the ISR, and replicates");
     cluster.run(millis(3_000));
     assert_eq!(leader_at(&mut cluster, 2), Some(BrokerId(1)));
 }
 
 #[test]
-fn a_waiting_consumer_is_answered_when_the_high_watermark_moves() {
+fn delayed_fetch_completes_when_watermark_advances() {
     let mut cluster = three_brokers("2", None);
-    let waiting = cluster.ask(broker(1), fetch_request(fetch_from(ORDERS, Offset(0)), millis(10_000)));
+    let waiting = cluster.send_request(broker(1), fetch_request(fetch_from(ORDERS, Offset(0)), millis(10_000)));
     cluster.run(millis(500));
-    assert!(cluster.answer(waiting).is_none(), "there is nothing to read");
+    assert!(cluster.response(waiting).is_none(), "there is nothing to read");
     produce(&mut cluster, 1, "one", Acks::Leader);
     cluster.run(millis(20));
-    let Some(Response::Fetch(read)) = cluster.answer(waiting) else { panic!("it is answered when the record is committed") };
+    let Some(Response::Fetch(read)) = cluster.response(waiting) else { panic!("it is answered when the record is committed") };
     assert_eq!((read.partitions[0].batches.len(), read.partitions[0].high_watermark), (1, Offset(1)));
 }
 
 #[test]
-fn whatever_crashes_and_is_cut_an_acknowledged_record_is_there_afterwards() {
+fn acked_records_survive_crashes_and_partitions() {
     for seed in 1..40_u64 {
-        let mut luck = seed;
-        let mut dice = |sides: u64| {
-            luck = luck.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
-            (luck >> 33) % sides
+        let mut rng_state = seed;
+        let mut random_below = |bound: u64| {
+            rng_state = rng_state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
+            (rng_state >> 33) % bound
         };
         let mut cluster = three_brokers("2", None);
-        let mut requested = Vec::new();
+        let mut requests = Vec::new();
         let mut down = None;
         for _ in 0..60 {
-            let (victim, other) = (u16::try_from(dice(3)).unwrap() + 1, u16::try_from(dice(4)).unwrap());
-            match dice(6) {
+            let (victim, other) = (u16::try_from(random_below(3)).unwrap() + 1, u16::try_from(random_below(4)).unwrap());
+            match random_below(6) {
                 0 if down.is_none() => {
                     cluster.crash(broker(victim));
                     down = Some(victim);
@@ -237,33 +238,33 @@ fn whatever_crashes_and_is_cut_an_acknowledged_record_is_there_afterwards() {
                 }
                 2 if victim != other => {
                     let peer = if other == 0 { ProcessId::Controller(1) } else { broker(other) };
-                    cluster.cut(broker(victim), peer);
+                    cluster.partition_link(broker(victim), peer);
                 }
                 3 => cluster.heal(),
                 _ => {}
             }
             for server in 1..=3 {
-                requested.push(produce(&mut cluster, server, "x", Acks::All));
+                requests.push(produce(&mut cluster, server, "x", Acks::All));
             }
-            cluster.run(millis(20 + dice(600)));
+            cluster.run(millis(20 + random_below(600)));
         }
         cluster.heal();
         if let Some(number) = down {
             cluster.start(broker(number));
         }
         cluster.run(millis(20_000));
-        let acked: Vec<_> = requested.iter().filter_map(|requested| produced(&cluster, *requested)?.ok()).collect();
+        let acked: Vec<_> = requests.iter().filter_map(|requests| produce_result(&cluster, *requests)?.ok()).collect();
         assert!(acked.len() > 10, "seed {seed}: only {} were acknowledged", acked.len());
         let leader = leader_at(&mut cluster, 1).expect("there is a leader again");
         let end = consume(&mut cluster, leader.0, 0).partitions[0].high_watermark;
         assert!(acked.iter().all(|offset| *offset < end), "seed {seed}: {acked:?} below {end}");
-        let mut once = acked.clone();
-        once.sort();
-        once.dedup();
-        assert_eq!(once.len(), acked.len(), "seed {seed}: an offset was acknowledged twice");
+        let mut deduplicated = acked.clone();
+        deduplicated.sort();
+        deduplicated.dedup();
+        assert_eq!(deduplicated.len(), acked.len(), "seed {seed}: an offset was acknowledged twice");
         let last = produce(&mut cluster, leader.0, "last", Acks::All);
         cluster.run(millis(100));
-        assert_eq!(produced(&cluster, last), Some(Ok(end)), "seed {seed}: all replicas are back");
+        assert_eq!(produce_result(&cluster, last), Some(Ok(end)), "seed {seed}: all replicas are back");
         let isr = cluster.facts_of(ProcessId::Broker(leader)).filter_map(|fact| match fact {
             Fact::Replica(ReplicaFact::IsrAdopted { isr, .. } | ReplicaFact::BecameLeader { isr, .. }) => Some(isr.len()),
             _ => None,

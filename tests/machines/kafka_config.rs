@@ -8,11 +8,11 @@ use tribunal::config::known;
 use tribunal::config::{BrokerConfig, ConsumerConfig, Lookup, Owner, ProducerConfig, Profile, SYNONYMS, TopicConfig};
 
 /// The modeled configuration keys whose default differs from Kafka's, grouped by reason.
-const OTHER_DEFAULTS: &[(&str, Owner, &[&str])] =
+const DIFFERENT_DEFAULTS: &[(&str, Owner, &[&str])] =
     &[("null: the default of log.dir counts, which is this directory", Owner::Broker, &["log.dirs"])];
 
 /// The modeled numeric configuration keys whose range differs from Kafka's, grouped by reason.
-const OTHER_RANGES: &[(&str, Owner, &[&str])] = &[
+const DIFFERENT_RANGES: &[(&str, Owner, &[&str])] = &[
     (
         "Kafka takes any number, and a time below zero means nothing",
         Owner::Broker,
@@ -109,7 +109,7 @@ impl Definition {
 
     /// Returns the minimum and maximum of an integer setting, or `None` for other types.
     fn bounds(&self) -> Option<(i64, i64)> {
-        let (least, greatest) = match self.kind {
+        let (min, max) = match self.kind {
             "short" => (i64::from(i16::MIN), i64::from(i16::MAX)),
             "int" => (i64::from(i32::MIN), i64::from(i32::MAX)),
             "long" => (i64::MIN, i64::MAX),
@@ -118,7 +118,7 @@ impl Definition {
         // The range has the form `[1,...]` or `[1,...,9]`.
         let inside = self.range.strip_prefix('[').and_then(|range| range.strip_suffix(']')).unwrap_or("");
         let (low, high) = inside.split_once(",...").unwrap_or(("", ""));
-        Some((low.parse().unwrap_or(least), high.trim_start_matches(',').parse().unwrap_or(greatest)))
+        Some((low.parse().unwrap_or(min), high.trim_start_matches(',').parse().unwrap_or(max)))
     }
 }
 
@@ -133,11 +133,11 @@ fn definitions() -> BTreeMap<(Owner, &'static str), Definition> {
 }
 
 fn is_listed(list: &[(&str, Owner, &[&str])], owner: Owner, name: &str) -> bool {
-    list.iter().any(|(_, whose, names)| *whose == owner && names.contains(&name))
+    list.iter().any(|(_, listed_owner, names)| *listed_owner == owner && names.contains(&name))
 }
 
 /// Parses and reformats a value with the simulator's own configuration type. Returns `None` if that type cannot parse the value.
-fn as_written_here(owner: Owner, key: &str, value: &str) -> Option<String> {
+fn normalize(owner: Owner, key: &str, value: &str) -> Option<String> {
     match owner {
         Owner::Broker => {
             let mut config = BrokerConfig::of(Profile::Kafka);
@@ -163,54 +163,62 @@ fn as_written_here(owner: Owner, key: &str, value: &str) -> Option<String> {
 }
 
 #[test]
-fn every_key_of_the_table_is_accepted_and_every_key_of_ours_stands_in_it() {
+fn accepted_keys_match_key_table() {
     assert_eq!(definitions().len(), 623, "Apache Kafka 4.3.0 defines so many");
     for owner in Owner::ALL {
         let in_table: Vec<&str> = known::rows(owner).map(|row| row.name).collect();
         for name in &in_table {
-            assert!(!matches!(owner.lookup(name), Lookup::Unknown(_)), "{name} of a {} is refused", owner.word());
+            assert!(!matches!(owner.lookup(name), Lookup::Unknown(_)), "{name} of a {} is refused", owner.as_str());
         }
         let missing: Vec<&str> = owner.names().filter(|name| !in_table.contains(name)).collect();
-        assert!(missing.is_empty(), "neither Kafka's nor listed with a reason, of a {}: {missing:?}", owner.word());
+        assert!(missing.is_empty(), "neither Kafka's nor listed with a reason, of a {}: {missing:?}", owner.as_str());
     }
 }
 
 #[test]
-fn modelled_keys_have_kafkas_defaults() {
+fn modeled_keys_have_kafka_defaults() {
     let definitions = definitions();
-    let mut wrong = Vec::new();
+    let mut mismatches = Vec::new();
     for owner in Owner::ALL {
         for key in owner.keys() {
             let Some(definition) = definitions.get(&(owner, key.name)) else { continue };
-            let kafkas = as_written_here(owner, key.name, definition.default_text());
-            let is_same = kafkas.as_deref() == Some(key.kafka);
-            if is_same == is_listed(OTHER_DEFAULTS, owner, key.name) {
-                wrong.push(format!("{} {}: {} here, {} in Kafka", owner.word(), key.name, key.kafka, definition.default));
+            let kafka_value = normalize(owner, key.name, definition.default_text());
+            let is_same = kafka_value.as_deref() == Some(key.kafka);
+            if is_same == is_listed(DIFFERENT_DEFAULTS, owner, key.name) {
+                mismatches.push(format!("{} {}: {} here, {} in Kafka", owner.as_str(), key.name, key.kafka, definition.default));
             }
         }
     }
-    assert!(wrong.is_empty(), "other defaults that are not listed, or listed ones that are the same:\n{}", wrong.join("\n"));
+    assert!(
+        mismatches.is_empty(),
+        "other defaults that are not listed, or listed ones that are the same:\n{}",
+        mismatches.join("\n")
+    );
 }
 
 #[test]
-fn modelled_numbers_have_kafkas_ranges() {
+fn modeled_numbers_have_kafka_ranges() {
     let definitions = definitions();
-    let mut wrong = Vec::new();
+    let mut mismatches = Vec::new();
     for owner in Owner::ALL {
         for key in owner.keys() {
-            let Some(kafkas) = definitions.get(&(owner, key.name)).and_then(Definition::bounds) else { continue };
-            let ours = owner.range(key.name);
-            if (ours == Some(kafkas)) == is_listed(OTHER_RANGES, owner, key.name) {
-                wrong.push(format!("{} {}: {ours:?} here, {kafkas:?} in Kafka", owner.word(), key.name));
+            let Some(kafka_value) = definitions.get(&(owner, key.name)).and_then(Definition::bounds) else { continue };
+            let our_value = owner.range(key.name);
+            if (our_value == Some(kafka_value)) == is_listed(DIFFERENT_RANGES, owner, key.name) {
+                mismatches.push(format!("{} {}: {our_value:?} here, {kafka_value:?} in Kafka", owner.as_str(), key.name));
             }
         }
     }
-    assert!(wrong.is_empty(), "other ranges that are not listed, or listed ones that are the same:\n{}", wrong.join("\n"));
+    assert!(
+        mismatches.is_empty(),
+        "other ranges that are not listed, or listed ones that are the same:\n{}",
+        mismatches.join("\n")
+    );
 }
 
 /// A broker's `log.roll.hours = 168` and a topic's `segment.ms = 604800000` express the same default.
 #[test]
-fn a_servers_default_is_that_of_its_topics() {
+fn broker_defaults_match_topic_defaults() {
     let definitions = definitions();
     for synonym in SYNONYMS {
         let server = definitions.get(&(Owner::Broker, synonym.server)).expect("Kafka has the server's key");

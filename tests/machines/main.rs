@@ -5,13 +5,13 @@
 
 mod assignors;
 mod authorizer;
-mod broker_keeping;
+mod broker_cleanup;
 mod checks;
 mod cleaning_vectors;
 mod cluster;
 mod golden;
 mod kafka_config;
-mod log_keeping;
+mod log_cleanup;
 mod partitioner;
 mod properties;
 mod simulator;

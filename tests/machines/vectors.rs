@@ -11,10 +11,10 @@ use tribunal::record::control::ControlRecord;
 use tribunal::record::{BatchHeader, Compression, Record, RecordBatch, batches_of, encode};
 use tribunal::time::Timestamp;
 
-const LINES: &str = include_str!("../data/kafka-vectors/record-batches.jsonl");
+const VECTORS: &str = include_str!("../data/kafka-vectors/record-batches.jsonl");
 
 fn vectors() -> Vec<(Value, Bytes)> {
-    let lines = LINES.lines().map(|line| serde_json::from_str::<Value>(line).expect("a JSON object a line"));
+    let lines = VECTORS.lines().map(|line| serde_json::from_str::<Value>(line).expect("a JSON object a line"));
     lines.map(|vector| (vector.clone(), hex(&vector["hex"]).expect("every line has bytes"))).collect()
 }
 
@@ -29,12 +29,12 @@ fn number(value: &Value) -> i64 {
 }
 
 /// Parses a non-negative number. Kafka uses -1 to mean "none".
-fn natural(value: &Value) -> Option<u64> {
+fn as_u64(value: &Value) -> Option<u64> {
     u64::try_from(number(value)).ok()
 }
 
-fn small(value: &Value) -> Option<u32> {
-    natural(value).map(|number| u32::try_from(number).expect("32 bits"))
+fn as_u32(value: &Value) -> Option<u32> {
+    as_u64(value).map(|number| u32::try_from(number).expect("32 bits"))
 }
 
 fn compression(value: &Value) -> Compression {
@@ -50,7 +50,7 @@ fn compression(value: &Value) -> Compression {
 
 fn records(vector: &Value) -> Vec<Record> {
     let record = |record: &Value| Record {
-        offset: Offset(natural(&record["offset"]).expect("an offset")),
+        offset: Offset(as_u64(&record["offset"]).expect("an offset")),
         timestamp: Timestamp(number(&record["timestamp"])),
         key: hex(&record["key"]),
         value: hex(&record["value"]),
@@ -65,26 +65,26 @@ fn records(vector: &Value) -> Vec<Record> {
 }
 
 fn assert_header(header: &BatchHeader, vector: &Value) {
-    assert_eq!(Some(header.base_offset.0), natural(&vector["base_offset"]));
-    assert_eq!(Some(header.last_offset().0), natural(&vector["last_offset"]));
-    assert_eq!(header.leader_epoch, small(&vector["partition_leader_epoch"]).map(LeaderEpoch));
-    assert_eq!(Some(header.crc), small(&vector["crc"]));
+    assert_eq!(Some(header.base_offset.0), as_u64(&vector["base_offset"]));
+    assert_eq!(Some(header.last_offset().0), as_u64(&vector["last_offset"]));
+    assert_eq!(header.leader_epoch, as_u32(&vector["partition_leader_epoch"]).map(LeaderEpoch));
+    assert_eq!(Some(header.crc), as_u32(&vector["crc"]));
     assert_eq!(header.attributes.compression(), compression(&vector["compression"]));
     let is_create_time = header.attributes.timestamp_type() == TimestampType::CreateTime;
     assert_eq!(vector["timestamp_type"], if is_create_time { "CreateTime" } else { "LogAppendTime" });
     assert_eq!(header.max_timestamp.0, number(&vector["max_timestamp"]));
-    assert_eq!(header.producer_id, natural(&vector["producer_id"]).map(ProducerId));
-    assert_eq!(header.producer_epoch.map(|ProducerEpoch(epoch)| u32::from(epoch)), small(&vector["producer_epoch"]));
-    assert_eq!(header.base_sequence, small(&vector["base_sequence"]).map(Sequence));
+    assert_eq!(header.producer_id, as_u64(&vector["producer_id"]).map(ProducerId));
+    assert_eq!(header.producer_epoch.map(|ProducerEpoch(epoch)| u32::from(epoch)), as_u32(&vector["producer_epoch"]));
+    assert_eq!(header.base_sequence, as_u32(&vector["base_sequence"]).map(Sequence));
     assert_eq!(header.attributes.is_transactional(), vector["transactional"]);
     assert_eq!(header.attributes.is_control(), vector["control"]);
     assert_eq!(header.attributes.has_delete_horizon(), !vector["delete_horizon"].is_null());
-    assert_eq!(Some(header.size), small(&vector["size"]));
+    assert_eq!(Some(header.size), as_u32(&vector["size"]));
     assert_eq!(usize::try_from(header.count).expect("small"), records(vector).len());
 }
 
 #[test]
-fn every_batch_of_kafkas_client_is_decoded_to_what_it_contains() {
+fn decodes_every_kafka_batch() {
     let vectors = vectors();
     assert_eq!(vectors.len(), 258);
     for (vector, bytes) in vectors {
@@ -95,7 +95,7 @@ fn every_batch_of_kafkas_client_is_decoded_to_what_it_contains() {
 }
 
 #[test]
-fn every_uncompressed_batch_is_encoded_to_kafkas_own_bytes() {
+fn encodes_uncompressed_batches_like_kafka() {
     let mut encoded = 0;
     for (vector, bytes) in vectors() {
         let batch = RecordBatch::decode(bytes.clone()).expect("Kafka wrote it");
@@ -112,7 +112,7 @@ fn every_uncompressed_batch_is_encoded_to_kafkas_own_bytes() {
 }
 
 #[test]
-fn every_marker_and_leader_change_is_read_and_written_again() {
+fn markers_and_leader_changes_round_trip() {
     let mut seen = [0; 3];
     for (vector, bytes) in vectors() {
         let batch = RecordBatch::decode(bytes).expect("Kafka wrote it");
@@ -146,8 +146,8 @@ fn every_marker_and_leader_change_is_read_and_written_again() {
 }
 
 #[test]
-fn a_run_of_batches_is_split_where_kafka_ended_each() {
-    let wanted: Vec<Bytes> = vectors().into_iter().map(|(_, bytes)| bytes).collect();
-    let split: Result<Vec<Bytes>, _> = batches_of(Bytes::from(wanted.concat())).collect();
-    assert_eq!(split, Ok(wanted));
+fn splits_concatenated_batches() {
+    let expected: Vec<Bytes> = vectors().into_iter().map(|(_, bytes)| bytes).collect();
+    let split: Result<Vec<Bytes>, _> = batches_of(Bytes::from(expected.concat())).collect();
+    assert_eq!(split, Ok(expected));
 }

@@ -30,29 +30,29 @@ fn expect_failures(config: &str, measured: RangeInclusive<u64>) {
     );
     let scenario = Scenario::read(&text, "adaptive.toml").unwrap_or_else(|error| panic!("{error}"));
     let mut failures =
-        [1, 2, 3, 4, 5].map(|seed| Trial::of(&scenario).run(seed).counts).map(|counts| counts.failed + counts.unknown);
+        [1, 2, 3, 4, 5].map(|seed| Trial::new(&scenario).run(seed).counts).map(|counts| counts.failed + counts.unknown);
     failures.sort_unstable();
     let [_, _, median, _, _] = failures;
     assert!(measured.contains(&median), "{failures:?}");
 }
 
 #[test]
-fn a_partition_with_a_long_queue_receives_fewer_records() {
+fn partition_with_long_queue_receives_fewer_records() {
     expect_failures("", 109..=189);
 }
 
 #[test]
-fn without_adaptive_partitioning_an_unreachable_leader_keeps_receiving_records() {
+fn non_adaptive_keeps_sending_to_unreachable_leader() {
     expect_failures(r#", "partitioner.adaptive.partitioning.enable" = false"#, 805..=1_053);
 }
 
 #[test]
-fn a_leader_that_exceeds_the_availability_timeout_receives_no_more_records() {
+fn skips_leader_past_availability_timeout() {
     expect_failures(r#", "partitioner.availability.timeout.ms" = 500"#, 29..=48);
 }
 
 #[test]
-fn a_leader_receives_records_again_once_it_is_available() {
+fn leader_receives_records_again_once_it_is_available() {
     let text = r#"name = "available-again"
         edition = 2
         duration = "12s"
@@ -79,7 +79,7 @@ fn a_leader_receives_records_again_once_it_is_available() {
 
 /// librdkafka changes the partition after `sticky.partitioning.linger.ms`, however large a batch may grow.
 #[test]
-fn a_librdkafka_partitioner_spreads_records_without_filling_a_batch() {
+fn librdkafka_partitioner_spreads_records_without_filling_batch() {
     let text = r#"name = "sticky"
         duration = "12s"
         profile = "kafka"

@@ -8,13 +8,13 @@ use tribunal::scenario::Scenario;
 use tribunal::trial::Trial;
 
 fn status(scenario: &Scenario, check: &str) -> Status {
-    let outcome = Trial::of(scenario).keep_trace(false).run(scenario.seed);
+    let outcome = Trial::new(scenario).keep_trace(false).run(scenario.seed);
     assert_eq!(outcome.met, Some(true), "{}: {:?}", scenario.name, outcome.checks);
     outcome.checks.iter().find(|result| result.name == check).expect("it is in the table").status
 }
 
 #[test]
-fn a_broken_rule_is_found_and_a_kept_one_is_not() {
+fn check_fails_only_when_its_rule_is_disabled() {
     let scenarios = [
         ("broken-rules/tombstone-horizon.toml", "tombstone-horizon"),
         ("../scenarios/museum/c11-coordinator-forgot.toml", "fetched-offset"),
@@ -23,8 +23,8 @@ fn a_broken_rule_is_found_and_a_kept_one_is_not() {
         let scenario = Scenario::load(Path::new(file)).expect("it is well formed");
         assert_eq!(status(&scenario, check), Status::Violated, "{file}");
         for rule in &scenario.rules {
-            let kept = scenario.with_settings(&rule.set).expect("a rule block's own settings");
-            assert_eq!(status(&kept, check), Status::Ok, "{file} under {}", rule.name);
+            let with_rule = scenario.with_settings(&rule.set).expect("a rule block's own settings");
+            assert_eq!(status(&with_rule, check), Status::Ok, "{file} under {}", rule.name);
         }
     }
 }

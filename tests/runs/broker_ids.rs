@@ -5,13 +5,13 @@ use std::collections::BTreeSet;
 use proptest::prelude::*;
 use tribunal::event::{Fact, WorldFact};
 use tribunal::ids::{BrokerId, BrokerSet, ProcessId};
-use tribunal::scenario::{Scenario, stories};
+use tribunal::scenario::{Scenario, builtin_scenarios};
 use tribunal::trial::Trial;
 
 const B0: ProcessId = ProcessId::Broker(BrokerId(0));
 
-fn read(cluster: &str, rest: &str) -> Result<Scenario, String> {
-    let text = format!("name = \"zero\"\nduration = \"5s\"\ncluster = {{ {cluster} }}\n{rest}");
+fn read(cluster: &str, body: &str) -> Result<Scenario, String> {
+    let text = format!("name = \"zero\"\nduration = \"5s\"\ncluster = {{ {cluster} }}\n{body}");
     Scenario::read(&text, "zero.toml").map_err(|error| error.to_string())
 }
 
@@ -20,7 +20,7 @@ fn names(processes: impl IntoIterator<Item = ProcessId>) -> String {
 }
 
 #[test]
-fn voters_racks_and_spare_brokers_follow_the_first_id() {
+fn voters_racks_and_spare_brokers_follow_first_id() {
     let keys = r#"first-broker-id = 0, brokers = 3, spare-brokers = 1, controllers = 3, standby-controllers = 1, combined = true, racks = ["A", "B", "C", "D"]"#;
     for servers in ["", r#"servers = [{ id = "b0", start = "1s" }]"#] {
         let scenario = read(keys, servers).expect("the scenario is valid");
@@ -33,8 +33,8 @@ fn voters_racks_and_spare_brokers_follow_the_first_id() {
 }
 
 #[test]
-fn an_id_outside_the_cluster_is_rejected() {
-    let error = |cluster: &str, rest: &str| read(cluster, rest).expect_err("the scenario is invalid");
+fn id_outside_cluster_is_rejected() {
+    let error = |cluster: &str, body: &str| read(cluster, body).expect_err("the scenario is invalid");
     let zero = "first-broker-id = 0, brokers = 2";
     assert!(error(zero, r#"faults = [{ at = "1s", crash = "b2" }]"#).contains("unknown process `b2`"));
     assert!(error(zero, r#"topics = [{ name = "t", assignment = [[2]] }]"#).contains("the IDs start at 0"));
@@ -49,7 +49,7 @@ fn an_id_outside_the_cluster_is_rejected() {
 }
 
 #[test]
-fn broker_0_and_spare_brokers_have_the_authorizer_of_the_cluster() {
+fn broker_0_and_spare_brokers_have_authorizer_of_cluster() {
     let users = r#"users = [{ name = "anna" }]"#;
     let scenario = read("first-broker-id = 0, brokers = 2, spare-brokers = 1", users).expect("the scenario is valid");
     assert!(scenario.cluster.config.has_authorizer());
@@ -57,14 +57,14 @@ fn broker_0_and_spare_brokers_have_the_authorizer_of_the_cluster() {
 }
 
 #[test]
-fn broker_0_leads_crashes_and_returns_in_a_cluster_with_regions() {
-    let rest = r#"
+fn broker_0_leads_crashes_and_returns_in_cluster_with_regions() {
+    let body = r#"
         topics = [{ name = "orders", assignment = [[0, 1, 2]] }]
         producers = [{ id = "shop", topic = "orders", load = { rate = 20 } }]
         regions = [{ name = "west", machines = ["b0"], distance = { east = "2ms" } }, { name = "east", machines = ["b1", "b2"] }]
         faults = [{ at = "1s", crash = "leader(orders-0)", restart-after = "1s" }]
         admin = [{ at = "3s", do = "reassign orders-0 to 2,0" }]"#;
-    let scenario = read("first-broker-id = 0, brokers = 3, controllers = 3, combined = true", rest).expect("the scenario is valid");
+    let scenario = read("first-broker-id = 0, brokers = 3, controllers = 3, combined = true", body).expect("the scenario is valid");
     assert_eq!(scenario.cluster.rack_of(B0), Some("west"));
     let outcome = tribunal::run(&scenario, 1);
     let crashes = outcome.events().iter().filter(|event| matches!(event.fact, Fact::World(WorldFact::ProcessCrashed { .. })));
@@ -73,13 +73,13 @@ fn broker_0_leads_crashes_and_returns_in_a_cluster_with_regions() {
 }
 
 #[test]
-fn requests_that_name_a_distant_broker_are_rejected_without_a_panic() {
-    let rest = r#"
+fn rejects_out_of_range_broker_id_without_panic() {
+    let body = r#"
         topics = [{ name = "orders", assignment = [[1001, 1020]] }]
         producers = [{ id = "shop", topic = "orders", load = { rate = 20 } }]
         faults = [{ after = "isr of orders-0 is 1001,1040", crash = "b1001", restart-after = "1s" }]
         admin = [{ at = "1s", do = "reassign orders-0 to 1001,1002" }, { at = "2s", do = "reassign orders-0 to 1001,1040" }]"#;
-    let scenario = read("broker-ids = [1001, 1020, 1040], brokers = 3", rest).expect("the scenario is valid");
+    let scenario = read("broker-ids = [1001, 1020, 1040], brokers = 3", body).expect("the scenario is valid");
     let outcome = tribunal::run(&scenario, 1);
     assert_eq!(outcome.summary.failed_assertion, None);
     let crashes = outcome.events().iter().filter(|event| matches!(event.fact, Fact::World(WorldFact::ProcessCrashed { .. })));
@@ -90,7 +90,7 @@ proptest! {
     #![proptest_config(tribunal_tests::cases(2_000))]
 
     #[test]
-    fn a_broker_set_behaves_like_a_set_of_ids(
+    fn broker_set_behaves_like_set_of_ids(
         base in prop_oneof![0_u16..70, 990_u16..1_010, Just(2_951)],
         steps in prop::collection::vec((any::<bool>(), 0_u16..48), 0..40),
         others in prop::collection::btree_set(0_u16..48, 0..4),
@@ -107,19 +107,19 @@ proptest! {
         prop_assert_eq!((set.len(), set.is_empty()), (model.len(), model.is_empty()));
         prop_assert_eq!(set, model.iter().rev().copied().collect::<BrokerSet>());
         prop_assert_eq!(set.union(other), model.union(&others).copied().collect::<BrokerSet>());
-        prop_assert_eq!(set.covers(other), model.is_superset(&others));
+        prop_assert_eq!(set.is_superset(other), model.is_superset(&others));
         prop_assert!((0..3_100).map(BrokerId).filter(|broker| set.contains(*broker)).eq(model.iter().copied()));
     }
 }
 
 #[test]
 fn chaos_scenarios_pass_with_other_ids() {
-    let scenarios = stories().filter(|(name, _)| ["storm", "operators", "transactions"].contains(name));
+    let scenarios = builtin_scenarios().filter(|(name, _)| ["storm", "operators", "transactions"].contains(name));
     for ((name, text), first) in scenarios.flat_map(|scenario| [0, 62, 1_001].map(|first| (scenario, first))) {
         let text = text.replace("[cluster]\n", &format!("[cluster]\nfirst-broker-id = {first}\n"));
         // A scenario that names its brokers can only be tested with the IDs that it names.
         let Ok(scenario) = Scenario::read(&text, name).inspect_err(|error| assert_ne!(first, 0, "{error}")) else { continue };
         assert_eq!(scenario.cluster.first_broker(), BrokerId(first));
-        assert_eq!(Trial::of(&scenario).keep_trace(false).run(1).met, Some(true), "{name}");
+        assert_eq!(Trial::new(&scenario).keep_trace(false).run(1).met, Some(true), "{name}");
     }
 }

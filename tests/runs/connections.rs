@@ -10,7 +10,7 @@ use tribunal_tests::run_text;
 
 /// Asserts that each connection delivers its messages in send order, and that it skips no message. Returns the number of messages
 /// that had to wait for a retransmission.
-fn assert_in_order(events: &[Event], what: &str) -> usize {
+fn assert_in_order(events: &[Event], label: &str) -> usize {
     // Maps each message to the previous message in the same direction. A route has one open connection at a time, and a response
     // uses the connection of its request.
     let mut previous: BTreeMap<Step, Option<Step>> = BTreeMap::new();
@@ -29,8 +29,8 @@ fn assert_in_order(events: &[Event], what: &str) -> usize {
             Fact::Network(NetworkFact::MessageDelivered { sent, connection, .. }) => {
                 connections.insert(*sent, *connection);
                 let Some(before) = last_delivered.insert((*connection, event.process), *sent) else { continue };
-                assert!(before < *sent, "{what}: {event:?} arrives after {before:?}");
-                assert!(previous.get(sent).is_none_or(|message| *message == Some(before)), "{what}: {event:?} follows a gap");
+                assert!(before < *sent, "{label}: {event:?} arrives after {before:?}");
+                assert!(previous.get(sent).is_none_or(|message| *message == Some(before)), "{label}: {event:?} follows a gap");
             }
             _ => {}
         }
@@ -39,7 +39,7 @@ fn assert_in_order(events: &[Event], what: &str) -> usize {
 }
 
 #[test]
-fn a_delayed_request_does_not_overtake_requests_that_wait_for_retransmission() {
+fn delayed_request_does_not_overtake_retransmissions() {
     let text = r#"name = "overtaken"
         duration = "0.9s"
         randomness = "none"
@@ -63,7 +63,7 @@ fn a_delayed_request_does_not_overtake_requests_that_wait_for_retransmission() {
 /// Returns a scenario in which two producers pipeline their requests over a slow link that also has random faults.
 fn unreliable_link(seed: u64) -> String {
     let mut state = seed;
-    let mut below = |bound: u64| {
+    let mut random_below = |bound: u64| {
         state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
         (state >> 33) % bound
     };
@@ -78,17 +78,17 @@ fn unreliable_link(seed: u64) -> String {
         "#
     .to_owned();
     for _ in 0..12 {
-        let (client, lasts) = (format!("p{}", 1 + below(2)), 10 + below(400));
-        let (from, to) = if below(2) == 0 { (client.as_str(), "b1") } else { ("b1", client.as_str()) };
+        let (client, lasts) = (format!("p{}", 1 + random_below(2)), 10 + random_below(400));
+        let (from, to) = if random_below(2) == 0 { (client.as_str(), "b1") } else { ("b1", client.as_str()) };
         let link = format!("from = \"{from}\", to = \"{to}\"");
-        let fault = match below(8) {
+        let fault = match random_below(8) {
             0 | 1 => format!("cut = [\"{from}\", \"{to}\"]\nheal-after = \"{lasts}ms\""),
             2 => format!("cut = [\"{from}\", \"{to}\"]\none-way = true\nheal-after = \"{lasts}ms\""),
             3 => format!("loss = {{ {link}, percent = 30 }}\nheal-after = \"{lasts}ms\""),
             4 => format!("power-off = \"b1\"\nrestart-after = \"{lasts}ms\""),
             _ => format!("delay = {{ {link}, by = \"1ms\", up-to = \"900ms\" }}\nheal-after = \"2s\""),
         };
-        text += &format!("[[faults]]\nat = \"{}ms\"\n{fault}\n", 300 + below(3_000));
+        text += &format!("[[faults]]\nat = \"{}ms\"\n{fault}\n", 300 + random_below(3_000));
     }
     text
 }
@@ -118,7 +118,7 @@ fn setup_timeouts(text: &str) -> Vec<Duration> {
 }
 
 #[test]
-fn a_successful_connection_resets_the_setup_timeout() {
+fn successful_connection_resets_setup_timeout() {
     let text = r#"name = "setup-timeout"
         duration = "105s"
         profile = "kafka"
@@ -139,7 +139,7 @@ fn a_successful_connection_resets_the_setup_timeout() {
 }
 
 #[test]
-fn a_restarted_client_starts_with_the_initial_setup_timeout() {
+fn restarted_client_starts_with_initial_setup_timeout() {
     let text = r#"name = "setup-timeout"
         duration = "50s"
         profile = "kafka"

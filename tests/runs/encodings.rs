@@ -3,17 +3,17 @@
 use std::io::{ErrorKind, Read};
 
 use tribunal::encoding::{decode, read_text, utf16};
-use tribunal::history::{History, JudgeOptions, ReadHistory, Validity, judge};
+use tribunal::history::{CheckerOptions, History, ParsedHistory, Validity, evaluate};
 
 /// Returns the text as UTF-8, as UTF-8 with a byte order mark, and as UTF-16 in both byte orders.
 fn encodings(text: &str) -> [Vec<u8>; 4] {
-    let marked = format!("\u{feff}{text}");
-    let units = |bytes: fn(u16) -> [u8; 2]| marked.encode_utf16().flat_map(bytes).collect();
-    [text.into(), marked.clone().into(), units(u16::to_le_bytes), units(u16::to_be_bytes)]
+    let with_bom = format!("\u{feff}{text}");
+    let units = |bytes: fn(u16) -> [u8; 2]| with_bom.encode_utf16().flat_map(bytes).collect();
+    [text.into(), with_bom.clone().into(), units(u16::to_le_bytes), units(u16::to_be_bytes)]
 }
 
 #[test]
-fn every_encoding_yields_the_same_text_however_it_is_read() {
+fn every_encoding_yields_same_text_however_it_is_read() {
     for text in ["", "a", "café 😀\r\nline 2"] {
         for bytes in encodings(text) {
             assert_eq!(read_text(&bytes[..], 100).expect("the text is valid"), text);
@@ -47,13 +47,13 @@ const SKIPPED: &str = "\
 ";
 
 fn validity(bytes: &[u8]) -> Validity {
-    let ReadHistory { history, error } = History::read(bytes);
+    let ParsedHistory { history, error } = History::read(bytes);
     assert!(error.is_none(), "{error:?}");
-    judge(&history, JudgeOptions::default()).validity
+    evaluate(&history, CheckerOptions::default()).validity
 }
 
 #[test]
-fn a_history_has_the_same_verdict_in_every_encoding() {
+fn history_has_same_verdict_in_every_encoding() {
     for line_end in [" \r\n", "\r"] {
         for bytes in encodings(&format!("; a comment\n\n{SKIPPED}").replace('\n', line_end)) {
             assert_eq!(validity(&bytes), Validity::Invalid);
@@ -62,19 +62,19 @@ fn a_history_has_the_same_verdict_in_every_encoding() {
 }
 
 #[test]
-fn the_order_of_the_keys_in_an_annotation_does_not_matter() {
+fn order_of_keys_in_annotation_does_not_matter() {
     for keys in [":f :tribunal/removed, :value {0 [[0 1]]}", ":value {0 [[0 1]]}, :f :tribunal/removed"] {
         assert_eq!(validity(format!("{{{keys}, :process :nemesis, :type :info}}\n{SKIPPED}").as_bytes()), Validity::Valid);
     }
 }
 
 #[test]
-fn an_ok_operation_must_list_every_record_that_it_sent() {
-    let one = "[[:send 0 1]]";
+fn ok_operation_must_list_every_record_that_it_sent() {
+    let single_send = "[[:send 0 1]]";
     for (function, invoked, completed) in [
-        ("send", one, ""),
-        ("send", one, ":value nil"),
-        ("send", one, ":value []"),
+        ("send", single_send, ""),
+        ("send", single_send, ":value nil"),
+        ("send", single_send, ":value []"),
         ("send", "nil", ""),
         ("txn", "[[:send 0 1] [:send 0 2]]", ":value [[:send 0 [0 1]]]"),
     ] {

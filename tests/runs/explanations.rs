@@ -3,22 +3,22 @@ use tribunal::check::Status;
 use tribunal::check::loss::Explanation;
 use tribunal::scenario::{Scenario, embedded};
 use tribunal::trial::Trial;
-use tribunal_tests::valid;
+use tribunal_tests::parse_valid;
 
 fn read(body: &str) -> Scenario {
-    valid(&format!("name = \"loss\"\nedition = 2\nprofile = \"kafka\"\nduration = \"130s\"\n{body}"))
+    parse_valid(&format!("name = \"loss\"\nedition = 2\nprofile = \"kafka\"\nduration = \"130s\"\n{body}"))
 }
 
 /// Returns the explanation of a violated check and the client summary.
 fn explain(scenario: &Scenario, check: &str) -> (Explanation, String) {
-    let outcome = Trial::of(scenario).with_client_summary().run(scenario.seed);
+    let outcome = Trial::new(scenario).with_client_summary().run(scenario.seed);
     let check = outcome.check(check).expect("the check exists");
     assert_eq!(check.status, Status::Violated, "{check:?}");
     (outcome.verdict_with_command(check, None), outcome.account.as_ref().expect("the summary was kept").to_string())
 }
 
 #[test]
-fn a_record_is_lost_when_the_last_disk_that_holds_it_is_lost() {
+fn record_is_lost_when_last_disk_that_holds_it_is_lost() {
     for (replicas, faults, loss) in [
         (1, r#"{ at = "10s", replace-disk = "b1" }"#, "b1 lost its disk at 10.000s"),
         (1, r#"{ at = "10s", replace-disk = "b1", restart-after = "20s" }"#, "b1 lost its disk at 10.000s"),
@@ -39,7 +39,7 @@ fn a_record_is_lost_when_the_last_disk_that_holds_it_is_lost() {
 }
 
 #[test]
-fn a_loss_on_a_deposed_leader_is_dated_by_the_election() {
+fn loss_on_deposed_leader_has_time_of_election() {
     let scenario = read(
         r#"cluster = { brokers = 2 }
         topics = [{ name = "orders", assignment = [[1, 2]] }]
@@ -55,7 +55,7 @@ fn a_loss_on_a_deposed_leader_is_dated_by_the_election() {
 }
 
 #[test]
-fn an_unreachable_min_isr_is_fixed_with_a_kafka_setting() {
+fn unreachable_min_isr_is_fixed_with_kafka_setting() {
     let scenario = read(
         r#"cluster = { brokers = 3, kafka = "3.6" }
         topics = [{ name = "orders", replication-factor = 3, config = { "min.insync.replicas" = 4 } }]
@@ -66,7 +66,7 @@ fn an_unreachable_min_isr_is_fixed_with_a_kafka_setting() {
 }
 
 #[test]
-fn a_fix_that_is_a_variant_names_the_release_and_replaces_the_old_value_in_the_command() {
+fn variant_fix_names_release_and_replaces_old_value() {
     let (name, text) = embedded("r10-last-replica-standing").expect("the exhibit is built in");
     let scenario = Scenario::read(text, name).and_then(|it| it.with_settings(&[("elr".to_owned(), "off".to_owned())]));
     let (verdict, _) = explain(&scenario.expect("the exhibit is valid"), "any-ack-durable");

@@ -1,12 +1,12 @@
 //! Tests situations that look like violations but are not, and a leaderless partition that must not look like a recovery.
-use tribunal::check::{KafkaFault, Status};
+use tribunal::check::{KnownKafkaBug, Status};
 use tribunal::event::{Fact, LogFact};
 use tribunal::scenario::Scenario;
 use tribunal::trial::{Outcome, Trial};
 
 fn run(body: &str) -> Outcome {
     let text = format!("name = \"alarm\"\nedition = 2\nrandomness = \"none\"\n{body}");
-    Trial::of(&Scenario::read(&text, "alarm.toml").unwrap_or_else(|error| panic!("{error}"))).run(1)
+    Trial::new(&Scenario::read(&text, "alarm.toml").unwrap_or_else(|error| panic!("{error}"))).run(1)
 }
 
 fn status(outcome: &Outcome, check: &str) -> Status {
@@ -20,7 +20,7 @@ fn assert_nothing_is_violated(outcome: &Outcome) {
 
 /// The group is downgraded when new1 stops and upgraded when new1 returns. The classic generation in between moves orders-1.
 #[test]
-fn a_commit_after_a_downgrade_and_an_upgrade_is_not_stale() {
+fn commit_after_downgrade_and_upgrade_is_not_stale() {
     let outcome = run(r#"duration = "2.4s"
         cluster = { brokers = 3 }
         topics = [{ name = "orders", partitions = 2 }]
@@ -37,7 +37,7 @@ fn a_commit_after_a_downgrade_and_an_upgrade_is_not_stale() {
 /// The first power failure makes b2 recreate its metadata directory, whose entry it never syncs. The second power failure removes
 /// that directory after a short read has marked the log as corrupted.
 #[test]
-fn a_corrupted_log_that_was_never_synced_may_vanish_in_a_power_failure() {
+fn corrupted_log_that_was_never_synced_may_vanish_in_power_failure() {
     let outcome = run(r#"duration = "8s"
         cluster = { brokers = 2, config = { "metadata.log.max.record.bytes.between.snapshots" = 500 } }
         faults = [
@@ -53,7 +53,7 @@ fn a_corrupted_log_that_was_never_synced_may_vanish_in_a_power_failure() {
 
 /// The third record of the first incarnation is delayed, and is stored between the two records of the second incarnation.
 #[test]
-fn order_is_not_compared_across_incarnations_of_a_producer() {
+fn order_is_not_compared_across_incarnations_of_producer() {
     for idempotence in [true, false] {
         let outcome = run(&format!(
             r#"duration = "20s"
@@ -96,7 +96,7 @@ const LEADERLESS: &str = r#"profile = "kafka"
 "#;
 
 #[test]
-fn a_share_group_that_stalls_at_a_partition_without_a_leader_names_the_known_bug() {
+fn share_group_stall_without_leader_is_known_bug() {
     let outcome = run(&format!(
         r#"duration = "400s"
         {LEADERLESS}
@@ -109,27 +109,27 @@ fn a_share_group_that_stalls_at_a_partition_without_a_leader_names_the_known_bug
         group-config = {{ "share.auto.offset.reset" = "earliest" }}"#
     ));
     let check = outcome.check("share-completes").expect("the check exists");
-    assert_eq!((check.status, check.known), (Status::NotPromised, Some(KafkaFault::NoEligibleLeader)));
+    assert_eq!((check.status, check.known), (Status::NotPromised, Some(KnownKafkaBug::NoEligibleLeader)));
 }
 
 #[test]
-fn a_partition_without_a_leader_does_not_converge_while_its_replicas_are_up() {
+fn leaderless_partition_with_live_replicas_fails_check() {
     // The shorter run ends before a quiet period has passed.
     for duration in ["400s", "60s"] {
-        let excused = run(&format!("duration = \"{duration}\"\n{LEADERLESS}"));
-        let check = excused.check("converges").expect("the check exists");
-        assert_eq!((check.status, check.known), (Status::NotPromised, Some(KafkaFault::NoEligibleLeader)));
-        let demanded = run(&format!("duration = \"{duration}\"\n{LEADERLESS}expect = {{ holds = [\"converges\"] }}"));
-        assert_eq!((status(&demanded, "converges"), demanded.met), (Status::Violated, Some(false)));
+        let tolerated = run(&format!("duration = \"{duration}\"\n{LEADERLESS}"));
+        let check = tolerated.check("converges").expect("the check exists");
+        assert_eq!((check.status, check.known), (Status::NotPromised, Some(KnownKafkaBug::NoEligibleLeader)));
+        let required = run(&format!("duration = \"{duration}\"\n{LEADERLESS}expect = {{ holds = [\"converges\"] }}"));
+        assert_eq!((status(&required, "converges"), required.met), (Status::Violated, Some(false)));
     }
 }
 
 #[test]
-fn a_leaderless_partition_does_not_hide_a_group_that_never_converges() {
+fn leaderless_partition_does_not_hide_group_that_never_converges() {
     let (_, stuck) = tribunal::scenario::embedded("c9-stuck-group").expect("the exhibit is built in");
-    let more = "[[topics]]\nname = \"offline\"\nassignment = [[1]]\n[[faults]]\nat = \"0.8s\"\ncrash = \"b1\"\n";
-    let scenario = Scenario::read(&format!("{stuck}\n{more}"), "stuck.toml").unwrap_or_else(|error| panic!("{error}"));
-    let outcome = Trial::of(&scenario).run(scenario.seed);
+    let extra = "[[topics]]\nname = \"offline\"\nassignment = [[1]]\n[[faults]]\nat = \"0.8s\"\ncrash = \"b1\"\n";
+    let scenario = Scenario::read(&format!("{stuck}\n{extra}"), "stuck.toml").unwrap_or_else(|error| panic!("{error}"));
+    let outcome = Trial::new(&scenario).run(scenario.seed);
     let check = outcome.check("converges").expect("the check exists");
     assert!(check.status == Status::Violated && check.detail.contains("group"), "{check:?}");
 }

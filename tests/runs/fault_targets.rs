@@ -2,7 +2,7 @@
 use tribunal::context::Message;
 use tribunal::event::{Fact, FaultFact};
 use tribunal::ids::{BrokerId, CorrelationId, ProcessId};
-use tribunal::live::{ClusterText, Live};
+use tribunal::live::{ClusterDefinition, Live};
 use tribunal::protocol::MetadataRequest;
 use tribunal::scenario::{Scenario, ScenarioError};
 use tribunal::time::{Duration, Instant, Timestamp};
@@ -16,12 +16,12 @@ fn read(body: &str) -> Scenario {
 }
 
 fn serve(body: &str) -> Result<Live, ScenarioError> {
-    let (cluster, _) = ClusterText::served(Some(&read(body)), Timestamp(Timestamp::RUN_START.0 + 1_000))?;
+    let (cluster, _) = ClusterDefinition::served(Some(&read(body)), Timestamp(Timestamp::RUN_START.0 + 1_000))?;
     Live::start_cluster(1, cluster)
 }
 
 /// Returns whether b1 responds within half a second to a request that the named application sends at 3 s.
-fn is_answered(mut live: Live, name: &str) -> bool {
+fn gets_response(mut live: Live, name: &str) -> bool {
     live.wait(Duration(3_000_000 - live.now().0));
     let mut world = live.world().clone();
     let client = (1..9).map(ProcessId::Client).find(|client| live.name_of(*client) == name).expect("the application has a process");
@@ -35,7 +35,7 @@ fn is_answered(mut live: Live, name: &str) -> bool {
 }
 
 #[test]
-fn a_link_fault_affects_the_application_that_replaces_a_declared_client() {
+fn link_fault_affects_application_that_replaces_declared_client() {
     for (clients, target, application) in [
         (r#"producers = [{ id = "shop", topic = "orders" }]"#, "shop", "shop"),
         (r#"consumers = [{ id = "shop", group = "g", topics = ["orders"] }]"#, "shop", "shop"),
@@ -49,15 +49,15 @@ fn a_link_fault_affects_the_application_that_replaces_a_declared_client() {
             format!(r#"delay = {{ from = "b1", to = ["{target}"], by = "2s" }}"#),
         ] {
             let from = |at: &str| serve(&format!("{clients}\nfaults = [{{ at = \"{at}\", {fault}, heal-after = \"5s\" }}]"));
-            assert!(!is_answered(from("2s").expect("the cluster starts"), application), "{clients}, {fault}");
-            assert!(is_answered(from("9s").expect("the cluster starts"), application), "{clients}, {fault}");
+            assert!(!gets_response(from("2s").expect("the cluster starts"), application), "{clients}, {fault}");
+            assert!(gets_response(from("9s").expect("the cluster starts"), application), "{clients}, {fault}");
         }
     }
 }
 
 #[test]
-fn every_other_fault_on_an_application_is_accepted_or_rejected_with_the_name_of_the_file() {
-    let with = |fault: &str| {
+fn application_faults_are_accepted_or_name_the_file() {
+    let with_fault = |fault: &str| {
         serve(&format!("consumers = [{{ id = \"shop\", group = \"g\", topics = [\"orders\"] }}]\nfaults = [{{ {fault} }}]"))
     };
     for fault in [
@@ -66,7 +66,7 @@ fn every_other_fault_on_an_application_is_accepted_or_rejected_with_the_name_of_
         r#"at = "2s", duplicate = { from = "shop", to = "b1", percent = 50 }, heal-after = "1s""#,
         r#"at = "2s", response = "Fetch=drop,client=shop""#,
     ] {
-        assert_eq!(with(fault).expect("the cluster starts").is_named_up("shop"), Some(true), "{fault}");
+        assert_eq!(with_fault(fault).expect("the cluster starts").is_named_up("shop"), Some(true), "{fault}");
     }
     for fault in [
         r#"at = "2s", shutdown = "shop""#,
@@ -75,13 +75,13 @@ fn every_other_fault_on_an_application_is_accepted_or_rejected_with_the_name_of_
         r#"at = "2s", clock-drift = { process = "shop", ppm = 100 }, heal-after = "1s""#,
         r#"after = "shop poll 2", crash = "b1""#,
     ] {
-        let error = with(fault).expect_err("the fault cannot work").to_string();
+        let error = with_fault(fault).expect_err("the fault cannot work").to_string();
         assert!(error.starts_with("targets.toml: the fault on line 7") && error.contains("external application"), "{error}");
     }
 }
 
 #[test]
-fn a_served_cluster_accepts_the_roles_of_the_internal_topics() {
+fn served_cluster_accepts_roles_of_internal_topics() {
     for role in ["leader(__transaction_state-3)", "leader(__consumer_offsets-3)", "transaction-coordinator(job-0)"] {
         let faults = format!(
             r#"faults = [{{ at = "5s", crash = "{role}" }}, {{ at = "5s", cut = ["shop", "{role}"], heal-after = "1s" }}]"#
@@ -91,13 +91,13 @@ fn a_served_cluster_accepts_the_roles_of_the_internal_topics() {
 }
 
 #[test]
-fn a_fault_hits_the_coordinator_of_a_transactional_id_and_misses_an_unused_id() {
+fn fault_targets_coordinator_of_used_transactional_id() {
     for id in ["job-0", "job-1", "job-2"] {
         let scenario = read(&format!(
             r#"producers = [{{ id = "shop", topic = "orders", config = {{ "transactional.id" = "{id}" }}, load = {{ until = "2s", rate = 5 }} }}]
             faults = [{{ at = "3s", crash = "transaction-coordinator(typo)" }}, {{ at = "4s", crash = "transaction-coordinator({id})" }}]"#
         ));
-        let outcome = Trial::of(&scenario).run(1);
+        let outcome = Trial::new(&scenario).run(1);
         let coordinator =
             outcome.events().iter().find(|event| event.fact.name() == "TransactionChanged").map(|event| event.process);
         let targets = outcome.events().iter().filter_map(|event| match event.fact {

@@ -2,7 +2,7 @@
 
 use tribunal::check::group_failure::GroupFailure;
 use tribunal::event::{ApiKey, Event, Fact, GroupFact, NetworkFact, WorldFact};
-use tribunal::trace::cause::why;
+use tribunal::trace::cause::causal_chain;
 use tribunal::{Outcome, ProcessId, Scenario, Step, run};
 
 /// A shrunk scenario that ends about a second after its violation. The group is converted to the classic protocol while its
@@ -36,7 +36,7 @@ fn run_embedded(name: &str) -> Outcome {
 }
 
 fn failure(outcome: &Outcome, check: &str) -> Option<GroupFailure> {
-    GroupFailure::of(outcome.events(), outcome.check(check).expect("the check exists"))
+    GroupFailure::from_events(outcome.events(), outcome.check(check).expect("the check exists"))
 }
 
 fn events<'a>(outcome: &'a Outcome, steps: &'a [Step]) -> impl Iterator<Item = &'a Event> {
@@ -49,7 +49,7 @@ fn is_replica_fetch(event: &Event) -> bool {
 }
 
 #[test]
-fn a_stuck_group_is_explained_by_its_load_its_conversion_and_its_joins() {
+fn stuck_group_is_explained_by_its_load_its_conversion_and_its_joins() {
     let outcome = run(&Scenario::read(LOST_CONVERSION, "test.toml").expect("the scenario is valid"), 1);
     let GroupFailure { group, causes, history, .. } = failure(&outcome, "converges").expect("the group does not converge");
     assert_eq!((group.as_str(), causes), ("g", Vec::new()));
@@ -63,13 +63,13 @@ fn a_stuck_group_is_explained_by_its_load_its_conversion_and_its_joins() {
     assert_eq!(milestones.collect::<Vec<_>>(), ["load", "conversion", "leave", "join", "join"]);
 
     let load = events(&outcome, &history).find(|event| matches!(event.fact, Fact::Group(GroupFact::GroupLoaded { .. })));
-    let chain = why(outcome.events(), load.expect("the group was loaded").step);
+    let chain = causal_chain(outcome.events(), load.expect("the group was loaded").step);
     let election = events(&outcome, &chain).nth(3).map(|event| &event.fact);
     assert!(matches!(election, Some(Fact::Controller(tribunal::event::ControllerFact::LeaderElected { .. }))), "{election:?}");
 }
 
 #[test]
-fn no_kind_of_group_failure_leads_through_replica_fetches() {
+fn group_failure_causes_omit_replica_fetches() {
     for (name, check) in [
         ("c4-zombie-commit", "no-stale-commit"),
         ("c11-coordinator-forgot", "fetched-offset"),
@@ -91,7 +91,7 @@ fn no_kind_of_group_failure_leads_through_replica_fetches() {
 }
 
 #[test]
-fn a_stale_commit_leads_to_its_request_and_to_the_pause_of_its_consumer() {
+fn stale_commit_leads_to_its_request_and_to_pause_of_its_consumer() {
     let outcome = run_embedded("c4-zombie-commit");
     let GroupFailure { causes, history, .. } = failure(&outcome, "no-stale-commit").expect("the commit is stale");
     let is_request = |event: &Event| matches!(&event.fact, Fact::Network(NetworkFact::MessageSent { message, .. }) if message.api == ApiKey::OffsetCommit);
@@ -100,6 +100,6 @@ fn a_stale_commit_leads_to_its_request_and_to_the_pause_of_its_consumer() {
 }
 
 #[test]
-fn a_failure_of_replicas_is_not_attributed_to_a_group() {
+fn failure_of_replicas_is_not_attributed_to_group() {
     assert_eq!(failure(&run_embedded("r2-divergent-logs"), "converges"), None);
 }

@@ -2,9 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use tribunal::choice::Luck;
+use tribunal::choice::Randomness;
 use tribunal::guide::Guide;
-use tribunal::scenario::{LESSONS, Layer, Scenario, stories};
+use tribunal::scenario::{LESSONS, Layer, Scenario, builtin_scenarios};
 
 /// The seeds to try in addition to the scenario's own seed.
 const SEEDS: [u64; 2] = [101, 102];
@@ -13,88 +13,83 @@ const SEEDS: [u64; 2] = [101, 102];
 /// alternative configurations, and the settings that the lesson's guide suggests.
 fn runs(scenario: &Scenario) -> Vec<(Scenario, u64)> {
     let rules = scenario.rules.iter().map(|rule| &rule.set);
-    let proposed = scenario.guide.iter().filter_map(|moment| Some(&moment.question.as_ref()?.settings_to_try));
+    let proposed = scenario.guide.iter().filter_map(|guide_step| Some(&guide_step.question.as_ref()?.settings_to_try));
     let mut settings: Vec<&Vec<(String, String)>> = rules.chain(proposed).filter(|settings| !settings.is_empty()).collect();
     settings.dedup();
     let changed = settings.into_iter().map(|settings| {
-        let changed = scenario.with_settings(settings).unwrap_or_else(|mistake| panic!("{mistake}"));
+        let changed = scenario.with_settings(settings).unwrap_or_else(|error| panic!("{error}"));
         (changed, scenario.seed)
     });
     // Without randomness, the seed only affects the generated record keys.
-    let seeds = SEEDS.into_iter().take(if scenario.luck == Luck::None { 1 } else { SEEDS.len() });
+    let seeds = SEEDS.into_iter().take(if scenario.luck == Randomness::None { 1 } else { SEEDS.len() });
     let seeds = [scenario.seed].into_iter().chain(seeds);
     seeds.map(|seed| (scenario.clone(), seed)).chain(changed).collect()
 }
 
 fn guide(scenario: &Scenario, seed: u64) -> Guide {
     let outcome = tribunal::run(scenario, seed);
-    Guide::of(scenario, outcome.events(), &outcome.checks)
+    Guide::from_run(scenario, outcome.events(), &outcome.checks)
 }
 
 /// Returns a description of each problem found in a lesson's questions.
-fn mistakes(scenario: &Scenario) -> Vec<String> {
-    let asked = scenario.guide.iter().filter(|moment| moment.question.is_some()).count();
+fn find_problems(scenario: &Scenario) -> Vec<String> {
+    let question_steps = scenario.guide.iter().filter(|guide_step| guide_step.question.is_some()).count();
     let mut answers: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
-    let mut mistakes = Vec::new();
+    let mut problems = Vec::new();
     for (scenario, seed) in runs(scenario) {
         let guide = guide(&scenario, seed);
         let run = format!("seed {seed}, {:?}", scenario.settings);
-        mistakes.extend(scenario.notes.iter().chain(&guide.notes).map(|note| format!("{run}: {note}")));
+        problems.extend(scenario.notes.iter().chain(&guide.notes).map(|note| format!("{run}: {note}")));
         for question in guide.questions() {
             assert!(question.choices.contains(&question.answer.right), "{run}: {question:?}");
             answers.entry(question.text.clone()).or_default().insert(question.answer.right.clone());
         }
     }
-    if answers.len() != asked {
-        mistakes.push(format!("{asked} questions are asked, and {} are different", answers.len()));
+    if answers.len() != question_steps {
+        problems.push(format!("{question_steps} questions are asked, and {} are different", answers.len()));
     }
     let constant = answers.iter().filter(|(_, answers)| answers.len() == 1);
-    mistakes.extend(constant.map(|(text, answers)| format!("always {answers:?}: {text}")));
-    mistakes
+    problems.extend(constant.map(|(text, answers)| format!("always {answers:?}: {text}")));
+    problems
 }
 
 #[test]
-fn every_question_can_be_computed_and_has_more_than_one_answer() {
-    let mut wrong = Vec::new();
-    for (name, text) in stories() {
+fn every_question_can_be_computed_and_has_more_than_one_response() {
+    let mut problems = Vec::new();
+    for (name, text) in builtin_scenarios() {
         let scenario = Scenario::read(text, name).expect("embedded scenarios are well formed");
         if !scenario.guide.is_empty() {
-            wrong.extend(mistakes(&scenario).into_iter().map(|mistake| format!("{name}: {mistake}")));
+            problems.extend(find_problems(&scenario).into_iter().map(|error| format!("{name}: {error}")));
         }
     }
-    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+    assert!(problems.is_empty(), "{}", problems.join("\n"));
 }
 
 #[test]
-fn a_constant_question_and_one_without_its_moment_are_found() {
+fn detects_constant_and_unreachable_questions() {
     let head = "name = \"calm\"\nduration = \"3s\"\n[cluster]\nbrokers = 3\n[[topics]]\nname = \"orders\"\nreplication-factor = 3\n\
                 [[producers]]\nid = \"p1\"\ntopic = \"orders\"\nsend = [{ at = \"1s\", value = \"1\" }]\n";
-    let with = |guide: &str| {
+    let with_guide = |guide: &str| {
         let scenario = Scenario::read(&format!("{head}[[guide]]\ntext = \"A record.\"\n{guide}"), "calm.toml");
-        mistakes(&scenario.unwrap_or_else(|mistake| panic!("{mistake}")))
+        find_problems(&scenario.unwrap_or_else(|error| panic!("{error}")))
     };
     let sent = "at = \"0.5s\"\nask = \"records acknowledged to p1\"\n";
-    assert_eq!(with(sent), ["always {\"1\"}: How many records from p1 have been acknowledged at the end of the run?"]);
-    assert_eq!(with(&format!("{sent}by = \"2s\"\ntry = {{ \"producer.p1.max.request.size\" = 1 }}\n")), [""; 0]);
-    let missing = with("after = \"p1 ack 2\"\nask = \"leader of orders-0\"\n");
+    assert_eq!(with_guide(sent), ["always {\"1\"}: How many records from p1 have been acknowledged at the end of the run?"]);
+    assert_eq!(with_guide(&format!("{sent}by = \"2s\"\ntry = {{ \"producer.p1.max.request.size\" = 1 }}\n")), [""; 0]);
+    let missing = with_guide("after = \"p1 ack 2\"\nask = \"leader of orders-0\"\n");
     assert!(
-        missing
-            .iter()
-            .any(|mistake| mistake.ends_with("line 12: this guide stop waits for an event that does not occur in this run")),
+        missing.iter().any(|error| error.ends_with("line 12: this guide stop waits for an event that does not occur in this run")),
         "{missing:?}"
     );
-    let late = with("after = \"p1 ack 1\"\nask = \"leader of orders-0\"\nby = \"0.5s\"\n");
-    assert!(
-        late.iter().any(|mistake| mistake.contains("the guide stop is reached after the time given in its question")),
-        "{late:?}"
-    );
+    let late = with_guide("after = \"p1 ack 1\"\nask = \"leader of orders-0\"\nby = \"0.5s\"\n");
+    assert!(late.iter().any(|error| error.contains("the guide stop is reached after the time given in its question")), "{late:?}");
 }
 
 #[test]
 fn every_lesson_asks_at_least_two_questions() {
     for (name, text) in LESSONS {
         let scenario = Scenario::read(text, name).expect("embedded scenarios are well formed");
-        let questions = scenario.guide.iter().filter(|moment| moment.question.is_some()).count();
+        let questions = scenario.guide.iter().filter(|guide_step| guide_step.question.is_some()).count();
         assert!(questions >= 2, "{name} asks {questions}");
     }
 }
@@ -138,7 +133,7 @@ do = "create-topic late"
 "#;
 
 #[test]
-fn each_measure_has_the_value_of_the_run() {
+fn each_measure_matches_run() {
     let cases = [
         ("leader of orders-0", "2.9s", "b1"),
         ("leader of orders-0", "4.9s", "b2"),
@@ -168,39 +163,40 @@ fn each_measure_has_the_value_of_the_run() {
         ("active controller", "8s", "k1"),
         ("violation of any-ack-durable", "8s", "no"),
     ];
-    let moment =
-        |(ask, by, _): &(&str, &str, &str)| format!("[[guide]]\nat = \"0.9s\"\ntext = \"x\"\nask = \"{ask}\"\nby = \"{by}\"\n");
-    let text: String = cases.iter().map(moment).collect();
-    let scenario = Scenario::read(&format!("{MEASURED}{text}"), "measured.toml").unwrap_or_else(|mistake| panic!("{mistake}"));
+    let guide_step = |(measure, by, _): &(&str, &str, &str)| {
+        format!("[[guide]]\nat = \"0.9s\"\ntext = \"x\"\nask = \"{measure}\"\nby = \"{by}\"\n")
+    };
+    let text: String = cases.iter().map(guide_step).collect();
+    let scenario = Scenario::read(&format!("{MEASURED}{text}"), "measured.toml").unwrap_or_else(|error| panic!("{error}"));
     let guide = guide(&scenario, 1);
     let answers: Vec<(&str, &str)> =
         guide.questions().map(|question| (question.text.as_str(), question.answer.right.as_str())).collect();
     assert_eq!(answers.len(), cases.len(), "{:?}", guide.notes);
-    for ((ask, by, wanted), (text, right)) in cases.iter().zip(&answers) {
-        assert_eq!(wanted, right, "{ask} at {by}: {text}");
+    for ((measure, by, expected), (text, right)) in cases.iter().zip(&answers) {
+        assert_eq!(expected, right, "{measure} at {by}: {text}");
     }
 }
 
 #[test]
-fn an_answer_is_a_letter_a_choice_or_a_number_and_names_the_steps_that_decide_it() {
-    let asked = "[[guide]]\nat = \"2s\"\ntext = \"x\"\nask = \"leader of orders-0\"\nby = \"4.9s\"\n\
+fn accepts_letter_choice_or_number_and_cites_steps() {
+    let guide_toml = "[[guide]]\nat = \"2s\"\ntext = \"x\"\nask = \"leader of orders-0\"\nby = \"4.9s\"\n\
                  [[guide]]\nat = \"2s\"\ntext = \"x\"\nask = \"log end of orders-0\"\n";
-    let scenario = Scenario::read(&format!("{MEASURED}{asked}"), "measured.toml").unwrap_or_else(|mistake| panic!("{mistake}"));
+    let scenario = Scenario::read(&format!("{MEASURED}{guide_toml}"), "measured.toml").unwrap_or_else(|error| panic!("{error}"));
     let outcome = tribunal::run(&scenario, 1);
-    let guide = Guide::of(&scenario, outcome.events(), &outcome.checks);
+    let guide = Guide::from_run(&scenario, outcome.events(), &outcome.checks);
     let questions: Vec<_> = guide.questions().collect();
     let [leader, end] = questions.as_slice() else { panic!("{guide:?}") };
     assert_eq!(leader.choices, ["b1", "b2", "b3", "no broker"]);
-    let judged = |reply: &str| leader.judge(reply).map(|reply| (reply.chosen, reply.is_right));
+    let evaluate = |reply: &str| leader.grade(reply).map(|reply| (reply.chosen, reply.is_right));
     for right in ["b", " B) ", "b2", "B2"] {
-        assert_eq!(judged(right), Some(("b2".to_owned(), true)), "{right}");
+        assert_eq!(evaluate(right), Some(("b2".to_owned(), true)), "{right}");
     }
-    assert_eq!(judged("no broker"), Some(("no broker".to_owned(), false)));
-    for wrong in ["", "e", "b9", "2", "leader"] {
-        assert_eq!(judged(wrong), None, "{wrong}");
+    assert_eq!(evaluate("no broker"), Some(("no broker".to_owned(), false)));
+    for invalid in ["", "e", "b9", "2", "leader"] {
+        assert_eq!(evaluate(invalid), None, "{invalid}");
     }
-    assert!(end.judge("3").is_some_and(|reply| reply.is_right));
-    assert!(end.judge("4711").is_some_and(|reply| !reply.is_right));
+    assert!(end.grade("3").is_some_and(|reply| reply.is_right));
+    assert!(end.grade("4711").is_some_and(|reply| !reply.is_right));
     let facts: Vec<&str> = leader
         .answer
         .because
@@ -212,37 +208,37 @@ fn an_answer_is_a_letter_a_choice_or_a_number_and_names_the_steps_that_decide_it
 }
 
 #[test]
-fn a_guide_changes_no_run_and_a_trace_of_an_embedded_scenario_finds_it() {
-    let with = Scenario::embedded("06-lost-ack").expect("it is embedded").expect("it is well formed");
-    let (text, _) = with.text.split_once("[[guide]]").expect("it has a guide");
-    let without = Scenario::read(text, "lost-ack.toml").expect("it is a scenario without it");
-    let (one, other) = (tribunal::run(&with, 3), tribunal::run(&without, 3));
-    assert_eq!(one.hash, other.hash);
-    let run = one.trace.as_ref().and_then(|trace| trace.run()).expect("a trace begins with its run");
+fn guide_does_not_affect_run_and_is_found_from_trace() {
+    let with_guide = Scenario::embedded("06-lost-ack").expect("it is embedded").expect("it is well formed");
+    let (text, _) = with_guide.text.split_once("[[guide]]").expect("it has a guide");
+    let without_guide = Scenario::read(text, "lost-ack.toml").expect("it is a scenario without it");
+    let (first, second) = (tribunal::run(&with_guide, 3), tribunal::run(&without_guide, 3));
+    assert_eq!(first.hash, second.hash);
+    let run = first.trace.as_ref().and_then(|trace| trace.run()).expect("a trace begins with its run");
     assert!(!run.text.contains("guide"), "{}", run.text);
-    assert_eq!(Scenario::of_run(run).map(|scenario| scenario.guide), Ok(with.guide));
+    assert_eq!(Scenario::from_run(run).map(|scenario| scenario.guide), Ok(with_guide.guide));
 }
 
 #[test]
-fn a_moment_that_does_not_fit_other_settings_is_left_out_and_named() {
+fn skips_and_reports_inapplicable_guide_step() {
     let text = "name = \"few\"\nduration = \"2s\"\n[cluster]\nbrokers = 1\n[[topics]]\nname = \"orders\"\npartitions = 2\n\
                 [[guide]]\nat = \"1s\"\ntext = \"one\"\nask = \"leader of orders-1\"\n[[guide]]\nat = \"1s\"\ntext = \"two\"\n";
-    let scenario = Scenario::read(text, "few.toml").unwrap_or_else(|mistake| panic!("{mistake}"));
+    let scenario = Scenario::read(text, "few.toml").unwrap_or_else(|error| panic!("{error}"));
     let fewer = scenario.with_settings(&[("topic.orders.partitions".to_owned(), "1".to_owned())]);
-    let fewer = fewer.unwrap_or_else(|mistake| panic!("{mistake}"));
-    assert_eq!(fewer.guide.iter().map(|moment| moment.text.as_str()).collect::<Vec<_>>(), ["two"]);
+    let fewer = fewer.unwrap_or_else(|error| panic!("{error}"));
+    assert_eq!(fewer.guide.iter().map(|guide_step| guide_step.text.as_str()).collect::<Vec<_>>(), ["two"]);
     assert_eq!(fewer.notes, ["line 11: skipped a guide stop: unknown partition `orders-1`"]);
 }
 
 #[test]
-fn a_guide_has_at_most_a_thousand_moments() {
+fn guide_has_at_most_1000_steps() {
     let text = format!("{MEASURED}{}", "[[guide]]\nat = \"1s\"\ntext = \"x\"\n".repeat(1_001));
-    let mistake = Scenario::read(&text, "long.toml").expect_err("it is too long").to_string();
-    assert!(mistake.contains("the guide has 1001 stops, but the limit is 1,000"), "{mistake}");
+    let error = Scenario::read(&text, "long.toml").expect_err("it is too long").to_string();
+    assert!(error.contains("the guide has 1001 stops, but the limit is 1,000"), "{error}");
 }
 
 #[test]
-fn the_questions_about_a_rebalance_distinguish_the_protocols() {
+fn questions_about_rebalance_distinguish_protocols() {
     let scenario = Scenario::embedded("10-rebalance").expect("it is embedded").expect("it is well formed");
     let guide = guide(&scenario, scenario.seed);
     let answers: Vec<&str> = guide.questions().map(|question| question.answer.right.as_str()).collect();
@@ -250,7 +246,7 @@ fn the_questions_about_a_rebalance_distinguish_the_protocols() {
 }
 
 #[test]
-fn a_lesson_selects_layers_and_partitions_without_changing_the_run() {
+fn lesson_selects_layers_and_partitions_without_changing_run() {
     let lesson = "[lesson]\ntitle = \"T\"\nlayers = [\"time\"]\npartitions = [\"orders\"]\nnext = \"Next.\"\n\
                   [[guide]]\nat = \"1s\"\ntext = \"One.\"\nlayers = [\"keys\"]\n[[guide]]\nat = \"2s\"\ntext = \"Two.\"\n";
     let read = |text: &str| Scenario::read(&format!("{MEASURED}{text}"), "measured.toml").unwrap_or_else(|error| panic!("{error}"));
@@ -264,7 +260,7 @@ fn a_lesson_selects_layers_and_partitions_without_changing_the_run() {
 }
 
 #[test]
-fn a_lesson_with_an_unknown_layer_or_partition_is_rejected() {
+fn lesson_with_unknown_layer_or_partition_is_rejected() {
     for (table, expected) in [
         ("[lesson]\nlayers = [\"replica\"]", "did you mean \"replicas\"?"),
         ("[lesson]\npartitions = [\"orders-9\"]", "orders-9"),

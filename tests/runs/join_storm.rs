@@ -16,37 +16,37 @@ fn storm(config: &str) -> (Vec<usize>, usize) {
     );
     let outcome = run_text(&text, 1);
     assert_ne!(outcome.met, Some(false), "{:?}", outcome.miscounts);
-    let (mut plan, mut plans, mut is_stable) = (Vec::new(), 0, false);
+    let (mut assignment_sizes, mut assignment_count, mut is_stable) = (Vec::new(), 0, false);
     for event in &outcome.trace.as_ref().expect("it was kept").events {
         match &event.fact {
             Fact::Group(GroupFact::AssignmentDecided { assignment, .. }) => {
-                plan = assignment.members.iter().map(|(_, share)| share.len()).collect();
-                plans += 1;
+                assignment_sizes = assignment.members.iter().map(|(_, assigned)| assigned.len()).collect();
+                assignment_count += 1;
             }
             Fact::Group(GroupFact::GroupStateChanged { state, .. }) => is_stable = *state == GroupState::Stable,
             _ => {}
         }
     }
     assert!(is_stable, "the group is at rest in the end");
-    (plan, plans)
+    (assignment_sizes, assignment_count)
 }
 
 #[test]
-fn a_join_storm_of_the_classic_protocol_converges() {
-    let (plan, plans) = storm("");
-    assert_eq!(plan, vec![PARTITIONS / MEMBERS; MEMBERS]);
-    assert!(plans <= 6, "{plans} plans for one storm");
+fn join_storm_of_classic_protocol_converges() {
+    let (assignment_sizes, assignment_count) = storm("");
+    assert_eq!(assignment_sizes, vec![PARTITIONS / MEMBERS; MEMBERS]);
+    assert!(assignment_count <= 6, "{assignment_count} plans for one storm");
 }
 
 #[test]
-fn a_cooperative_join_storm_converges() {
-    let (plan, plans) = storm("\"partition.assignment.strategy\" = \"cooperative-sticky\"");
-    assert_eq!(plan, vec![PARTITIONS / MEMBERS; MEMBERS]);
-    assert!(plans <= 8, "{plans} plans for one storm");
+fn cooperative_join_storm_converges() {
+    let (assignment_sizes, assignment_count) = storm("\"partition.assignment.strategy\" = \"cooperative-sticky\"");
+    assert_eq!(assignment_sizes, vec![PARTITIONS / MEMBERS; MEMBERS]);
+    assert!(assignment_count <= 8, "{assignment_count} plans for one storm");
 }
 
 #[test]
-fn a_join_storm_of_the_consumer_protocol_converges() {
-    let (plan, _) = storm("\"group.protocol\" = \"consumer\"");
-    assert_eq!(plan, vec![PARTITIONS / MEMBERS; MEMBERS]);
+fn join_storm_of_consumer_protocol_converges() {
+    let (assignment_sizes, _) = storm("\"group.protocol\" = \"consumer\"");
+    assert_eq!(assignment_sizes, vec![PARTITIONS / MEMBERS; MEMBERS]);
 }

@@ -10,12 +10,12 @@ fn run(duration: &str, body: &str) -> Outcome {
     run_text(&text, 1)
 }
 
-fn times(outcome: &Outcome, is_meant: impl Fn(&Fact) -> bool) -> Vec<Instant> {
-    outcome.events().iter().filter(|event| is_meant(&event.fact)).map(|event| event.at).collect()
+fn times(outcome: &Outcome, predicate: impl Fn(&Fact) -> bool) -> Vec<Instant> {
+    outcome.events().iter().filter(|event| predicate(&event.fact)).map(|event| event.at).collect()
 }
 
 #[test]
-fn the_partitions_of_a_large_scenario_have_leaders_from_the_start() {
+fn partitions_of_large_scenario_have_leaders_from_start() {
     let outcome = run(
         "2s",
         r#"profile = "kafka"
@@ -30,7 +30,7 @@ fn the_partitions_of_a_large_scenario_have_leaders_from_the_start() {
 }
 
 #[test]
-fn a_topic_that_is_created_during_the_run_takes_disk_time() {
+fn topic_that_is_created_during_run_takes_disk_time() {
     let outcome = run(
         "2s",
         r#"topics = [{ name = "t", partitions = 300, replication-factor = 3 }]
@@ -38,14 +38,14 @@ fn a_topic_that_is_created_during_the_run_takes_disk_time() {
     );
     let mut created = times(&outcome, |fact| matches!(fact, Fact::Log(LogFact::LogCreated { .. })));
     created.retain(|at| *at > Instant(1_000_000));
-    let took = created.first().zip(created.last()).map(|(first, last)| last.since(*first));
-    assert!(created.len() == 900 && took > Some(Duration::from_millis(100)), "{} logs in {took:?}", created.len());
+    let elapsed = created.first().zip(created.last()).map(|(first, last)| last.since(*first));
+    assert!(created.len() == 900 && elapsed > Some(Duration::from_millis(100)), "{} logs in {elapsed:?}", created.len());
 }
 
 /// The leader learns the times of idle fetches only when the partition changes (see `replica::idle`). Without those times, the
 /// follower would appear to have lagged since the start of the run, and would leave the ISR right after the append.
 #[test]
-fn a_follower_of_an_idle_partition_has_the_full_lag_time_after_an_append() {
+fn follower_of_idle_partition_has_full_lag_time_after_append() {
     let outcome = run(
         "15s",
         r#"topics = [{ name = "t", assignment = [[1, 2]] }]

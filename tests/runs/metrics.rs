@@ -19,25 +19,28 @@ fn run() -> Vec<tribunal::Event> {
 }
 
 /// Returns a metric's sum over all processes at the given second.
-fn at(samples: &[Sample], second: u64, metric: &str) -> u64 {
-    let of = samples.iter().filter(|sample| sample.at == Instant(second * 1_000_000) && sample.metric.ends_with(metric));
-    of.map(|sample| if let Value::Count(count) = sample.value { count } else { 0 }).sum()
+fn metric_at(samples: &[Sample], second: u64, metric: &str) -> u64 {
+    let matching = samples.iter().filter(|sample| sample.at == Instant(second * 1_000_000) && sample.metric.ends_with(metric));
+    matching.map(|sample| if let Value::Count(count) = sample.value { count } else { 0 }).sum()
 }
 
 #[test]
-fn a_crashed_follower_shows_on_the_dashboards() {
+fn crashed_follower_shows_on_dashboards() {
     let events = run();
     let samples = sample(&events, Duration::from_secs(1));
     // The count includes the four partitions of the offsets topic.
-    let under_replicated = |second| at(&samples, second, "name=UnderReplicatedPartitions");
+    let under_replicated = |second| metric_at(&samples, second, "name=UnderReplicatedPartitions");
     assert_eq!((under_replicated(3), under_replicated(7), under_replicated(11)), (0, 5, 0));
-    let under_min_isr = |second| at(&samples, second, "name=UnderMinIsrPartitionCount");
+    let under_min_isr = |second| metric_at(&samples, second, "name=UnderMinIsrPartitionCount");
     assert_eq!((under_min_isr(3), under_min_isr(7), under_min_isr(11)), (0, 1, 0));
     // The controller fences the crashed broker before any leader notices the lag, so no leader requests an ISR shrink.
-    assert_eq!((at(&samples, 11, "name=IsrShrinksPerSec"), at(&samples, 11, "name=IsrExpandsPerSec")), (0, 5));
-    assert_eq!((at(&samples, 3, "name=ActiveBrokerCount"), at(&samples, 7, "name=FencedBrokerCount")), (3, 1));
-    assert_eq!(at(&samples, 7, "name=OfflinePartitionsCount"), 0);
-    assert!(at(&samples, 11, "name=RequestsPerSec,request=Produce") > at(&samples, 3, "name=RequestsPerSec,request=Produce"));
+    assert_eq!((metric_at(&samples, 11, "name=IsrShrinksPerSec"), metric_at(&samples, 11, "name=IsrExpandsPerSec")), (0, 5));
+    assert_eq!((metric_at(&samples, 3, "name=ActiveBrokerCount"), metric_at(&samples, 7, "name=FencedBrokerCount")), (3, 1));
+    assert_eq!(metric_at(&samples, 7, "name=OfflinePartitionsCount"), 0);
+    assert!(
+        metric_at(&samples, 11, "name=RequestsPerSec,request=Produce")
+            > metric_at(&samples, 3, "name=RequestsPerSec,request=Produce")
+    );
     assert!(samples.iter().any(|sample| sample.attribute == "records-lag-max"));
 
     let is_down = |sample: &&Sample| sample.at == Instant(6_000_000) && sample.metric.starts_with(REPLICA_MANAGER);
@@ -47,10 +50,10 @@ fn a_crashed_follower_shows_on_the_dashboards() {
 }
 
 #[test]
-fn the_file_has_a_row_for_each_sample() {
+fn file_has_row_for_each_sample() {
     let events = run();
     let samples = sample(&events, Duration::from_secs(4));
-    let csv = to_csv(&samples, &Names::of(&events));
+    let csv = to_csv(&samples, &Names::from_events(&events));
     assert_eq!(csv.lines().count(), samples.len() + 1);
     assert!(
         csv.contains("\n4000.000,\"b1\",\"kafka.server:type=ReplicaManager,name=UnderReplicatedPartitions\",Value,0\n"),
@@ -61,7 +64,7 @@ fn the_file_has_a_row_for_each_sample() {
 /// A transaction stays open from 3 s onward. Records written after the transaction began do not count toward a `read_committed`
 /// consumer's lag.
 #[test]
-fn the_lag_of_a_committed_reader_ends_at_the_last_stable_offset() {
+fn read_committed_lag_ends_at_last_stable_offset() {
     let text = r#"
         name = "held"
         edition = 2
@@ -90,9 +93,9 @@ fn the_lag_of_a_committed_reader_ends_at_the_last_stable_offset() {
     let events = tribunal::run(&scenario, 1).events().to_vec();
     let lag = |read_committed| {
         let samples = sample_with(&events, Duration::from_secs(1), read_committed);
-        at(&samples.into_iter().filter(|sample| sample.attribute == "records-lag-max").collect::<Vec<_>>(), 9, "metrics")
+        metric_at(&samples.into_iter().filter(|sample| sample.attribute == "records-lag-max").collect::<Vec<_>>(), 9, "metrics")
     };
-    let read_committed = scenario.promises().read_committed;
+    let read_committed = scenario.guarantees().read_committed;
     assert_eq!(read_committed.len(), 1);
     assert_eq!(lag(&read_committed), 0);
     assert!(lag(&std::collections::BTreeSet::new()) > 50, "the high watermark has gone on");

@@ -1,7 +1,7 @@
 //! Tests that every museum exhibit produces its documented result and that each exhibit's alternative configurations behave as
 //! expected.
 
-use tribunal::choice::Luck;
+use tribunal::choice::Randomness;
 use tribunal::event::{ClientFact, Event, Fact};
 use tribunal::ids::PartitionIndex;
 use tribunal::scenario::{MUSEUM, Scenario, ScenarioKind};
@@ -12,29 +12,29 @@ fn exhibits() -> Vec<(&'static str, Scenario)> {
     MUSEUM.iter().map(read).collect()
 }
 
-fn hold(scenario: &Scenario, seed: u64) -> Outcome {
-    Trial::of(scenario).keep_trace(false).run(seed)
+fn run_scenario(scenario: &Scenario, seed: u64) -> Outcome {
+    Trial::new(scenario).keep_trace(false).run(seed)
 }
 
 fn violated(outcome: &Outcome) -> Vec<String> {
-    let violated = outcome.checks.iter().filter(|check| check.status.word() == "violated");
+    let violated = outcome.checks.iter().filter(|check| check.status.as_str() == "violated");
     violated.map(|check| format!("{}: {}", check.name, check.detail)).collect()
 }
 
-/// `.ci/run` repeats this test with 50 seeds and random latencies, because a fix must also work when the timing differs from the
+/// `.ci/full` repeats this test with 50 seeds and random latencies, because a fix must also work when the timing differs from the
 /// exhibit's.
 #[test]
-fn every_exhibit_shows_what_it_says_and_its_rules_hold_on_its_own_seed() {
+fn every_exhibit_and_alternative_meets_expectations() {
     for (name, scenario) in exhibits() {
-        let outcome = hold(&scenario, scenario.seed);
+        let outcome = run_scenario(&scenario, scenario.seed);
         assert_eq!(outcome.met, Some(true), "{name} as written: {:#?}", violated(&outcome));
         // If a fault has no effect, the exhibit does not demonstrate what it describes.
-        let idle = outcome.summary.faults.iter().filter(|fault| !fault.is_random && fault.effect.is_nothing());
-        let idle: Vec<_> = idle.map(|fault| &fault.text).collect();
-        assert!(idle.is_empty(), "{name}: {idle:?}");
+        let ineffective = outcome.summary.faults.iter().filter(|fault| !fault.is_random && fault.effect.is_empty());
+        let ineffective: Vec<_> = ineffective.map(|fault| &fault.text).collect();
+        assert!(ineffective.is_empty(), "{name}: {ineffective:?}");
         for rule in &scenario.rules {
             let under_rule = scenario.with_settings(&rule.set).expect("its own rules are well formed");
-            let outcome = hold(&under_rule, scenario.seed);
+            let outcome = run_scenario(&under_rule, scenario.seed);
             assert_eq!(outcome.met, Some(true), "{name} under {}: {:#?}", rule.name, violated(&outcome));
         }
     }
@@ -47,7 +47,7 @@ fn p4() -> Scenario {
 /// Exhibit p4 only checks how many records the busiest partition received. This test verifies that the busiest partition is on the
 /// slow broker.
 #[test]
-fn the_busiest_partition_of_p4_is_that_of_the_slow_broker() {
+fn slow_broker_has_busiest_partition() {
     let scenario = p4();
     let outcome = tribunal::run(&scenario, scenario.seed);
     let is_to_slow_broker = |event: &&Event| match &event.fact {
@@ -60,39 +60,39 @@ fn the_busiest_partition_of_p4_is_that_of_the_slow_broker() {
 
 /// At four times the load, batches queue up for the slow broker. Before KIP-794, the partitioner ignored queue lengths.
 #[test]
-fn a_long_queue_does_not_keep_records_from_the_slow_broker_of_p4() {
-    let more = p4().with_settings(&[("producer.p1.load.rate".to_owned(), "2000".to_owned())]).expect("a load has a rate");
-    let counts = hold(&more.with_randomness(Luck::Seeded).expect("luck is a word"), 1).counts;
+fn long_queue_does_not_divert_from_slow_broker() {
+    let high_load = p4().with_settings(&[("producer.p1.load.rate".to_owned(), "2000".to_owned())]).expect("a load has a rate");
+    let counts = run_scenario(&high_load.with_randomness(Randomness::Seeded).expect("luck is a word"), 1).counts;
     assert!(counts.busiest_partition_sends * 10 > counts.sends * 8, "{} of {}", counts.busiest_partition_sends, counts.sends);
 }
 
 /// A hanging transaction is committed or aborted together with the producer's next transaction, regardless of the outcome that the
 /// application originally chose.
 #[test]
-fn the_next_transaction_commits_the_late_order_of_t1() {
+fn next_transaction_commits_hanging_record() {
     let (_, text) = MUSEUM.iter().find(|(name, _)| *name == "t1-hanging-transaction").expect("t1 is an exhibit");
-    let goes_on = text
+    let continued = text
         .replace(
             "call = \"abort\" },",
             "call = \"abort\" }, { at = \"8s\", call = \"begin\" }, { at = \"8.2s\", call = \"commit\" },",
         )
         .replace("value = \"two cups\" },", "value = \"two cups\" }, { at = \"8.1s\", key = \"Dave\", value = \"a pan\" },");
-    let scenario = Scenario::read(&goes_on, "t1").expect("it has three calls more");
-    let outcome = hold(&scenario, scenario.seed);
-    let wrong = violated(&outcome);
+    let scenario = Scenario::read(&continued, "t1").expect("it has three calls more");
+    let outcome = run_scenario(&scenario, scenario.seed);
+    let violations = violated(&outcome);
     let is_committed = "transaction 2 of shop was aborted by the application, but some of its records were committed";
-    assert!(wrong.iter().any(|wrong| wrong.contains(is_committed)), "{wrong:#?}");
+    assert!(violations.iter().any(|violations| violations.contains(is_committed)), "{violations:#?}");
 }
 
 /// An exhibit about a protocol rule or a setting must fail as written, and must pass with at least one of its alternative
 /// configurations.
 #[test]
-fn every_exhibit_is_what_its_kind_says_and_can_be_understood() {
+fn every_exhibit_matches_its_kind_and_is_described() {
     for (name, scenario) in exhibits() {
         let fails = !scenario.expect.violated.is_empty();
-        let is_kept = scenario.rules.iter().any(|rule| rule.expect.violated.is_empty());
+        let has_fix = scenario.rules.iter().any(|rule| rule.expect.violated.is_empty());
         match scenario.kind {
-            ScenarioKind::Rule | ScenarioKind::Config => assert!(fails && is_kept, "{name} fails as written and is kept by a rule"),
+            ScenarioKind::Rule | ScenarioKind::Config => assert!(fails && has_fix, "{name} fails as written and is kept by a rule"),
             ScenarioKind::Boundary => assert!(fails, "{name} loses something, by right"),
             ScenarioKind::FalseAlarm => assert!(!fails, "{name} only looks wrong"),
             ScenarioKind::Measure => {}
@@ -106,7 +106,7 @@ fn every_exhibit_is_what_its_kind_says_and_can_be_understood() {
 }
 
 #[test]
-fn every_file_of_the_museum_is_embedded() {
+fn every_file_of_museum_is_embedded() {
     for entry in std::fs::read_dir("../scenarios/museum").expect("a folder of ours") {
         let path = entry.expect("an entry of ours").path();
         let stem = path.file_stem().expect("a file has a name").to_string_lossy().to_string();

@@ -26,7 +26,7 @@ do = [{{ at = "2s", call = "init" }}, {{ at = "2.5s", call = "begin" }}, {{ at =
 send = [{{ at = "2.55s", value = "early", partition = 0 }}, {{ at = "3.1s", value = "first", partition = 0 }}, {second}]
 "#
     );
-    let scenario = Scenario::read(&text, "adding.toml").unwrap_or_else(|mistake| panic!("{mistake}\n{text}"));
+    let scenario = Scenario::read(&text, "adding.toml").unwrap_or_else(|error| panic!("{error}\n{text}"));
     tribunal::run(&scenario, 1).events().to_vec()
 }
 
@@ -38,7 +38,7 @@ fn last_state(events: &[Event]) -> Option<TransactionState> {
 }
 
 #[test]
-fn a_partition_that_comes_meanwhile_is_added_before_it_is_written_to() {
+fn concurrent_partition_is_added_before_produce() {
     let events = run(r#"{ at = "4s", call = "commit" }"#, r#"{ at = "3.15s", value = "second", partition = 1 }"#);
     assert!(!events.iter().any(|event| matches!(
         event.fact,
@@ -48,6 +48,6 @@ fn a_partition_that_comes_meanwhile_is_added_before_it_is_written_to() {
 }
 
 #[test]
-fn an_abort_that_comes_meanwhile_ends_the_transaction_at_its_coordinator() {
+fn concurrent_abort_ends_transaction_at_coordinator() {
     assert_eq!(last_state(&run(r#"{ at = "3.15s", call = "abort" }"#, "")), Some(TransactionState::CompleteAbort));
 }

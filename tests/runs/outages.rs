@@ -2,15 +2,15 @@
 
 #![allow(clippy::indexing_slicing, reason = "a missing item should fail the test")]
 
-use tribunal::check::account::ProducerAccount;
+use tribunal::check::client_summary::ProducerSummary;
 use tribunal::event::{DiskFault, Fact, WorldFact};
 use tribunal::time::Duration;
 use tribunal::trial::Trial;
-use tribunal_tests::{run_text, valid};
+use tribunal_tests::{parse_valid, run_text};
 
 /// Runs a producer that sends at 10 s and at 400 s, and returns its summary.
-fn after_idling(config: &str, fault: &str) -> ProducerAccount {
-    let scenario = valid(&format!(
+fn after_idling(config: &str, fault: &str) -> ProducerSummary {
+    let scenario = parse_valid(&format!(
         r#"name = "nat"
         edition = 2
         profile = "kafka"
@@ -24,13 +24,13 @@ fn after_idling(config: &str, fault: &str) -> ProducerAccount {
         config = {{ "metadata.max.age.ms" = 900000, {config} }}
         send = [{{ at = "10s", value = "1" }}, {{ at = "400s", value = "2" }}]"#
     ));
-    Trial::of(&scenario).with_client_summary().run(1).account.expect("the summary was requested").producers.remove(0)
+    Trial::new(&scenario).with_client_summary().run(1).account.expect("the summary was requested").producers.remove(0)
 }
 
 const IDLE: &str = r#"at = "0s", idle-timeout = "350s", heal = "never""#;
 
 #[test]
-fn a_forgotten_connection_costs_one_request_timeout_and_a_new_connection_works() {
+fn silently_dropped_connection_costs_one_request_timeout() {
     for fault in [IDLE, r#"at = "100s""#] {
         let producer = after_idling(r#"acks = "all""#, fault);
         let wait = producer.longest_send.length;
@@ -40,12 +40,12 @@ fn a_forgotten_connection_costs_one_request_timeout_and_a_new_connection_works()
 }
 
 #[test]
-fn a_producer_without_acknowledgments_does_not_notice_a_forgotten_connection() {
+fn acks_0_producer_misses_silently_dropped_connection() {
     assert_eq!(after_idling(r#"acks = "0""#, IDLE).never_stored, 1);
 }
 
 #[test]
-fn a_connection_survives_if_the_client_closes_it_first_or_the_timeout_is_longer() {
+fn early_close_or_longer_idle_timeout_avoids_drop() {
     let closes_first = after_idling(r#""connections.max.idle.ms" = 300000"#, IDLE);
     let is_kept = after_idling(r#"acks = "all""#, &IDLE.replace("350s", "395s"));
     assert_eq!((closes_first.slow_sends, is_kept.slow_sends), (0, 0));
@@ -68,7 +68,7 @@ fn filling_disk(topic_config: &str) -> String {
 }
 
 #[test]
-fn a_broker_halts_when_its_disk_is_full_and_recovers_with_more_space() {
+fn broker_halts_when_its_disk_is_full_and_recovers_with_more_space() {
     let outcome = run_text(&filling_disk(""), 1);
     let first = |is_match: fn(&Fact) -> bool| outcome.events().iter().find(|event| is_match(&event.fact)).map(|event| event.at);
     let full = first(|fact| matches!(fact, Fact::World(WorldFact::DiskFaulted { fault: DiskFault::Full, .. })))
@@ -76,19 +76,19 @@ fn a_broker_halts_when_its_disk_is_full_and_recovers_with_more_space() {
     // About 11 kB arrive each second.
     assert!((10_000_000..16_000_000).contains(&full.0), "{full}");
     assert_eq!(first(|fact| matches!(fact, Fact::World(WorldFact::ProcessHalted { .. }))), Some(full));
-    assert_eq!(tribunal::trial::failures(&valid(&filling_disk("")), &outcome.checks).count(), 0);
+    assert_eq!(tribunal::trial::failures(&parse_valid(&filling_disk("")), &outcome.checks).count(), 0);
     assert_eq!(outcome.lost_records, 0);
 }
 
 #[test]
-fn retention_keeps_a_disk_from_filling_up() {
+fn retention_keeps_disk_from_filling_up() {
     let outcome = run_text(&filling_disk(r#""retention.bytes" = 20000"#), 1);
-    assert!(outcome.summary.faults[0].effect.is_nothing());
+    assert!(outcome.summary.faults[0].effect.is_empty());
 }
 
 #[test]
-fn count_defines_several_producers_that_settings_and_faults_can_address() {
-    let scenario = valid(
+fn count_defines_several_addressable_producers() {
+    let scenario = parse_valid(
         r#"name = "many"
         edition = 2
         duration = "10s"

@@ -5,7 +5,7 @@ use tribunal::ids::{BrokerId, ProcessId};
 use tribunal::scenario::{Scenario, ScenarioFile};
 use tribunal::time::Duration;
 
-const TWO: &str = r#"name = "two"
+const TWO_REGIONS: &str = r#"name = "two"
 duration = "4s"
 cluster = { brokers = 2 }
 topics = [{ name = "orders", assignment = [[1, 2]] }]
@@ -21,12 +21,12 @@ machines = ["b2", "c"]
 "#;
 
 fn read(text: &str) -> Result<Scenario, String> {
-    Scenario::read(text, "s.toml").map_err(|mistake| mistake.to_string())
+    Scenario::read(text, "s.toml").map_err(|error| error.to_string())
 }
 
 #[test]
 fn racks_follow_from_regions() {
-    let scenario = read(TWO).expect("it has no mistake");
+    let scenario = read(TWO_REGIONS).expect("it has no mistake");
     assert_eq!(scenario.cluster.racks, ["west", "east"]);
     assert_eq!(scenario.cluster.rack_of(ProcessId::Controller(1)), Some("west"));
     let rack = |scenario: &Scenario| scenario.consumers.first()?.setup.config.client_rack.as_deref().cloned();
@@ -36,25 +36,25 @@ fn racks_follow_from_regions() {
 }
 
 /// Returns the processes that a fault crashes and the number of links that it cuts.
-fn struck(fault: &str) -> (Vec<String>, usize) {
-    let scenario = read(TWO).expect("it has no mistake").with_fault(&format!("at = \"2s\", {fault}")).expect(fault);
+fn fault_effects(fault: &str) -> (Vec<String>, usize) {
+    let scenario = read(TWO_REGIONS).expect("it has no mistake").with_fault(&format!("at = \"2s\", {fault}")).expect(fault);
     let outcome = tribunal::run(&scenario, 1);
     let crashes = outcome.events().iter().filter(|event| matches!(event.fact, Fact::World(WorldFact::ProcessCrashed { .. })));
-    let name = |process| scenario.processes().into_iter().find(|(known, _)| *known == process).map(|(_, name)| name);
-    let cuts = outcome.events().iter().filter(|event| matches!(event.fact, Fact::Fault(FaultFact::LinkCut { .. })));
-    (crashes.filter_map(|event| name(event.process)).collect(), cuts.count())
+    let name = |process| scenario.processes().into_iter().find(|(candidate, _)| *candidate == process).map(|(_, name)| name);
+    let link_failures = outcome.events().iter().filter(|event| matches!(event.fact, Fact::Fault(FaultFact::LinkCut { .. })));
+    (crashes.filter_map(|event| name(event.process)).collect(), link_failures.count())
 }
 
 #[test]
-fn a_fault_strikes_a_region_with_its_clients_or_the_line_between_two() {
-    assert_eq!(struck("power-off = \"west\"").0, ["b1", "k1", "shop"], "a client that no region names is in the first");
-    assert_eq!(struck("crash = \"region(east)\"").0, ["b2", "c-1", "c-2"]);
-    assert_eq!(struck("replace-disk = \"east\"").0, ["b2"], "clients have no disks");
-    assert_eq!(struck("cut = [\"west\", \"east\"], heal-after = \"1s\""), (Vec::new(), 3 * 3 * 2));
+fn fault_targets_region_or_inter_region_link() {
+    assert_eq!(fault_effects("power-off = \"west\"").0, ["b1", "k1", "shop"], "a client that no region names is in the first");
+    assert_eq!(fault_effects("crash = \"region(east)\"").0, ["b2", "c-1", "c-2"]);
+    assert_eq!(fault_effects("replace-disk = \"east\"").0, ["b2"], "clients have no disks");
+    assert_eq!(fault_effects("cut = [\"west\", \"east\"], heal-after = \"1s\""), (Vec::new(), 3 * 3 * 2));
 }
 
 #[test]
-fn a_mistake_has_its_place_and_says_what_to_write() {
+fn errors_have_location_and_fix() {
     let with_fault = |keys: &str| format!("[\"b2\", \"c\"]\n[[faults]]\nat = \"1s\"\n{keys}");
     let cases = [
         ("[\"b2\", \"c\"]", "[]", "s.toml:13:12: region `east` has no machines (list the region's servers and clients"),
@@ -92,37 +92,37 @@ fn a_mistake_has_its_place_and_says_what_to_write() {
         ),
     ];
     for (old, new, expected) in cases {
-        let mistake = read(&TWO.replace(old, new)).expect_err(new);
-        assert!(mistake.contains(expected), "{new}: {mistake}");
+        let error = read(&TWO_REGIONS.replace(old, new)).expect_err(new);
+        assert!(error.contains(expected), "{new}: {error}");
     }
 }
 
 fn pair(west: &str, east: &str) -> Result<[Scenario; 2], String> {
-    let file = |name: &str, more: &str| ScenarioFile {
+    let file = |name: &str, extra: &str| ScenarioFile {
         name: format!("{name}.toml"),
-        text: format!("name = \"{name}\"\nduration = \"9s\"\ncluster = {{ brokers = 1 }}\n{more}"),
+        text: format!("name = \"{name}\"\nduration = \"9s\"\ncluster = {{ brokers = 1 }}\n{extra}"),
     };
-    Scenario::read_pair(&[file("west", west), file("east", east)]).map_err(|mistake| mistake.to_string())
+    Scenario::read_pair(&[file("west", west), file("east", east)]).map_err(|error| error.to_string())
 }
 
 #[test]
-fn one_file_of_two_may_name_the_distance_and_the_faults_of_their_line() {
+fn one_file_may_define_cluster_link_and_its_faults() {
     let faults =
         "faults = [{ at = \"1s\", crash = \"west/b1\" }, { at = \"2s\", cut = [\"west\", \"east\"], heal-after = \"1s\" }]\n";
     let in_region = "[[regions]]\nname = \"west\"\nmachines = [\"b1\", \"k1\"]\ndistance = { east = \"70ms\" }";
-    for place in ["[line]\nto = \"east\"\ndistance = \"70ms\"", in_region] {
-        let [west, east] = pair(&format!("{faults}{place}"), "").expect(place);
+    for location in ["[line]\nto = \"east\"\ndistance = \"70ms\"", in_region] {
+        let [west, east] = pair(&format!("{faults}{location}"), "").expect(location);
         for scenario in [&west, &east] {
-            assert_eq!(scenario.geography.distance("west", "east"), Duration::from_millis(70), "{place}");
-            assert_eq!(scenario.geography.place_of(ProcessId::Broker(BrokerId(1))), Some(scenario.name.as_str()));
+            assert_eq!(scenario.geography.distance("west", "east"), Duration::from_millis(70), "{location}");
+            assert_eq!(scenario.geography.location_of(ProcessId::Broker(BrokerId(1))), Some(scenario.name.as_str()));
         }
-        let of_line: Vec<_> = west.line_faults().into_iter().map(|(index, keys)| (index.0, keys)).collect();
-        assert_eq!(of_line, [(1, "cut = [\"west\", \"east\"]\nheal-after = \"1s\"\n".to_owned())]);
+        let link_faults: Vec<_> = west.link_faults().into_iter().map(|(index, keys)| (index.0, keys)).collect();
+        assert_eq!(link_faults, [(1, "cut = [\"west\", \"east\"]\nheal-after = \"1s\"\n".to_owned())]);
     }
 }
 
 #[test]
-fn a_file_cannot_strike_the_other_cluster_or_lead_to_a_third() {
+fn file_cannot_target_other_or_third_cluster() {
     for (west, expected) in [
         (
             "faults = [{ at = \"1s\", crash = \"east/b1\" }]",
@@ -131,7 +131,7 @@ fn a_file_cannot_strike_the_other_cluster_or_lead_to_a_third() {
         ("faults = [{ at = \"1s\", power-off = \"east\" }]", "`east` belongs to the other cluster"),
         ("line = { to = \"north\" }", "west.toml:4:15: the other cluster is named `east` (use to = \"east\")"),
     ] {
-        let mistake = pair(west, "").expect_err(west);
-        assert!(mistake.contains(expected), "{west}: {mistake}");
+        let error = pair(west, "").expect_err(west);
+        assert!(error.contains(expected), "{west}: {error}");
     }
 }

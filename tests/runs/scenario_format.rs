@@ -4,7 +4,7 @@ use std::fs;
 use std::path::Path;
 
 use serde_json::Value;
-use tribunal::scenario::{CHECKS, Scenario, schema, stories};
+use tribunal::scenario::{CHECKS, Scenario, builtin_scenarios, schema};
 
 /// The text that is prepended to each snippet to form a complete scenario.
 const HEAD: &str = "name = \"snippet\"\nduration = \"4s\"\n[cluster]\nbrokers = 3\n";
@@ -28,23 +28,23 @@ fn schema_value() -> Value {
 }
 
 #[test]
-fn every_example_of_the_page_is_a_scenario() {
+fn every_documented_example_parses() {
     let examples = examples();
     assert!(examples.len() > 8, "the page has examples");
     for (name, text) in examples {
-        if let Err(mistake) = Scenario::read(&text, &name) {
-            panic!("{mistake}\n{text}");
+        if let Err(error) = Scenario::read(&text, &name) {
+            panic!("{error}\n{text}");
         }
     }
 }
 
 #[test]
-fn the_examples_show_every_key_of_the_format() {
+fn examples_show_every_key_of_format() {
     let texts: String = examples().into_iter().map(|(_, text)| text).collect();
     let mut keys = Vec::new();
-    keys_of(&schema_value(), &mut keys);
+    collect_keys(&schema_value(), &mut keys);
     for key in keys {
-        let is_shown = texts.split(|letter: char| !letter.is_ascii_alphanumeric() && letter != '-').any(|word| word == key)
+        let is_shown = texts.split(|ch: char| !ch.is_ascii_alphanumeric() && ch != '-').any(|word| word == key)
             || texts.contains(&format!("\"{key}\" = "));
         assert!(is_shown, "no example shows `{key}`");
     }
@@ -52,37 +52,37 @@ fn the_examples_show_every_key_of_the_format() {
 
 /// Collects the keys that the scenario format itself defines. Kafka's configuration keys are excluded, because they all appear
 /// under `config`.
-fn keys_of(schema: &Value, keys: &mut Vec<String>) {
+fn collect_keys(schema: &Value, keys: &mut Vec<String>) {
     if let Some(properties) = schema.get("properties").and_then(Value::as_object) {
-        for (name, below) in properties {
+        for (name, subschema) in properties {
             keys.push(name.clone());
             if name != "config" {
-                keys_of(below, keys);
+                collect_keys(subschema, keys);
             }
         }
     }
-    for below in ["items", "additionalProperties"] {
-        schema.get(below).into_iter().for_each(|below| keys_of(below, keys));
+    for subschema in ["items", "additionalProperties"] {
+        schema.get(subschema).into_iter().for_each(|subschema| collect_keys(subschema, keys));
     }
-    schema.get("anyOf").and_then(Value::as_array).into_iter().flatten().for_each(|below| keys_of(below, keys));
+    schema.get("anyOf").and_then(Value::as_array).into_iter().flatten().for_each(|subschema| collect_keys(subschema, keys));
 }
 
 #[test]
-fn the_schema_accepts_whatever_the_reader_accepts() {
+fn schema_accepts_everything_parser_accepts() {
     let schema = schema_value();
-    let embedded = stories().map(|(name, text)| (name.to_owned(), text.to_owned()));
+    let embedded = builtin_scenarios().map(|(name, text)| (name.to_owned(), text.to_owned()));
     for (name, text) in examples().into_iter().chain(embedded) {
         let value: Value = toml::from_str(&text).expect("it is TOML");
-        if let Err(why) = accepts(&schema, &value, "") {
-            panic!("{name}: {why}\n{text}");
+        if let Err(reason) = accepts(&schema, &value, "") {
+            panic!("{name}: {reason}\n{text}");
         }
     }
 }
 
 #[test]
-fn the_schema_refuses_unknown_keys_wrong_types_and_missing_keys() {
+fn schema_rejects_unknown_mistyped_and_missing_keys() {
     let schema = schema_value();
-    for wrong in [
+    for invalid in [
         "name = \"x\"\nduration = \"1s\"\n",
         "name = \"x\"\nduration = 1\n[cluster]\nbrokers = 1\n",
         "name = \"x\"\nduration = \"1 year\"\n[cluster]\nbrokers = 1\n",
@@ -94,18 +94,18 @@ fn the_schema_refuses_unknown_keys_wrong_types_and_missing_keys() {
         "name = \"x\"\nduration = \"1s\"\n[cluster]\nbrokers = 1\n[expect]\ncounts = { elections = \"two\" }\n",
         "name = \"x\"\nduration = \"1s\"\n[cluster]\nbrokers = 1\n[expect]\ncounts = { everything = \"> 1\" }\n",
     ] {
-        let value: Value = toml::from_str(wrong).expect("it is TOML");
-        assert!(accepts(&schema, &value, "").is_err(), "{wrong}");
-        assert!(Scenario::read(wrong, "wrong").is_err(), "{wrong}");
+        let value: Value = toml::from_str(invalid).expect("it is TOML");
+        assert!(accepts(&schema, &value, "").is_err(), "{invalid}");
+        assert!(Scenario::read(invalid, "wrong").is_err(), "{invalid}");
     }
 }
 
 #[test]
-fn every_modelled_key_of_kafkas_is_in_the_schema_with_its_sentence() {
+fn schema_documents_every_modeled_kafka_key() {
     let schema = schema_value();
     let find = |list: &str, key: &str| {
-        let below = schema.pointer(&format!("/properties/{list}/items/properties/config/properties/{key}/description"));
-        below.and_then(Value::as_str).map(str::to_owned)
+        let subschema = schema.pointer(&format!("/properties/{list}/items/properties/config/properties/{key}/description"));
+        subschema.and_then(Value::as_str).map(str::to_owned)
     };
     for key in tribunal::config::ProducerConfig::KEYS {
         let doc = find("producers", key.name).unwrap_or_else(|| panic!("{} is missing", key.name));
@@ -123,15 +123,15 @@ const SETTABLE: &str = "[[topics]]\nname = \"orders\"\n[[consumers]]\nid = \"c1\
                         processing = { writes = { topic = \"orders\" } }\n[[consumers]]\nid = \"c2\"\nassign = [\"orders-0\"]\n";
 
 /// Applies one setting and returns either the scenario or the error message with its hint.
-fn message(key: &str, value: &str) -> Result<Scenario, String> {
+fn apply_setting(key: &str, value: &str) -> Result<Scenario, String> {
     let scenario = Scenario::read(&format!("{HEAD}{SETTABLE}"), "s.toml").expect("it is one");
     let set = scenario.with_settings(&[(key.to_owned(), value.to_owned())]);
-    set.map_err(|mistake| format!("{} ({})", mistake.message, mistake.help.unwrap_or_default()))
+    set.map_err(|error| format!("{} ({})", error.message, error.help.unwrap_or_default()))
 }
 
 /// For each key of a `[[consumers]]` table, a valid override value or the expected error. The test fails if a new key is not added
 /// to this list.
-const OWN_KEYS: &[(&str, Result<&str, &str>)] = &[
+const CONSUMER_KEYS: &[(&str, Result<&str, &str>)] = &[
     ("id", Err("`id` cannot be changed by a setting")),
     ("count", Err("`count` cannot be changed by a setting")),
     ("number", Err("`number` cannot be changed by a setting")),
@@ -177,7 +177,7 @@ const OWN_KEYS: &[(&str, Result<&str, &str>)] = &[
 ];
 
 #[test]
-fn every_key_of_a_consumer_is_set_or_refused_with_what_is_meant() {
+fn consumer_keys_are_settable_or_rejected_with_hint() {
     let schema = schema_value();
     let mut keys = Vec::new();
     let consumer = schema.pointer("/properties/consumers/items/properties").expect("the schema has consumers");
@@ -190,21 +190,21 @@ fn every_key_of_a_consumer_is_set_or_refused_with_what_is_meant() {
         keys.extend(names(inner).into_iter().map(|key| format!("{prefix}.{key}")));
     }
     for key in &keys {
-        let (_, outcome) = OWN_KEYS.iter().find(|(own, _)| own == key).unwrap_or_else(|| panic!("may `{key}` be set?"));
+        let (_, outcome) = CONSUMER_KEYS.iter().find(|(listed, _)| listed == key).unwrap_or_else(|| panic!("may `{key}` be set?"));
         let name = if key == "from" { "c2" } else { "c1" };
-        let message = message(&format!("consumer.{name}.{key}"), outcome.unwrap_or("1"));
+        let message = apply_setting(&format!("consumer.{name}.{key}"), outcome.unwrap_or("1"));
         match (outcome, message) {
             (Ok(_), Ok(_)) => {}
-            (Err(wanted), Err(message)) => assert!(message.starts_with(wanted), "{key}: {message}"),
+            (Err(expected), Err(message)) => assert!(message.starts_with(expected), "{key}: {message}"),
             (Ok(_), Err(message)) => panic!("{key}: {message}"),
             (Err(_), Ok(_)) => panic!("{key} is set"),
         }
     }
-    assert_eq!(keys.len(), OWN_KEYS.len(), "each stands there once");
+    assert_eq!(keys.len(), CONSUMER_KEYS.len(), "each stands there once");
 }
 
 #[test]
-fn every_modelled_key_of_kafkas_is_set() {
+fn every_modeled_kafka_key_is_settable() {
     use tribunal::config::{BrokerConfig, ConsumerConfig, ProducerConfig, TopicConfig};
     for (prefix, keys) in [
         ("", BrokerConfig::KEYS),
@@ -215,7 +215,7 @@ fn every_modelled_key_of_kafkas_is_set() {
         for key in keys {
             let name = format!("{prefix}{}", key.name);
             let value = if key.name == "group.id" { "g" } else { key.fast };
-            if let Err(message) = message(&name, value) {
+            if let Err(message) = apply_setting(&name, value) {
                 panic!("{name}={value}: {message}");
             }
         }
@@ -223,16 +223,16 @@ fn every_modelled_key_of_kafkas_is_set() {
 }
 
 #[test]
-fn what_an_application_writes_is_set_and_what_is_wrong_of_it_is_named() {
-    let written = message("consumer.c1.processing.writes.acks", "1").expect("a key of a producer");
+fn application_output_settings_are_validated() {
+    let written = apply_setting("consumer.c1.processing.writes.acks", "1").expect("a key of a producer");
     let writes =
-        |scenario: &Scenario, index: usize| scenario.consumers.get(index).and_then(|one| one.setup.application.writes.clone());
+        |scenario: &Scenario, index: usize| scenario.consumers.get(index).and_then(|spec| spec.setup.application.writes.clone());
     assert_eq!(writes(&written, 0).map(|writes| writes.config.acks), Some(tribunal::event::Acks::Leader));
-    let anew = message("consumer.c2.processing.writes.topic", "orders-0").expect("one that wrote nothing writes");
-    assert_eq!(writes(&anew, 1).map(|writes| (writes.topic, writes.partition.is_some())), Some(("orders".to_owned(), true)));
-    let later = message("consumer.c1.start", "1s").expect("a time");
-    assert_eq!(later.consumers.first().map(|one| one.start.0), Some(1_000_000));
-    for (key, value, wanted) in [
+    let added = apply_setting("consumer.c2.processing.writes.topic", "orders-0").expect("one that wrote nothing writes");
+    assert_eq!(writes(&added, 1).map(|writes| (writes.topic, writes.partition.is_some())), Some(("orders".to_owned(), true)));
+    let later = apply_setting("consumer.c1.start", "1s").expect("a time");
+    assert_eq!(later.consumers.first().map(|spec| spec.start.0), Some(1_000_000));
+    for (key, value, expected) in [
         ("c2.processing.writes.above", "3", "`writes` requires a topic (also set `processing.writes.topic`)"),
         (
             "c1.processing.writes.above",
@@ -260,13 +260,13 @@ fn what_an_application_writes_is_set_and_what_is_wrong_of_it_is_named() {
             "`config.max.poll.records` has a different name when used as a setting (use `consumer.NAME.max.poll.records`)",
         ),
     ] {
-        assert_eq!(message(&format!("consumer.{key}"), value).err().as_deref(), Some(wanted), "{key}={value}");
+        assert_eq!(apply_setting(&format!("consumer.{key}"), value).err().as_deref(), Some(expected), "{key}={value}");
     }
 }
 
 /// Validates a value against the subset of JSON Schema that our schema uses.
 fn accepts(schema: &Value, value: &Value, path: &str) -> Result<(), String> {
-    let wrong = |why: &str| Err(format!("{path}: {why}: {value}"));
+    let invalid = |reason: &str| Err(format!("{path}: {reason}: {value}"));
     if let Some(kinds) = schema.get("type") {
         let kinds: Vec<&str> = kinds
             .as_array()
@@ -275,31 +275,31 @@ fn accepts(schema: &Value, value: &Value, path: &str) -> Result<(), String> {
             .filter_map(Value::as_str)
             .collect();
         if !kinds.iter().any(|kind| is_of_type(value, kind)) {
-            return wrong("wrong type");
+            return invalid("wrong type");
         }
     }
-    if schema.get("enum").and_then(Value::as_array).is_some_and(|words| !words.contains(value)) {
-        return wrong("not one of the words");
+    if schema.get("enum").and_then(Value::as_array).is_some_and(|allowed| !allowed.contains(value)) {
+        return invalid("not one of the words");
     }
     let choices = schema.get("anyOf").and_then(Value::as_array);
     if choices.is_some_and(|choices| !choices.iter().any(|choice| accepts(choice, value, path).is_ok())) {
-        return wrong("none of the shapes");
+        return invalid("none of the shapes");
     }
     let number = |name: &str| schema.get(name).and_then(Value::as_f64);
-    let is_out =
-        |given: f64| number("minimum").is_some_and(|low| given < low) || number("maximum").is_some_and(|high| given > high);
-    if value.as_f64().is_some_and(is_out) {
-        return wrong("out of bounds");
+    let is_out_of_range =
+        |actual: f64| number("minimum").is_some_and(|low| actual < low) || number("maximum").is_some_and(|high| actual > high);
+    if value.as_f64().is_some_and(is_out_of_range) {
+        return invalid("out of bounds");
     }
     let pattern = schema.get("pattern").and_then(Value::as_str);
-    if value.as_str().zip(pattern).is_some_and(|(text, pattern)| !is_of_pattern(text, pattern)) {
-        return wrong("not of the pattern");
+    if value.as_str().zip(pattern).is_some_and(|(text, pattern)| !matches_pattern(text, pattern)) {
+        return invalid("not of the pattern");
     }
     if let Some(members) = value.as_array() {
         let count = |name: &str| schema.get(name).and_then(Value::as_u64);
         let length = members.len() as u64;
         if count("minItems").is_some_and(|low| length < low) || count("maxItems").is_some_and(|high| length > high) {
-            return wrong("wrong length");
+            return invalid("wrong length");
         }
         let items = schema.get("items").unwrap_or(&Value::Bool(true));
         return members.iter().try_for_each(|member| accepts(items, member, path));
@@ -316,15 +316,15 @@ fn accepts_members(schema: &Value, members: &serde_json::Map<String, Value>, pat
     for (name, member) in members {
         let path = format!("{path}/{name}");
         let names = schema.pointer("/propertyNames/enum").and_then(Value::as_array);
-        if names.is_some_and(|names| !names.iter().any(|known| known.as_str() == Some(name))) {
+        if names.is_some_and(|names| !names.iter().any(|candidate| candidate.as_str() == Some(name))) {
             return Err(format!("{path}: unknown key"));
         }
         let current = schema.get("properties").and_then(|properties| properties.get(name));
         // The schema lists a key's former name as a pattern that matches only that name.
-        let former = schema.get("patternProperties").and_then(|patterns| patterns.get(format!("^{name}$")));
-        match current.or(former).or_else(|| schema.get("additionalProperties")) {
+        let deprecated = schema.get("patternProperties").and_then(|patterns| patterns.get(format!("^{name}$")));
+        match current.or(deprecated).or_else(|| schema.get("additionalProperties")) {
             Some(Value::Bool(false)) => return Err(format!("{path}: unknown key")),
-            Some(below) => accepts(below, member, &path)?,
+            Some(subschema) => accepts(subschema, member, &path)?,
             None => {}
         }
     }
@@ -332,7 +332,7 @@ fn accepts_members(schema: &Value, members: &serde_json::Map<String, Value>, pat
 }
 
 /// Matches the schema's two kinds of patterns, which are durations and numeric comparisons.
-fn is_of_pattern(text: &str, pattern: &str) -> bool {
+fn matches_pattern(text: &str, pattern: &str) -> bool {
     if pattern.starts_with("^(<=") {
         let number = text.trim_start_matches(['<', '>', '=', '!']);
         return number != text && number.trim().parse::<u64>().is_ok();
@@ -345,7 +345,7 @@ fn is_of_pattern(text: &str, pattern: &str) -> bool {
 }
 
 fn is_time(text: &str) -> bool {
-    let is_number = |letter: char| letter.is_ascii_digit() || letter == '.';
+    let is_number = |ch: char| ch.is_ascii_digit() || ch == '.';
     let unit = text.trim_start_matches(['-', '+']).trim_start_matches(is_number).trim();
     ["us", "ms", "s", "min", "h", "d"].contains(&unit)
 }

@@ -1,6 +1,6 @@
 //! Tests the scenario features for consumers and their applications. Each test parses a small scenario, or runs it and inspects its
 //! events.
-mod stages;
+mod pipelines;
 
 use std::collections::BTreeMap;
 
@@ -13,7 +13,7 @@ use tribunal::ids::{BrokerId, Offset, ProcessId};
 use tribunal::scenario::Scenario;
 use tribunal::time::{Duration, Instant, Timestamp};
 use tribunal::trial::{Outcome, Trial};
-use tribunal_tests::valid;
+use tribunal_tests::parse_valid;
 
 /// The common prefix of every test scenario.
 const HEAD: &str = "name = \"group\"\nduration = \"8s\"\nluck = \"none\"\n[cluster]\nbrokers = 3\n[[topics]]\nname = \"orders\"\n\
@@ -21,19 +21,19 @@ const HEAD: &str = "name = \"group\"\nduration = \"8s\"\nluck = \"none\"\n[clust
                     load = { from = \"1s\", until = \"4s\", rate = 50 }\n";
 
 fn read(body: &str) -> Scenario {
-    valid(&format!("{HEAD}{body}"))
+    parse_valid(&format!("{HEAD}{body}"))
 }
 
 fn run(body: &str) -> Outcome {
-    Trial::of(&read(body)).run(1)
+    Trial::new(&read(body)).run(1)
 }
 
-fn of(outcome: &Outcome, client: u16) -> impl Iterator<Item = &Event> {
+fn client_events(outcome: &Outcome, client: u16) -> impl Iterator<Item = &Event> {
     outcome.events().iter().filter(move |event| event.process == ProcessId::Client(client))
 }
 
-fn first(outcome: &Outcome, is_meant: impl Fn(&Event) -> bool) -> &Event {
-    outcome.events().iter().find(|event| is_meant(event)).expect("it happened")
+fn first(outcome: &Outcome, predicate: impl Fn(&Event) -> bool) -> &Event {
+    outcome.events().iter().find(|event| predicate(event)).expect("it happened")
 }
 
 fn at_ms(ms: u64) -> Instant {
@@ -41,7 +41,7 @@ fn at_ms(ms: u64) -> Instant {
 }
 
 #[test]
-fn a_table_with_a_count_makes_several_each_with_names_of_its_own() {
+fn count_creates_consumers_with_distinct_names() {
     let scenario = read(
         "[[consumers]]\nid = \"c\"\ncount = 3\nstart = \"1s\"\nstart-every = \"200ms\"\ngroup = \"g1\"\ninstance = \"till\"\n\
          topics = [\"orders\"]\n[[consumers]]\nid = \"d\"\ngroup = \"g1\"\npattern = \"ord.*\"\n",
@@ -70,7 +70,7 @@ fn a_table_with_a_count_makes_several_each_with_names_of_its_own() {
 }
 
 #[test]
-fn when_an_application_commits_decides_whether_its_consumer_does_and_what_its_group_promises() {
+fn commit_mode_sets_auto_commit_and_guarantees() {
     let consumer = |id: &str, group: &str, rest: &str| {
         format!(
             "[[consumers]]\nid = \"{id}\"\ngroup = \"{group}\"\ntopics = [\"orders\"]\n\
@@ -89,8 +89,12 @@ fn when_an_application_commits_decides_whether_its_consumer_does_and_what_its_gr
     let scenario = read(&body.concat());
     let auto: Vec<_> = scenario.consumers.iter().map(|consumer| consumer.setup.config.enable_auto_commit).collect();
     assert_eq!(auto, [true, false, false, false, true, true, true]);
-    let promises = scenario.promises();
-    let promised: Vec<_> = promises.processing.values().map(|all| (all.group, all.at_least_once, all.at_most_once)).collect();
+    let guarantees = scenario.guarantees();
+    let guaranteed: Vec<_> = guarantees
+        .processing
+        .values()
+        .map(|processing| (processing.group, processing.at_least_once, processing.at_most_once))
+        .collect();
     let expected = [
         (0, true, false),
         (1, false, true),
@@ -100,17 +104,20 @@ fn when_an_application_commits_decides_whether_its_consumer_does_and_what_its_gr
         (4, false, false),
         (5, false, false),
     ];
-    assert_eq!(promised, expected);
+    assert_eq!(guaranteed, expected);
     let later = scenario.with_settings(&[("consumer.c4.processing.commit".to_owned(), "each".to_owned())]).expect("it is one");
     assert_eq!(later.consumers.get(3).map(|consumer| consumer.setup.application.commit), Some(CommitMode::EachRecord));
-    assert!(later.promises().processing.values().nth(3).is_some_and(|all| all.at_least_once), "now all of g3 promise it");
+    assert!(
+        later.guarantees().processing.values().nth(3).is_some_and(|processing| processing.at_least_once),
+        "now all of g3 promise it"
+    );
 }
 
 #[test]
-fn a_load_of_old_records_is_sent() {
+fn load_can_send_old_timestamps() {
     let outcome = run("[[producers]]\nid = \"p2\"\ntopic = \"orders\"\n\
                        load = { from = \"1s\", until = \"4s\", rate = 50, keys = 4, timestamps = \"-2h\" }\n");
-    let sent: Vec<_> = of(&outcome, 2)
+    let sent: Vec<_> = client_events(&outcome, 2)
         .filter_map(|event| match &event.fact {
             Fact::Client(ClientFact::SendInvoked { record, .. }) => Some((event.at, record.timestamp)),
             _ => None,
@@ -124,11 +131,11 @@ fn a_load_of_old_records_is_sent() {
 }
 
 #[test]
-fn an_application_pauses_resumes_and_seeks_when_it_is_told_to() {
+fn application_pauses_resumes_and_seeks_on_command() {
     let outcome = run("[[consumers]]\nid = \"c1\"\nassign = [\"orders-0\", \"orders-1\"]\nfrom = \"beginning\"\n\
                        do = [{ at = \"2s\", pause = [\"orders-0\"] }, { at = \"3s\", resume = true },\n\
                        { at = \"5s\", seek = { partition = \"orders-1\", to = { offset = 2 } } }]\n");
-    let message: Vec<_> = of(&outcome, 2)
+    let message: Vec<_> = client_events(&outcome, 2)
         .filter_map(|event| match &event.fact {
             Fact::Client(ClientFact::PartitionsPaused { partitions }) => Some((event.at, "paused", partitions.len())),
             Fact::Client(ClientFact::PartitionsResumed { partitions }) => Some((event.at, "resumed", partitions.len())),
@@ -141,50 +148,50 @@ fn an_application_pauses_resumes_and_seeks_when_it_is_told_to() {
     let near = |at: Instant, ms: u64| at >= at_ms(ms) && at < at_ms(ms + 100);
     let expected = [(2_000, "paused", 1), (3_000, "resumed", 1), (5_000, "sought", 1)];
     assert_eq!(message.len(), expected.len(), "{message:?}");
-    for ((at, what, count), (ms, wanted, many)) in message.iter().zip(expected) {
-        assert!(near(*at, ms) && *what == wanted && *count == many, "{what} {count} at {at}");
+    for ((at, action, count), (ms, expected_action, expected_count)) in message.iter().zip(expected) {
+        assert!(near(*at, ms) && *action == expected_action && *count == expected_count, "{action} {count} at {at}");
     }
 }
 
 #[test]
-fn a_fault_waits_for_a_poll_and_for_a_record_that_is_done_with() {
+fn fault_triggers_on_poll_and_processed_record() {
     let outcome = run(
         "[[consumers]]\nid = \"c1\"\nassign = [\"orders-0\", \"orders-1\"]\nfrom = \"beginning\"\nprocessing = { per-record = \"1ms\" }\n\
          [[faults]]\nafter = \"c1 poll 2\"\npause = \"b1\"\nresume-after = \"50ms\"\n\
          [[faults]]\nafter = \"c1 processed 10\"\ncrash = \"c1\"\nrestart-after = \"500ms\"\n",
     );
-    let polls: Vec<_> = of(&outcome, 2)
+    let polls: Vec<_> = client_events(&outcome, 2)
         .filter(|event| matches!(event.fact, Fact::Client(ClientFact::PollReturned { .. })))
         .map(|event| event.at)
         .collect();
-    let done: Vec<_> = of(&outcome, 2)
+    let processed: Vec<_> = client_events(&outcome, 2)
         .filter(|event| matches!(event.fact, Fact::Client(ClientFact::RecordProcessed { .. })))
         .map(|event| event.at)
         .collect();
     let paused = first(&outcome, |event| matches!(event.fact, Fact::World(WorldFact::ProcessPaused {})));
     let crashed = first(&outcome, |event| matches!(event.fact, Fact::World(WorldFact::ProcessCrashed { .. })));
     assert_eq!(Some(paused.at), polls.get(1).map(|at| at.plus(Duration(1))));
-    assert_eq!(Some(crashed.at), done.get(9).map(|at| at.plus(Duration(1))));
+    assert_eq!(Some(crashed.at), processed.get(9).map(|at| at.plus(Duration(1))));
     assert_eq!(crashed.process, ProcessId::Client(2));
 }
 
 #[test]
-fn a_consumer_that_is_shut_down_closes_and_comes_back() {
+fn consumer_closes_and_restarts_after_shutdown() {
     let outcome = run("[[consumers]]\nid = \"c\"\ncount = 2\nassign = [\"orders-0\"]\nfrom = \"beginning\"\n\
          [[faults]]\nat = \"2s\"\nshutdown = \"c\"\nrestart-after = \"300ms\"\n\
          [[consumers]]\nid = \"d\"\nassign = [\"orders-1\"]\nstop = \"3s\"\n");
     for client in [2, 3] {
-        let lives: Vec<_> = of(&outcome, client)
+        let lifecycle: Vec<_> = client_events(&outcome, client)
             .filter_map(|event| match &event.fact {
                 Fact::World(WorldFact::ProcessStarted { .. }) => Some(("started", event.at)),
                 Fact::World(WorldFact::ProcessStopped { .. }) => Some(("stopped", event.at)),
                 _ => None,
             })
             .collect();
-        let [("started", _), ("stopped", ended), ("started", back)] = lives[..] else { panic!("{lives:?}") };
-        assert!(ended >= at_ms(2_000) && back == ended.plus(Duration::from_millis(300)), "{lives:?}");
+        let [("started", _), ("stopped", ended), ("started", restarted)] = lifecycle[..] else { panic!("{lifecycle:?}") };
+        assert!(ended >= at_ms(2_000) && restarted == ended.plus(Duration::from_millis(300)), "{lifecycle:?}");
     }
-    let stopped = of(&outcome, 4).filter(|event| matches!(event.fact, Fact::World(WorldFact::ProcessStopped { .. })));
+    let stopped = client_events(&outcome, 4).filter(|event| matches!(event.fact, Fact::World(WorldFact::ProcessStopped { .. })));
     assert!(stopped.map(|event| event.at).all(|at| at >= at_ms(3_000) && at < at_ms(3_100)));
     assert_eq!(outcome.summary.faults.first().map(|fault| fault.effect.asked), Some(2));
 }
@@ -192,13 +199,13 @@ fn a_consumer_that_is_shut_down_closes_and_comes_back() {
 /// In the trace, the fetch response causes the poll, and the poll causes the processing of each record that it returned. These
 /// causal links are the same no matter which other events occur in between.
 #[test]
-fn a_record_is_processed_because_of_the_poll_that_has_it() {
+fn processing_is_caused_by_its_poll() {
     let outcome = run("[[consumers]]\nid = \"c1\"\ngroup = \"g1\"\ntopics = [\"orders\"]\n\
                        config = { \"auto.offset.reset\" = \"earliest\", \"max.poll.records\" = 7 }\n\
                        processing = { per-record = \"3ms\", commit = \"after\" }\n");
     let cause = |event: &Event| outcome.events().iter().find(|other| other.step == event.trail.cause).expect("it has a cause");
     let mut processed = 0;
-    for event in of(&outcome, 2) {
+    for event in client_events(&outcome, 2) {
         let Fact::Client(ClientFact::RecordProcessed { partition, offset, .. }) = &event.fact else { continue };
         let Fact::Client(ClientFact::PollReturned { poll }) = &cause(event).fact else { panic!("{event:?}") };
         assert_eq!(poll.partition, *partition);
@@ -221,7 +228,7 @@ fn crashes(outcome: &Outcome) -> Vec<(Instant, ProcessId)> {
 }
 
 #[test]
-fn a_groups_coordinator_and_the_owner_of_a_partition_can_be_struck() {
+fn fault_targets_coordinator_and_partition_owner() {
     let outcome = run(&format!(
         "{MEMBERS}[[faults]]\nat = \"4s\"\ncrash = \"coordinator(g1)\"\nrestart-after = \"1s\"\n\
          [[faults]]\nat = \"4s\"\ncrash = \"owner(g1 orders-1)\"\nrestart-after = \"1s\"\n"
@@ -232,17 +239,17 @@ fn a_groups_coordinator_and_the_owner_of_a_partition_can_be_struck() {
     for event in before {
         match &event.fact {
             Fact::Client(ClientFact::PartitionsAssigned { group, partitions, .. }) if group.as_str() == "g1" => {
-                owner = if partitions.iter().any(|given| given.partition.0 == 1) { Some(event.process) } else { owner };
+                owner = if partitions.iter().any(|assigned| assigned.partition.0 == 1) { Some(event.process) } else { owner };
             }
             Fact::Group(GroupFact::OffsetCommitted { group, .. }) if group.as_str() == "g1" => coordinator = Some(event.process),
             _ => {}
         }
     }
-    let mut struck: Vec<_> = crashes(&outcome).into_iter().map(|(_, process)| Some(process)).collect();
-    struck.sort();
+    let mut crashed: Vec<_> = crashes(&outcome).into_iter().map(|(_, process)| Some(process)).collect();
+    crashed.sort();
     let mut expected = vec![coordinator, owner];
     expected.sort();
-    assert_eq!(struck, expected);
+    assert_eq!(crashed, expected);
     let loaded = outcome.events().iter().filter(|event| event.at > at_ms(4_000));
     let successors = loaded.filter(|event| matches!(event.fact, Fact::Group(GroupFact::CoordinatorLoaded { .. }))).count();
     assert!(successors > 0, "a successor takes the groups over");
@@ -250,8 +257,9 @@ fn a_groups_coordinator_and_the_owner_of_a_partition_can_be_struck() {
 }
 
 #[test]
-fn a_fault_waits_for_a_group_at_rest_for_a_generation_and_for_a_partition_that_changes_hands() {
-    let pause = |after: &str, whom: &str| format!("[[faults]]\nafter = \"{after}\"\npause = \"{whom}\"\nresume-after = \"1ms\"\n");
+fn fault_triggers_on_stability_generation_and_revoke() {
+    let pause =
+        |after: &str, target: &str| format!("[[faults]]\nafter = \"{after}\"\npause = \"{target}\"\nresume-after = \"1ms\"\n");
     let body = [
         MEMBERS.to_owned(),
         "[[consumers]]\nid = \"late\"\ngroup = \"g1\"\ntopics = [\"orders\"]\nstart = \"3s\"\n".to_owned(),
@@ -263,7 +271,7 @@ fn a_fault_waits_for_a_group_at_rest_for_a_generation_and_for_a_partition_that_c
         pause("d commit 1", "p1"),
     ];
     let outcome = run(&body.concat());
-    let when = |is_meant: &dyn Fn(&Event) -> bool| first(&outcome, is_meant).at.plus(Duration(1));
+    let time_of = |predicate: &dyn Fn(&Event) -> bool| first(&outcome, predicate).at.plus(Duration(1));
     let paused = |process: ProcessId| {
         first(&outcome, |event| event.process == process && matches!(event.fact, Fact::World(WorldFact::ProcessPaused {}))).at
     };
@@ -276,41 +284,41 @@ fn a_fault_waits_for_a_group_at_rest_for_a_generation_and_for_a_partition_that_c
         }
     };
     let broker = |number| ProcessId::Broker(BrokerId(number));
-    assert_eq!(paused(broker(1)), when(&state("g1", 0)));
-    assert_eq!(paused(broker(2)), when(&state("g1", 2)));
-    assert_eq!(paused(broker(3)), when(&state("g2", 0)));
+    assert_eq!(paused(broker(1)), time_of(&state("g1", 0)));
+    assert_eq!(paused(broker(2)), time_of(&state("g1", 2)));
+    assert_eq!(paused(broker(3)), time_of(&state("g2", 0)));
     let (c1, d) = (ProcessId::Client(2), ProcessId::Client(4));
     let assigned = |event: &Event| event.process == d && matches!(event.fact, Fact::Client(ClientFact::PartitionsAssigned { .. }));
-    assert_eq!(paused(d), when(&assigned));
+    assert_eq!(paused(d), time_of(&assigned));
     let revoked = |event: &Event| event.process == c1 && matches!(event.fact, Fact::Client(ClientFact::PartitionsRevoked { .. }));
-    assert_eq!(paused(c1), when(&revoked));
+    assert_eq!(paused(c1), time_of(&revoked));
     let stored =
         |event: &Event| event.process == d && matches!(event.fact, Fact::Client(ClientFact::CommitAnswered { code: None, .. }));
-    assert_eq!(paused(ProcessId::Client(1)), when(&stored));
+    assert_eq!(paused(ProcessId::Client(1)), time_of(&stored));
 }
 
 #[test]
-fn an_operator_asks_about_groups_and_resets_them_once_nobody_is_in_them() {
-    let order = |at: &str, what: &str| format!("[[admin]]\nat = \"{at}\"\ndo = \"{what}\"\n");
+fn admin_describes_groups_and_resets_empty_ones() {
+    let admin_command = |at: &str, command: &str| format!("[[admin]]\nat = \"{at}\"\ndo = \"{command}\"\n");
     let body = [
         "[[consumers]]\nid = \"c\"\ngroup = \"g1\"\ntopics = [\"orders\"]\nstop = \"5s\"\n\
          config = { \"auto.offset.reset\" = \"earliest\" }\n\
          [[consumers]]\nid = \"d\"\ngroup = \"g2\"\ntopics = [\"orders\"]\nconfig = { \"group.protocol\" = \"consumer\" }\n"
             .to_owned(),
-        order("3s", "list-groups"),
-        order("3.1s", "describe-group g1"),
-        order("3.2s", "describe-group g2"),
-        order("3.3s", "describe-group g9"),
-        order("3.4s", "delete-group g1"),
-        order("3.5s", "reset-offsets g1 orders to-earliest"),
-        order("6s", "reset-offsets g1 orders to-offset 1000000"),
-        order("6.2s", "reset-offsets g1 orders-1 to-earliest"),
-        order("6.4s", "reset-offsets g1 nothing to-earliest"),
-        order("6.6s", "delete-offsets g1 orders-0"),
-        order("6.8s", "delete-group g1"),
+        admin_command("3s", "list-groups"),
+        admin_command("3.1s", "describe-group g1"),
+        admin_command("3.2s", "describe-group g2"),
+        admin_command("3.3s", "describe-group g9"),
+        admin_command("3.4s", "delete-group g1"),
+        admin_command("3.5s", "reset-offsets g1 orders to-earliest"),
+        admin_command("6s", "reset-offsets g1 orders to-offset 1000000"),
+        admin_command("6.2s", "reset-offsets g1 orders-1 to-earliest"),
+        admin_command("6.4s", "reset-offsets g1 nothing to-earliest"),
+        admin_command("6.6s", "delete-offsets g1 orders-0"),
+        admin_command("6.8s", "delete-group g1"),
     ];
     let outcome = run(&body.concat());
-    let answers = outcome.events().iter().filter_map(|event| match &event.fact {
+    let responses = outcome.events().iter().filter_map(|event| match &event.fact {
         Fact::Client(ClientFact::AdminAnswered { code, .. }) => {
             Some(code.map_or_else(|| "done".to_owned(), |code| code.to_string()))
         }
@@ -330,7 +338,7 @@ fn an_operator_asks_about_groups_and_resets_them_once_nobody_is_in_them() {
         "done",
         "done",
     ];
-    assert_eq!(answers.collect::<Vec<_>>(), expected);
+    assert_eq!(responses.collect::<Vec<_>>(), expected);
     let stored = outcome.events().iter().filter(|event| event.at > at_ms(5_900)).filter_map(|event| match &event.fact {
         Fact::Group(GroupFact::OffsetCommitted { group, partition, offset, .. }) if group.as_str() == "g1" => {
             Some((partition.partition.0, *offset))
@@ -344,7 +352,7 @@ fn an_operator_asks_about_groups_and_resets_them_once_nobody_is_in_them() {
 }
 
 #[test]
-fn a_fault_waits_for_records_and_for_groups_that_no_scenario_lists() {
+fn fault_triggers_on_records_and_undeclared_groups() {
     let body = "[[consumers]]\nid = \"c1\"\ngroup = \"g1\"\ntopics = [\"orders\"]\n\
                 [[faults]]\nafter = \"40 records in orders\"\npause = \"b1\"\nresume-after = \"1ms\"\n\
                 [[faults]]\nafter = \"group g1 is PreparingRebalance\"\npause = \"b2\"\nresume-after = \"1ms\"\n\
@@ -359,7 +367,7 @@ fn a_fault_waits_for_records_and_for_groups_that_no_scenario_lists() {
         }
         ends.values().sum::<u64>() >= 40
     });
-    let struck: Vec<Instant> = outcome
+    let injected: Vec<Instant> = outcome
         .events()
         .iter()
         .filter(|event| matches!(event.fact, Fact::Fault(FaultFact::FaultStruck { .. })))
@@ -371,5 +379,5 @@ fn a_fault_waits_for_records_and_for_groups_that_no_scenario_lists() {
     let after = |event: &Event| event.at.plus(Duration(1));
     let mut expected = vec![after(has_forty.expect("they were sent")), after(rebalance)];
     expected.sort();
-    assert_eq!(struck, expected, "nobody is in the group `payments`");
+    assert_eq!(injected, expected, "nobody is in the group `payments`");
 }

@@ -8,7 +8,7 @@ use tribunal::choice::{ChoiceKind, Pin, Subject};
 use tribunal::config::Truncation;
 use tribunal::event::{Acks, CrashKind};
 use tribunal::ids::{BrokerId, PartitionIndex, ProcessId};
-use tribunal::scenario::{FaultAction, Role, Scenario, ScenarioError, Target, When, stories};
+use tribunal::scenario::{FaultAction, Role, Scenario, ScenarioError, Target, When, builtin_scenarios};
 use tribunal::time::{Duration, Instant};
 
 fn lost_ack() -> Scenario {
@@ -20,7 +20,7 @@ fn set(pairs: &[(&str, &str)]) -> Vec<(String, String)> {
 }
 
 #[test]
-fn the_lost_ack_is_read_as_it_is_written() {
+fn parses_lost_ack_scenario() {
     let scenario = lost_ack();
     assert_eq!((scenario.seed, scenario.duration), (0x2A17, Duration::from_secs(4)));
     assert_eq!(scenario.heal_time, Duration::from_secs(15));
@@ -45,7 +45,7 @@ fn the_lost_ack_is_read_as_it_is_written() {
 }
 
 #[test]
-fn settings_reach_the_part_they_name() {
+fn overrides_apply_to_their_targets() {
     let settings = set(&[
         ("truncation", "high-watermark"),
         ("producer.p1.acks", "all"),
@@ -68,7 +68,7 @@ fn settings_reach_the_part_they_name() {
 }
 
 #[test]
-fn a_topics_size_and_a_producers_load_are_set_too() {
+fn overrides_topic_size_and_producer_load() {
     let settings = set(&[
         ("topic.orders.partitions", "4"),
         ("topic.orders.replication-factor", "2"),
@@ -103,9 +103,9 @@ fn a_topics_size_and_a_producers_load_are_set_too() {
 }
 
 #[test]
-fn the_written_expectation_and_the_rules_judge_only_their_own_settings() {
+fn expectations_apply_only_to_their_settings() {
     let scenario = lost_ack();
-    let violated = |settings: &[(&str, &str)]| scenario.judged_by(&set(settings)).map(|expect| expect.violated.clone());
+    let violated = |settings: &[(&str, &str)]| scenario.expectation_for(&set(settings)).map(|expect| expect.violated.clone());
     assert_eq!(violated(&[]), Some(vec!["any-ack-durable".to_owned()]));
     assert_eq!(violated(&[("producer.p1.acks", "all")]), Some(Vec::new()));
     assert_eq!(violated(&[("producer.p1.acks", "0")]), None);
@@ -113,12 +113,12 @@ fn the_written_expectation_and_the_rules_judge_only_their_own_settings() {
 }
 
 #[test]
-fn a_wrong_setting_is_pointed_at_where_it_was_typed() {
+fn invalid_setting_error_points_at_input() {
     let message = |key: &str, value: &str| match lost_ack().with_settings(&set(&[(key, value)])) {
         Ok(_) => panic!("{key}={value} is taken"),
         Err(ScenarioError { file, source_text, span, message, help, .. }) => {
-            let meant = source_text.get(span.0..span.1).unwrap_or_default().to_owned();
-            format!("{file} {source_text} [{meant}] {message} ({})", help.unwrap_or_default())
+            let highlighted = source_text.get(span.0..span.1).unwrap_or_default().to_owned();
+            format!("{file} {source_text} [{highlighted}] {message} ({})", help.unwrap_or_default())
         }
     };
     assert_eq!(
@@ -138,7 +138,7 @@ fn a_wrong_setting_is_pointed_at_where_it_was_typed() {
 }
 
 #[test]
-fn an_added_fault_is_part_of_the_text_and_is_read_again_with_it() {
+fn added_fault_survives_reparsing() {
     let settings = set(&[("producer.p1.acks", "all")]);
     let before = lost_ack().with_settings(&settings).expect("a setting");
     let scenario = before.with_fault(r#"at = "1.5s", power-off = "b2", restart-after = "1s""#).expect("a fault");
@@ -148,11 +148,11 @@ fn an_added_fault_is_part_of_the_text_and_is_read_again_with_it() {
     let b2 = Target::Process(ProcessId::Broker(BrokerId(2)));
     assert_eq!(added.action, FaultAction::Crash { targets: vec![b2], kind: CrashKind::Power });
     assert_eq!(scenario.settings, settings);
-    let again = Scenario::read(&scenario.text, "again.toml")
+    let reparsed = Scenario::read(&scenario.text, "again.toml")
         .expect("the text alone makes the run")
         .with_settings(&settings)
         .expect("settings");
-    assert_eq!(again.faults, scenario.faults);
+    assert_eq!(reparsed.faults, scenario.faults);
     let nested =
         before.with_fault(r#" after = "p1 ack 1", loss = { from = ["b1", "b2"], to = "p1", percent = 12.5 }, heal = "never" "#);
     let nested = nested.expect("tables and lists are copied as written");
@@ -163,13 +163,13 @@ fn an_added_fault_is_part_of_the_text_and_is_read_again_with_it() {
 }
 
 #[test]
-fn a_wrong_added_fault_is_pointed_at_where_it_was_typed() {
+fn invalid_fault_error_points_at_input() {
     let message = |text: &str| match lost_ack().with_fault(text) {
         Ok(_) => panic!("{text} is taken"),
-        Err(mistake) => {
-            assert_eq!(mistake.source_text, text);
-            let (from, to) = mistake.span;
-            format!("{mistake} [{}]", text.get(from..to).unwrap_or_default())
+        Err(error) => {
+            assert_eq!(error.source_text, text);
+            let (from, to) = error.span;
+            format!("{error} [{}]", text.get(from..to).unwrap_or_default())
         }
     };
     assert_eq!(
@@ -191,15 +191,15 @@ fn a_wrong_added_fault_is_pointed_at_where_it_was_typed() {
 }
 
 #[test]
-fn a_fault_cannot_be_added_to_a_list_and_that_is_said() {
+fn rejects_adding_fault_to_inline_list() {
     let text = "name = \"x\"\nduration = \"4s\"\nfaults = [{ at = \"1s\", crash = \"b1\" }]\n[cluster]\nbrokers = 1\n";
     let scenario = Scenario::read(text, "x.toml").expect("a list is a list of tables");
-    let mistake = scenario.with_fault(r#"at = "2s", restart = "b1""#).expect_err("TOML does not extend lists");
-    assert_eq!(mistake.help.as_deref(), Some("to add an entry, rewrite the inline list as [[faults]] tables"));
+    let error = scenario.with_fault(r#"at = "2s", restart = "b1""#).expect_err("TOML does not extend lists");
+    assert_eq!(error.help.as_deref(), Some("to add an entry, rewrite the inline list as [[faults]] tables"));
 }
 
 #[test]
-fn pins_are_read_and_written_alike() {
+fn pins_round_trip() {
     let scenario = lost_ack();
     let broker = |id| ProcessId::Broker(BrokerId(id));
     let pin = scenario.pin("loss b2->b3 fetch-response #17 = drop").expect("a pin");
@@ -215,12 +215,12 @@ fn pins_are_read_and_written_alike() {
         "sticky-partition p1 #0 = 2",
         "latency b1->p1 12345678 #0 = 1us",
     ] {
-        let pin = scenario.pin(text).unwrap_or_else(|mistake| panic!("{mistake}"));
+        let pin = scenario.pin(text).unwrap_or_else(|error| panic!("{error}"));
         assert_eq!(scenario.pin_text(&pin), text);
     }
     let pinned = scenario.with_pin("loss b2->b3 fetch-response #17 = drop").expect("a pin");
     assert_eq!(pinned.pins, [pin]);
-    for (wrong, message) in [
+    for (invalid, message) in [
         ("", "`` does not specify an outcome"),
         ("= drop", "the choice type (KIND) is missing"),
         ("loss = drop", "`loss` requires a process"),
@@ -231,35 +231,35 @@ fn pins_are_read_and_written_alike() {
         ("loss b1->b2 fetch #x = drop", "`#x` is not a valid occurrence: occurrences are numbered from `#0`"),
         ("latency b1->b2 fetch = soon", "`latency` cannot be `soon`"),
     ] {
-        assert_eq!(scenario.pin(wrong).map_err(|mistake| mistake.message), Err(message.to_owned()));
+        assert_eq!(scenario.pin(invalid).map_err(|error| error.message), Err(message.to_owned()));
     }
 }
 
 #[test]
-fn what_is_no_scenario_file_is_refused_in_plain_words() {
-    let folder = std::env::temp_dir().join(format!("tribunal-scenario-{}", std::process::id()));
-    fs::create_dir_all(&folder).expect("a folder for the test");
+fn rejects_non_scenario_files_with_clear_error() {
+    let temp_dir = std::env::temp_dir().join(format!("tribunal-scenario-{}", std::process::id()));
+    fs::create_dir_all(&temp_dir).expect("a folder for the test");
     let message = |name: &str, bytes: Option<&[u8]>| {
-        let path: PathBuf = folder.join(name);
+        let path: PathBuf = temp_dir.join(name);
         if let Some(bytes) = bytes {
             fs::write(&path, bytes).expect("a file for the test");
         }
-        let mistake = Scenario::load(&path).expect_err("it is no scenario").to_string();
-        mistake.replace(&path.display().to_string(), name)
+        let error = Scenario::load(&path).expect_err("it is no scenario").to_string();
+        error.replace(&path.display().to_string(), name)
     };
     let empty = "empty.toml: the file is empty (a scenario requires at least `name`, `duration` and [cluster])";
     assert_eq!(message("empty.toml", Some(b"")), empty);
     assert_eq!(message("empty.toml", Some(b" \n\n")), empty);
     assert_eq!(message("missing.toml", None), "missing.toml: no such file");
-    let directory = Scenario::load(&folder).expect_err("a directory").message;
+    let directory = Scenario::load(&temp_dir).expect_err("a directory").message;
     assert_eq!(directory, "expected a TOML file, but this path is a directory");
     assert_eq!(message("large.toml", Some(&vec![b'#'; 50 << 20])), "large.toml: the file is larger than 16 MiB");
     assert_eq!(message("binary.toml", Some(b"name = \"\xff\"")), "binary.toml: the file is not UTF-8 text: byte 8 is invalid");
-    fs::remove_dir_all(&folder).expect("the test's own folder");
+    fs::remove_dir_all(&temp_dir).expect("the test's own folder");
 }
 
 fn mutated() -> impl Strategy<Value = String> {
-    let text = stories().next().map(|(_, text)| text).expect("one scenario is embedded").to_owned();
+    let text = builtin_scenarios().next().map(|(_, text)| text).expect("one scenario is embedded").to_owned();
     let piece = prop_oneof![
         "\\PC{0,8}",
         Just("[[faults]]".to_owned()),
@@ -271,11 +271,11 @@ fn mutated() -> impl Strategy<Value = String> {
         Just("leader(".to_owned()),
         Just("é\n".to_owned()),
     ];
-    (any::<prop::sample::Index>(), 0_usize..24, piece).prop_map(move |(at, cut, piece)| {
-        let letters: Vec<char> = text.chars().collect();
-        let at = at.index(letters.len());
-        let head = letters.iter().take(at);
-        let tail = letters.iter().skip(at + cut);
+    (any::<prop::sample::Index>(), 0_usize..24, piece).prop_map(move |(at, removed, piece)| {
+        let chars: Vec<char> = text.chars().collect();
+        let at = at.index(chars.len());
+        let head = chars.iter().take(at);
+        let tail = chars.iter().skip(at + removed);
         head.chain(piece.chars().collect::<Vec<_>>().iter()).chain(tail).collect()
     })
 }
@@ -284,20 +284,20 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 512, failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn no_text_makes_the_reader_panic(text in "\\PC{0,200}") {
+    fn parser_never_panics_on_arbitrary_text(text in "\\PC{0,200}") {
         let _ = Scenario::read(&text, "s.toml");
     }
 
     #[test]
-    fn no_damage_to_a_file_makes_the_reader_panic(text in mutated()) {
-        if let Err(mistake) = Scenario::read(&text, "s.toml") {
-            let (from, to) = mistake.span;
-            prop_assert!(mistake.source_text.get(from..to).is_some() || mistake.source_text.is_empty());
+    fn parser_never_panics_on_mutated_files(text in mutated()) {
+        if let Err(error) = Scenario::read(&text, "s.toml") {
+            let (from, to) = error.span;
+            prop_assert!(error.source_text.get(from..to).is_some() || error.source_text.is_empty());
         }
     }
 
     #[test]
-    fn no_setting_fault_or_pin_makes_the_reader_panic(key in "[a-z.]{0,12}", text in "\\PC{0,60}") {
+    fn parser_never_panics_on_overrides(key in "[a-z.]{0,12}", text in "\\PC{0,60}") {
         let scenario = lost_ack();
         let _ = scenario.with_settings(&[(key, text.clone())]);
         let _ = scenario.with_fault(&text);

@@ -1,7 +1,7 @@
 //! Tests scenarios that are built or changed as values, and the list of all errors of a file.
 
-use tribunal::live::{Live, RecordText};
-use tribunal::scenario::{Document, MUSEUM, Scenario, stories};
+use tribunal::live::{Live, RecordOptions};
+use tribunal::scenario::{Document, MUSEUM, Scenario, builtin_scenarios};
 use tribunal::time::Duration;
 
 const BASE: &str = r#"name = "base"
@@ -17,8 +17,8 @@ topic = "orders"
 load = { rate = 5 }
 "#;
 
-fn read(more: &str) -> Result<Scenario, String> {
-    Scenario::read(&format!("{BASE}{more}"), "s.toml").map_err(|error| error.message)
+fn read(extra: &str) -> Result<Scenario, String> {
+    Scenario::read(&format!("{BASE}{extra}"), "s.toml").map_err(|error| error.message)
 }
 
 fn error_lines(text: &str) -> Vec<u32> {
@@ -40,11 +40,11 @@ fn only_keys_and_values_determine_which_names_are_valid() {
 }
 
 #[test]
-fn all_errors_of_a_file_are_reported() {
-    let more = "[[topics]]\nname = \"audit\"\npartitons = 4\nconfig = { retention = 1 }\n\
+fn all_errors_of_file_are_reported() {
+    let extra = "[[topics]]\nname = \"audit\"\npartitons = 4\nconfig = { retention = 1 }\n\
         [[faults]]\nat = \"1s\"\ncrash = \"leader(audit-3)\"\n[[faults]]\nat = \"9s\"\ncrash = \"b1\"\n\
         [[faults]]\nat = \"1s\"\ncrash = \"b9\"\n[[faults]]\nat = 1\ncrush = \"p1\"\n";
-    let text = format!("{BASE}{more}");
+    let text = format!("{BASE}{extra}");
     // Line 18 is valid once `partitions` is spelled correctly.
     assert_eq!(error_lines(&text), [14, 15, 20, 24, 26, 27]);
     assert_eq!(Scenario::errors(&text, "s.toml").first(), Scenario::read(&text, "s.toml").err().as_ref());
@@ -57,12 +57,12 @@ fn all_errors_of_a_file_are_reported() {
 
 #[test]
 fn one_wrong_key_or_value_is_one_error() {
-    for (name, text) in stories().chain(MUSEUM.iter().copied()).step_by(16) {
+    for (name, text) in builtin_scenarios().chain(MUSEUM.iter().copied()).step_by(16) {
         for (at, _) in text.match_indices(" = ") {
             let (before, after) = text.split_at(at);
             let rest = after.split_once('\n').map_or("", |(_, rest)| rest);
-            for wrong in [format!("{}x{after}", before.trim_end()), format!("{before} = 1979-05-27\n{rest}")] {
-                let errors: Vec<String> = Scenario::errors(&wrong, name).iter().map(ToString::to_string).collect();
+            for invalid in [format!("{}x{after}", before.trim_end()), format!("{before} = 1979-05-27\n{rest}")] {
+                let errors: Vec<String> = Scenario::errors(&invalid, name).iter().map(ToString::to_string).collect();
                 assert!(errors.len() <= 1, "{errors:#?}");
             }
         }
@@ -78,26 +78,33 @@ fn edited_fields_survive_other_changes() {
     let changed = edited.with_settings(&[("topic.orders.partitions".to_owned(), "3".to_owned())]).expect("a valid setting");
     let changed = changed.with_fault("at = \"2s\", loss.from = \"b1\", loss.to = \"b2\", loss.percent = 1.50, heal = \"never\"");
     let changed = changed.and_then(|changed| changed.with_seed(7)).expect("a valid fault");
-    let drawn = changed.drawn(1);
-    let faults: Vec<&str> = drawn.faults.iter().map(|fault| fault.text.as_str()).collect();
-    assert_eq!((drawn.duration, drawn.seed, faults), (edited.duration, 7, vec!["2s lose 1.50% of b1 -> b2, never healed"]));
-    assert!(drawn.topics.iter().all(|topic| topic.partitions == 3) && !changed.matches_text());
+    let sampled = changed.for_seed(1);
+    let faults: Vec<&str> = sampled.faults.iter().map(|fault| fault.text.as_str()).collect();
+    assert_eq!((sampled.duration, sampled.seed, faults), (edited.duration, 7, vec!["2s lose 1.50% of b1 -> b2, never healed"]));
+    assert!(sampled.topics.iter().all(|topic| topic.partitions == 3) && !changed.matches_text());
 }
 
 #[test]
-fn a_session_keeps_strings_as_strings_and_its_errors_quote_the_input() {
-    let odd = "a\" }]\n[[faults]] # '''\\ \u{7f} 漢";
+fn session_keeps_strings_as_strings_and_its_errors_quote_input() {
+    let special_chars = "a\" }]\n[[faults]] # '''\\ \u{7f} 漢";
     let mut live = Live::start(1);
-    let record = RecordText { key: Some(odd.to_owned()), headers: vec![(odd.to_owned(), odd.to_owned())], ..RecordText::default() };
-    live.send_with("orders", &[("client.id".to_owned(), odd.to_owned())], &record).expect("any string can be sent");
+    let record = RecordOptions {
+        key: Some(special_chars.to_owned()),
+        headers: vec![(special_chars.to_owned(), special_chars.to_owned())],
+        ..RecordOptions::default()
+    };
+    live.send_with("orders", &[("client.id".to_owned(), special_chars.to_owned())], &record).expect("any string can be sent");
     live.fault("cut=['b1',\n['b2']] # comment", Some("heal-after")).expect("a valid fault");
     let scenario = live.scenario().expect("a valid session");
     assert_eq!(Scenario::read(&live.save(), "session").as_ref(), Ok(&scenario));
     let keys: Vec<_> =
         scenario.producers.iter().flat_map(|producer| &producer.sends).map(|(_, sent)| sent.key.as_deref()).collect();
-    assert_eq!((keys, scenario.faults.len()), (vec![Some(odd.as_bytes())], 1));
+    assert_eq!((keys, scenario.faults.len()), (vec![Some(special_chars.as_bytes())], 1));
 
-    assert_eq!(live.inject(Document::of("crash", odd), None).expect_err("no process").message, format!("unknown process `{odd}`"));
+    assert_eq!(
+        live.inject(Document::from_entry("crash", special_chars), None).expect_err("no process").message,
+        format!("unknown process `{special_chars}`")
+    );
     for (fault, start) in [
         ("crash = \"b9\"", "crash = \"b9\": unknown process `b9`"),
         ("crash = b1", "fault:1:9: invalid TOML"),

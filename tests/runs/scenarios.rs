@@ -1,36 +1,36 @@
 //! Tests that every scenario meets its expectations.
 
-use tribunal::scenario::{EXERCISES, FOUND, Scenario, USE_CASES, stories};
+use tribunal::scenario::{EXERCISES, FOUND, Scenario, USE_CASES, builtin_scenarios};
 use tribunal::trial::{Outcome, Trial};
 
-fn hold(scenario: &Scenario) -> Outcome {
-    Trial::of(scenario).keep_trace(false).run(scenario.seed)
+fn run_scenario(scenario: &Scenario) -> Outcome {
+    Trial::new(scenario).keep_trace(false).run(scenario.seed)
 }
 
-/// `.ci/run` also runs each scenario with each of its alternative configurations (`[[rules]]`).
+/// `.ci/full` also runs each scenario with each of its alternative configurations (`[[rules]]`).
 #[test]
-fn every_scenario_does_what_it_expects_and_none_of_its_faults_is_idle() {
-    for (name, text) in stories().chain(FOUND.iter().chain(EXERCISES).copied()) {
-        let outcome = hold(&Scenario::read(text, name).expect("embedded scenarios are well formed"));
-        let violated = outcome.checks.iter().filter(|check| check.status.word() == "violated");
+fn scenarios_meet_expectations_and_all_faults_fire() {
+    for (name, text) in builtin_scenarios().chain(FOUND.iter().chain(EXERCISES).copied()) {
+        let outcome = run_scenario(&Scenario::read(text, name).expect("embedded scenarios are well formed"));
+        let violated = outcome.checks.iter().filter(|check| check.status.as_str() == "violated");
         let violated: Vec<_> = violated.map(|check| (check.name, &check.detail)).collect();
         assert_eq!(outcome.met, Some(true), "{name}: violated {violated:#?}");
-        let idle = outcome.summary.faults.iter().filter(|fault| !fault.is_random && fault.effect.is_nothing());
-        let idle: Vec<_> = idle.map(|fault| &fault.text).collect();
-        assert!(idle.is_empty(), "{name}: {idle:?}");
+        let ineffective = outcome.summary.faults.iter().filter(|fault| !fault.is_random && fault.effect.is_empty());
+        let ineffective: Vec<_> = ineffective.map(|fault| &fault.text).collect();
+        assert!(ineffective.is_empty(), "{name}: {ineffective:?}");
     }
 }
 
 /// Disabling the mechanism that a use case relies on must make the use case fail.
 #[test]
-fn a_use_case_misses_its_expectation_without_its_mechanism() {
+fn use_case_fails_without_its_mechanism() {
     let mut switched_off = 0;
     for (name, text) in USE_CASES {
         let scenario = Scenario::read(text, name).expect("embedded scenarios are well formed");
         for rule in &scenario.rules {
             let mut without = scenario.with_settings(&rule.set).expect("its own rules are well formed");
             without.settings.clear(); // use the scenario's expected result, not the one from its `[[rules]]` entry
-            let outcome = hold(&without);
+            let outcome = run_scenario(&without);
             assert_eq!(outcome.met, Some(false), "{name} under {}: {:?}", rule.name, outcome.miscounts);
             switched_off += 1;
         }
@@ -40,11 +40,11 @@ fn a_use_case_misses_its_expectation_without_its_mechanism() {
 
 #[test]
 fn every_scenario_file_is_embedded() {
-    for folder in ["../scenarios/lessons", "../scenarios/use-cases", "../scenarios/chaos"] {
-        for entry in std::fs::read_dir(folder).expect("a folder of ours") {
+    for directory in ["../scenarios/lessons", "../scenarios/use-cases", "../scenarios/chaos"] {
+        for entry in std::fs::read_dir(directory).expect("a folder of ours") {
             let path = entry.expect("an entry of ours").path();
             let stem = path.file_stem().expect("a file has a name").to_string_lossy().to_string();
-            assert!(stories().any(|(name, _)| name == stem), "{stem} is not embedded");
+            assert!(builtin_scenarios().any(|(name, _)| name == stem), "{stem} is not embedded");
         }
     }
 }

@@ -20,16 +20,16 @@ producers = [{ id = "p1", user = "shop", topic = "orders", load = { from = "2s",
 consumers = [{ id = "c1", user = "packer", group = "packers", topics = ["orders"], config = { "auto.offset.reset" = "earliest" } }]
 "#;
 
-fn scenario(more: &str, settings: &[(&str, &str)]) -> Scenario {
+fn scenario(extra: &str, settings: &[(&str, &str)]) -> Scenario {
     let settings: Vec<_> = settings.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect();
-    let read = Scenario::read(&format!("{SHOP}{more}"), "shop.toml").and_then(|scenario| scenario.with_settings(&settings));
-    read.unwrap_or_else(|mistake| panic!("{mistake}"))
+    let read = Scenario::read(&format!("{SHOP}{extra}"), "shop.toml").and_then(|scenario| scenario.with_settings(&settings));
+    read.unwrap_or_else(|error| panic!("{error}"))
 }
 
 /// Runs the scenario and asserts that no guarantee is violated.
-fn run(more: &str, settings: &[(&str, &str)]) -> Outcome {
-    let scenario = scenario(more, settings);
-    let outcome = Trial::of(&scenario).run(1);
+fn run(extra: &str, settings: &[(&str, &str)]) -> Outcome {
+    let scenario = scenario(extra, settings);
+    let outcome = Trial::new(&scenario).run(1);
     let failures: Vec<_> = tribunal::trial::failures(&scenario, &outcome.checks).collect();
     assert!(failures.is_empty(), "{failures:#?}");
     outcome
@@ -39,37 +39,37 @@ fn acked_and_processed(outcome: &Outcome) -> (u64, u64) {
     (outcome.counts.acked, outcome.counts.processed)
 }
 
-fn first_refusal(outcome: &Outcome) -> Option<&Event> {
+fn first_rejection(outcome: &Outcome) -> Option<&Event> {
     use NetworkFact::{AccessDenied, CertificateRefused, LoginRefused, TokenRefused};
-    let is_refusal = |event: &&Event| {
+    let is_rejection = |event: &&Event| {
         matches!(
             event.fact,
             Fact::Network(AccessDenied { .. } | LoginRefused { .. } | CertificateRefused { .. } | TokenRefused { .. })
         )
     };
-    outcome.events().iter().find(is_refusal)
+    outcome.events().iter().find(is_rejection)
 }
 
-fn refusal_is_explained_by(outcome: &Outcome, is_meant: impl Fn(&Fact) -> bool) -> bool {
-    let chain = cause::why(outcome.events(), first_refusal(outcome).expect("somebody is refused").step);
-    outcome.events().iter().any(|event| is_meant(&event.fact) && chain.contains(&event.step))
+fn rejection_is_explained_by(outcome: &Outcome, predicate: impl Fn(&Fact) -> bool) -> bool {
+    let chain = cause::causal_chain(outcome.events(), first_rejection(outcome).expect("somebody is refused").step);
+    outcome.events().iter().any(|event| predicate(&event.fact) && chain.contains(&event.step))
 }
 
-fn revoke(right: &str) -> String {
-    format!(r#"faults = [{{ at = "3.2s", revoke = "{right}", heal-after = "2s" }}]"#)
+fn revoke(acl: &str) -> String {
+    format!(r#"faults = [{{ at = "3.2s", revoke = "{acl}", heal-after = "2s" }}]"#)
 }
 
 #[test]
-fn with_the_least_rights_nobody_is_refused() {
+fn minimal_acls_allow_all_clients() {
     let outcome = run("", &[]);
-    assert_eq!((acked_and_processed(&outcome), first_refusal(&outcome)), ((10, 10), None));
+    assert_eq!((acked_and_processed(&outcome), first_rejection(&outcome)), ((10, 10), None));
     for name in ["no-read-without-right", "refused-write-not-stored"] {
         assert_eq!(outcome.check(name).expect("it is a check").status, Status::Ok);
     }
 }
 
 #[test]
-fn each_right_is_needed_and_one_that_denies_wins() {
+fn each_acl_is_required_and_deny_wins() {
     for (setting, expected) in [
         (("user.shop.may", "describe topic orders"), (0, 0)),
         (("user.shop.may", "write topic orders from p2"), (0, 0)),
@@ -82,10 +82,10 @@ fn each_right_is_needed_and_one_that_denies_wins() {
 }
 
 #[test]
-fn what_is_sent_without_a_right_is_gone_and_what_is_not_read_waits() {
+fn denied_writes_fail_and_denied_reads_wait() {
     let writes = run(&revoke("shop write topic orders"), &[]);
     assert_eq!(acked_and_processed(&writes), (6, 6));
-    assert!(refusal_is_explained_by(&writes, |fact| {
+    assert!(rejection_is_explained_by(&writes, |fact| {
         matches!(fact, Fact::Controller(ControllerFact::AclChanged { is_created: false, .. }))
     }));
     assert_eq!(acked_and_processed(&run(&revoke("packer read topic ord*"), &[])), (10, 10));
@@ -93,10 +93,10 @@ fn what_is_sent_without_a_right_is_gone_and_what_is_not_read_waits() {
 
 /// With the ACL creation events removed, the trace looks as if the brokers had skipped authorization.
 #[test]
-fn the_checks_notice_a_broker_that_does_not_ask() {
+fn detects_broker_that_skips_authorization() {
     let scenario = scenario("", &[]);
-    let mut checks = Checks::new(scenario.promises());
-    let outcome = Trial::of(&scenario).run(1);
+    let mut checks = Checks::new(scenario.guarantees());
+    let outcome = Trial::new(&scenario).run(1);
     let kept = outcome.events().iter().filter(|event| !matches!(event.fact, Fact::Controller(ControllerFact::AclChanged { .. })));
     kept.for_each(|event| checks.observe(event));
     let results = checks.finish();
@@ -105,35 +105,35 @@ fn the_checks_notice_a_broker_that_does_not_ask() {
 }
 
 #[test]
-fn a_changed_password_matters_when_a_login_ends() {
+fn password_change_applies_at_reauthentication() {
     let change = |end: &str| format!(r#"faults = [{{ at = "3.2s", change-password = "shop", {end} }}]"#);
     let (never, short) = (change(r#"heal = "never""#), [("connections.max.reauth.ms", "200")]);
-    assert_eq!(first_refusal(&run(&never, &[])), None);
-    let refused = run(&never, &short);
-    assert_eq!(acked_and_processed(&refused), (3, 3));
-    assert!(refusal_is_explained_by(&refused, |fact| matches!(fact, Fact::Controller(ControllerFact::PasswordChanged { .. }))));
+    assert_eq!(first_rejection(&run(&never, &[])), None);
+    let rejected = run(&never, &short);
+    assert_eq!(acked_and_processed(&rejected), (3, 3));
+    assert!(rejection_is_explained_by(&rejected, |fact| matches!(fact, Fact::Controller(ControllerFact::PasswordChanged { .. }))));
     assert_eq!(acked_and_processed(&run(&change(r#"heal-after = "1s""#), &short)), (10, 10));
 }
 
 #[test]
-fn an_expired_certificate_matters_when_a_connection_is_made() {
+fn expired_certificate_affects_only_new_connections() {
     for holder in ["b1", "shop"] {
         let expires = format!("certificates = [{{ of = \"{holder}\", until = \"3s\" }}]\n");
-        assert_eq!(first_refusal(&run(&expires, &[])), None);
+        assert_eq!(first_rejection(&run(&expires, &[])), None);
         let restart = r#"{ at = "4.2s", crash = "b1", restart-after = "100ms" }"#;
-        let refused = run(&format!("{expires}faults = [{restart}]"), &[]);
-        assert!(refusal_is_explained_by(&refused, |fact| matches!(fact, Fact::World(WorldFact::CertificateExpired { .. }))));
+        let rejected = run(&format!("{expires}faults = [{restart}]"), &[]);
+        assert!(rejection_is_explained_by(&rejected, |fact| matches!(fact, Fact::World(WorldFact::CertificateExpired { .. }))));
         let renewed = run(&format!("{expires}faults = [{{ at = \"2.5s\", renew-certificate = \"{holder}\" }}, {restart}]"), &[]);
-        assert_eq!((renewed.counts.acked, first_refusal(&renewed)), (10, None));
+        assert_eq!((renewed.counts.acked, first_rejection(&renewed)), (10, None));
     }
 }
 
 #[test]
-fn a_clock_that_is_behind_refuses_a_new_certificate() {
+fn lagging_clock_rejects_new_certificate() {
     let new = "certificates = [{ of = \"b1\", from = \"-1min\" }]\n";
     assert_eq!(run(new, &[]).counts.acked, 10);
     let behind = run(&format!("{new}faults = [{{ at = \"1ms\", clock-jump = {{ process = \"p1\", by = \"-5min\" }} }}]"), &[]);
-    assert!(behind.counts.acked == 0 && first_refusal(&behind).is_some());
+    assert!(behind.counts.acked == 0 && first_rejection(&behind).is_some());
 }
 
 const TOKENS: (&str, &str) = ("user.shop.token-lifetime", "4s");
@@ -144,60 +144,61 @@ fn times_of(outcome: &Outcome, name: &str) -> Vec<u64> {
 }
 
 #[test]
-fn a_client_that_refreshes_its_token_is_never_rejected() {
+fn client_that_refreshes_its_token_is_never_rejected() {
     let outcome = run("", &[TOKENS]);
-    assert_eq!((acked_and_processed(&outcome), first_refusal(&outcome)), ((10, 10), None));
+    assert_eq!((acked_and_processed(&outcome), first_rejection(&outcome)), ((10, 10), None));
     assert_eq!(times_of(&outcome, "TokenRefreshed"), [3_200, 6_400, 9_600]);
 }
 
 #[test]
-fn an_expired_token_ends_open_connections_and_the_verdict_names_it() {
+fn expired_token_ends_open_connections_and_verdict_names_it() {
     let outcome = run("expect = { counts = { acked = \">= 10\" } }", &[TOKENS, ("user.shop.token-refresh", "false")]);
     assert_eq!((outcome.counts.acked, times_of(&outcome, "TokenExpired")), (4, vec![4_000]));
-    assert!(refusal_is_explained_by(&outcome, |fact| matches!(fact, Fact::World(WorldFact::TokenExpired { .. }))));
+    assert!(rejection_is_explained_by(&outcome, |fact| matches!(fact, Fact::World(WorldFact::TokenExpired { .. }))));
     assert!(outcome.verdict.conclusion().contains("the token of shop expired"), "{}", outcome.verdict);
 }
 
 #[test]
-fn an_outage_of_the_identity_provider_matters_only_if_it_outlasts_the_token() {
+fn outage_of_identity_provider_matters_only_if_it_outlasts_token() {
     let outage = |end: &str| {
         let shop = SHOP.replace(r#"name = "shop", "#, r#"name = "shop", token-lifetime = "4s", "#);
         let text = format!(r#"{shop}faults = [{{ at = "3s", token-outage = "shop", {end} }}]"#);
-        Trial::of(&Scenario::read(&text, "shop.toml").expect("it is valid")).run(1)
+        Trial::new(&Scenario::read(&text, "shop.toml").expect("it is valid")).run(1)
     };
     let short = outage(r#"heal-after = "900ms""#);
-    assert_eq!((short.counts.acked, first_refusal(&short), times_of(&short, "TokenRefreshFailed")), (10, None, vec![3_200]));
+    assert_eq!((short.counts.acked, first_rejection(&short), times_of(&short, "TokenRefreshFailed")), (10, None, vec![3_200]));
     let long = outage(r#"heal-after = "2s""#);
     assert_eq!((long.counts.acked, times_of(&long, "TokenExpired")), (10, vec![4_000]));
-    assert!(refusal_is_explained_by(&long, |fact| matches!(fact, Fact::Fault(FaultFact::FaultStruck { .. }))));
+    assert!(rejection_is_explained_by(&long, |fact| matches!(fact, Fact::Fault(FaultFact::FaultStruck { .. }))));
     assert!(long.verdict.is_passed() && !long.verdict.conclusion().contains("token"), "{}", long.verdict);
     assert_eq!(outage(r#"heal = "never""#).counts.acked, 4);
 }
 
 #[test]
-fn a_broker_checks_a_token_against_its_own_clock() {
-    for by in ["5min", "-5min"] {
-        let outcome = run(&format!("faults = [{{ at = \"1s\", clock-jump = {{ process = \"b1\", by = \"{by}\" }} }}]"), &[TOKENS]);
-        assert!(outcome.counts.acked < 10 && times_of(&outcome, "TokenExpired").is_empty(), "{by}");
-        assert!(refusal_is_explained_by(&outcome, |fact| matches!(fact, Fact::World(WorldFact::ClockJumped { .. }))), "{by}");
+fn broker_checks_token_against_its_own_clock() {
+    for skew in ["5min", "-5min"] {
+        let outcome =
+            run(&format!("faults = [{{ at = \"1s\", clock-jump = {{ process = \"b1\", by = \"{skew}\" }} }}]"), &[TOKENS]);
+        assert!(outcome.counts.acked < 10 && times_of(&outcome, "TokenExpired").is_empty(), "{skew}");
+        assert!(rejection_is_explained_by(&outcome, |fact| matches!(fact, Fact::World(WorldFact::ClockJumped { .. }))), "{skew}");
     }
 }
 
 #[test]
-fn vary_selects_the_lifetime_of_a_token() {
+fn vary_selects_lifetime_of_token() {
     let outcome = run(r#"vary = [{ setting = "user.shop.token-lifetime", values = ["10s"] }]"#, &[]);
     assert_eq!(times_of(&outcome, "TokenRefreshed"), [8_000]);
 }
 
 #[test]
 fn invalid_token_settings_are_rejected() {
-    for (keys, more, expected) in [
+    for (keys, extra, expected) in [
         (r#"token-lifetime = "10ms","#, "", "between 1s and 365d"),
         ("token-refresh = false,", "", "requires `token-lifetime`"),
         ("", r#"faults = [{ at = "1s", token-outage = "shop", heal = "never" }]"#, "does not authenticate with a token"),
         (r#"token-lifetime = "1s","#, r#"certificates = [{ of = "shop" }]"#, "both a certificate and"),
     ] {
-        let text = SHOP.replace(r#"name = "shop", "#, &format!(r#"name = "shop", {keys} "#)) + more;
+        let text = SHOP.replace(r#"name = "shop", "#, &format!(r#"name = "shop", {keys} "#)) + extra;
         let error = Scenario::read(&text, "shop.toml").expect_err("it is invalid").to_string();
         assert!(error.contains(expected), "{error}");
     }

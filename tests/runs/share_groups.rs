@@ -1,26 +1,26 @@
 //! Tests share groups with simulated share consumers. `tests/clients/share` compares the cluster with Apache Kafka.
 
-use tribunal::check::account::ShareGroupAccount;
+use tribunal::check::client_summary::ShareGroupSummary;
 use tribunal::config::{BrokerConfig, ShareGroupConfig};
 use tribunal::event::{ClientFact, Fact, ShareFact};
 use tribunal::scenario::Scenario;
 use tribunal::trial::{Outcome, Trial};
-use tribunal_tests::valid;
+use tribunal_tests::parse_valid;
 
 const EARLIEST: &str = r#"group-config = { "share.auto.offset.reset" = "earliest" }"#;
 const EXPLICIT: &str = r#"config = { "share.acknowledgement.mode" = "explicit" }"#;
 
 /// Returns a scenario in which the records `a` to `h` are written at 3 s as one batch. `consumer` continues the `[[consumers]]` table.
-fn scenario(top: &str, consumer: &str) -> String {
+fn scenario(top_level: &str, consumer: &str) -> String {
     let sends: Vec<String> = ('a'..='h').map(|key| format!(r#"{{ at = "3s", key = "{key}", value = "job {key}" }}"#)).collect();
-    let cluster = if top.contains("cluster =") { "" } else { "cluster = { brokers = 3 }" };
+    let cluster = if top_level.contains("cluster =") { "" } else { "cluster = { brokers = 3 }" };
     format!(
         r#"name = "shares"
         edition = 2
         profile = "fast"
         duration = "40s"
         {cluster}
-        {top}
+        {top_level}
         topics = [{{ name = "jobs" }}]
         producers = [{{ id = "p1", topic = "jobs", config = {{ "linger.ms" = 20 }}, send = [{}] }}]
         [[consumers]]
@@ -32,8 +32,8 @@ fn scenario(top: &str, consumer: &str) -> String {
     )
 }
 
-fn run(top: &str, consumer: &[&str]) -> Outcome {
-    Trial::of(&valid(&scenario(top, &consumer.join("\n")))).with_client_summary().run(1)
+fn run(top_level: &str, consumer: &[&str]) -> Outcome {
+    Trial::new(&parse_valid(&scenario(top_level, &consumer.join("\n")))).with_client_summary().run(1)
 }
 
 /// Returns each acquisition as `first-last:count`.
@@ -46,8 +46,13 @@ fn deliveries(outcome: &Outcome) -> Vec<String> {
 }
 
 #[track_caller]
-fn group(outcome: &Outcome) -> &ShareGroupAccount {
-    outcome.account.iter().flat_map(|account| &account.share_groups).next().expect("the group has loaded a share partition")
+fn group(outcome: &Outcome) -> &ShareGroupSummary {
+    outcome
+        .account
+        .iter()
+        .flat_map(|client_summary| &client_summary.share_groups)
+        .next()
+        .expect("the group has loaded a share partition")
 }
 
 fn failures(outcome: &Outcome) -> String {
@@ -63,14 +68,14 @@ fn each_record_is_delivered_once_without_faults() {
 }
 
 #[test]
-fn a_new_group_starts_at_the_end_of_the_log_by_default() {
+fn new_group_starts_at_end_of_log_by_default() {
     let outcome = run("", &[r#"start = "5s""#]);
     assert_eq!(deliveries(&outcome), [""; 0]);
     assert_eq!(outcome.verdict.doubts, ["share group workers received no record"]);
 }
 
 #[test]
-fn a_released_record_is_archived_at_the_delivery_count_limit() {
+fn released_record_is_archived_at_delivery_count_limit() {
     let outcome = run("", &[EARLIEST, EXPLICIT, r#"processing = { fails-on = "c" }"#]);
     assert_eq!(deliveries(&outcome), ["0-7:1", "2-2:2", "2-2:3", "2-2:4", "2-2:5"]);
     assert_eq!((group(&outcome).accepted, group(&outcome).exhausted), (7, 1));
@@ -78,7 +83,7 @@ fn a_released_record_is_archived_at_the_delivery_count_limit() {
 }
 
 #[test]
-fn a_rejected_record_is_not_delivered_again() {
+fn rejected_record_is_not_delivered_again() {
     let outcome = run("", &[EARLIEST, EXPLICIT, r#"processing = { fails-on = "c", on-failure = "reject" }"#]);
     assert_eq!(deliveries(&outcome), ["0-7:1"]);
     assert_eq!((group(&outcome).accepted, group(&outcome).rejected), (7, 1));
@@ -87,7 +92,7 @@ fn a_rejected_record_is_not_delivered_again() {
 /// Offsets 0 to 3 are delivered as in `bad-record-in-batch` in `tests/clients/share/kafka-4.3.0.tsv`. Here, the leader reloads the
 /// share partition after each crash, so it treats offsets 4 to 7 as a separate batch and halves that batch.
 #[test]
-fn a_record_that_crashes_its_consumer_does_not_use_up_the_deliveries_of_its_batch() {
+fn poison_record_does_not_exhaust_deliveries_of_batch() {
     let outcome = run("", &[EARLIEST, r#"processing = { fails-on = "c" }"#]);
     assert_eq!(deliveries(&outcome), ["0-7:1", "0-7:2", "0-7:3", "0-3:4", "0-0:5", "1-1:5", "2-2:5", "3-3:5", "4-5:4", "6-7:4"]);
     assert_eq!((group(&outcome).accepted, group(&outcome).exhausted, group(&outcome).processed_twice), (7, 1, 2));
@@ -95,7 +100,7 @@ fn a_record_that_crashes_its_consumer_does_not_use_up_the_deliveries_of_its_batc
 
 /// The leader unloads the share partition when its last member disconnects, before the write that archives the records completes.
 #[test]
-fn records_that_are_archived_when_the_last_member_crashes_are_reported() {
+fn records_that_are_archived_when_last_member_crashes_are_reported() {
     let outcome = run(r#"variants = { share-throttling = "off" }"#, &[EARLIEST, r#"processing = { fails-on = "c" }"#]);
     assert_eq!((group(&outcome).exhausted, outcome.counts.share_exhausted), (8, 8));
     assert!(failures(&outcome).contains("archived 8 records at the delivery count limit"), "{}", failures(&outcome));
@@ -117,7 +122,7 @@ fn records_that_are_deleted_before_their_acknowledgment_are_skipped() {
 }
 
 #[test]
-fn a_slow_member_loses_its_locks_unless_it_renews_them() {
+fn slow_member_loses_its_locks_unless_it_renews_them() {
     let slow = run("", &[EARLIEST, EXPLICIT, "count = 2", r#"processing = { per-record = "500ms" }"#]);
     assert!(slow.counts.share_expired >= 8 && group(&slow).processed_twice == 8, "{:?}", group(&slow));
     let renewing = run("", &[EARLIEST, EXPLICIT, "count = 2", r#"processing = { per-record = "500ms", renew-every = "1s" }"#]);
@@ -125,7 +130,7 @@ fn a_slow_member_loses_its_locks_unless_it_renews_them() {
 }
 
 #[test]
-fn stored_acknowledgments_survive_a_restart_of_every_broker() {
+fn stored_acknowledgments_survive_restart_of_every_broker() {
     let crash = |broker| format!(r#"{{ at = "8s", crash = "b{broker}", restart-after = "1s" }}"#);
     let outcome = run(&format!("faults = [{}]", [1, 2, 3].map(crash).join(", ")), &[EARLIEST]);
     let is_load = |event: &&tribunal::event::Event| matches!(event.fact, Fact::Share(ShareFact::SharePartitionLoaded { .. }));
@@ -134,7 +139,7 @@ fn stored_acknowledgments_survive_a_restart_of_every_broker() {
 }
 
 #[test]
-fn a_fault_can_target_the_coordinator_and_the_members_of_a_share_group() {
+fn fault_can_target_coordinator_and_members_of_share_group() {
     let faults = r#"faults = [{ at = "2s", crash = "coordinator(workers)", restart-after = "3s" },
         { at = "10s", crash = "members(workers)", restart-after = "1s" }]"#;
     let outcome = run(faults, &[EARLIEST, "count = 2"]);
@@ -142,23 +147,23 @@ fn a_fault_can_target_the_coordinator_and_the_members_of_a_share_group() {
 }
 
 #[test]
-fn a_cluster_that_is_too_small_for_the_state_topic_names_the_setting() {
+fn cluster_that_is_too_small_for_state_topic_names_setting() {
     let small = r#"cluster = { brokers = 1, config = { "offsets.topic.replication.factor" = 1 } }"#;
     let outcome = run(small, &[EARLIEST]);
     let expected = "share.coordinator.state.topic.replication.factor is 3 and the cluster has 1 available broker";
     assert!(failures(&outcome).contains(expected), "{}", failures(&outcome));
     // Without a group coordinator, no broker tries to create the state topic.
-    let doubts = run("cluster = { brokers = 1 }", &[EARLIEST]).verdict.doubts.join("; ");
+    let warnings = run("cluster = { brokers = 1 }", &[EARLIEST]).verdict.doubts.join("; ");
     assert!(
-        doubts.contains("offsets.topic.replication.factor=3 and share.coordinator.state.topic.replication.factor=3"),
-        "{doubts}"
+        warnings.contains("offsets.topic.replication.factor=3 and share.coordinator.state.topic.replication.factor=3"),
+        "{warnings}"
     );
 }
 
 #[test]
-fn a_member_of_a_consumer_group_stays_at_a_record_that_it_cannot_process() {
+fn consumer_group_member_blocks_on_poison_record() {
     let consumer = "config = { \"auto.offset.reset\" = \"earliest\" }\nprocessing = { fails-on = \"job c\", commit = \"each\" }";
-    let outcome = Trial::of(&valid(&scenario("", consumer).replace("share-group", "group"))).run(1);
+    let outcome = Trial::new(&parse_valid(&scenario("", consumer).replace("share-group", "group"))).run(1);
     let is_retry = |event: &&tribunal::event::Event| matches!(event.fact, Fact::Client(ClientFact::RecordFailed { .. }));
     assert!(outcome.counts.processed == 2 && outcome.events().iter().filter(is_retry).count() > 10, "{:?}", outcome.counts);
 }
@@ -180,7 +185,7 @@ fn invalid_share_consumers_are_rejected() {
 /// The expected messages were recorded on Kafka 4.3.0.
 #[test]
 fn group_settings_are_validated_as_in_kafka() {
-    let kafka = valid(&scenario("", "").replace(r#""fast""#, r#""kafka""#));
+    let kafka = parse_valid(&scenario("", "").replace(r#""fast""#, r#""kafka""#));
     let broker: &BrokerConfig = &kafka.cluster.config;
     let check = |key, value| ShareGroupConfig::check(broker, [(key, value)].into_iter()).err().unwrap_or_default();
     for (key, value, expected) in [
@@ -202,9 +207,9 @@ fn group_settings_are_validated_as_in_kafka() {
 }
 
 #[test]
-fn a_new_group_coordinator_waits_before_it_repeats_an_unfinished_initialization() {
+fn new_coordinator_delays_initialization_retry() {
     let scenario = Scenario::embedded("found/late-share-initialization").expect("the scenario is built in").expect("it is valid");
-    let outcome = Trial::of(&scenario).run(scenario.seed);
+    let outcome = Trial::new(&scenario).run(scenario.seed);
     let requests = outcome.events().iter().filter(|event| matches!(event.fact, Fact::Share(ShareFact::ShareStateRequested { .. })));
     let seconds: Vec<u64> = requests.map(|event| event.at.0 / 1_000_000).collect();
     // The first coordinator pauses at 2 s, and its successor is elected about 9 s later. The retry interval is 30 s.

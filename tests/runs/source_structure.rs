@@ -6,8 +6,11 @@ use std::path::{Path, PathBuf};
 
 const SOURCE: &str = "../src";
 
-/// The directories in `src` that are separate crates.
-const CRATES: &[&str] = &["model", "kafka", "checks"];
+/// The directories in `src` that are crates with several layers.
+const CRATES: &[&str] = &["model", "kafka", "checks", "core"];
+
+/// The crates that consist of one layer, whose imports Cargo checks.
+const SINGLE_LAYER_CRATES: &[&str] = &["trace", "scenario", "sim", "book"];
 
 /// The wire crate depends on no other workspace crate, so its modules are not layered.
 const WIRE: &str = "../src/wire";
@@ -37,11 +40,14 @@ const MOVED: &str = "../src/core/compat.rs";
 const HOSTS: &[&str] = &["src/sim/host", "src/core/trial/explore", "src/service", "src/core/trial/test_output"];
 
 #[test]
-fn a_module_imports_only_from_lower_layers() {
+fn module_imports_only_from_lower_layers() {
     let layers = layers();
-    let mut wrong = Vec::new();
+    let mut violations = Vec::new();
     for file in rust_files(SOURCE).into_iter().filter(|file| file != Path::new(MOVED) && !file.starts_with(WIRE)) {
         let module = top_module(&file);
+        if module == "former_names" || SINGLE_LAYER_CRATES.contains(&module.as_str()) {
+            continue;
+        }
         let Some(layer) = layers.get(module.as_str()) else {
             assert_eq!(module, "lib", "{} has no layer", file.display());
             continue;
@@ -50,41 +56,41 @@ fn a_module_imports_only_from_lower_layers() {
             let is_lower = layers.get(imported.as_str()).is_some_and(|other| other < layer);
             let is_exception = EXCEPTIONS.contains(&(module.as_str(), imported.as_str()));
             if imported != module && !is_lower && !is_exception {
-                wrong.push(format!("{} imports {imported}", file.display()));
+                violations.push(format!("{} imports {imported}", file.display()));
             }
         }
     }
-    assert!(wrong.is_empty(), "imports from the same or a higher layer:\n{}", wrong.join("\n"));
+    assert!(violations.is_empty(), "imports from the same or a higher layer:\n{}", violations.join("\n"));
 }
 
 #[test]
-fn only_the_hosts_know_threads_and_clocks() {
+fn only_hosts_use_threads_and_clocks() {
     let uses = uses_of(&["std::thread", "std::time::", "madsim::", "SystemTime"], SOURCE, HOSTS);
     assert!(uses.is_empty(), "only hosts may use these:\n{}", uses.join("\n"));
 }
 
 #[test]
-fn the_world_knows_no_file_format() {
+fn simulator_does_not_depend_on_file_format() {
     let uses = uses_of(&["toml", "Scenario::read", "Scenario::load"], "../src/sim", &["src/sim/tests"]);
     assert!(uses.is_empty(), "the world takes a scenario as a value:\n{}", uses.join("\n"));
 }
 
-/// Returns the lines under `root` that contain any of `words`, skipping paths that contain an entry of `except`.
-fn uses_of(words: &[&str], root: &str, except: &[&str]) -> Vec<String> {
+/// Returns the lines under `root` that contain any of `patterns`, skipping paths that contain an entry of `except`.
+fn uses_of(patterns: &[&str], root: &str, except: &[&str]) -> Vec<String> {
     let mut uses = Vec::new();
     for file in rust_files(root) {
         let path = file.to_string_lossy().replace('\\', "/");
         if except.iter().any(|part| path.contains(part)) {
             continue;
         }
-        let lines = code_lines(&file).into_iter().filter(|(_, line)| words.iter().any(|word| line.contains(word)));
+        let lines = code_lines(&file).into_iter().filter(|(_, line)| patterns.iter().any(|pattern| line.contains(pattern)));
         uses.extend(lines.map(|(number, line)| format!("{path}:{number}: {}", line.trim())));
     }
     uses
 }
 
 #[test]
-fn the_high_watermark_has_one_writer() {
+fn high_watermark_has_one_writer() {
     let mut writers = Vec::new();
     for file in rust_files(SOURCE) {
         for (number, line) in code_lines(&file) {
@@ -93,8 +99,8 @@ fn the_high_watermark_has_one_writer() {
             }
         }
     }
-    let of_partitions: Vec<_> = writers.iter().filter(|at| at.contains("replica")).collect();
-    assert_eq!(of_partitions.len(), 1, "one function advances the high watermark: {writers:?}");
+    let in_replica: Vec<_> = writers.iter().filter(|location| location.contains("replica")).collect();
+    assert_eq!(in_replica.len(), 1, "one function advances the high watermark: {writers:?}");
     let overview = fs::read_to_string("../src/lib.rs").expect("lib.rs can be read");
     assert!(overview.contains("advance_high_watermark"), "lib.rs names the function");
 }
@@ -117,7 +123,7 @@ fn files_have_at_most_600_lines() {
 }
 
 #[test]
-fn deprecated_items_are_hidden_from_the_documentation() {
+fn deprecated_items_are_hidden_from_documentation() {
     let mut deprecated = Vec::new();
     for file in [SOURCE, "../serve/src", "../rdkafka/src", "../tui"].into_iter().flat_map(rust_files) {
         let text = fs::read_to_string(&file).expect("the file can be read");

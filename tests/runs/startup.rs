@@ -3,11 +3,11 @@ use std::collections::BTreeSet;
 
 use tribunal::event::{ControllerFact, Event, Fact, WorldFact};
 use tribunal::ids::ProcessId;
-use tribunal::live::{ClusterText, Live};
+use tribunal::live::{ClusterDefinition, Live};
 use tribunal::scenario::Scenario;
 use tribunal::time::{Instant, Timestamp};
 use tribunal::trial::Trial;
-use tribunal_tests::valid;
+use tribunal_tests::parse_valid;
 
 const AUTO_CREATE: &str = r#"cluster = { brokers = 3, config = { "auto.create.topics.enable" = true } }
 topics = [{ name = "orders", partitions = 3, replication-factor = 3 }]
@@ -16,11 +16,11 @@ consumers = [{ id = "billing", group = "g", topics = ["orders"] }]
 "#;
 
 fn scenario(duration: &str, body: &str) -> Scenario {
-    valid(&format!("name = \"startup\"\nedition = 2\nprofile = \"kafka\"\nduration = \"{duration}\"\n{body}"))
+    parse_valid(&format!("name = \"startup\"\nedition = 2\nprofile = \"kafka\"\nduration = \"{duration}\"\n{body}"))
 }
 
 fn events(scenario: &Scenario, seed: u64) -> Vec<Event> {
-    Trial::of(scenario).run(seed).trace.expect("the trace was kept").events
+    Trial::new(scenario).run(seed).trace.expect("the trace was kept").events
 }
 
 /// Returns the first leader and the number of replicas of each partition of the first topic.
@@ -52,7 +52,7 @@ fn started_at(scenario: &Scenario, events: &[Event]) -> Option<Instant> {
 }
 
 #[test]
-fn a_client_does_not_auto_create_a_topic_of_the_scenario() {
+fn client_does_not_auto_create_topic_of_scenario() {
     let scenario = scenario("5s", AUTO_CREATE);
     for seed in 0..20 {
         let events = events(&scenario, seed);
@@ -63,7 +63,7 @@ fn a_client_does_not_auto_create_a_topic_of_the_scenario() {
 }
 
 #[test]
-fn every_broker_leads_its_share_of_a_new_topic() {
+fn every_broker_leads_its_share_of_new_topic() {
     let cluster = "cluster = { brokers = 3, controllers = 3 }\n";
     for topic in ["partitions = 3, replication-factor = 3", "partitions = 3", "assignment = [[1, 2], [2, 3], [3, 1]]"] {
         let scenario = scenario("10s", &format!("{cluster}topics = [{{ name = \"clicks\", {topic} }}]"));
@@ -76,7 +76,7 @@ fn every_broker_leads_its_share_of_a_new_topic() {
 }
 
 #[test]
-fn topics_do_not_wait_for_a_broker_that_a_fault_keeps_fenced() {
+fn topics_do_not_wait_for_broker_that_fault_keeps_fenced() {
     for fault in ["crash = \"b3\"", "pause = \"b3\", heal = \"never\"", "cut = [\"b3\", \"k1\"], heal = \"never\""] {
         let body =
             format!("cluster = {{ brokers = 3 }}\ntopics = [{{ name = \"orders\" }}]\nfaults = [{{ at = \"1ms\", {fault} }}]");
@@ -87,7 +87,7 @@ fn topics_do_not_wait_for_a_broker_that_a_fault_keeps_fenced() {
 }
 
 #[test]
-fn clients_start_even_if_the_topics_cannot_be_created() {
+fn clients_start_even_if_topics_cannot_be_created() {
     for victim in ["b3", "admin"] {
         let scenario = scenario("100s", &format!("{AUTO_CREATE}faults = [{{ at = \"1ms\", crash = \"{victim}\" }}]"));
         let started = started_at(&scenario, &events(&scenario, 1));
@@ -96,10 +96,10 @@ fn clients_start_even_if_the_topics_cannot_be_created() {
 }
 
 #[test]
-fn a_served_cluster_has_its_topics_before_it_accepts_clients() {
+fn served_cluster_has_its_topics_before_it_accepts_clients() {
     let scenario = scenario("1min", AUTO_CREATE);
     for seed in 0..10 {
-        let (cluster, _) = ClusterText::served(Some(&scenario), Timestamp::RUN_START).expect("the scenario can be served");
+        let (cluster, _) = ClusterDefinition::served(Some(&scenario), Timestamp::RUN_START).expect("the scenario can be served");
         let live = Live::start_cluster(seed, cluster).expect("the cluster starts");
         assert!(live.world().has_topics(["orders"].iter()) && live.now() < Instant(5_000_000), "seed {seed}");
     }

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use tribunal::choice::{Choices, Luck};
+use tribunal::choice::{Choices, Randomness};
 use tribunal::config::{BrokerConfig, Profile, TopicConfig, Variants};
 use tribunal::context::{Context, Effect, Input, Machine, Message, Payload, ReplyTo};
 use tribunal::event::{ConnectionNumber, Event, Fact, Purpose};
@@ -32,7 +32,7 @@ pub struct Settings {
 }
 
 /// A state machine that a test cluster can start.
-pub trait Member: Machine {
+pub trait ClusterNode: Machine {
     /// The kind of connection that is reset immediately when a process of this type crashes. If this is `None`, peers do not detect
     /// the crash until they next send a message to the process.
     const RESET: Option<Purpose> = None;
@@ -40,7 +40,7 @@ pub trait Member: Machine {
     fn build(process: ProcessId, settings: &Settings) -> Self;
 }
 
-impl Member for Node {
+impl ClusterNode for Node {
     fn build(process: ProcessId, settings: &Settings) -> Self {
         let mut config = settings.config.clone();
         for (key, value) in settings.broker_config.get(&process).into_iter().flatten() {
@@ -53,13 +53,13 @@ impl Member for Node {
 
 /// An in-flight message.
 #[derive(Clone, Debug)]
-pub struct Letter {
+pub struct Envelope {
     pub from: ProcessId,
     pub to: ProcessId,
     /// The message's connection. A response on a closed connection is lost.
     pub connection: ConnectionNumber,
     pub message: Message,
-    arrives: Instant,
+    arrives_at: Instant,
 }
 
 /// The servers, the in-flight messages and the event history.
@@ -68,21 +68,21 @@ pub struct Cluster<M = Node> {
     pub settings: Settings,
     pub events: Vec<Event>,
     /// The responses sent to processes that the test impersonates, each with its time, sender and recipient.
-    pub answers: Vec<Answer>,
+    pub responses: Vec<ReceivedResponse>,
     /// The reasons why servers halted, collected only if the test expects halts.
     pub halts: Option<Vec<(ProcessId, String)>>,
-    pub in_flight: Vec<Letter>,
+    pub in_flight: Vec<Envelope>,
     pub latency: Duration,
-    pub luck: Choices,
-    servers: BTreeMap<ProcessId, Seat<M>>,
-    cuts: BTreeSet<(ProcessId, ProcessId)>,
+    pub choices: Choices,
+    servers: BTreeMap<ProcessId, ServerSlot<M>>,
+    failed_links: BTreeSet<(ProcessId, ProcessId)>,
     closed: BTreeMap<(ProcessId, ProcessId, Purpose), u32>,
     next_correlation: u32,
     next_step: Step,
 }
 
 /// A response that was sent to the test.
-pub struct Answer {
+pub struct ReceivedResponse {
     pub from: ProcessId,
     pub to: ProcessId,
     pub correlation: CorrelationId,
@@ -90,22 +90,22 @@ pub struct Answer {
 }
 
 /// A server's slot in the cluster, which keeps the disk and the crash count across restarts.
-struct Seat<M> {
+struct ServerSlot<M> {
     server: Server<M>,
     is_up: bool,
-    deaths: u32,
+    crash_count: u32,
     /// The simulated time at which the server's own clock read zero. This time is negative if the test has moved the server's clock
     /// ahead of the cluster's clock.
-    began: i64,
+    clock_origin: i64,
 }
 
-impl<M: Member> Seat<M> {
-    fn mono(&self, now: Instant) -> Instant {
-        Instant(u64::try_from(signed(now) - self.began).expect("no clock goes back"))
+impl<M: ClusterNode> ServerSlot<M> {
+    fn local_time(&self, now: Instant) -> Instant {
+        Instant(u64::try_from(signed(now) - self.clock_origin).expect("no clock goes back"))
     }
 
     fn next_deadline(&self) -> Option<i64> {
-        self.server.machine.next_deadline().filter(|_| self.is_up).map(|due| signed(due) + self.began)
+        self.server.machine.next_deadline().filter(|_| self.is_up).map(|due| signed(due) + self.clock_origin)
     }
 }
 
@@ -116,7 +116,7 @@ fn signed(at: Instant) -> i64 {
 impl Cluster {
     /// Creates a cluster with one controller and the `fast` profile. No server is started yet.
     pub fn new() -> Self {
-        Self::of(1, Choices::new(1, Luck::None, &[]))
+        Self::with_controllers(1, Choices::new(1, Randomness::None, &[]))
     }
 
     /// Starts one controller and `brokers` brokers.
@@ -134,9 +134,9 @@ pub fn quiet_config() -> BrokerConfig {
     BrokerConfig { metadata_max_idle_interval: Duration::ZERO, ..BrokerConfig::of(Profile::Fast) }
 }
 
-impl<M: Member> Cluster<M> {
+impl<M: ClusterNode> Cluster<M> {
     /// Creates a cluster with the given number of controllers. No server is started yet.
-    pub fn of(controllers: u16, luck: Choices) -> Self {
+    pub fn with_controllers(controllers: u16, choices: Choices) -> Self {
         Self {
             now: Instant::ZERO,
             settings: Settings {
@@ -147,13 +147,13 @@ impl<M: Member> Cluster<M> {
                 variants: Variants::default(),
             },
             events: Vec::new(),
-            answers: Vec::new(),
+            responses: Vec::new(),
             halts: None,
             in_flight: Vec::new(),
             latency: Duration::from_millis(1),
-            luck,
+            choices,
             servers: BTreeMap::new(),
-            cuts: BTreeSet::new(),
+            failed_links: BTreeSet::new(),
             closed: BTreeMap::new(),
             next_correlation: 0,
             next_step: Step(0),
@@ -163,16 +163,16 @@ impl<M: Member> Cluster<M> {
     /// Starts or restarts a server.
     pub fn start(&mut self, process: ProcessId) {
         let machine = M::build(process, &self.settings);
-        let began = signed(self.now);
+        let clock_origin = signed(self.now);
         match self.servers.get_mut(&process) {
-            Some(seat) => {
-                (seat.server.machine, seat.server.incarnation) = (machine, seat.server.incarnation.next());
-                (seat.is_up, seat.began) = (true, began);
-                seat.server.kill_after(None);
+            Some(slot) => {
+                (slot.server.machine, slot.server.incarnation) = (machine, slot.server.incarnation.next());
+                (slot.is_up, slot.clock_origin) = (true, clock_origin);
+                slot.server.kill_after(None);
             }
             None => {
-                let server = Server::with_luck(process, machine, self.luck.clone());
-                self.servers.insert(process, Seat { server, is_up: true, deaths: 0, began });
+                let server = Server::with_choices(process, machine, self.choices.clone());
+                self.servers.insert(process, ServerSlot { server, is_up: true, crash_count: 0, clock_origin });
             }
         }
         self.step(process, Input::Started);
@@ -180,9 +180,9 @@ impl<M: Member> Cluster<M> {
 
     /// Crashes a process. The process's disk keeps everything that was written.
     pub fn crash(&mut self, process: ProcessId) {
-        let Some(seat) = self.servers.get_mut(&process).filter(|seat| seat.is_up) else { return };
-        (seat.is_up, seat.deaths) = (false, seat.deaths + 1);
-        self.in_flight.retain(|letter| letter.to != process);
+        let Some(slot) = self.servers.get_mut(&process).filter(|slot| slot.is_up) else { return };
+        (slot.is_up, slot.crash_count) = (false, slot.crash_count + 1);
+        self.in_flight.retain(|envelope| envelope.to != process);
     }
 
     /// Limits a server's remaining side effects to `effects`. Any further side effects are suppressed until the server is
@@ -191,20 +191,20 @@ impl<M: Member> Cluster<M> {
         self.servers.get_mut(&process).expect("it was started once").server.kill_after(Some(effects));
     }
 
-    /// Crashes a process and drops its in-flight messages. If `is_noticed` is true, connected peers are notified.
-    pub fn kill(&mut self, process: ProcessId, is_noticed: bool) {
+    /// Crashes a process and drops its in-flight messages. If `resets_connections` is true, connected peers are notified.
+    pub fn kill(&mut self, process: ProcessId, resets_connections: bool) {
         self.crash(process);
-        self.in_flight.retain(|letter| letter.from != process);
-        if is_noticed {
+        self.in_flight.retain(|envelope| envelope.from != process);
+        if resets_connections {
             self.reset(process);
         }
     }
 
     fn reset(&mut self, process: ProcessId) {
         let Some(purpose) = M::RESET else { return };
-        let others: Vec<ProcessId> = self.servers.keys().copied().filter(|other| *other != process).collect();
-        for other in others {
-            self.post(process, other, ConnectionNumber(0), Message::Disconnected { from: process, purpose });
+        let others: Vec<ProcessId> = self.servers.keys().copied().filter(|second| *second != process).collect();
+        for second in others {
+            self.enqueue(process, second, ConnectionNumber(0), Message::Disconnected { from: process, purpose });
         }
     }
 
@@ -214,13 +214,13 @@ impl<M: Member> Cluster<M> {
     }
 
     /// Delivers an input to a server, as a scenario would.
-    pub fn order(&mut self, process: ProcessId, input: Input) {
+    pub fn deliver_input(&mut self, process: ProcessId, input: Input) {
         self.step(process, input);
     }
 
     /// Returns a server's state machine if the server is running.
     pub fn node(&self, process: ProcessId) -> Option<&M> {
-        self.servers.get(&process).filter(|seat| seat.is_up).map(|seat| &seat.server.machine)
+        self.servers.get(&process).filter(|slot| slot.is_up).map(|slot| &slot.server.machine)
     }
 
     /// Returns all servers, with `None` in place of the state machine for servers that are down.
@@ -229,52 +229,52 @@ impl<M: Member> Cluster<M> {
     }
 
     /// Blocks all traffic between two processes in both directions.
-    pub fn cut(&mut self, one: ProcessId, other: ProcessId) {
-        self.cuts.extend([(one, other), (other, one)]);
+    pub fn partition_link(&mut self, first: ProcessId, second: ProcessId) {
+        self.failed_links.extend([(first, second), (second, first)]);
     }
 
     pub fn heal(&mut self) {
-        self.cuts.clear();
+        self.failed_links.clear();
     }
 
     /// Sends a client's request to a server.
-    pub fn ask(&mut self, server: ProcessId, request: impl Into<Request>) -> CorrelationId {
-        self.ask_as(CLIENT, server, request.into())
+    pub fn send_request(&mut self, server: ProcessId, request: impl Into<Request>) -> CorrelationId {
+        self.send_request_as(CLIENT, server, request.into())
     }
 
     /// Sends a request on behalf of a process that the test impersonates.
-    pub fn ask_as(&mut self, from: ProcessId, server: ProcessId, request: Request) -> CorrelationId {
+    pub fn send_request_as(&mut self, from: ProcessId, server: ProcessId, request: Request) -> CorrelationId {
         self.next_correlation += 1;
         let correlation = CorrelationId(self.next_correlation);
         let connection = ConnectionNumber(0);
         let reply_to = ReplyTo { client: from, connection, purpose: Purpose::Client, correlation, origin: Step::NONE };
-        self.post(from, server, connection, Message::Request { from, reply_to, request });
+        self.enqueue(from, server, connection, Message::Request { from, reply_to, request });
         correlation
     }
 
     /// Sends a client's request and delivers it immediately.
-    pub fn ask_now(&mut self, server: ProcessId, request: Request) {
-        self.ask(server, request);
-        let letter = self.in_flight.pop().expect("it was just sent");
-        self.deliver(letter);
+    pub fn send_request_now(&mut self, server: ProcessId, request: Request) {
+        self.send_request(server, request);
+        let envelope = self.in_flight.pop().expect("it was just sent");
+        self.deliver(envelope);
     }
 
     /// Returns the response to a request, if it has arrived.
-    pub fn answer(&self, correlation: CorrelationId) -> Option<&Response> {
-        self.answers.iter().find(|answer| answer.correlation == correlation).map(|answer| &answer.response)
+    pub fn response(&self, correlation: CorrelationId) -> Option<&Response> {
+        self.responses.iter().find(|response| response.correlation == correlation).map(|response| &response.response)
     }
 
-    /// Advances time by `span`, processing messages and deadlines in order.
-    pub fn run(&mut self, span: Duration) {
-        let until = self.now.plus(span);
+    /// Advances time by `duration`, processing messages and deadlines in order.
+    pub fn run(&mut self, duration: Duration) {
+        let until = self.now.plus(duration);
         loop {
-            let arrives = self.in_flight.iter().enumerate().map(|(nth, letter)| (letter.arrives, nth)).min();
-            let due = self.servers.iter().filter_map(|(id, seat)| Some((seat.next_deadline()?, *id))).min();
-            match (arrives, due) {
+            let arrives_at = self.in_flight.iter().enumerate().map(|(nth, envelope)| (envelope.arrives_at, nth)).min();
+            let due = self.servers.iter().filter_map(|(id, slot)| Some((slot.next_deadline()?, *id))).min();
+            match (arrives_at, due) {
                 (Some((at, nth)), due) if at <= until && due.is_none_or(|(due, _)| signed(at) < due) => {
                     self.now = self.now.max(at);
-                    let letter = self.in_flight.remove(nth);
-                    self.deliver(letter);
+                    let envelope = self.in_flight.remove(nth);
+                    self.deliver(envelope);
                 }
                 (_, Some((due, process))) if due <= signed(until) => {
                     self.now = self.now.max(Instant(u64::try_from(due).unwrap_or(0)));
@@ -289,25 +289,26 @@ impl<M: Member> Cluster<M> {
     /// Delivers all in-flight messages and any messages that they trigger, without advancing time.
     pub fn deliver_all(&mut self) {
         while !self.in_flight.is_empty() {
-            let letter = self.in_flight.remove(0);
-            self.deliver(letter);
+            let envelope = self.in_flight.remove(0);
+            self.deliver(envelope);
         }
     }
 
     /// Advances one server's clock and fires its expired timers, without delivering any messages.
-    pub fn elapse(&mut self, process: ProcessId, span: Duration) {
+    pub fn elapse(&mut self, process: ProcessId, duration: Duration) {
         let now = self.now;
-        let mut left = i64::try_from(span.0).expect("short runs");
-        while let Some(wait) = self.servers.get(&process).and_then(Seat::next_deadline).map(|due| (due - signed(now)).max(0)) {
+        let mut left = i64::try_from(duration.0).expect("short runs");
+        while let Some(wait) = self.servers.get(&process).and_then(ServerSlot::next_deadline).map(|due| (due - signed(now)).max(0))
+        {
             if wait > left {
                 break;
             }
             left -= wait;
-            self.servers.get_mut(&process).expect("it was just there").began -= wait;
+            self.servers.get_mut(&process).expect("it was just there").clock_origin -= wait;
             self.step(process, Input::Deadline);
         }
-        if let Some(seat) = self.servers.get_mut(&process) {
-            seat.began -= left;
+        if let Some(slot) = self.servers.get_mut(&process) {
+            slot.clock_origin -= left;
         }
     }
 
@@ -323,14 +324,14 @@ impl<M: Member> Cluster<M> {
     }
 
     /// Delivers a message, unless the message is lost or the recipient is down.
-    pub fn deliver(&mut self, letter: Letter) {
-        let Letter { from, to, connection, message, .. } = letter;
-        if self.cuts.contains(&(from, to)) {
+    pub fn deliver(&mut self, envelope: Envelope) {
+        let Envelope { from, to, connection, message, .. } = envelope;
+        if self.failed_links.contains(&(from, to)) {
             return;
         }
         if !self.servers.contains_key(&to) {
             if let Message::Response { correlation, response, .. } = message {
-                self.answers.push(Answer { from, to, correlation, response });
+                self.responses.push(ReceivedResponse { from, to, correlation, response });
             }
         } else if self.node(to).is_some() {
             let is_stale = match &message {
@@ -341,43 +342,43 @@ impl<M: Member> Cluster<M> {
                 self.step(to, Input::Message(message));
             }
         } else if let Message::Request { reply_to, .. } = message {
-            self.post(to, from, connection, Message::Disconnected { from: to, purpose: reply_to.purpose });
+            self.enqueue(to, from, connection, Message::Disconnected { from: to, purpose: reply_to.purpose });
         }
     }
 
     fn step(&mut self, process: ProcessId, input: Input) {
-        self.turn(process, |machine, cx| machine.step(input, cx));
+        self.with_node(process, |machine, cx| machine.step(input, cx));
     }
 
-    /// Runs `act` on a running server and sends the resulting messages.
-    pub fn turn(&mut self, process: ProcessId, act: impl FnOnce(&mut M, &mut Context<'_>)) {
-        let Some(seat) = self.servers.get_mut(&process).filter(|seat| seat.is_up) else { return };
-        seat.server.now = seat.mono(self.now);
-        seat.server.out.next_step = self.next_step;
-        seat.server.turn_at(self.now, act);
-        self.next_step = seat.server.out.next_step;
-        let (events, effects) = seat.server.take();
+    /// Runs `action` on a running server and sends the resulting messages.
+    pub fn with_node(&mut self, process: ProcessId, action: impl FnOnce(&mut M, &mut Context<'_>)) {
+        let Some(slot) = self.servers.get_mut(&process).filter(|slot| slot.is_up) else { return };
+        slot.server.now = slot.local_time(self.now);
+        slot.server.out.next_step = self.next_step;
+        slot.server.with_context_at(self.now, action);
+        self.next_step = slot.server.out.next_step;
+        let (events, effects) = slot.server.take_output();
         self.events.extend(events);
         for effect in effects {
-            self.carry(process, effect);
+            self.apply_effect(process, effect);
         }
     }
 
-    fn carry(&mut self, from: ProcessId, effect: Effect) {
+    fn apply_effect(&mut self, from: ProcessId, effect: Effect) {
         match effect {
             Effect::Send(sent) => match sent.payload {
                 Payload::Request { purpose, correlation, request } => {
                     let connection = self.connection(from, sent.to, purpose);
                     let reply_to = ReplyTo { client: from, connection, purpose, correlation, origin: sent.origin };
-                    self.post(from, sent.to, connection, Message::Request { from, reply_to, request });
+                    self.enqueue(from, sent.to, connection, Message::Request { from, reply_to, request });
                 }
                 Payload::Response { reply_to: ReplyTo { client, purpose, correlation, connection, .. }, response } => {
-                    self.post(from, client, connection, Message::Response { from, purpose, correlation, response });
+                    self.enqueue(from, client, connection, Message::Response { from, purpose, correlation, response });
                 }
             },
             Effect::Close { server, purpose } => *self.closed.entry((from, server, purpose)).or_insert(0) += 1,
             Effect::Disconnect { reply_to: ReplyTo { client, purpose, connection, .. } } => {
-                self.post(from, client, connection, Message::Disconnected { from, purpose });
+                self.enqueue(from, client, connection, Message::Disconnected { from, purpose });
             }
             Effect::RefuseLogin { .. } => unreachable!("nobody logs in here"),
             Effect::Mute { .. } => unreachable!("these tests set no quotas"),
@@ -399,18 +400,18 @@ impl<M: Member> Cluster<M> {
     /// Returns the number that identifies a client's connection to a server. A new connection number is used after every crash or
     /// disconnect.
     fn connection(&self, client: ProcessId, server: ProcessId, purpose: Purpose) -> ConnectionNumber {
-        let deaths = |process| self.servers.get(&process).map_or(0, |seat| seat.deaths);
+        let crash_count = |process| self.servers.get(&process).map_or(0, |slot| slot.crash_count);
         let closed = self.closed.get(&(client, server, purpose)).copied().unwrap_or(0);
-        ConnectionNumber(closed + deaths(client) + deaths(server))
+        ConnectionNumber(closed + crash_count(client) + crash_count(server))
     }
 
-    fn post(&mut self, from: ProcessId, to: ProcessId, connection: ConnectionNumber, message: Message) {
-        let letter = Letter { from, to, connection, message, arrives: self.now.plus(self.latency) };
+    fn enqueue(&mut self, from: ProcessId, to: ProcessId, connection: ConnectionNumber, message: Message) {
+        let envelope = Envelope { from, to, connection, message, arrives_at: self.now.plus(self.latency) };
         // Even when the test delivers messages manually, responses to the test itself are delivered automatically.
         if self.latency == Duration::ZERO && !self.servers.contains_key(&to) {
-            self.deliver(letter);
+            self.deliver(envelope);
         } else {
-            self.in_flight.push(letter);
+            self.in_flight.push(envelope);
         }
     }
 }

@@ -2,9 +2,9 @@
 
 use tribunal::context::{Disk, DiskView};
 use tribunal::event::{DiskFault, FaultIndex};
-use tribunal::files::{FilePath, Folder};
+use tribunal::files::{DirectoryPath, FilePath};
 use tribunal::ids::LogDirectory;
-use tribunal::sim::disk::{DiskRule, PowerLuck, SimDisk};
+use tribunal::sim::disk::{DiskRule, PowerLossModel, SimDisk};
 use tribunal::time::Duration;
 
 /// Extends a disk with operations that only tests can perform.
@@ -19,21 +19,21 @@ pub trait TestDisk {
     fn set_failing(&mut self, fails: bool);
     /// Simulates a power failure. Unsynced directory entries are reverted, and `keep` decides how many of each file's unsynced
     /// bytes survive.
-    fn lose_power_but(&mut self, keep: impl FnMut(u64) -> u64);
+    fn lose_power_keeping(&mut self, keep: impl FnMut(u64) -> u64);
 }
 
 /// Returns an empty disk whose log directory is already durable, as on a broker that has run before.
 pub fn empty_disk() -> SimDisk {
     let mut disk = SimDisk::default();
-    disk.sync_folder(Folder::Root(LogDirectory::FIRST)).expect("a new disk works");
+    disk.sync_folder(DirectoryPath::Root(LogDirectory::FIRST)).expect("a new disk works");
     disk
 }
 
 impl TestDisk for SimDisk {
     fn list_all(&self) -> Vec<(FilePath, usize)> {
-        let paths = DiskView::folders(self).into_iter().flat_map(|folder| {
-            let names = DiskView::files(self, folder);
-            names.into_iter().map(move |name| folder.file(name))
+        let paths = DiskView::folders(self).into_iter().flat_map(|directory| {
+            let names = DiskView::files(self, directory);
+            names.into_iter().map(move |name| directory.file(name))
         });
         paths.map(|path| (path, self.content(path).map_or(0, |bytes| bytes.len()))).collect()
     }
@@ -57,15 +57,15 @@ impl TestDisk for SimDisk {
         }
     }
 
-    fn lose_power_but(&mut self, keep: impl FnMut(u64) -> u64) {
-        self.lose_power(&mut Kept(keep));
+    fn lose_power_keeping(&mut self, keep: impl FnMut(u64) -> u64) {
+        self.lose_power(&mut SurvivingBytes(keep));
     }
 }
 
-struct Kept<F>(F);
+struct SurvivingBytes<F>(F);
 
-impl<F: FnMut(u64) -> u64> PowerLuck for Kept<F> {
-    fn folder_survives(&mut self, _: Folder) -> bool {
+impl<F: FnMut(u64) -> u64> PowerLossModel for SurvivingBytes<F> {
+    fn folder_survives(&mut self, _: DirectoryPath) -> bool {
         false
     }
     fn entry_survives(&mut self, _: FilePath) -> bool {

@@ -4,13 +4,13 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 /// Returns the sorted paths of the files with the given extension in a directory and its subdirectories.
-pub fn files_below(folder: &Path, extension: &str) -> Vec<PathBuf> {
+pub fn files_below(directory: &Path, extension: &str) -> Vec<PathBuf> {
     let mut found = Vec::new();
-    for entry in fs::read_dir(folder).expect("the folder is there") {
+    for entry in fs::read_dir(directory).expect("the folder is there") {
         let path = entry.expect("a folder can be listed").path();
         if path.is_dir() && !path.is_symlink() {
             found.extend(files_below(&path, extension));
-        } else if path.extension().is_some_and(|is| is == extension) {
+        } else if path.extension().is_some_and(|actual| actual == extension) {
             found.push(path);
         }
     }

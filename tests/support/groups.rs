@@ -16,7 +16,7 @@ use tribunal::time::{Duration, Instant};
 
 /// The purpose of a deadline.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Due {
+pub enum TimerKind {
     Session,
     Rebalance,
     Join,
@@ -24,7 +24,7 @@ pub enum Due {
 }
 
 /// The coordinator under test.
-pub struct GroupDesk {
+pub struct GroupHarness {
     pub group: ConsumerGroup,
     pub topics: TopicsView,
     pub config: BrokerConfig,
@@ -34,11 +34,11 @@ pub struct GroupDesk {
     /// The classic group that replaced this group when its last consumer-protocol member left.
     pub downgraded: Option<ClassicHandover>,
     pub log: Vec<ConsumerRecord>,
-    timers: BTreeMap<(Due, MemberId), Instant>,
+    timers: BTreeMap<(TimerKind, MemberId), Instant>,
     epochs: BTreeMap<MemberId, i32>,
 }
 
-impl GroupDesk {
+impl GroupHarness {
     pub fn new() -> Self {
         Self {
             group: ConsumerGroup::new(GroupId::new("g1".to_owned())),
@@ -57,11 +57,11 @@ impl GroupDesk {
 
     pub fn heartbeat(&mut self, request: &ConsumerGroupHeartbeatRequest) -> Result<ConsumerGroupHeartbeatResponse, ErrorCode> {
         let decision = self.group.heartbeat(request, self.environment())?;
-        let answer = self.take(decision);
+        let response = self.apply(decision);
         if let Some(owned) = &request.owned {
-            self.group.note_reported(&request.member, owned);
+            self.group.set_reported_partitions(&request.member, owned);
         }
-        Ok(answer)
+        Ok(response)
     }
 
     pub fn environment(&self) -> Environment<'_> {
@@ -70,20 +70,20 @@ impl GroupDesk {
     }
 
     /// Applies a coordinator decision and appends the resulting records to the log.
-    pub fn take<A>(&mut self, decision: Decision<A>) -> A {
+    pub fn apply<A>(&mut self, decision: Decision<A>) -> A {
         for record in &decision.records {
             self.group.apply(record);
         }
         if decision.has_new_target() {
-            self.group.note_assigned(self.now);
+            self.group.set_assigned_at(self.now);
         }
         if let Some(version) = decision.metadata_seen {
-            self.group.note_metadata_seen(version);
+            self.group.set_metadata_version(version);
         }
         self.log.extend(decision.records);
         self.facts.extend(decision.facts);
-        for order in decision.timers {
-            self.order(order);
+        for update in decision.timers {
+            self.update_timer(update);
         }
         if decision.downgrade.is_some() {
             self.timers.clear();
@@ -93,48 +93,48 @@ impl GroupDesk {
         decision.answer
     }
 
-    fn order(&mut self, order: TimerUpdate) {
-        match order {
-            TimerUpdate::Session(member, within) => self.set(Due::Session, member, within),
-            TimerUpdate::Rebalance(member, within) => self.set(Due::Rebalance, member, within),
-            TimerUpdate::CancelRebalance(member) => self.drop(Due::Rebalance, member),
-            TimerUpdate::Join(member, within) => {
-                if !self.timers.contains_key(&(Due::Join, member.clone())) {
-                    self.set(Due::Join, member, within);
+    fn update_timer(&mut self, update: TimerUpdate) {
+        match update {
+            TimerUpdate::Session(member, timeout) => self.set_timer(TimerKind::Session, member, timeout),
+            TimerUpdate::Rebalance(member, timeout) => self.set_timer(TimerKind::Rebalance, member, timeout),
+            TimerUpdate::CancelRebalance(member) => self.cancel_timer(TimerKind::Rebalance, member),
+            TimerUpdate::Join(member, timeout) => {
+                if !self.timers.contains_key(&(TimerKind::Join, member.clone())) {
+                    self.set_timer(TimerKind::Join, member, timeout);
                 }
             }
-            TimerUpdate::CancelJoin(member) => self.drop(Due::Join, member),
-            TimerUpdate::Sync(member, within) => self.set(Due::Sync, member, within),
-            TimerUpdate::CancelSync(member) => self.drop(Due::Sync, member),
-            TimerUpdate::CancelAll(member) => self.timers.retain(|(_, of), _| *of != member),
+            TimerUpdate::CancelJoin(member) => self.cancel_timer(TimerKind::Join, member),
+            TimerUpdate::Sync(member, timeout) => self.set_timer(TimerKind::Sync, member, timeout),
+            TimerUpdate::CancelSync(member) => self.cancel_timer(TimerKind::Sync, member),
+            TimerUpdate::CancelAll(member) => self.timers.retain(|(_, owner), _| *owner != member),
         }
     }
 
-    fn set(&mut self, due: Due, member: MemberId, within: Duration) {
-        self.timers.insert((due, member), self.now.plus(within));
+    fn set_timer(&mut self, kind: TimerKind, member: MemberId, timeout: Duration) {
+        self.timers.insert((kind, member), self.now.plus(timeout));
     }
 
-    fn drop(&mut self, due: Due, member: MemberId) {
-        self.timers.remove(&(due, member));
+    fn cancel_timer(&mut self, kind: TimerKind, member: MemberId) {
+        self.timers.remove(&(kind, member));
     }
 
     /// Advances time and handles the expired deadlines in order.
-    pub fn pass(&mut self, span: Duration) {
-        let end = self.now.plus(span);
+    pub fn advance(&mut self, duration: Duration) {
+        let end = self.now.plus(duration);
         while let Some((key, at)) = self.timers.iter().min_by_key(|(_, at)| **at).map(|(key, at)| (key.clone(), *at)) {
             if at > end {
                 break;
             }
             self.now = at;
             self.timers.remove(&key);
-            let (due, member) = key;
-            let decision = match due {
-                Due::Session => self.group.on_session_timeout(&member, self.environment()),
-                Due::Rebalance => self.group.on_rebalance_timeout(&member, self.environment()),
-                Due::Join | Due::Sync => self.group.on_classic_timeout(&member, self.environment()),
+            let (kind, member) = key;
+            let decision = match kind {
+                TimerKind::Session => self.group.on_session_timeout(&member, self.environment()),
+                TimerKind::Rebalance => self.group.on_rebalance_timeout(&member, self.environment()),
+                TimerKind::Join | TimerKind::Sync => self.group.on_classic_timeout(&member, self.environment()),
             };
             if let Some(decision) = decision {
-                self.take(decision);
+                self.apply(decision);
             }
         }
         self.now = end;
@@ -156,22 +156,22 @@ impl GroupDesk {
         }
         self.epochs.retain(|id, _| self.group.members().contains_key(id));
         assert!(self.group.target_epoch() <= self.group.epoch(), "no plan is ahead of its group");
-        let wanted = self.group.members().keys().map(|member| self.group.target(member).len()).sum::<usize>();
+        let target_count = self.group.members().keys().map(|member| self.group.target(member).len()).sum::<usize>();
         let distinct: BTreeSet<_> = self.group.members().keys().flat_map(|member| self.group.target(member)).collect();
-        assert_eq!(wanted, distinct.len(), "a plan gives each partition once");
+        assert_eq!(target_count, distinct.len(), "a plan gives each partition once");
     }
 
     /// Simulates a failover to a new coordinator, which replays the log from the start.
     pub fn fail_over(&mut self) {
-        self.group = self.replayed();
+        self.group = self.replay_log();
         self.timers.clear();
-        for order in self.group.timers_after_load(self.environment()) {
-            self.order(order);
+        for update in self.group.timers_after_load(self.environment()) {
+            self.update_timer(update);
         }
     }
 
     /// Returns the group as a new coordinator would rebuild it from the log.
-    pub fn replayed(&self) -> ConsumerGroup {
+    pub fn replay_log(&self) -> ConsumerGroup {
         let mut group = ConsumerGroup::new(self.group.id.clone());
         self.log.iter().for_each(|record| group.apply(record));
         group

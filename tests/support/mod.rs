@@ -3,24 +3,24 @@
 
 #![allow(clippy::new_without_default, reason = "a test says what it begins with")]
 
-mod bench;
+pub mod client_harness;
 pub mod cluster;
-pub mod desk;
 mod disk;
 mod files;
 pub mod fixtures;
 pub mod groups;
-mod laws;
+mod harness;
+mod proptest_config;
 pub mod quorum;
 mod runs;
 mod server;
 pub mod traces;
 pub mod verdict_rules;
 
-pub use bench::Bench;
-pub use cluster::{Answer, Cluster, Letter};
+pub use cluster::{Cluster, Envelope, ReceivedResponse};
 pub use disk::{TestDisk, empty_disk};
 pub use files::files_below;
-pub use laws::cases;
-pub use runs::{run_text, valid};
+pub use harness::Harness;
+pub use proptest_config::cases;
+pub use runs::{parse_valid, run_text};
 pub use server::Server;

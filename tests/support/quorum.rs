@@ -2,14 +2,14 @@
 //! offsets.
 
 use bytes::Bytes;
-use tribunal::choice::{Choices, Luck};
+use tribunal::choice::{Choices, Randomness};
 use tribunal::context::{Context, Input, Machine, Message};
 use tribunal::event::{Purpose, QuorumRole};
 use tribunal::ids::{Offset, ProcessId};
-use tribunal::raft::{RaftNews, RaftNode, RaftSetup};
+use tribunal::raft::{RaftNode, RaftNotification, RaftSetup};
 use tribunal::time::{Duration, Instant};
 
-use super::cluster::{Cluster, Member, Settings};
+use super::cluster::{Cluster, ClusterNode, Settings};
 
 /// One server in the quorum.
 pub struct RaftServer {
@@ -19,7 +19,7 @@ pub struct RaftServer {
     /// The offset up to which the server has applied the log.
     pub applied_end: Offset,
     /// Whether the Raft node has reported that it is the leader.
-    pub leads: bool,
+    pub is_leader: bool,
     /// The number of snapshots that the server received while it was the leader.
     pub snapshots_while_leading: u32,
 }
@@ -27,24 +27,24 @@ pub struct RaftServer {
 pub type Quorum = Cluster<RaftServer>;
 
 /// Creates a quorum of controllers named `k1`, `k2` and so on, with no network latency.
-pub fn quorum(voters: u16, luck: Choices) -> Quorum {
-    let mut quorum = Quorum::of(voters, luck);
+pub fn quorum(voters: u16, choices: Choices) -> Quorum {
+    let mut quorum = Quorum::with_controllers(voters, choices);
     (quorum.latency, quorum.halts) = (Duration::ZERO, Some(Vec::new()));
     quorum
 }
 
 /// Creates a quorum that uses no randomness.
-pub fn quiet_quorum(voters: u16) -> Quorum {
-    quorum(voters, Choices::new(0, Luck::None, &[]))
+pub fn deterministic_quorum(voters: u16) -> Quorum {
+    quorum(voters, Choices::new(0, Randomness::None, &[]))
 }
 
-impl Member for RaftServer {
+impl ClusterNode for RaftServer {
     const RESET: Option<Purpose> = Some(Purpose::Quorum);
 
-    fn build(me: ProcessId, settings: &Settings) -> Self {
+    fn build(process: ProcessId, settings: &Settings) -> Self {
         let Settings { controllers: voters, config, variants, .. } = settings.clone();
-        let raft = RaftNode::new(RaftSetup { me, voters, config, variants });
-        Self { raft, applied: Vec::new(), applied_end: Offset::ZERO, leads: false, snapshots_while_leading: 0 }
+        let raft = RaftNode::new(RaftSetup { me: process, voters, config, variants });
+        Self { raft, applied: Vec::new(), applied_end: Offset::ZERO, is_leader: false, snapshots_while_leading: 0 }
     }
 }
 
@@ -62,7 +62,7 @@ impl Machine for RaftServer {
             }
             Input::Heartbeat(_) | Input::Command(_) => unreachable!("a quorum takes neither"),
         }
-        self.follow_news(cx);
+        self.apply_notifications(cx);
     }
 
     fn next_deadline(&self) -> Option<Instant> {
@@ -72,33 +72,33 @@ impl Machine for RaftServer {
 
 impl RaftServer {
     /// Applies the Raft node's notifications, as a controller would.
-    pub fn follow_news(&mut self, cx: &mut Context<'_>) {
-        while let Some(news) = self.raft.take_news() {
-            match news {
-                RaftNews::Committed(commit) => {
+    pub fn apply_notifications(&mut self, cx: &mut Context<'_>) {
+        while let Some(notification) = self.raft.take_notification() {
+            match notification {
+                RaftNotification::Committed(commit) => {
                     assert!(commit.end >= self.applied_end, "the committed end only grows");
                     self.applied.extend(self.raft.read(self.applied_end, commit.end, cx).unwrap_or_default());
                     self.applied_end = commit.end;
-                    self.raft.release_fetches(commit.step, cx);
+                    self.raft.complete_delayed_fetches(commit.step, cx);
                 }
-                RaftNews::SnapshotLoaded { end } => {
-                    self.snapshots_while_leading += u32::from(self.leads);
+                RaftNotification::SnapshotLoaded { end } => {
+                    self.snapshots_while_leading += u32::from(self.is_leader);
                     let (id, records) = self.raft.snapshot(cx).expect("it was just loaded");
                     assert_eq!(id.end, end);
-                    (self.applied, self.applied_end) = (records.iter().map(unpack).collect(), end);
+                    (self.applied, self.applied_end) = (records.iter().map(decode_entry).collect(), end);
                 }
-                RaftNews::BecameLeader { .. } => self.leads = true,
-                RaftNews::StoppedLeading { .. } => self.leads = false,
+                RaftNotification::BecameLeader { .. } => self.is_leader = true,
+                RaftNotification::StoppedLeading { .. } => self.is_leader = false,
             }
         }
-        if self.raft.wants_snapshot() {
+        if self.raft.needs_snapshot() {
             self.write_snapshot(cx);
         }
     }
 
     /// Writes a snapshot of all applied records.
     pub fn write_snapshot(&mut self, cx: &mut Context<'_>) {
-        self.raft.write_snapshot(self.applied_end, self.applied.iter().map(pack).collect(), cx);
+        self.raft.write_snapshot(self.applied_end, self.applied.iter().map(encode_entry).collect(), cx);
     }
 }
 
@@ -119,28 +119,28 @@ impl Quorum {
     /// Appends records on a server if it is the leader.
     pub fn append(&mut self, process: ProcessId, records: &[&str]) {
         let records: Vec<Bytes> = records.iter().map(|record| Bytes::copy_from_slice(record.as_bytes())).collect();
-        self.act(process, |raft, cx| {
+        self.with_raft(process, |raft, cx| {
             if raft.is_leader() {
                 raft.append(records, cx);
             }
         });
     }
 
-    /// Runs `act` on a server's Raft node.
-    pub fn act(&mut self, process: ProcessId, act: impl FnOnce(&mut RaftNode, &mut Context<'_>)) {
-        self.turn(process, |server, cx| {
-            act(&mut server.raft, cx);
-            server.follow_news(cx);
+    /// Runs `action` on a server's Raft node.
+    pub fn with_raft(&mut self, process: ProcessId, action: impl FnOnce(&mut RaftNode, &mut Context<'_>)) {
+        self.with_node(process, |server, cx| {
+            action(&mut server.raft, cx);
+            server.apply_notifications(cx);
         });
     }
 }
 
 /// Serializes a record and its offset for storage in a snapshot, so that tests can compare histories.
-fn pack((offset, record): &(Offset, Bytes)) -> Bytes {
+fn encode_entry((offset, record): &(Offset, Bytes)) -> Bytes {
     Bytes::from([&offset.0.to_le_bytes(), record.as_ref()].concat())
 }
 
-fn unpack(packed: &Bytes) -> (Offset, Bytes) {
-    let (offset, record) = packed.split_at(8);
+fn decode_entry(encoded: &Bytes) -> (Offset, Bytes) {
+    let (offset, record) = encoded.split_at(8);
     (Offset(u64::from_le_bytes(offset.try_into().expect("eight bytes"))), Bytes::copy_from_slice(record))
 }

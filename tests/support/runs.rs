@@ -5,12 +5,12 @@ use tribunal::{Scenario, Trial};
 
 /// Parses a scenario that must be valid.
 #[track_caller]
-pub fn valid(text: &str) -> Scenario {
+pub fn parse_valid(text: &str) -> Scenario {
     Scenario::read(text, "test.toml").unwrap_or_else(|error| panic!("{error}\n{text}"))
 }
 
 /// Runs a scenario that must be valid, and keeps the trace.
 #[track_caller]
 pub fn run_text(text: &str, seed: u64) -> Outcome {
-    Trial::of(&valid(text)).run(seed)
+    Trial::new(&parse_valid(text)).run(seed)
 }

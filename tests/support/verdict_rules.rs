@@ -184,7 +184,7 @@ config = {{ "retention.ms" = {retention} }}
     /// Panics unless the kinds of failures that a front end reported agree with this row.
     #[track_caller]
     pub fn assert_kinds(&self, front_end: &str, kinds: &[&str]) {
-        let is_right = self.failure.map_or(kinds.is_empty(), |failure| kinds.contains(&failure));
-        assert!(is_right, "{} through {front_end}: expected {:?}, but the failures are {kinds:?}", self.name, self.failure);
+        let is_expected = self.failure.map_or(kinds.is_empty(), |failure| kinds.contains(&failure));
+        assert!(is_expected, "{} through {front_end}: expected {:?}, but the failures are {kinds:?}", self.name, self.failure);
     }
 }

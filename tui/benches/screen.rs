@@ -19,27 +19,27 @@ use tribunal_tui::screen::{Model, Recording, ScreenMessage, ViewKind, frame, upd
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
-const LONG: u32 = 1_000_000;
-const STORY: u32 = 100_000;
+const LONG_RUN_EVENTS: u32 = 1_000_000;
+const SHORT_RUN_EVENTS: u32 = 100_000;
 /// The number of positions in the run at which the terminal UI is measured.
-const PLACES: u32 = 200;
-const LARGE: Rect = Rect { x: 0, y: 0, width: 200, height: 60 };
+const SAMPLE_POSITIONS: u32 = 200;
+const LARGE_SCREEN: Rect = Rect { x: 0, y: 0, width: 200, height: 60 };
 
 fn main() {
-    let trace = storm(STORY, &[]);
+    let trace = storm(SHORT_RUN_EVENTS, &[]);
     let events = trace.events.len();
     let opened = (0..5).map(|_| {
         let trace = trace.clone();
         micros(|| {
             let mut model = Model::new(Arc::new(Recording::new(trace, &[], Vec::new())));
-            model.move_to_opening();
-            frame(&model, LARGE)
+            model.move_to_initial_step();
+            frame(&model, LARGE_SCREEN)
         })
     });
     println!("run with {events} events (median and maximum, in ms)");
     print("time to the first frame", opened.collect(), 1_000, "1000");
 
-    let recording = |settings| Arc::new(Recording::new(storm(LONG, settings), &[], Vec::new()));
+    let recording = |settings| Arc::new(Recording::new(storm(LONG_RUN_EVENTS, settings), &[], Vec::new()));
     let run = recording(&[]);
     println!("run with {} events (median and maximum, in µs)", run.events().len());
     measure(Model::new(Arc::clone(&run)));
@@ -51,7 +51,7 @@ fn main() {
     print("building the comparison, in ms", both, 1_000, "none");
     measure(model.compared_with(run));
 
-    let wide = Arc::new(Recording::new(wide(), &[], Vec::new()));
+    let wide = Arc::new(Recording::new(large_cluster_trace(), &[], Vec::new()));
     println!("run with {} events, 20 brokers and 2,000 partitions (median and maximum, in µs)", wide.events().len());
     let mut model = Model::new(wide);
     print("building the Flow index, in ms", vec![micros(|| model.flow().steps().len())], 1_000, "none");
@@ -59,15 +59,15 @@ fn main() {
     // The steps of the Flow view are the expensive frames, because they have captions and moving records.
     let steps: Vec<Step> =
         model.flow().steps().iter().map(|step| step.step).step_by(1 + model.flow().steps().len() / 100).collect();
-    let frames = steps.into_iter().chain(places()).filter_map(|place| {
-        model.move_to(place);
-        (0..3).map(|_| micros(|| frame(&model, LARGE))).min()
+    let frames = steps.into_iter().chain(positions()).filter_map(|position| {
+        model.move_to(position);
+        (0..3).map(|_| micros(|| frame(&model, LARGE_SCREEN))).min()
     });
     print("200x60 frame: 0 Flow", frames.collect(), 1, "2000");
 }
 
-/// Runs a cluster with 20 brokers and 2,000 partitions, in which one broker crashes, until the run has [`LONG`] events.
-fn wide() -> Trace {
+/// Runs a cluster with 20 brokers and 2,000 partitions, in which one broker crashes, until the run has [`LONG_RUN_EVENTS`] events.
+fn large_cluster_trace() -> Trace {
     let text = r#"
 name = "wide"
 edition = 2
@@ -83,8 +83,8 @@ consumers = [{ id = "packer", count = 8, group = "packers", topics = ["orders", 
 faults = [{ at = "15s", crash = "b7", restart-after = "12s" }]
 "#;
     let scenario = Scenario::read(text, "wide").expect("the scenario is valid");
-    let (mut session, mut recorder) = (Session::new(&scenario, &RunOptions::of(1)), Recorder::new(true));
-    while session.world().next_step().0 < LONG && session.turn(&mut |event, source| recorder.observe(event, source)) {}
+    let (mut session, mut recorder) = (Session::new(&scenario, &RunOptions::from_seed(1)), Recorder::new(true));
+    while session.world().next_step().0 < LONG_RUN_EVENTS && session.turn(&mut |event, source| recorder.observe(event, source)) {}
     recorder.into_trace()
 }
 
@@ -102,15 +102,15 @@ fn measure(mut model: Model) {
     let mut jumps = Vec::new();
     let mut steps = vec![Vec::new(); keys.len()];
     let mut frames = vec![Vec::new(); ViewKind::ALL.len()];
-    for place in places() {
-        jumps.push(micros(|| model.move_to(place)));
+    for position in positions() {
+        jumps.push(micros(|| model.move_to(position)));
         for ((_, key), times) in keys.iter().zip(&mut steps) {
             times.push(micros(|| update(&mut model, key.clone())));
         }
-        for (shows, times) in ViewKind::ALL.into_iter().zip(&mut frames) {
-            model.shows = shows;
+        for (view_kind, times) in ViewKind::ALL.into_iter().zip(&mut frames) {
+            model.shows = view_kind;
             // Take the fastest of three attempts, because a busy machine often interrupts one attempt.
-            let fastest = (0..3).map(|_| micros(|| frame(&model, LARGE))).min();
+            let fastest = (0..3).map(|_| micros(|| frame(&model, LARGE_SCREEN))).min();
             times.extend(fastest);
         }
     }
@@ -118,42 +118,43 @@ fn measure(mut model: Model) {
     for ((name, _), times) in keys.iter().zip(steps) {
         print(name, times, 1, "50000");
     }
-    for (shows, times) in ViewKind::ALL.into_iter().zip(frames) {
-        print(&format!("200x60 frame: {}", shows.name()), times, 1, "2000");
+    for (view_kind, times) in ViewKind::ALL.into_iter().zip(frames) {
+        print(&format!("200x60 frame: {}", view_kind.name()), times, 1, "2000");
     }
 }
 
 /// Returns steps scattered across the run. To avoid repeats, the distance between successive steps is coprime with the number of
 /// steps in the run.
-fn places() -> impl Iterator<Item = Step> {
-    (1..=PLACES).map(|nth| Step(u32::try_from(u64::from(nth) * 618_033 % u64::from(LONG)).unwrap_or(0)))
+fn positions() -> impl Iterator<Item = Step> {
+    (1..=SAMPLE_POSITIONS).map(|index| Step(u32::try_from(u64::from(index) * 618_033 % u64::from(LONG_RUN_EVENTS)).unwrap_or(0)))
 }
 
 fn micros<T>(work: impl FnOnce() -> T) -> u128 {
-    let begun = Wall::now();
+    let started = Wall::now();
     black_box(work());
-    begun.elapsed().as_micros()
+    started.elapsed().as_micros()
 }
 
-fn print(what: &str, mut times: Vec<u128>, unit: u128, goal: &str) {
+fn print(label: &str, mut times: Vec<u128>, unit: u128, goal: &str) {
     times.sort_unstable();
-    let at = |place: usize| times.get(place).map_or(0, |time| time / unit);
-    println!("  {what:<36} {:>7} {:>7}   (goal {goal})", at(times.len() / 2), at(times.len().saturating_sub(1)));
+    let at = |position: usize| times.get(position).map_or(0, |time| time / unit);
+    println!("  {label:<36} {:>7} {:>7}   (goal {goal})", at(times.len() / 2), at(times.len().saturating_sub(1)));
 }
 
 /// Runs the `storm-plain` scenario with the given settings, extending its load and faults until the run has at least `events` events. The
 /// trace includes the run's final event, which is expensive to explain because the UI must examine every record.
 fn storm(events: u32, settings: &[(&str, &str)]) -> Trace {
     // One minute of `storm-plain` produces more than 40,000 events.
-    let more = (events / 40_000) * 60;
+    let extra_seconds = (events / 40_000) * 60;
     let (_, text) = scenario::embedded("storm-plain").expect("`storm-plain` is an embedded scenario");
-    let longer = |text: String, seconds: u32| text.replace(&format!("\"{seconds}s\""), &format!("\"{}s\"", seconds + more));
-    let text = [60, 40, 42].into_iter().fold(text.to_owned(), longer);
+    let extend =
+        |text: String, seconds: u32| text.replace(&format!("\"{seconds}s\""), &format!("\"{}s\"", seconds + extra_seconds));
+    let text = [60, 40, 42].into_iter().fold(text.to_owned(), extend);
     let settings: Vec<_> = settings.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect();
     let scenario = Scenario::read(&text, "storm-plain")
         .and_then(|scenario| scenario.with_settings(&settings))
         .expect("the extended scenario is valid");
     let mut recorder = Recorder::new(true);
-    Session::new(&scenario, &RunOptions::of(1)).run_to_end(&mut |event, source| recorder.observe(event, source));
+    Session::new(&scenario, &RunOptions::from_seed(1)).run_to_end(&mut |event, source| recorder.observe(event, source));
     recorder.into_trace()
 }

@@ -1,9 +1,9 @@
 //! The parts of the `tribunal` binary that other programs and tests can use. Each module is implemented in one of the crates in this
 //! package's directory.
 
+pub use tribunal_console::catalog;
 #[doc(hidden)]
 pub use tribunal_console::files;
-pub use tribunal_console::stories;
 pub use tribunal_course::learn;
 pub use tribunal_screen::{flow, narrate, panes, screen};
 #[doc(hidden)]
@@ -17,3 +17,7 @@ pub mod export {
     pub use tribunal_console::perfetto::perfetto;
     pub use tribunal_screen::export::*;
 }
+
+// These former names remain available for existing programs.
+#[doc(hidden)]
+pub use self::catalog as stories;

@@ -37,7 +37,7 @@ pub extern "C" fn room(bytes: usize) -> *const u8 {
 #[unsafe(no_mangle)]
 pub extern "C" fn answer() -> *const u8 {
     let request = TEXT.take();
-    let reply = PAGE.with_borrow_mut(|page| page.answer(&String::from_utf8_lossy(&request)));
+    let reply = PAGE.with_borrow_mut(|page| page.handle_json(&String::from_utf8_lossy(&request)));
     put(reply)
 }
 

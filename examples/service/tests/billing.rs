@@ -17,7 +17,7 @@ fn bill<F: Future<Output = KafkaResult<()>> + 'static>(billing: fn(String) -> F,
 // ANCHOR_END: test
 
 #[test]
-fn a_transaction_bills_once() {
+fn transactional_service_bills_once() {
     assert_eq!(bill(shop_service::careful, 0..20).failures, []);
 }
 
@@ -44,12 +44,12 @@ fn with_leader_crash<F: Future<Output = KafkaResult<()>> + 'static>(billing: fn(
 }
 
 #[test]
-fn the_transactional_service_survives_a_broker_crash() {
+fn transactional_service_survives_broker_crash() {
     assert_eq!(with_leader_crash(shop_service::careful).failures, []);
 }
 
 #[test]
-fn a_service_that_returns_every_error_of_recv_ends_when_a_broker_crashes() {
+fn propagating_recv_errors_exits_on_broker_crash() {
     let batch = with_leader_crash(|servers| async move {
         let orders: StreamConsumer = ClientConfig::new().set("bootstrap.servers", servers).set("group.id", "billing").create()?;
         orders.assign(&[("orders".to_owned(), 0, Offset::Beginning)].into_iter().collect())?;
@@ -57,7 +57,7 @@ fn a_service_that_returns_every_error_of_recv_ends_when_a_broker_crashes() {
             orders.recv().await?;
         }
     });
-    let ended: Vec<_> = batch.failures.iter().filter(|failure| failure.detail.contains("BrokerTransportFailure")).collect();
-    println!("{:?}", ended.first());
-    assert_eq!(ended.len(), 10);
+    let exited: Vec<_> = batch.failures.iter().filter(|failure| failure.detail.contains("BrokerTransportFailure")).collect();
+    println!("{:?}", exited.first());
+    assert_eq!(exited.len(), 10);
 }

@@ -15,21 +15,21 @@ fn grade<F: Future<Output = KafkaResult<()>> + 'static>(pack: fn(String) -> F) -
 
 #[test]
 #[ignore = "fails until the exercise is solved"]
-fn no_order_is_forgotten() {
+fn every_order_is_packed() {
     assert_eq!(grade(shop_service::exercise::pack).failures, []);
 }
 
 #[test]
-fn who_packs_nothing_has_not_passed() {
-    let batch = grade(nothing);
+fn idle_service_fails() {
+    let batch = grade(idle_service);
     assert_eq!(batch.failed, batch.seeds);
 }
 
 #[test]
-fn the_answer_passes() {
+fn solution_passes() {
     assert_eq!(grade(answer::pack).failures, []);
 }
 
-async fn nothing(_: String) -> KafkaResult<()> {
+async fn idle_service(_: String) -> KafkaResult<()> {
     Ok(())
 }

@@ -56,7 +56,7 @@ impl Accounts for WithoutOffsets {
 }
 
 #[test]
-fn without_the_offset_some_seed_credits_an_order_twice() {
+fn credits_twice_without_stored_offset() {
     let batch = credit(|database| WithoutOffsets(FakeDatabase(database)));
     println!("{} of {} fail: {:?}", batch.failed, batch.seeds, batch.failures.first());
     assert!(batch.failed > 0);

@@ -15,13 +15,13 @@ fn shop() -> Scenario {
     let shop = Scenario::builder("shop")
         .topic("orders", |topic| topic.replication_factor(3).config("min.insync.replicas", 2))
         .topic("reserved", |topic| topic.replication_factor(3).config("min.insync.replicas", 2))
-        .producer("till", "orders", |till| till.records_per_second(4).toml("load = { keys = 100000 }"))
+        .producer("till", "orders", |producer| producer.records_per_second(4).toml("load = { keys = 100000 }"))
         .service("stock");
     shop.build().expect("the scenario is valid")
 }
 
 /// Asserts that the goods for each order are reserved under any fault. Duplicate reservations are allowed.
-fn reserves_all(stock: ServiceTrial, cases: u32) {
+fn assert_reserves_all(stock: ServiceTrial, cases: u32) {
     let stock = stock.each("orders", "reserved").allow("reprocessed").settling(Duration::from_secs(20));
     proptest!(testing::config(cases), |(shop in testing::faults_for(&shop()))| {
         stock.check_seeds(&shop, 0..2)?;
@@ -32,18 +32,18 @@ fn reserves_all(stock: ServiceTrial, cases: u32) {
 #[test]
 #[ignore = "fails on purpose; the chapter starts with this failure"]
 fn goods_are_reserved_for_each_order() {
-    reserves_all(service("stock", |env| stock::reserve(env.bootstrap_servers().to_owned())), 50);
+    assert_reserves_all(service("stock", |env| stock::reserve(env.bootstrap_servers().to_owned())), 50);
 }
 
 #[test]
-fn the_corrected_stock_reserves_all() {
-    reserves_all(service("stock", |env| stock::corrected::reserve(env.bootstrap_servers().to_owned())), 3);
+fn corrected_service_reserves_all_orders() {
+    assert_reserves_all(service("stock", |env| stock::corrected::reserve(env.bootstrap_servers().to_owned())), 3);
 }
 
 /// Only one of the three injected faults causes the failure. Shrinking finds that fault by rerunning the service in progressively
 /// smaller scenarios.
 #[test]
-fn a_failing_scenario_is_made_small_with_its_service() {
+fn shrinks_failing_service_scenario() {
     let faults = [
         "at = \"1.5s\", pause = \"b1\", resume-after = \"500ms\"",
         "at = \"5.7s\", crash = \"stock\", restart-after = \"1s\"",

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tribunal::config::{Owner, known};
-use tribunal::context::{ClientCall, ClientReply, Command, GroupOrder};
+use tribunal::context::{ClientCall, ClientReply, Command, GroupAdminCommand};
 use tribunal::controller::Preview;
 use tribunal::protocol::{
     ConfigChange, ConfigResource as Resource, ConfigSource as Source, CreatePartitionsRequest, CreateTopicsRequest,
@@ -21,7 +21,7 @@ use crate::client::{Client, ClientContext, DefaultClientContext, Link, raw};
 use crate::config::{ClientConfig, FromClientConfig, FromClientConfigAndContext, Role};
 use crate::error::{KafkaError, KafkaResult, RDKafkaErrorCode};
 use crate::metadata::Metadata;
-use crate::topic_partition_list::{Offset, TopicPartitionList, named};
+use crate::topic_partition_list::{Offset, TopicPartitionList, named_partition};
 use crate::util::{Deadline, Timeout};
 
 /// The default request timeout, which is the default of `socket.timeout.ms`.
@@ -56,7 +56,7 @@ struct Operation {
 
 impl Operation {
     /// Starts a command. The future returns the command's responses, even if part of the command failed.
-    fn order(&self, command: Command) -> impl Future<Output = KafkaResult<Vec<Response>>> + Send + use<> {
+    fn submit(&self, command: Command) -> impl Future<Output = KafkaResult<Vec<Response>>> + Send + use<> {
         let deadline = self.deadline;
         let is_sent = !self.link.has_no_brokers && !deadline.has_passed();
         let reply = is_sent.then(|| self.link.kafka.call(ClientCall::Administer(Box::new(command))));
@@ -83,10 +83,10 @@ impl Operation {
         &self,
         resource: Resource,
     ) -> impl Future<Output = KafkaResult<Result<Vec<DescribedConfig>, RDKafkaErrorCode>>> + Send + use<> {
-        let described = self.order(Command::Ask(Request::DescribeConfigs(DescribeConfigsRequest { resource })));
+        let described = self.submit(Command::Ask(Request::DescribeConfigs(DescribeConfigsRequest { resource })));
         async move {
             match described.await?.pop() {
-                Some(Response::DescribeConfigs(response)) => Ok(response.result.map_err(RDKafkaErrorCode::of)),
+                Some(Response::DescribeConfigs(response)) => Ok(response.result.map_err(RDKafkaErrorCode::from_simulated)),
                 _ => Err(TIMED_OUT),
             }
         }
@@ -94,33 +94,34 @@ impl Operation {
 
     /// Replaces the dynamic configuration of a resource, and returns the error if that fails.
     async fn replace_config(&self, resource: Resource, entries: Vec<(String, String)>) -> KafkaResult<Option<RDKafkaErrorCode>> {
-        let present = match self.describe(resource.clone()).await? {
-            Ok(present) => present,
+        let current = match self.describe(resource.clone()).await? {
+            Ok(current) => current,
             Err(code) => return Ok(Some(code)),
         };
         let is_dropped = |config: &DescribedConfig| {
             matches!(config.source, Source::Topic | Source::Group | Source::DynamicBroker)
                 && entries.iter().all(|(key, _)| *key != config.key)
         };
-        let mut changes: Vec<_> = present.into_iter().filter(is_dropped).map(|config| (config.key, None)).collect();
+        let mut changes: Vec<_> = current.into_iter().filter(is_dropped).map(|config| (config.key, None)).collect();
         changes.extend(entries.into_iter().map(|(key, value)| (key, Some(value))));
         let changes = changes.into_iter().map(|(key, value)| ConfigChange { resource: resource.clone(), key, value });
         let request = IncrementalAlterConfigsRequest { changes: changes.collect() };
-        let done = if self.validate_only {
+        let altered = if self.validate_only {
             preview(|preview| preview.alter_configs(&request))?
         } else {
-            match self.order(Command::Ask(Request::IncrementalAlterConfigs(request))).await?.pop() {
+            match self.submit(Command::Ask(Request::IncrementalAlterConfigs(request))).await?.pop() {
                 Some(Response::IncrementalAlterConfigs(response)) => response.0,
                 _ => return Err(TIMED_OUT),
             }
         };
-        Ok(done.first_error().map(RDKafkaErrorCode::of))
+        Ok(altered.first_error().map(RDKafkaErrorCode::from_simulated))
     }
 }
 
 /// Computes the controller's response to a request with `validate_only`.
-fn preview<T>(ask: impl FnOnce(&Preview<'_>) -> T) -> KafkaResult<T> {
-    with_broker(|node| Some(ask(&Preview { image: node.broker()?.image(), setup: &node.setup().of_controller() }))).ok_or(TIMED_OUT)
+fn preview<T>(validate: impl FnOnce(&Preview<'_>) -> T) -> KafkaResult<T> {
+    with_broker(|node| Some(validate(&Preview { image: node.broker()?.image(), setup: &node.setup().controller_setup() })))
+        .ok_or(TIMED_OUT)
 }
 
 impl<C: ClientContext> AdminClient<C> {
@@ -143,10 +144,10 @@ impl<C: ClientContext> AdminClient<C> {
         topics: I,
         opts: &AdminOptions,
     ) -> impl Future<Output = KafkaResult<Vec<TopicResult>>> + Send + use<C, I> {
-        let topics: KafkaResult<Vec<_>> = topics.into_iter().map(NewTopic::simulated).collect();
-        let request = topics.map(|topics| CreateTopicsRequest { topics, timeout: opts.simulated() });
+        let topics: KafkaResult<Vec<_>> = topics.into_iter().map(NewTopic::to_simulated).collect();
+        let request = topics.map(|topics| CreateTopicsRequest { topics, timeout: opts.simulated_timeout() });
         let command = request.clone().ok().filter(|_| !opts.validate_only).map(Command::CreateTopics);
-        let created = command.map(|command| self.begin(opts).order(command));
+        let created = command.map(|command| self.begin(opts).submit(command));
         async move {
             let request = request?;
             let created = match created {
@@ -169,8 +170,8 @@ impl<C: ClientContext> AdminClient<C> {
     ) -> impl Future<Output = KafkaResult<Vec<TopicResult>>> + Send + use<C> {
         let topics: Vec<String> = topic_names.iter().map(|topic| (*topic).to_owned()).collect();
         let names = topics.clone();
-        let request = DeleteTopicsRequest { topics, timeout: opts.simulated() };
-        let deleted = self.begin(opts).order(Command::Ask(Request::DeleteTopics(request)));
+        let request = DeleteTopicsRequest { topics, timeout: opts.simulated_timeout() };
+        let deleted = self.begin(opts).submit(Command::Ask(Request::DeleteTopics(request)));
         async move {
             let errors = deleted.await?.into_iter().filter_map(|response| match response {
                 Response::DeleteTopics(response) => Some(response.0.items),
@@ -186,10 +187,10 @@ impl<C: ClientContext> AdminClient<C> {
         partitions: I,
         opts: &AdminOptions,
     ) -> impl Future<Output = KafkaResult<Vec<TopicResult>>> + Send + use<C, I> {
-        let topics: KafkaResult<Vec<_>> = partitions.into_iter().map(NewPartitions::simulated).collect();
-        let request = topics.map(|topics| CreatePartitionsRequest { topics, timeout: opts.simulated() });
+        let topics: KafkaResult<Vec<_>> = partitions.into_iter().map(NewPartitions::to_simulated).collect();
+        let request = topics.map(|topics| CreatePartitionsRequest { topics, timeout: opts.simulated_timeout() });
         let sent = request.clone().ok().filter(|_| !opts.validate_only);
-        let created = sent.map(|request| self.begin(opts).order(Command::Ask(Request::CreatePartitions(request))));
+        let created = sent.map(|request| self.begin(opts).submit(Command::Ask(Request::CreatePartitions(request))));
         async move {
             let request = request?;
             let errors: Vec<_> = match created {
@@ -200,7 +201,7 @@ impl<C: ClientContext> AdminClient<C> {
                     .collect(),
                 None => preview(|preview| preview.create_partitions(&request))?.items,
             };
-            Ok(results(request.topics.into_iter().map(|more| more.topic).collect(), &errors))
+            Ok(results(request.topics.into_iter().map(|new_partitions| new_partitions.topic).collect(), &errors))
         }
     }
 
@@ -211,12 +212,14 @@ impl<C: ClientContext> AdminClient<C> {
         opts: &AdminOptions,
     ) -> impl Future<Output = KafkaResult<Vec<GroupResult>>> + Send + use<C> {
         let (operation, names) = (self.begin(opts), group_names.iter().map(|group| (*group).to_owned()).collect::<Vec<_>>());
-        let orders: Vec<_> =
-            names.iter().map(|group| operation.order(Command::Group(GroupOrder::Delete(Arc::new(group.clone()))))).collect();
+        let futures: Vec<_> = names
+            .iter()
+            .map(|group| operation.submit(Command::Group(GroupAdminCommand::Delete(Arc::new(group.clone())))))
+            .collect();
         async move {
             let mut errors = Vec::new();
-            for order in orders {
-                for response in order.await? {
+            for future in futures {
+                for response in future.await? {
                     let Response::DeleteGroups(response) = response else { continue };
                     errors.extend(response.groups.into_iter().map(|(group, code)| (group.to_string(), code)));
                 }
@@ -231,17 +234,17 @@ impl<C: ClientContext> AdminClient<C> {
         offsets: &TopicPartitionList,
         opts: &AdminOptions,
     ) -> impl Future<Output = KafkaResult<TopicPartitionList>> + Send + use<C> {
-        let (operation, list, timeout) = (self.begin(opts), offsets.clone(), opts.simulated());
+        let (operation, list, timeout) = (self.begin(opts), offsets.clone(), opts.simulated_timeout());
         let metadata =
-            operation.order(Command::Ask(Request::Metadata(MetadataRequest { all: true, ..MetadataRequest::default() })));
+            operation.submit(Command::Ask(Request::Metadata(MetadataRequest { all: true, ..MetadataRequest::default() })));
         async move {
-            let metadata = Metadata::of(&metadata.await?).unwrap_or_default();
+            let metadata = Metadata::from_responses(&metadata.await?).unwrap_or_default();
             let mut partitions = Vec::new();
             for mut element in list.elements() {
                 let topic = metadata.topics().iter().find(|topic| topic.name() == element.topic());
-                if topic.is_some_and(|topic| topic.partitions().iter().any(|known| known.id() == element.partition())) {
+                if topic.is_some_and(|topic| topic.partitions().iter().any(|candidate| candidate.id() == element.partition())) {
                     let offset = if let Offset::Offset(offset) = element.offset() { u64::try_from(offset).ok() } else { None };
-                    partitions.push((named(element.topic(), element.partition()), offset.map(tribunal::Offset)));
+                    partitions.push((named_partition(element.topic(), element.partition()), offset.map(tribunal::Offset)));
                 }
                 element.set_error(Some(RDKafkaErrorCode::UnknownPartition));
             }
@@ -249,7 +252,7 @@ impl<C: ClientContext> AdminClient<C> {
                 return Err(KafkaError::AdminOp(RDKafkaErrorCode::NoEnt));
             }
             for response in
-                operation.order(Command::Ask(Request::DeleteRecords(DeleteRecordsRequest { partitions, timeout }))).await?
+                operation.submit(Command::Ask(Request::DeleteRecords(DeleteRecordsRequest { partitions, timeout }))).await?
             {
                 let Response::DeleteRecords(response) = response else { continue };
                 for (partition, result) in response.partitions {
@@ -257,7 +260,7 @@ impl<C: ClientContext> AdminClient<C> {
                         continue;
                     };
                     element.set_offset(result.map_or(Offset::End, |offset| Offset::Offset(raw(offset))))?;
-                    element.set_error(result.err().map(RDKafkaErrorCode::of));
+                    element.set_error(result.err().map(RDKafkaErrorCode::from_simulated));
                 }
             }
             Ok(list)
@@ -271,16 +274,16 @@ impl<C: ClientContext> AdminClient<C> {
         opts: &AdminOptions,
     ) -> impl Future<Output = KafkaResult<Vec<ConfigResourceResult>>> + Send + use<C, I> {
         let operation = self.begin(opts);
-        let orders: Vec<_> =
-            configs.into_iter().map(|specifier| (specifier.owned(), operation.describe(specifier.simulated()))).collect();
+        let futures: Vec<_> =
+            configs.into_iter().map(|specifier| (specifier.owned(), operation.describe(specifier.to_simulated()))).collect();
         async move {
             operation.check_deadline()?;
-            let mut all = Vec::new();
-            for (specifier, described) in orders {
+            let mut outcomes = Vec::new();
+            for (specifier, described) in futures {
                 let entries = described.await?.map(|keys| entries(keys, &specifier));
-                all.push(entries.map(|entries| ConfigResource { specifier, entries }));
+                outcomes.push(entries.map(|entries| ConfigResource { specifier, entries }));
             }
-            Ok(all)
+            Ok(outcomes)
         }
     }
 
@@ -290,20 +293,20 @@ impl<C: ClientContext> AdminClient<C> {
         configs: I,
         opts: &AdminOptions,
     ) -> impl Future<Output = KafkaResult<Vec<AlterConfigsResult>>> + Send + use<C, I> {
-        let own = |config: &AlterConfig<'_>| {
+        let to_owned = |config: &AlterConfig<'_>| {
             let mut entries: Vec<_> = config.entries.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect();
             entries.sort();
-            (config.specifier.owned(), config.specifier.simulated(), entries)
+            (config.specifier.owned(), config.specifier.to_simulated(), entries)
         };
-        let (operation, configs) = (self.begin(opts), configs.into_iter().map(own).collect::<Vec<_>>());
+        let (operation, configs) = (self.begin(opts), configs.into_iter().map(to_owned).collect::<Vec<_>>());
         async move {
             operation.check_deadline()?;
-            let mut all = Vec::new();
+            let mut outcomes = Vec::new();
             for (specifier, resource, entries) in configs {
                 let error = operation.replace_config(resource, entries).await?;
-                all.push(error.map_or(Ok(specifier.clone()), |code| Err((specifier, code))));
+                outcomes.push(error.map_or(Ok(specifier.clone()), |code| Err((specifier, code))));
             }
-            Ok(all)
+            Ok(outcomes)
         }
     }
 }
@@ -311,7 +314,7 @@ impl<C: ClientContext> AdminClient<C> {
 /// Returns the most recent result for each topic or group in `names`.
 fn results(names: Vec<String>, errors: &[(String, Option<tribunal::error::ErrorCode>)]) -> Vec<TopicResult> {
     let result = |name: String| match errors.iter().rfind(|(other, _)| *other == name) {
-        Some((_, Some(code))) => Err((name, RDKafkaErrorCode::of(*code))),
+        Some((_, Some(code))) => Err((name, RDKafkaErrorCode::from_simulated(*code))),
         _ => Ok(name),
     };
     names.into_iter().map(result).collect()
@@ -324,12 +327,13 @@ fn entries(mut keys: Vec<DescribedConfig>, specifier: &OwnedResourceSpecifier) -
         OwnedResourceSpecifier::Topic(_) => Some(Owner::Topic),
         OwnedResourceSpecifier::Group(_) => None,
     };
-    let mut others: Vec<_> = owner.into_iter().flat_map(known::rows).filter(|row| row.is_defined() && !row.is_internal).collect();
-    others.retain(|row| keys.iter().all(|key| key.key != row.name));
-    let without_value: Vec<_> = others.iter().filter(|row| row.default == "null").map(|row| row.name).collect();
+    let mut unmodeled: Vec<_> =
+        owner.into_iter().flat_map(known::rows).filter(|row| row.is_defined() && !row.is_internal).collect();
+    unmodeled.retain(|row| keys.iter().all(|key| key.key != row.name));
+    let without_value: Vec<_> = unmodeled.iter().filter(|row| row.default == "null").map(|row| row.name).collect();
     let default =
         |row: &known::Row| DescribedConfig { key: row.name.to_owned(), value: row.default.to_owned(), source: Source::Default };
-    keys.extend(others.iter().map(default));
+    keys.extend(unmodeled.iter().map(default));
     let entries = keys.into_iter().map(|key| entry(key, owner == Some(Owner::Broker)));
     entries
         .map(|entry| ConfigEntry { value: entry.value.filter(|_| !without_value.contains(&entry.name.as_str())), ..entry })

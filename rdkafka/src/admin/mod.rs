@@ -63,8 +63,8 @@ impl AdminOptions {
         self
     }
 
-    fn simulated(self) -> tribunal::Duration {
-        let timeout = self.operation_timeout.and_then(Timeout::simulated);
+    fn simulated_timeout(self) -> tribunal::Duration {
+        let timeout = self.operation_timeout.and_then(Timeout::to_simulated);
         timeout.unwrap_or(tribunal::Duration::from_secs(60))
     }
 }
@@ -105,14 +105,14 @@ impl<'a> NewTopic<'a> {
         self
     }
 
-    fn simulated(&self) -> KafkaResult<tribunal::protocol::NewTopic> {
+    fn to_simulated(&self) -> KafkaResult<tribunal::protocol::NewTopic> {
         let Self { name, num_partitions, replication, .. } = *self;
         // The simulated request has no value for "the broker's default".
         let defaults = with_broker(|node| {
             node.broker().map(|broker| (broker.config().num_partitions, broker.config().default_replication_factor))
         });
         let (default_partitions, default_replicas) = defaults.unwrap_or((1, 1));
-        let invalid = |why: String| Err(KafkaError::AdminOpCreation(why));
+        let invalid = |reason: String| Err(KafkaError::AdminOpCreation(reason));
         let (replication_factor, assignment) = match replication {
             TopicReplication::Fixed(-1) => (u16::try_from(default_replicas).unwrap_or(u16::MAX), Vec::new()),
             TopicReplication::Fixed(count @ 0..=10_000) => (u16::try_from(count).unwrap_or(u16::MAX), Vec::new()),
@@ -124,7 +124,7 @@ impl<'a> NewTopic<'a> {
                     brokers.len()
                 ));
             }
-            TopicReplication::Variable(brokers) => (0, assigned(brokers)),
+            TopicReplication::Variable(brokers) => (0, to_broker_ids(brokers)),
         };
         if !(-1..=100_000).contains(&num_partitions) {
             return invalid("the number of partitions must be between -1 and 100000".to_owned());
@@ -139,7 +139,7 @@ impl<'a> NewTopic<'a> {
     }
 }
 
-fn assigned(brokers: PartitionAssignment<'_>) -> Vec<Vec<BrokerId>> {
+fn to_broker_ids(brokers: PartitionAssignment<'_>) -> Vec<Vec<BrokerId>> {
     let ids = |brokers: &&[i32]| brokers.iter().map(|broker| u16::try_from(*broker).map_or(BrokerId::INVALID, BrokerId)).collect();
     brokers.iter().map(ids).collect()
 }
@@ -168,9 +168,9 @@ impl<'a> NewPartitions<'a> {
         Self { assignment: Some(assignment), ..self }
     }
 
-    fn simulated(&self) -> KafkaResult<tribunal::protocol::MorePartitions> {
+    fn to_simulated(&self) -> KafkaResult<tribunal::protocol::MorePartitions> {
         let Self { topic_name, new_partition_count: count, assignment } = *self;
-        let assignment = assignment.map(assigned).unwrap_or_default();
+        let assignment = assignment.map(to_broker_ids).unwrap_or_default();
         if assignment.len() > count {
             return Err(KafkaError::AdminOpCreation(format!(
                 "partition assignment for topic '{topic_name}' assigns {} partition(s), which is more than the requested total number \
@@ -213,7 +213,7 @@ impl ResourceSpecifier<'_> {
         }
     }
 
-    fn simulated(self) -> Resource {
+    fn to_simulated(self) -> Resource {
         match self {
             Self::Topic(topic) => Resource::Topic(topic.to_owned()),
             Self::Group(group) => Resource::Group(std::sync::Arc::new(group.to_owned())),

@@ -14,7 +14,7 @@ use crate::statistics::Statistics;
 use crate::util::{Timeout, locked};
 
 /// The time for which librdkafka does not repeat a connection's error.
-const SUPPRESSION: Duration = Duration::from_secs(30);
+const ERROR_SUPPRESSION_TIME: Duration = Duration::from_secs(30);
 
 /// An event that a poll passes to the client's context.
 #[derive(Debug)]
@@ -33,7 +33,7 @@ pub(crate) struct Link {
     pub(crate) has_no_brokers: bool,
     pub(crate) created: Instant,
     /// The value of `reconnect.backoff.max.ms`, which limits how often the client reports that all brokers are down.
-    longest_backoff: Duration,
+    max_backoff: Duration,
     /// The admin client for cluster queries, which is created on first use.
     admin: OnceLock<KafkaClient>,
     errors: Mutex<Errors>,
@@ -43,8 +43,8 @@ pub(crate) struct Link {
 struct Errors {
     fatal: Option<(RDKafkaErrorCode, String)>,
     /// The time at which each connection last reported a refusal. The flag marks the connection to the group coordinator.
-    refusals: BTreeMap<(BrokerId, bool), Instant>,
-    all_down: Option<Instant>,
+    refused_at: BTreeMap<(BrokerId, bool), Instant>,
+    all_down_at: Option<Instant>,
 }
 
 impl Link {
@@ -60,12 +60,12 @@ impl Link {
             Role::Admin => KafkaClient::admin(client_id),
         };
         let kafka = kafka.ok_or_else(|| {
-            let why = "this code is not running in a simulated service: run it with `tribunal::service`, and create clients in its \
+            let reason = "this code is not running in a simulated service: run it with `tribunal::service`, and create clients in its \
                        tasks or `spawn_blocking` closures instead of in `thread::spawn`";
-            KafkaError::ClientCreation(why.to_owned())
+            KafkaError::ClientCreation(reason.to_owned())
         })?;
         if role != Role::Admin {
-            kafka.tell(ClientCall::Configure(Box::new(settings)));
+            kafka.call_one_way(ClientCall::Configure(Box::new(settings)));
         }
         config.warn_of_ignored_keys(role);
         Ok(Self {
@@ -74,28 +74,28 @@ impl Link {
             role,
             has_no_brokers: settings.has_no_brokers,
             created: monotonic_clock().unwrap_or_default(),
-            longest_backoff: config.duration("reconnect.backoff.max.ms"),
+            max_backoff: config.duration("reconnect.backoff.max.ms"),
             admin: OnceLock::new(),
             errors: Mutex::default(),
         })
     }
 
     /// Sends an admin command to the cluster. Returns its error, if any, and the responses that it received.
-    pub(crate) fn ask(&self, command: Command, timeout: Timeout) -> (Option<RDKafkaErrorCode>, Vec<Response>) {
+    pub(crate) fn send_command(&self, command: Command, timeout: Timeout) -> (Option<RDKafkaErrorCode>, Vec<Response>) {
         if self.has_no_brokers {
             tribunal::service::sleep(if let Timeout::After(time) = timeout { time } else { std::time::Duration::MAX });
             return (Some(RDKafkaErrorCode::BrokerTransportFailure), Vec::new());
         }
         let admin = self.admin.get_or_init(|| KafkaClient::admin(&self.client_id).unwrap_or_else(|| self.kafka.clone()));
-        match admin.call(ClientCall::Administer(Box::new(command))).wait(timeout.simulated()) {
-            Some(ClientReply::Answered(code, responses)) => (code.map(RDKafkaErrorCode::of), responses),
+        match admin.call(ClientCall::Administer(Box::new(command))).wait(timeout.to_simulated()) {
+            Some(ClientReply::Answered(code, responses)) => (code.map(RDKafkaErrorCode::from_simulated), responses),
             _ => (Some(RDKafkaErrorCode::OperationTimedOut), Vec::new()),
         }
     }
 
-    /// Like [`Link::ask`], but returns only the error if there is one.
+    /// Like [`Link::send_command`], but returns only the error if there is one.
     pub(crate) fn query(&self, command: Command, timeout: Timeout) -> Result<Vec<Response>, RDKafkaErrorCode> {
-        let (error, responses) = self.ask(command, timeout);
+        let (error, responses) = self.send_command(command, timeout);
         error.map_or(Ok(responses), Err)
     }
 
@@ -116,26 +116,26 @@ impl Link {
 
     /// Returns the errors that librdkafka reports for a lost connection. A closed connection or a request timeout is not an error by
     /// itself, but the refusal of the next attempt is (`rd_kafka_broker_set_error`, `rd_kafka_broker_set_state`).
-    pub(crate) fn disconnected(&self, Disconnection { broker, is_coordinator, cause, down }: Disconnection) -> Vec<Report> {
+    pub(crate) fn on_disconnect(&self, Disconnection { broker, is_coordinator, cause, down }: Disconnection) -> Vec<Report> {
         let (mut errors, now) = (locked(&self.errors), monotonic_clock().unwrap_or_default());
         let name = format!("{}b{}:9092/{}", if is_coordinator { "GroupCoordinator: " } else { "" }, broker.0, broker.0);
         let mut reports = Vec::new();
         match cause {
             DisconnectionCause::Refused => {
-                if errors.refusals.get(&(broker, is_coordinator)).is_none_or(|last| now.since(*last) >= SUPPRESSION) {
-                    errors.refusals.insert((broker, is_coordinator), now);
+                if errors.refused_at.get(&(broker, is_coordinator)).is_none_or(|last| now.since(*last) >= ERROR_SUPPRESSION_TIME) {
+                    errors.refused_at.insert((broker, is_coordinator), now);
                     reports.push(Report::Error(RDKafkaErrorCode::BrokerTransportFailure, format!("{name}: Connection refused")));
                 }
             }
             _ => {
                 // The connection had been established, so its next error is a new error.
-                errors.refusals.remove(&(broker, is_coordinator));
-                errors.all_down.take_if(|_| !is_coordinator && down.len() == 1);
+                errors.refused_at.remove(&(broker, is_coordinator));
+                errors.all_down_at.take_if(|_| !is_coordinator && down.len() == 1);
             }
         }
         let brokers = bootstrap_servers().unwrap_or_default().split(',').count();
-        if !is_coordinator && down.len() == brokers && errors.all_down.is_none_or(|last| now.since(last) > self.longest_backoff) {
-            errors.all_down = Some(now);
+        if !is_coordinator && down.len() == brokers && errors.all_down_at.is_none_or(|last| now.since(last) > self.max_backoff) {
+            errors.all_down_at = Some(now);
             reports.push(Report::Error(RDKafkaErrorCode::AllBrokersDown, format!("{brokers}/{brokers} brokers are down")));
         }
         reports

@@ -7,7 +7,7 @@ use std::fmt;
 use std::sync::Arc;
 
 pub(crate) use link::{Link, Report};
-use tribunal::context::{Command, GroupOrder};
+use tribunal::context::{Command, GroupAdminCommand};
 use tribunal::event::GroupId;
 use tribunal::ids::PartitionIndex;
 use tribunal::protocol::{MetadataRequest, OffsetSpec, Request, Response};
@@ -162,8 +162,8 @@ impl<C: ClientContext> Client<C> {
         let topics = topic.map(str::to_owned).into_iter().collect();
         let request = MetadataRequest { topics, all: topic.is_none(), may_create: false };
         // An unknown topic is reported as a topic-level error in the response.
-        let (error, responses) = self.link().ask(Command::Ask(Request::Metadata(request)), timeout.into());
-        Metadata::of(&responses).ok_or(KafkaError::MetadataFetch(error.unwrap_or(RDKafkaErrorCode::Fail)))
+        let (error, responses) = self.link().send_command(Command::Ask(Request::Metadata(request)), timeout.into());
+        Metadata::from_responses(&responses).ok_or(KafkaError::MetadataFetch(error.unwrap_or(RDKafkaErrorCode::Fail)))
     }
 
     /// Returns a partition's low and high watermarks.
@@ -176,10 +176,13 @@ impl<C: ClientContext> Client<C> {
             listed => listed.map_err(KafkaError::MetadataFetch)?,
         };
         let find = |spec: OffsetSpec| {
-            listed.iter().find(|(of, number, _)| *of == spec && *number == partition).and_then(|(.., offset)| *offset)
+            listed
+                .iter()
+                .find(|(listed_spec, number, _)| *listed_spec == spec && *number == partition)
+                .and_then(|(.., offset)| *offset)
         };
-        let ends = find(OffsetSpec::Earliest).zip(find(OffsetSpec::Latest));
-        ends.ok_or(KafkaError::MetadataFetch(RDKafkaErrorCode::UnknownPartition))
+        let watermarks = find(OffsetSpec::Earliest).zip(find(OffsetSpec::Latest));
+        watermarks.ok_or(KafkaError::MetadataFetch(RDKafkaErrorCode::UnknownPartition))
     }
 
     /// Looks up the earliest and latest offsets of each partition of a topic, and optionally the offset for a timestamp.
@@ -190,7 +193,7 @@ impl<C: ClientContext> Client<C> {
         timeout: Timeout,
     ) -> Result<Vec<(OffsetSpec, i32, Option<i64>)>, RDKafkaErrorCode> {
         let since = since.map(tribunal::time::Timestamp);
-        let responses = self.link().query(Command::Group(GroupOrder::ListOffsets(topic.to_owned(), since)), timeout)?;
+        let responses = self.link().query(Command::Group(GroupAdminCommand::ListOffsets(topic.to_owned(), since)), timeout)?;
         // The admin client's ListOffsets operation queries one leader at a time, with separate requests for the earliest, latest
         // and timestamp offsets.
         let mut seen: Vec<i32> = Vec::new();
@@ -224,16 +227,16 @@ impl<C: ClientContext> Client<C> {
     /// Returns an error if no broker responds in time.
     pub fn fetch_group_list<T: Into<Timeout>>(&self, group: Option<&str>, timeout: T) -> KafkaResult<GroupList> {
         let timeout = timeout.into();
-        let ask = |order| self.link().query(Command::Group(order), timeout).map_err(KafkaError::GroupListFetch);
+        let query = |command| self.link().query(Command::Group(command), timeout).map_err(KafkaError::GroupListFetch);
         let names: Vec<GroupId> = match group {
             Some(group) => vec![Arc::new(group.to_owned())],
-            None => GroupList::names(&ask(GroupOrder::List)?),
+            None => GroupList::names(&query(GroupAdminCommand::List)?),
         };
-        let mut all = GroupList::default();
+        let mut group_list = GroupList::default();
         for name in names {
-            all.add(&name, &ask(GroupOrder::Describe(Arc::clone(&name)))?);
+            group_list.add(&name, &query(GroupAdminCommand::Describe(Arc::clone(&name)))?);
         }
-        Ok(all)
+        Ok(group_list)
     }
 
     /// Returns the fatal error that made the client unusable, if any.

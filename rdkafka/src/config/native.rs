@@ -24,7 +24,7 @@ impl NativeClientConfig {
             CString::new(format!("{key}{value}"))?;
             let parsed = Property::parse(key, value);
             let (property, canonical) =
-                parsed.map_err(|(code, why)| KafkaError::ClientConfig(code, why, key.clone(), value.clone()))?;
+                parsed.map_err(|(code, reason)| KafkaError::ClientConfig(code, reason, key.clone(), value.clone()))?;
             values.insert(property.name, (key.clone(), canonical));
         }
         Ok(Self { values })
@@ -36,8 +36,8 @@ impl NativeClientConfig {
     /// Returns an error if the property does not exist, or if it has neither a value nor a default.
     pub fn get(&self, key: &str) -> KafkaResult<String> {
         self.value(key).map(str::to_owned).ok_or_else(|| {
-            let why = "Unknown configuration name".to_owned();
-            KafkaError::ClientConfig(RDKafkaConfRes::RD_KAFKA_CONF_UNKNOWN, why, key.to_owned(), String::new())
+            let reason = "Unknown configuration name".to_owned();
+            KafkaError::ClientConfig(RDKafkaConfRes::RD_KAFKA_CONF_UNKNOWN, reason, key.to_owned(), String::new())
         })
     }
 
@@ -78,9 +78,9 @@ impl NativeClientConfig {
     }
 
     pub(super) fn fetch_max_bytes(&self) -> i64 {
-        let usual = self.number("fetch.max.bytes");
-        let fitted = usual.min(self.number("queued.max.messages.kbytes") * 1_024).max(self.number("message.max.bytes"));
-        if self.is_set("fetch.max.bytes") { usual } else { fitted }
+        let configured = self.number("fetch.max.bytes");
+        let capped = configured.min(self.number("queued.max.messages.kbytes") * 1_024).max(self.number("message.max.bytes"));
+        if self.is_set("fetch.max.bytes") { configured } else { capped }
     }
 
     /// Adds a warning to the verdict for each setting that would affect a real client but that the simulation ignores.
@@ -95,7 +95,7 @@ impl NativeClientConfig {
                 _ => !property.is_simulated && property.default != Some(value),
             };
             // The warning omits the value, which may be a password.
-            if is_ignored && property.role.is_none_or(|only| only == role) {
+            if is_ignored && property.role.is_none_or(|required_role| required_role == role) {
                 warn(&format!("sets `{key}`, which is not simulated and has no effect in this run"));
             }
         }
@@ -115,7 +115,7 @@ impl NativeClientConfig {
     }
 
     /// Returns the Java client's name and the value for each setting that producers and consumers share.
-    fn common_rows(&self) -> [(&'static str, &str); 3] {
+    fn common_settings(&self) -> [(&'static str, &str); 3] {
         let refresh = if self.number("topic.metadata.refresh.interval.ms") > 0 {
             self.text("topic.metadata.refresh.interval.ms")
         } else {
@@ -162,7 +162,10 @@ impl NativeClientConfig {
             ("partitioner", self.text("partitioner")),
             ("partitioner.adaptive.partitioning.enable", "false"),
         ];
-        rows.into_iter().chain(self.common_rows()).try_for_each(|(key, value)| config.set(key, value)).map_err(rejected)?;
+        rows.into_iter()
+            .chain(self.common_settings())
+            .try_for_each(|(key, value)| config.set(key, value))
+            .map_err(to_config_error)?;
         config.linger = self.duration("linger.ms").min(Duration(config.delivery_timeout.0.saturating_sub(100)));
         // `send` also enforces `message.max.bytes` for each record, and librdkafka lets a request exceed that size by its headers.
         config.max_request_size = u32::try_from(self.number("message.max.bytes") + 128).unwrap_or(u32::MAX);
@@ -205,8 +208,8 @@ impl NativeClientConfig {
             "isolation.level",
             "allow.auto.create.topics",
         ];
-        let rows = renamed.into_iter().chain(unchanged.map(|key| (key, self.text(key)))).chain(self.common_rows());
-        rows.into_iter().try_for_each(|(key, value)| config.set(key, value)).map_err(rejected)?;
+        let rows = renamed.into_iter().chain(unchanged.map(|key| (key, self.text(key)))).chain(self.common_settings());
+        rows.into_iter().try_for_each(|(key, value)| config.set(key, value)).map_err(to_config_error)?;
         Ok(config)
     }
 }
@@ -215,6 +218,6 @@ impl NativeClientConfig {
 const NEVER: &str = "2147483647";
 
 /// Converts the error for a value that librdkafka accepts but that cannot be simulated, such as `acks=2`.
-fn rejected(error: ConfigError) -> KafkaError {
+fn to_config_error(error: ConfigError) -> KafkaError {
     KafkaError::ClientCreation(format!("the simulation does not support this setting: {error}"))
 }

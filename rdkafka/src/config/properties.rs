@@ -31,7 +31,7 @@ static PROPERTIES: LazyLock<BTreeMap<&'static str, Property>> = LazyLock::new(||
         let [name, role, kind, default, simulated] = line.split('\t').collect::<Vec<_>>()[..] else {
             panic!("a row of properties.tsv must have five columns: {line}")
         };
-        let role = [("producer", Role::Producer), ("consumer", Role::Consumer)].into_iter().find(|(word, _)| *word == role);
+        let role = [("producer", Role::Producer), ("consumer", Role::Consumer)].into_iter().find(|(choice, _)| *choice == role);
         let (kind, default) = (kind.split(' ').collect(), Some(default).filter(|default| *default != "-"));
         (name, Property { name, role: role.map(|(_, role)| role), kind, default, is_simulated: simulated == "yes" })
     };
@@ -41,8 +41,9 @@ static PROPERTIES: LazyLock<BTreeMap<&'static str, Property>> = LazyLock::new(||
 impl Property {
     /// Looks up a property by any of its names. A global property takes precedence over a topic-level property.
     pub(super) fn find(key: &str) -> Option<&'static Self> {
-        let found =
-            PROPERTIES.get(key).or_else(|| PROPERTIES.get(format!("topic.{key}").as_str()).filter(|found| found.is_of_topic()))?;
+        let found = PROPERTIES
+            .get(key)
+            .or_else(|| PROPERTIES.get(format!("topic.{key}").as_str()).filter(|found| found.is_topic_level()))?;
         match found.kind[..] {
             ["alias", name] => PROPERTIES.get(name),
             _ => Some(found),
@@ -50,28 +51,28 @@ impl Property {
     }
 
     /// Returns whether this is a topic-level property. Some global properties also start with `topic.`.
-    fn is_of_topic(&self) -> bool {
+    fn is_topic_level(&self) -> bool {
         self.name.starts_with("topic.") && !self.name.starts_with("topic.metadata.") && self.name != "topic.blacklist"
     }
 
     /// Returns the property for a key and the canonical form of a value, or the reason why librdkafka rejects them.
     pub(super) fn parse(key: &str, value: &str) -> Result<(&'static Self, String), (RDKafkaConfRes, String)> {
         let Some(property) = Self::find(key) else {
-            let names = PROPERTIES
-                .values()
-                .map(|known| known.name.strip_prefix("topic.").filter(|_| known.is_of_topic()).unwrap_or(known.name));
-            let near = nearest(key, names).map(|near| format!(" (`{near}`?)")).unwrap_or_default();
-            return Err((RDKafkaConfRes::RD_KAFKA_CONF_UNKNOWN, format!("No such configuration property{near}:")));
+            let names = PROPERTIES.values().map(|candidate| {
+                candidate.name.strip_prefix("topic.").filter(|_| candidate.is_topic_level()).unwrap_or(candidate.name)
+            });
+            let suggestion = nearest(key, names).map(|suggestion| format!(" (`{suggestion}`?)")).unwrap_or_default();
+            return Err((RDKafkaConfRes::RD_KAFKA_CONF_UNKNOWN, format!("No such configuration property{suggestion}:")));
         };
-        let value = property.canonical(value).map_err(|why| format!("Configuration property \"{key}\" {why}"));
-        Ok((property, value.map_err(|why| (RDKafkaConfRes::RD_KAFKA_CONF_INVALID, why))?))
+        let value = property.canonical(value).map_err(|reason| format!("Configuration property \"{key}\" {reason}"));
+        Ok((property, value.map_err(|reason| (RDKafkaConfRes::RD_KAFKA_CONF_INVALID, reason))?))
     }
 
     fn canonical(&self, value: &str) -> Result<String, String> {
-        let is_any = |words: &[&str]| words.iter().any(|word| word.eq_ignore_ascii_case(value));
-        let find = |words: &[&str], value: &str| {
-            let word = words.iter().find(|word| word.eq_ignore_ascii_case(value.trim()));
-            word.map(|word| (*word).to_owned()).ok_or_else(|| format!("expects one of {}:", words.join(", ")))
+        let is_any = |choices: &[&str]| choices.iter().any(|choice| choice.eq_ignore_ascii_case(value));
+        let find = |choices: &[&str], value: &str| {
+            let choice = choices.iter().find(|choice| choice.eq_ignore_ascii_case(value.trim()));
+            choice.map(|choice| (*choice).to_owned()).ok_or_else(|| format!("expects one of {}:", choices.join(", ")))
         };
         match &self.kind[..] {
             ["bool"] if is_any(&["true", "t", "1"]) => Ok("true".to_owned()),
@@ -91,10 +92,10 @@ impl Property {
             ["enum", ..] if value.trim().is_empty() && self.name != "topic.partitioner" => {
                 Ok(self.default.unwrap_or_default().to_owned())
             }
-            ["enum", words @ ..] => find(words, value),
-            ["flags", words @ ..] => {
+            ["enum", choices @ ..] => find(choices, value),
+            ["flags", choices @ ..] => {
                 let flags = value.split(',').map(|flag| flag.trim().trim_start_matches(['+', '-'])).filter(|flag| !flag.is_empty());
-                Ok(flags.map(|flag| find(words, flag)).collect::<Result<Vec<_>, _>>()?.join(","))
+                Ok(flags.map(|flag| find(choices, flag)).collect::<Result<Vec<_>, _>>()?.join(","))
             }
             ["unavailable"] => Err("cannot be set from a string in librdkafka:".to_owned()),
             _ => Ok(value.trim_start().to_owned()),

@@ -4,7 +4,7 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tribunal::context::{ClientCall, ClientReply, Command, GroupOrder};
+use tribunal::context::{ClientCall, ClientReply, Command, GroupAdminCommand};
 use tribunal::protocol::{OffsetSpec, OffsetToCommit, Response};
 use tribunal::service::client::KafkaClient;
 
@@ -17,7 +17,7 @@ use crate::client::{Client, Link, raw};
 use crate::config::{ClientConfig, FromClientConfig, FromClientConfigAndContext, Role};
 use crate::error::{KafkaError, KafkaResult, RDKafkaErrorCode};
 use crate::message::BorrowedMessage;
-use crate::topic_partition_list::{Offset, TopicPartitionList, named};
+use crate::topic_partition_list::{Offset, TopicPartitionList, named_partition};
 use crate::util::{Timeout, locked};
 
 /// A consumer that must be polled manually.
@@ -71,14 +71,14 @@ impl<C: ConsumerContext> BaseConsumer<C> {
 
     /// Moves a partition's records to a separate queue. Returns `None` if the topic name or the partition number is invalid.
     pub fn split_partition_queue(self: &Arc<Self>, topic: &str, partition: i32) -> Option<PartitionQueue<C>> {
-        let partition = Some(named(topic, partition)).filter(|_| partition >= 0 && !topic.contains('\0'))?;
+        let partition = Some(named_partition(topic, partition)).filter(|_| partition >= 0 && !topic.contains('\0'))?;
         locked(&self.state.inbox).split(partition.clone(), self.kafka());
         Some(PartitionQueue { consumer: Arc::clone(self), queue: Some(partition) })
     }
 
     /// Sets a function that is called each time that the consumer's main queue stops being empty.
     pub fn set_nonempty_callback<F: Fn() + Send + Sync + 'static>(&mut self, f: F) {
-        self.watch(&None, f);
+        self.set_queue_callback(&None, f);
     }
 
     /// Starts to revoke the partitions, commit and leave the group. The application must poll until [`BaseConsumer::closed`] is true.
@@ -96,7 +96,7 @@ impl<C: ConsumerContext> BaseConsumer<C> {
         locked(&self.state.inbox).closing.is_some_and(|(_, is_done)| is_done)
     }
 
-    fn commit_these(&self, offsets: Option<Vec<OffsetToCommit>>, mode: CommitMode) -> KafkaResult<()> {
+    fn commit_offsets(&self, offsets: Option<Vec<OffsetToCommit>>, mode: CommitMode) -> KafkaResult<()> {
         self.state.require_group().map_err(KafkaError::ConsumerCommit)?;
         let is_async = matches!(mode, CommitMode::Async);
         // librdkafka does not commit the stored offsets of lost partitions, but it sends a commit with explicit offsets.
@@ -104,7 +104,7 @@ impl<C: ConsumerContext> BaseConsumer<C> {
             return if is_async { Ok(()) } else { Err(KafkaError::ConsumerCommit(RDKafkaErrorCode::AssignmentLost)) };
         }
         if is_async {
-            self.kafka().tell(ClientCall::CommitAsync(offsets));
+            self.kafka().call_one_way(ClientCall::CommitAsync(offsets));
             return Ok(());
         }
         match self.kafka().call(ClientCall::Commit(offsets)).wait(None) {
@@ -123,7 +123,7 @@ impl<C: ConsumerContext> BaseConsumer<C> {
         if offsets.is_empty() && !was_empty {
             return Err(KafkaError::StoreOffset(RDKafkaErrorCode::State));
         }
-        self.kafka().tell(ClientCall::Store(offsets));
+        self.kafka().call_one_way(ClientCall::Store(offsets));
         Ok(())
     }
 }
@@ -148,18 +148,18 @@ impl<C: ConsumerContext> Consumer<C> for BaseConsumer<C> {
         names.sort();
         names.dedup();
         let is_invalid =
-            |topic: &&str| topic.is_empty() || (topic.starts_with('^') && tribunal::pattern::Pattern::read(topic).is_err());
+            |topic: &&str| topic.is_empty() || (topic.starts_with('^') && tribunal::pattern::Pattern::compile(topic).is_err());
         if topics.is_empty() || names.len() < topics.len() || topics.iter().any(is_invalid) {
             return Err(fail(RDKafkaErrorCode::InvalidArgument));
         }
         self.state.partitions().subscription.clone_from(&names);
-        self.kafka().tell(ClientCall::Subscribe(names));
+        self.kafka().call_one_way(ClientCall::Subscribe(names));
         Ok(())
     }
 
     fn unsubscribe(&self) {
         if !std::mem::take(&mut self.state.partitions().subscription).is_empty() {
-            self.kafka().tell(ClientCall::Leave);
+            self.kafka().call_one_way(ClientCall::Leave);
         }
     }
 
@@ -180,19 +180,19 @@ impl<C: ConsumerContext> Consumer<C> for BaseConsumer<C> {
     }
 
     fn assignment_lost(&self) -> bool {
-        self.state.absorb();
+        self.state.drain_replies();
         locked(&self.state.inbox).is_lost
     }
 
     fn seek<T: Into<Timeout>>(&self, topic: &str, partition: i32, offset: Offset, _: T) -> KafkaResult<()> {
         let start = offset.start().ok_or_else(|| KafkaError::Seek("Local: Unrepresentable offset".to_owned()))?;
-        self.state.seek(&named(topic, partition), start).map_err(|code| KafkaError::Seek(code.message()))
+        self.state.seek(&named_partition(topic, partition), start).map_err(|code| KafkaError::Seek(code.message()))
     }
 
     fn seek_partitions<T: Into<Timeout>>(&self, list: TopicPartitionList, _: T) -> KafkaResult<TopicPartitionList> {
         for mut element in list.elements() {
             let start = element.offset().start().ok_or(RDKafkaErrorCode::InvalidArgument);
-            let partition = named(element.topic(), element.partition());
+            let partition = named_partition(element.topic(), element.partition());
             element
                 .set_error(start.and_then(|start| self.state.seek(&partition, start).map_err(|_| RDKafkaErrorCode::State)).err());
         }
@@ -200,15 +200,15 @@ impl<C: ConsumerContext> Consumer<C> for BaseConsumer<C> {
     }
 
     fn commit(&self, topic_partition_list: &TopicPartitionList, mode: CommitMode) -> KafkaResult<()> {
-        self.commit_these(Some(topic_partition_list.to_commit()), mode)
+        self.commit_offsets(Some(topic_partition_list.to_commit()), mode)
     }
 
     fn commit_consumer_state(&self, mode: CommitMode) -> KafkaResult<()> {
-        self.commit_these(None, mode)
+        self.commit_offsets(None, mode)
     }
 
     fn commit_message(&self, message: &BorrowedMessage<'_>, mode: CommitMode) -> KafkaResult<()> {
-        self.commit_these(Some(vec![message.next_offset()]), mode)
+        self.commit_offsets(Some(vec![message.next_offset()]), mode)
     }
 
     fn store_offset(&self, topic: &str, partition: i32, offset: i64) -> KafkaResult<()> {
@@ -243,15 +243,15 @@ impl<C: ConsumerContext> Consumer<C> for BaseConsumer<C> {
 
     fn committed_offsets<T: Into<Timeout>>(&self, tpl: TopicPartitionList, timeout: T) -> KafkaResult<TopicPartitionList> {
         let group = self.state.require_group().map_err(KafkaError::MetadataFetch)?;
-        let order = Command::Group(GroupOrder::FetchOffsets(Arc::new(group.to_owned())));
-        let responses = self.state.link.query(order, timeout.into()).map_err(KafkaError::MetadataFetch)?;
+        let command = Command::Group(GroupAdminCommand::FetchOffsets(Arc::new(group.to_owned())));
+        let responses = self.state.link.query(command, timeout.into()).map_err(KafkaError::MetadataFetch)?;
         // Earlier responses are errors that were retried.
         let fetched = responses.iter().rev().find_map(|response| match response {
             Response::OffsetFetch(response) => Some(&response.partitions),
             _ => None,
         });
         for mut element in tpl.elements() {
-            let partition = named(element.topic(), element.partition());
+            let partition = named_partition(element.topic(), element.partition());
             let found = fetched.into_iter().flatten().find(|fetched| fetched.partition == partition);
             element.set_offset(
                 found.and_then(|fetched| fetched.offset).map_or(Offset::Invalid, |offset| Offset::Offset(raw(offset))),
@@ -280,7 +280,7 @@ impl<C: ConsumerContext> Consumer<C> for BaseConsumer<C> {
             };
             let since = if let OffsetSpec::Timestamp(since) = spec { Some(since.0) } else { None };
             let listed = self.client.list_offsets(element.topic(), since, timeout).map_err(KafkaError::MetadataFetch)?;
-            match listed.iter().find(|(of, partition, _)| *of == spec && *partition == element.partition()) {
+            match listed.iter().find(|(listed_spec, partition, _)| *listed_spec == spec && *partition == element.partition()) {
                 Some((.., offset)) => element.set_offset(offset.map_or(Offset::End, Offset::Offset))?,
                 None => element.set_error(Some(RDKafkaErrorCode::UnknownPartition)),
             }
@@ -310,7 +310,7 @@ impl<C: ConsumerContext> Consumer<C> for BaseConsumer<C> {
 impl<C: ConsumerContext> Drop for BaseConsumer<C> {
     /// Invokes the revoke callback, commits if auto-commit is enabled, and leaves the group. As in `rdkafka`, the destructor blocks.
     fn drop(&mut self) {
-        locked(&self.state.inbox).watch(&None, None);
+        locked(&self.state.inbox).set_callback(&None, None);
         if self.state.link.can_block() && self.state.group.is_some() {
             // `rdkafka` polls while librdkafka's thread begins to close the consumer. The first polls can still take prefetched
             // records, which are discarded although their offsets are stored. One such poll represents that race.
@@ -322,7 +322,7 @@ impl<C: ConsumerContext> Drop for BaseConsumer<C> {
                 self.poll(Duration::from_millis(100));
             }
         }
-        self.kafka().tell(ClientCall::Close);
+        self.kafka().call_one_way(ClientCall::Close);
     }
 }
 

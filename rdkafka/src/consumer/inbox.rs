@@ -23,7 +23,7 @@ pub(super) enum Entry {
 
 impl Entry {
     /// Returns the partition of a record or of the end of a partition, and its offset.
-    fn place(&self) -> Option<(&NamedPartition, tribunal::Offset)> {
+    fn position(&self) -> Option<(&NamedPartition, tribunal::Offset)> {
         let Self::Reply(reply) = self else { return None };
         match if let ClientReply::LogAppendTime(inner) = reply { inner } else { reply } {
             ClientReply::Record(record) => Some((&record.partition, record.offset)),
@@ -46,7 +46,7 @@ struct Queue {
 pub(super) struct Inbox {
     queues: BTreeMap<ConsumerQueue, Queue>,
     /// The wakers and callbacks that are due. They are called once the inbox is unlocked.
-    due: Due,
+    wakeups: Wakeups,
     /// The number of the call that closes the consumer, and whether it has completed.
     pub(super) closing: Option<(u32, bool)>,
     /// Whether the consumer has lost its partitions and the revoke callback has not yet returned.
@@ -54,9 +54,9 @@ pub(super) struct Inbox {
 }
 
 #[derive(Default)]
-pub(super) struct Due(Vec<Waker>, Vec<NonEmptyCallback>);
+pub(super) struct Wakeups(Vec<Waker>, Vec<NonEmptyCallback>);
 
-impl Due {
+impl Wakeups {
     pub(super) fn call(self) {
         self.0.into_iter().for_each(Waker::wake);
         self.1.into_iter().for_each(|callback| callback());
@@ -70,16 +70,16 @@ impl Inbox {
 
     pub(super) fn split(&mut self, partition: NamedPartition, kafka: &KafkaClient) {
         self.queue(&Some(partition.clone()));
-        kafka.tell(ClientCall::SplitQueue(partition));
+        kafka.call_one_way(ClientCall::SplitQueue(partition));
     }
 
-    pub(super) fn watch(&mut self, name: &ConsumerQueue, callback: Option<NonEmptyCallback>) {
+    pub(super) fn set_callback(&mut self, name: &ConsumerQueue, callback: Option<NonEmptyCallback>) {
         self.queue(name).on_nonempty = callback;
     }
 
     /// Moves the simulated consumer's replies and notices into the queues.
-    pub(super) fn absorb(&mut self, link: &Link) -> Due {
-        while let Some((number, reply)) = link.kafka.take_mail() {
+    pub(super) fn drain_replies(&mut self, link: &Link) -> Wakeups {
+        while let Some((number, reply)) = link.kafka.pop_mailbox() {
             let notice = match reply {
                 ClientReply::Notice(notice) => *notice,
                 ClientReply::Done(_) => {
@@ -93,31 +93,32 @@ impl Inbox {
                 }
             };
             match notice {
-                ClientNotice::Disconnected(lost) => {
-                    link.disconnected(lost).into_iter().for_each(|report| self.push(Entry::Report(report)));
+                ClientNotice::Disconnected(disconnection) => {
+                    link.on_disconnect(disconnection).into_iter().for_each(|report| self.push(Entry::Report(report)));
                 }
                 ClientNotice::Statistics(partitions) => self.push(Entry::Statistics(partitions)),
                 ClientNotice::QueueNonEmpty(name) => {
                     let callback = self.queue(&name).on_nonempty.clone();
-                    self.due.1.extend(callback);
+                    self.wakeups.1.extend(callback);
                 }
                 ClientNotice::AssignmentLost => self.is_lost = true,
                 _ => {}
             }
         }
-        std::mem::take(&mut self.due)
+        std::mem::take(&mut self.wakeups)
     }
 
     fn push(&mut self, entry: Entry) {
         let is_split = |name: &ConsumerQueue| self.queues.contains_key(name);
-        let name = entry.place().filter(|_| self.queues.len() > 1).map(|(partition, _)| Some(partition.clone())).filter(is_split);
+        let name =
+            entry.position().filter(|_| self.queues.len() > 1).map(|(partition, _)| Some(partition.clone())).filter(is_split);
         let queue = self.queues.entry(name.flatten()).or_default();
         // The simulated consumer sends a separate notice when it has a reply for an idle queue.
         if queue.entries.is_empty() && !matches!(entry, Entry::Reply(_)) {
-            self.due.1.extend(queue.on_nonempty.clone());
+            self.wakeups.1.extend(queue.on_nonempty.clone());
         }
         queue.entries.push_back(entry);
-        self.due.0.append(&mut queue.wakers);
+        self.wakeups.0.append(&mut queue.wakers);
     }
 
     pub(super) fn pop(&mut self, name: &ConsumerQueue) -> Option<Entry> {
@@ -134,10 +135,10 @@ impl Inbox {
     }
 
     /// Forgets the pending poll of a queue, and returns whether there was one. Any other task that is waiting for the queue is woken by
-    /// the next [`Inbox::absorb`], and then polls again.
-    pub(super) fn forget_poll(&mut self, name: &ConsumerQueue, own: Option<&Waker>) -> bool {
+    /// the next [`Inbox::drain_replies`], and then polls again.
+    pub(super) fn cancel_poll(&mut self, name: &ConsumerQueue, caller: Option<&Waker>) -> bool {
         let queue = self.queues.entry(name.clone()).or_default();
-        self.due.0.extend(queue.wakers.drain(..).filter(|waker| own.is_none_or(|own| !own.will_wake(waker))));
+        self.wakeups.0.extend(queue.wakers.drain(..).filter(|waker| caller.is_none_or(|caller| !caller.will_wake(waker))));
         queue.poll.take().is_some()
     }
 
@@ -146,7 +147,8 @@ impl Inbox {
         let mut first = None;
         for queue in self.queues.values_mut() {
             queue.entries.retain(|entry| {
-                let offset = entry.place().filter(|(of, _)| *of == partition).map(|(_, offset)| offset);
+                let offset =
+                    entry.position().filter(|(entry_partition, _)| *entry_partition == partition).map(|(_, offset)| offset);
                 first = first.or(offset);
                 offset.is_none()
             });

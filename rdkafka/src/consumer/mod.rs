@@ -37,8 +37,8 @@ pub enum Rebalance<'a> {
 }
 
 impl<'a> Rebalance<'a> {
-    fn of(what: RDKafkaRespErr, list: &'a TopicPartitionList) -> Self {
-        match what {
+    fn from_code(code: RDKafkaRespErr, list: &'a TopicPartitionList) -> Self {
+        match code {
             RDKafkaRespErr::RD_KAFKA_RESP_ERR__ASSIGN_PARTITIONS => Self::Assign(list),
             RDKafkaRespErr::RD_KAFKA_RESP_ERR__REVOKE_PARTITIONS => Self::Revoke(list),
             error => Self::Error(KafkaError::Rebalance(error.into())),
@@ -52,9 +52,9 @@ pub trait ConsumerContext: ClientContext + Sized {
     /// `post_rebalance`. Any other implementation must also update the assignment, or the consumer receives no records.
     #[cfg(not(feature = "api-0-36"))]
     fn rebalance(&self, base_consumer: &BaseConsumer<Self>, err: RDKafkaRespErr, tpl: &mut TopicPartitionList) {
-        let rebalance = Rebalance::of(err, tpl);
+        let rebalance = Rebalance::from_code(err, tpl);
         self.pre_rebalance(base_consumer, &rebalance);
-        base_consumer.state.follow(err, tpl);
+        base_consumer.state.apply_rebalance(err, tpl);
         self.post_rebalance(base_consumer, &rebalance);
     }
 
@@ -74,9 +74,9 @@ pub trait ConsumerContext: ClientContext + Sized {
     /// `post_rebalance`.
     #[cfg(feature = "api-0-36")]
     fn rebalance(&self, native_client: &crate::client::NativeClient, err: RDKafkaRespErr, tpl: &mut TopicPartitionList) {
-        let rebalance = Rebalance::of(err, tpl);
+        let rebalance = Rebalance::from_code(err, tpl);
         self.pre_rebalance(&rebalance);
-        native_client.consumer.iter().for_each(|state| state.follow(err, tpl));
+        native_client.consumer.iter().for_each(|state| state.apply_rebalance(err, tpl));
         self.post_rebalance(&rebalance);
     }
 

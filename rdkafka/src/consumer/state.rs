@@ -11,7 +11,7 @@ use super::inbox::Inbox;
 use crate::client::{Link, index, raw};
 use crate::error::RDKafkaErrorCode;
 use crate::statistics::{ConsumerGroup, Statistics};
-use crate::topic_partition_list::{Offset, TopicPartitionList, named};
+use crate::topic_partition_list::{Offset, TopicPartitionList, named_partition};
 use crate::types::RDKafkaRespErr;
 use crate::util::locked;
 
@@ -27,7 +27,7 @@ pub(crate) struct ConsumerState {
 #[derive(Default)]
 pub(super) struct Partitions {
     pub(super) subscription: Vec<String>,
-    pub(super) assigned: BTreeMap<NamedPartition, Assigned>,
+    pub(super) assigned: BTreeMap<NamedPartition, AssignedPartition>,
     /// The paused partitions, which stay paused if they are revoked and assigned again.
     paused: BTreeSet<NamedPartition>,
     /// The number of rebalance callbacks so far.
@@ -37,7 +37,7 @@ pub(super) struct Partitions {
 }
 
 #[derive(Clone, Copy)]
-pub(super) struct Assigned {
+pub(super) struct AssignedPartition {
     /// The offset with which the partition was assigned.
     pub(super) start: Offset,
     /// The offset after the last record that a poll returned.
@@ -48,16 +48,16 @@ impl ConsumerState {
     pub(super) fn new(link: Arc<Link>, group: Option<String>, protocol: RebalanceProtocol) -> Arc<Self> {
         let state = Arc::new(Self { link, group, protocol, inbox: Mutex::default(), partitions: Mutex::default() });
         // The main queue always exists.
-        locked(&state.inbox).watch(&None, None);
+        locked(&state.inbox).set_callback(&None, None);
         let weak = Arc::downgrade(&state);
-        state.link.kafka.set_listener(move || weak.upgrade().iter().for_each(|state| state.absorb()));
+        state.link.kafka.set_listener(move || weak.upgrade().iter().for_each(|state| state.drain_replies()));
         state
     }
 
     /// Collects the simulated consumer's replies, and wakes the tasks that wait for them.
-    pub(super) fn absorb(&self) {
-        let due = locked(&self.inbox).absorb(&self.link);
-        due.call();
+    pub(super) fn drain_replies(&self) {
+        let wakeups = locked(&self.inbox).drain_replies(&self.link);
+        wakeups.call();
     }
 
     pub(super) fn partitions(&self) -> MutexGuard<'_, Partitions> {
@@ -76,17 +76,17 @@ impl ConsumerState {
     /// Makes a call and waits until it has taken effect. Any record that the call has made obsolete is then in the inbox.
     pub(super) fn perform(&self, call: ClientCall) {
         self.link.kafka.call(call).wait(None);
-        self.absorb();
+        self.drain_replies();
     }
 
     /// Returns the assigned partitions, each with an offset that is derived from its state.
-    pub(super) fn list(&self, offset: impl Fn(Assigned) -> Offset) -> Result<TopicPartitionList, RDKafkaErrorCode> {
+    pub(super) fn list(&self, offset: impl Fn(AssignedPartition) -> Offset) -> Result<TopicPartitionList, RDKafkaErrorCode> {
         self.require_group()?;
         let partitions = self.partitions();
         Ok(partitions
             .assigned
             .iter()
-            .map(|(named, assigned)| (named.topic.clone(), index(named.partition), offset(*assigned)))
+            .map(|(topic_partition, assigned)| (topic_partition.topic.clone(), index(topic_partition.partition), offset(*assigned)))
             .collect())
     }
 
@@ -96,7 +96,7 @@ impl ConsumerState {
         if self.protocol() == forbidden_in {
             return Err(RDKafkaErrorCode::State);
         }
-        if list.named().into_iter().collect::<BTreeSet<_>>().len() < list.count() {
+        if list.named_partitions().into_iter().collect::<BTreeSet<_>>().len() < list.count() {
             return Err(RDKafkaErrorCode::InvalidArgument);
         }
         Ok(())
@@ -111,7 +111,7 @@ impl ConsumerState {
 
     pub(super) fn incremental_assign(&self, list: &TopicPartitionList) -> Result<(), RDKafkaErrorCode> {
         self.check(list, RebalanceProtocol::Eager)?;
-        if list.named().iter().any(|named| self.partitions().assigned.contains_key(named)) {
+        if list.named_partitions().iter().any(|topic_partition| self.partitions().assigned.contains_key(topic_partition)) {
             return Err(RDKafkaErrorCode::Conflict);
         }
         self.start(list);
@@ -120,17 +120,17 @@ impl ConsumerState {
 
     pub(super) fn incremental_unassign(&self, list: &TopicPartitionList) -> Result<(), RDKafkaErrorCode> {
         self.check(list, RebalanceProtocol::Eager)?;
-        if !list.named().iter().all(|named| self.partitions().assigned.contains_key(named)) {
+        if !list.named_partitions().iter().all(|topic_partition| self.partitions().assigned.contains_key(topic_partition)) {
             return Err(RDKafkaErrorCode::InvalidArgument);
         }
-        self.stop(list.named());
+        self.stop(list.named_partitions());
         Ok(())
     }
 
     /// Applies a rebalance in the way that its protocol requires, as the default rebalance callback does.
-    pub(crate) fn follow(&self, what: RDKafkaRespErr, list: &TopicPartitionList) {
+    pub(crate) fn apply_rebalance(&self, code: RDKafkaRespErr, list: &TopicPartitionList) {
         // The default callback ignores errors, such as that of a partition that the application has already assigned.
-        let _ = match (what == RDKafkaRespErr::RD_KAFKA_RESP_ERR__ASSIGN_PARTITIONS, self.protocol()) {
+        let _ = match (code == RDKafkaRespErr::RD_KAFKA_RESP_ERR__ASSIGN_PARTITIONS, self.protocol()) {
             (true, RebalanceProtocol::Cooperative) => self.incremental_assign(list),
             (false, RebalanceProtocol::Cooperative) => self.incremental_unassign(list),
             (true, _) => self.assign(list),
@@ -146,15 +146,16 @@ impl ConsumerState {
         let mut starts = Vec::new();
         for element in list.elements() {
             let start = Some(element.offset()).filter(|offset| *offset != Offset::Invalid).unwrap_or(Offset::Stored);
-            let partition = named(element.topic(), element.partition());
-            partitions.assigned.insert(partition.clone(), Assigned { start, position: None });
+            let partition = named_partition(element.topic(), element.partition());
+            partitions.assigned.insert(partition.clone(), AssignedPartition { start, position: None });
             starts.push((partition, start.start().unwrap_or(StartAt::Committed)));
         }
-        let paused: Vec<_> = list.named().into_iter().filter(|named| partitions.paused.contains(named)).collect();
+        let paused: Vec<_> =
+            list.named_partitions().into_iter().filter(|topic_partition| partitions.paused.contains(topic_partition)).collect();
         drop(partitions);
-        self.link.kafka.tell(ClientCall::StartConsuming(starts));
+        self.link.kafka.call_one_way(ClientCall::StartConsuming(starts));
         if !paused.is_empty() {
-            self.link.kafka.tell(ClientCall::Pause(paused));
+            self.link.kafka.call_one_way(ClientCall::Pause(paused));
         }
     }
 
@@ -167,9 +168,9 @@ impl ConsumerState {
         if stopped.is_empty() {
             return;
         }
-        self.partitions().assigned.retain(|named, _| !stopped.contains(named));
+        self.partitions().assigned.retain(|topic_partition, _| !stopped.contains(topic_partition));
         self.perform(ClientCall::StopConsuming(stopped.clone()));
-        stopped.iter().for_each(|named| _ = locked(&self.inbox).discard(named));
+        stopped.iter().for_each(|topic_partition| _ = locked(&self.inbox).discard(topic_partition));
     }
 
     pub(super) fn seek(&self, partition: &NamedPartition, start: StartAt) -> Result<(), RDKafkaErrorCode> {
@@ -181,26 +182,32 @@ impl ConsumerState {
 
     pub(super) fn set_paused(&self, list: &TopicPartitionList, is_paused: bool) {
         let mut partitions = self.partitions();
-        let mut changed = list.named();
-        changed.retain(|named| partitions.assigned.contains_key(named) || (!is_paused && partitions.paused.contains(named)));
-        for named in &changed {
-            _ = if is_paused { partitions.paused.insert(named.clone()) } else { partitions.paused.remove(named) };
+        let mut changed = list.named_partitions();
+        changed.retain(|topic_partition| {
+            partitions.assigned.contains_key(topic_partition) || (!is_paused && partitions.paused.contains(topic_partition))
+        });
+        for topic_partition in &changed {
+            _ = if is_paused {
+                partitions.paused.insert(topic_partition.clone())
+            } else {
+                partitions.paused.remove(topic_partition)
+            };
         }
-        changed.retain(|named| partitions.assigned.contains_key(named));
+        changed.retain(|topic_partition| partitions.assigned.contains_key(topic_partition));
         drop(partitions);
         // The simulated consumer would apply an empty list to all partitions.
         if changed.is_empty() {
             return;
         }
         if !is_paused {
-            return self.link.kafka.tell(ClientCall::Resume(changed));
+            return self.link.kafka.call_one_way(ClientCall::Resume(changed));
         }
         self.perform(ClientCall::Pause(changed.clone()));
-        for named in changed {
+        for topic_partition in changed {
             // A record that was already on its way must be fetched again after the partition is resumed.
-            let discarded = locked(&self.inbox).discard(&named);
+            let discarded = locked(&self.inbox).discard(&topic_partition);
             if let Some(offset) = discarded {
-                self.link.kafka.tell(ClientCall::SeekStart(named, StartAt::Position(SeekTo::Offset(offset))));
+                self.link.kafka.call_one_way(ClientCall::SeekStart(topic_partition, StartAt::Position(SeekTo::Offset(offset))));
             }
         }
     }

@@ -10,13 +10,13 @@ use tribunal::context::{ClientCall, ClientReply, ConsumedOffsets, NewRecord};
 use tribunal::event::{ProducerState, TransactionCall};
 use tribunal::service::client::Reply;
 
-use super::queue::{Event, Leaders, Queue, Unpartitioned, partition_index, transaction_code};
+use super::queue::{Event, Leaders, Queue, UnpartitionedRecord, partition_index, transaction_code};
 pub use super::threaded_producer::ThreadedProducer;
 use super::{DefaultProducerContext, NoCustomPartitioner, PARTITION_UA, Partitioner, Producer, ProducerContext, PurgeConfig};
 use crate::client::{Client, Link};
 use crate::config::{ClientConfig, FromClientConfig, FromClientConfigAndContext, Role};
 use crate::consumer::ConsumerGroupMetadata;
-use crate::error::{KafkaError, KafkaResult, RDKafkaError, RDKafkaErrorCode, Remedy};
+use crate::error::{KafkaError, KafkaResult, RDKafkaError, RDKafkaErrorCode, RequiredAction};
 pub use crate::message::DeliveryResult;
 use crate::message::{BorrowedMessage, OwnedHeaders, ToBytes};
 use crate::topic_partition_list::TopicPartitionList;
@@ -94,7 +94,7 @@ pub struct BaseProducer<C: ProducerContext<Part> = DefaultProducerContext, Part:
     /// Whether records without a key go to a sticky partition instead of to the custom partitioner.
     is_sticky: bool,
     /// A transactional call that has timed out. The call continues in the background, and repeating it resumes the wait.
-    unfinished: Mutex<Option<(TransactionCall, Reply)>>,
+    pending_call: Mutex<Option<(TransactionCall, Reply)>>,
     partitioner: PhantomData<Part>,
 }
 
@@ -117,7 +117,7 @@ impl<C: ProducerContext<Part>, Part: Partitioner> FromClientConfigAndContext<C> 
             client: Client::new(Arc::new(Link::open(&config, Role::Producer)?), None, context),
             queue: Mutex::new(Queue::new(&config)),
             is_sticky: config.settings().sticky_linger > Duration::ZERO,
-            unfinished: Mutex::default(),
+            pending_call: Mutex::default(),
             partitioner: PhantomData,
         })
     }
@@ -130,10 +130,10 @@ impl<C: ProducerContext<Part>, Part: Partitioner> BaseProducer<C, Part> {
 
     /// Collects the simulated producer's replies and returns the queue.
     fn queue(&self) -> MutexGuard<'_, Queue<C::DeliveryOpaque>> {
-        let due = locked(&self.queue).absorb(self.link());
-        for Unpartitioned { topic, key, leaders } in due {
+        let unpartitioned = locked(&self.queue).drain_replies(self.link());
+        for UnpartitionedRecord { topic, key, leaders } in unpartitioned {
             let partition = partition_index(self.choose_partition(&topic, key.as_deref(), &leaders));
-            self.link().kafka.tell(ClientCall::SetPartition(topic, partition));
+            self.link().kafka.call_one_way(ClientCall::SetPartition(topic, partition));
         }
         locked(&self.queue)
     }
@@ -181,13 +181,13 @@ impl<C: ProducerContext<Part>, Part: Partitioner> BaseProducer<C, Part> {
 
     /// Invokes callbacks until `timeout` has elapsed. As in `rdkafka`, the method does not return early.
     pub fn poll<T: Into<Timeout>>(&self, timeout: T) {
-        self.serve_until(Deadline::after(timeout.into().simulated()));
+        self.serve_until(Deadline::after(timeout.into().to_simulated()));
     }
 
     pub(super) fn serve_until(&self, deadline: Deadline) {
         self.serve();
         loop {
-            self.link().kafka.wait_for_mail(deadline.remaining());
+            self.link().kafka.wait_for_mailbox(deadline.remaining());
             self.serve();
             if deadline.has_passed() || !self.link().can_block() {
                 return;
@@ -201,7 +201,7 @@ impl<C: ProducerContext<Part>, Part: Partitioner> BaseProducer<C, Part> {
             match event {
                 Event::Report(report) => self.client.report(report),
                 Event::Delivery(error, message, opaque) => {
-                    let message = BorrowedMessage::reported(message);
+                    let message = BorrowedMessage::for_delivery_report(message);
                     let result = match error {
                         Some(code) => Err((KafkaError::MessageProduction(code), message)),
                         None => Ok(message),
@@ -213,31 +213,31 @@ impl<C: ProducerContext<Part>, Part: Partitioner> BaseProducer<C, Part> {
     }
 
     fn transact(&self, call: TransactionCall, offsets: Option<ConsumedOffsets>, deadline: Deadline) -> KafkaResult<()> {
-        let error = |code, remedy| Err(KafkaError::Transaction(RDKafkaError::new(code, remedy)));
+        let error = |code, action| Err(KafkaError::Transaction(RDKafkaError::new(code, action)));
         if self.queue().transaction.is_none() {
-            return error(RDKafkaErrorCode::NotConfigured, Remedy::None);
+            return error(RDKafkaErrorCode::NotConfigured, RequiredAction::None);
         }
-        let mut unfinished = locked(&self.unfinished);
-        let mut reply = match unfinished.take() {
+        let mut pending_call = locked(&self.pending_call);
+        let mut reply = match pending_call.take() {
             Some((earlier, reply)) if earlier == call => reply,
             // A transaction can end while its offsets are still being sent.
             Some(earlier) if earlier.0 != TransactionCall::SendOffsets => {
-                *unfinished = Some(earlier);
-                return error(RDKafkaErrorCode::Conflict, Remedy::Retry);
+                *pending_call = Some(earlier);
+                return error(RDKafkaErrorCode::Conflict, RequiredAction::Retry);
             }
             _ => self.link().kafka.call(ClientCall::Transact(call, offsets.map(Box::new))),
         };
-        drop(unfinished);
+        drop(pending_call);
         let Some(ClientReply::Done(code)) = reply.wait(deadline.remaining()) else {
-            *locked(&self.unfinished) = Some((call, reply));
-            return error(RDKafkaErrorCode::OperationTimedOut, Remedy::Retry);
+            *locked(&self.pending_call) = Some((call, reply));
+            return error(RDKafkaErrorCode::OperationTimedOut, RequiredAction::Retry);
         };
         let Some(code) = code.map(transaction_code) else { return Ok(()) };
         match self.queue().transaction {
-            Some((ProducerState::FatalError, cause)) => error(cause.unwrap_or(code), Remedy::Replace),
-            Some((ProducerState::AbortableError, cause)) => error(cause.unwrap_or(code), Remedy::Abort),
-            _ if code == RDKafkaErrorCode::OperationTimedOut => error(code, Remedy::Retry),
-            _ => error(code, Remedy::None),
+            Some((ProducerState::FatalError, cause)) => error(cause.unwrap_or(code), RequiredAction::Replace),
+            Some((ProducerState::AbortableError, cause)) => error(cause.unwrap_or(code), RequiredAction::Abort),
+            _ if code == RDKafkaErrorCode::OperationTimedOut => error(code, RequiredAction::Retry),
+            _ => error(code, RequiredAction::None),
         }
     }
 }
@@ -252,9 +252,9 @@ impl<C: ProducerContext<Part>, Part: Partitioner> Producer<C, Part> for BaseProd
     }
 
     fn flush<T: Into<Timeout>>(&self, timeout: T) -> KafkaResult<()> {
-        let deadline = Deadline::after(timeout.into().simulated());
+        let deadline = Deadline::after(timeout.into().to_simulated());
         if self.queue().len() > 0 {
-            self.link().kafka.tell(ClientCall::Flush);
+            self.link().kafka.call_one_way(ClientCall::Flush);
         }
         while self.queue().len() > 0 {
             if deadline.has_passed() || !self.link().can_block() {
@@ -273,7 +273,7 @@ impl<C: ProducerContext<Part>, Part: Partitioner> Producer<C, Part> for BaseProd
     }
 
     fn init_transactions<T: Into<Timeout>>(&self, timeout: T) -> KafkaResult<()> {
-        self.transact(TransactionCall::Init, None, Deadline::after(timeout.into().simulated()))
+        self.transact(TransactionCall::Init, None, Deadline::after(timeout.into().to_simulated()))
     }
 
     fn begin_transaction(&self) -> KafkaResult<()> {
@@ -290,17 +290,17 @@ impl<C: ProducerContext<Part>, Part: Partitioner> Producer<C, Part> for BaseProd
         if consumed.partitions.is_empty() {
             return Ok(());
         }
-        self.transact(TransactionCall::SendOffsets, Some(consumed), Deadline::after(timeout.into().simulated()))
+        self.transact(TransactionCall::SendOffsets, Some(consumed), Deadline::after(timeout.into().to_simulated()))
     }
 
     fn commit_transaction<T: Into<Timeout>>(&self, timeout: T) -> KafkaResult<()> {
         let timeout = timeout.into();
         self.flush(timeout)?;
-        self.transact(TransactionCall::Commit, None, Deadline::after(timeout.simulated()))
+        self.transact(TransactionCall::Commit, None, Deadline::after(timeout.to_simulated()))
     }
 
     fn abort_transaction<T: Into<Timeout>>(&self, timeout: T) -> KafkaResult<()> {
-        let deadline = Deadline::after(timeout.into().simulated());
+        let deadline = Deadline::after(timeout.into().to_simulated());
         if matches!(self.queue().transaction, Some((ProducerState::InTransaction | ProducerState::AbortableError, _))) {
             self.purge(PurgeConfig::default().queue());
         }
@@ -308,9 +308,9 @@ impl<C: ProducerContext<Part>, Part: Partitioner> Producer<C, Part> for BaseProd
         // thread, the application must flush first.
         while self.queue().len() > 0 && self.link().can_block() {
             if deadline.has_passed() {
-                return Err(KafkaError::Transaction(RDKafkaError::new(RDKafkaErrorCode::OperationTimedOut, Remedy::Retry)));
+                return Err(KafkaError::Transaction(RDKafkaError::new(RDKafkaErrorCode::OperationTimedOut, RequiredAction::Retry)));
             }
-            self.link().kafka.wait_for_mail(Some(deadline.remaining().unwrap_or(POLL_INTERVAL).min(Duration::from_millis(10))));
+            self.link().kafka.wait_for_mailbox(Some(deadline.remaining().unwrap_or(POLL_INTERVAL).min(Duration::from_millis(10))));
         }
         self.transact(TransactionCall::Abort, None, deadline)
     }
@@ -323,6 +323,6 @@ impl<C: ProducerContext<Part>, Part: Partitioner> Drop for BaseProducer<C, Part>
             self.purge(PurgeConfig::default().queue().inflight());
             self.serve();
         }
-        self.link().kafka.tell(ClientCall::Close);
+        self.link().kafka.call_one_way(ClientCall::Close);
     }
 }

@@ -173,7 +173,7 @@ impl<C: ClientContext + 'static, R: AsyncRuntime> FutureProducer<C, R> {
         P: ToBytes + ?Sized,
         T: Into<Timeout>,
     {
-        let deadline = Deadline::after(queue_timeout.into().simulated());
+        let deadline = Deadline::after(queue_timeout.into().to_simulated());
         let error = loop {
             let error;
             (error, record) = match self.send_result(record) {

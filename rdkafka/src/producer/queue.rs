@@ -23,7 +23,7 @@ const NO_OFFSET: i64 = -1_001;
 pub(super) type Leaders = Vec<Option<BrokerId>>;
 
 /// A record whose delivery has not completed.
-struct Outstanding<D> {
+struct PendingRecord<D> {
     topic: String,
     record: NewRecord,
     opaque: D,
@@ -45,7 +45,7 @@ pub(super) struct Queue<D> {
     /// The number of records and bytes that were delivered.
     delivered: (usize, usize),
     /// The outstanding records, by call number.
-    outstanding: BTreeMap<u32, Outstanding<D>>,
+    outstanding: BTreeMap<u32, PendingRecord<D>>,
     /// The call numbers of the records that the custom partitioner will receive once their topic is known.
     unpartitioned: Vec<u32>,
     events: VecDeque<Event<D>>,
@@ -55,7 +55,7 @@ pub(super) struct Queue<D> {
 }
 
 /// A record that the custom partitioner has yet to receive.
-pub(super) struct Unpartitioned {
+pub(super) struct UnpartitionedRecord {
     pub(super) topic: String,
     pub(super) key: Option<bytes::Bytes>,
     pub(super) leaders: Leaders,
@@ -72,7 +72,7 @@ pub(super) fn partition_index(partition: i32) -> PartitionIndex {
 
 /// Converts the error of a transaction, or of a record in a transaction.
 pub(super) fn transaction_code(code: ErrorCode) -> RDKafkaErrorCode {
-    match RDKafkaErrorCode::of(code) {
+    match RDKafkaErrorCode::from_simulated(code) {
         RDKafkaErrorCode::RequestTimedOut => RDKafkaErrorCode::OperationTimedOut,
         RDKafkaErrorCode::ProducerFenced | RDKafkaErrorCode::InvalidProducerEpoch => RDKafkaErrorCode::Fenced,
         // The call is not allowed in the current transaction state.
@@ -140,22 +140,24 @@ impl<D> Queue<D> {
         let number = link.kafka.post(call);
         self.unpartitioned.extend(needs_partitioner.then_some(number));
         self.used = (self.used.0 + 1, self.used.1 + value_bytes(&record));
-        self.outstanding.insert(number, Outstanding { topic: topic.to_owned(), record, opaque });
+        self.outstanding.insert(number, PendingRecord { topic: topic.to_owned(), record, opaque });
     }
 
     /// Processes the simulated producer's replies and notices. Returns the records that the custom partitioner must receive now.
-    pub(super) fn absorb(&mut self, link: &Link) -> Vec<Unpartitioned> {
-        let mut due = Vec::new();
-        while let Some((number, reply)) = link.kafka.take_mail() {
+    pub(super) fn drain_replies(&mut self, link: &Link) -> Vec<UnpartitionedRecord> {
+        let mut ready = Vec::new();
+        while let Some((number, reply)) = link.kafka.pop_mailbox() {
             let ClientReply::Notice(notice) = reply else {
                 self.complete(number, reply);
                 continue;
             };
             match *notice {
-                ClientNotice::Disconnected(lost) => self.events.extend(link.disconnected(lost).into_iter().map(Event::Report)),
+                ClientNotice::Disconnected(disconnection) => {
+                    self.events.extend(link.on_disconnect(disconnection).into_iter().map(Event::Report))
+                }
                 ClientNotice::Topic(topic, leaders) => {
-                    self.topics.insert(topic, leaders.map_err(RDKafkaErrorCode::of));
-                    due.extend(self.take_unpartitioned());
+                    self.topics.insert(topic, leaders.map_err(RDKafkaErrorCode::from_simulated));
+                    ready.extend(self.take_unpartitioned());
                 }
                 ClientNotice::Transaction(state, code) => {
                     let code = code.map(transaction_code);
@@ -168,30 +170,30 @@ impl<D> Queue<D> {
                 _ => {}
             }
         }
-        due
+        ready
     }
 
-    fn take_unpartitioned(&mut self) -> Vec<Unpartitioned> {
-        let mut due = Vec::new();
+    fn take_unpartitioned(&mut self) -> Vec<UnpartitionedRecord> {
+        let mut ready = Vec::new();
         for number in std::mem::take(&mut self.unpartitioned) {
-            let Some(Outstanding { topic, record, .. }) = self.outstanding.get(&number) else { continue };
+            let Some(PendingRecord { topic, record, .. }) = self.outstanding.get(&number) else { continue };
             match self.leaders(topic) {
                 Some(leaders) => {
-                    due.push(Unpartitioned { topic: topic.clone(), key: record.key.clone(), leaders: leaders.clone() });
+                    ready.push(UnpartitionedRecord { topic: topic.clone(), key: record.key.clone(), leaders: leaders.clone() });
                 }
                 None => self.unpartitioned.push(number),
             }
         }
-        due
+        ready
     }
 
     fn complete(&mut self, number: u32, reply: ClientReply) {
-        let Some(Outstanding { topic, record, opaque }) = self.outstanding.remove(&number) else { return };
+        let Some(PendingRecord { topic, record, opaque }) = self.outstanding.remove(&number) else { return };
         let created = Timestamp::CreateTime(record.timestamp.unwrap_or_default().0);
         let (reply, is_appended) = if let ClientReply::LogAppendTime(inner) = reply { (*inner, true) } else { (reply, false) };
         let (partition, result, timestamp) = match reply {
             ClientReply::Sent(SentReply { partition, result, timestamp }) => {
-                let result = result.map_err(|code| match RDKafkaErrorCode::of(code) {
+                let result = result.map_err(|code| match RDKafkaErrorCode::from_simulated(code) {
                     // The producer stopped retrying after `message.timeout.ms`.
                     RDKafkaErrorCode::RequestTimedOut | RDKafkaErrorCode::NetworkException => RDKafkaErrorCode::MessageTimedOut,
                     RDKafkaErrorCode::UnknownTopicOrPartition if partition.is_none() && self.leaders(&topic).is_some() => {
@@ -214,7 +216,8 @@ impl<D> Queue<D> {
         }
         let partition = partition.or(record.partition).map_or(-1, index);
         // There is no offset if the producer uses `acks=0` or if the send failed.
-        let message = OwnedMessage::of(topic, record, timestamp, partition, result.ok().flatten().map_or(NO_OFFSET, raw));
+        let message =
+            OwnedMessage::from_produced(topic, record, timestamp, partition, result.ok().flatten().map_or(NO_OFFSET, raw));
         self.events.push_back(Event::Delivery(result.err(), message, opaque));
     }
 

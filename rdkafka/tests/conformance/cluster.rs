@@ -15,12 +15,12 @@ topics = [
 "#;
 
 #[cfg(feature = "simulation")]
-pub fn run<F: Future<Output = ()> + 'static>(more: &str, body: fn(Kafka) -> F) -> Vec<String> {
-    let scenario = tribunal::Scenario::read(&format!("{SCENARIO}{more}"), "conformance.toml").unwrap();
+pub fn run<F: Future<Output = ()> + 'static>(extra_toml: &str, body: fn(Kafka) -> F) -> Vec<String> {
+    let scenario = tribunal::Scenario::read(&format!("{SCENARIO}{extra_toml}"), "conformance.toml").unwrap();
     let log = crate::support::Log::default();
-    let written = log.clone();
+    let shared_log = log.clone();
     let trial = tribunal::service("test", move |env| {
-        let (kafka, log) = (Kafka::new(env.bootstrap_servers(), written.clone()), written.clone());
+        let (kafka, log) = (Kafka::new(env.bootstrap_servers(), shared_log.clone()), shared_log.clone());
         async move {
             body(kafka).await;
             log.add("end");

@@ -10,31 +10,31 @@ use rdkafka::producer::{
 use rdkafka::{ClientContext, Message, Offset, Statistics, Timestamp};
 use tokio::time::{Instant, sleep};
 
-use crate::support::{Log, Logged, PATIENCE, ms, outcome, place, short};
+use crate::support::{Log, LoggingContext, TIMEOUT, format_error, format_position, format_result, ms};
 
-pub fn send(producer: &BaseProducer<Logged>, topic: &str, bytes: usize) -> String {
-    outcome(producer.send(BaseRecord::to(topic).key("k").payload(&vec![0_u8; bytes])).map_err(|(error, _)| error))
+pub fn send(producer: &BaseProducer<LoggingContext>, topic: &str, bytes: usize) -> String {
+    format_result(producer.send(BaseRecord::to(topic).key("k").payload(&vec![0_u8; bytes])).map_err(|(error, _)| error))
 }
 
 async fn deliver(producer: &FutureProducer, record: FutureRecord<'_, str, str>) -> String {
-    let delivery = producer.send(record, PATIENCE).await;
-    delivery.map_or_else(|(error, _)| short(&error), |delivery| format!("{}@{}", delivery.partition, delivery.offset))
+    let delivery = producer.send(record, TIMEOUT).await;
+    delivery.map_or_else(|(error, _)| format_error(&error), |delivery| format!("{}@{}", delivery.partition, delivery.offset))
 }
 
 case! { callbacks_run_only_during_a_poll(kafka) {
     let producer = kafka.producer(&[]);
     send(&producer, "orders", 1);
     sleep(ms(1_500)).await;
-    kafka.show(producer.in_flight_count() > 0);
+    kafka.log_value(producer.in_flight_count() > 0);
     producer.poll(ms(100));
-    kafka.show(producer.in_flight_count());
+    kafka.log_value(producer.in_flight_count());
 } => ["true", "delivered orders-0@0", "0"] }
 
 case! { a_threaded_producer_needs_no_poll(kafka) {
-    let producer: ThreadedProducer<Logged> = kafka.config(&[]).create_with_context(Logged(kafka.log.clone())).unwrap();
+    let producer: ThreadedProducer<LoggingContext> = kafka.config(&[]).create_with_context(LoggingContext(kafka.log.clone())).unwrap();
     producer.send(BaseRecord::to("orders").key("k").payload("v")).unwrap();
     sleep(ms(1_500)).await;
-    kafka.show(producer.in_flight_count());
+    kafka.log_value(producer.in_flight_count());
 } => ["delivered orders-0@0", "0"] }
 
 case! { poll_waits_for_its_timeout(kafka) {
@@ -43,7 +43,7 @@ case! { poll_waits_for_its_timeout(kafka) {
         has_record.then(|| send(&producer, "orders", 1));
         let begun = Instant::now();
         producer.poll(ms(1_500));
-        kafka.show(begun.elapsed() >= ms(1_499));
+        kafka.log_value(begun.elapsed() >= ms(1_499));
     }
 } => ["true", "delivered orders-0@0", "true"] }
 
@@ -57,45 +57,45 @@ case! { a_loop_of_polls_without_a_timeout_makes_progress(kafka) {
 
 case! { a_full_queue_rejects_records(kafka) {
     let producer = kafka.producer(&[("queue.buffering.max.messages", "2")]);
-    kafka.show([(); 3].map(|()| send(&producer, "orders", 1)));
+    kafka.log_value([(); 3].map(|()| send(&producer, "orders", 1)));
     // A record counts until its delivery report has been served.
     sleep(ms(1_500)).await;
-    kafka.note(send(&producer, "orders", 1));
-    producer.flush(PATIENCE).unwrap();
-    kafka.note(send(&producer, "orders", 1));
-    producer.flush(PATIENCE).unwrap();
+    kafka.log_line(send(&producer, "orders", 1));
+    producer.flush(TIMEOUT).unwrap();
+    kafka.log_line(send(&producer, "orders", 1));
+    producer.flush(TIMEOUT).unwrap();
 } => ["[ok, ok, QueueFull]", "QueueFull", "delivered orders-0@0", "delivered orders-0@1", "ok", "delivered orders-0@2"] }
 
 case! { the_queue_also_limits_bytes(kafka) {
     let producer = kafka.producer(&[("queue.buffering.max.kbytes", "1")]);
-    kafka.show([1_000, 25, 24].map(|bytes| send(&producer, "orders", bytes)));
-    producer.flush(PATIENCE).unwrap();
+    kafka.log_value([1_000, 25, 24].map(|bytes| send(&producer, "orders", bytes)));
+    producer.flush(TIMEOUT).unwrap();
 } => ["[ok, QueueFull, ok]", "delivered orders-0@0", "delivered orders-0@1"] }
 
 case! { a_future_waits_for_room_in_the_queue(kafka) {
     let producer: FutureProducer = kafka.client(&[("queue.buffering.max.messages", "1"), ("linger.ms", "500")]);
     let record = || FutureRecord::to("orders").key("k").payload("v");
     let first = producer.send_result(record()).unwrap();
-    kafka.note(short(&producer.send(record(), ms(0)).await.unwrap_err().0));
-    kafka.note(deliver(&producer, record()).await);
-    kafka.show(first.await.unwrap().unwrap().offset);
+    kafka.log_line(format_error(&producer.send(record(), ms(0)).await.unwrap_err().0));
+    kafka.log_line(deliver(&producer, record()).await);
+    kafka.log_value(first.await.unwrap().unwrap().offset);
 } => ["QueueFull", "0@1", "0"] }
 
 case! { send_rejects_a_record_that_is_too_large(kafka) {
     let producer = kafka.producer(&[("message.max.bytes", "2000")]);
-    kafka.show([1_964, 1_963].map(|bytes| send(&producer, "orders", bytes)));
-    producer.flush(PATIENCE).unwrap();
+    kafka.log_value([1_964, 1_963].map(|bytes| send(&producer, "orders", bytes)));
+    producer.flush(TIMEOUT).unwrap();
 } => ["[MessageSizeTooLarge, ok]", "delivered orders-0@0"] }
 
 case! { the_broker_rejects_a_record_that_is_too_large_for_the_topic(kafka) {
     let producer = kafka.producer(&[]);
-    kafka.note(send(&producer, "small", 2_000));
-    kafka.note(outcome(producer.flush(PATIENCE)));
+    kafka.log_line(send(&producer, "small", 2_000));
+    kafka.log_line(format_result(producer.flush(TIMEOUT)));
 } => ["ok", "undelivered MessageSizeTooLarge", "ok"] }
 
 case! { a_batch_that_is_too_large_is_not_split(kafka) {
     let producer = kafka.producer(&[("linger.ms", "1000")]);
-    kafka.show([(); 2].map(|()| send(&producer, "small", 600)));
+    kafka.log_value([(); 2].map(|()| send(&producer, "small", 600)));
     producer.poll(ms(3_000));
 } => ["[ok, ok]", "undelivered MessageSizeTooLarge", "undelivered MessageSizeTooLarge"] }
 
@@ -103,23 +103,23 @@ case! { an_unknown_partition_fails_at_first_in_the_report_and_then_in_send(kafka
     let producer = kafka.producer(&[]);
     for _ in 0..2 {
         let sent = producer.send(BaseRecord::to("orders").partition(7).key("k").payload("v"));
-        kafka.note(outcome(sent.map_err(|(error, _)| error)));
-        producer.flush(PATIENCE).unwrap();
+        kafka.log_line(format_result(sent.map_err(|(error, _)| error)));
+        producer.flush(TIMEOUT).unwrap();
     }
 } => ["ok", "undelivered UnknownPartition", "UnknownPartition"] }
 
 case! { a_missing_topic_fails_after_the_propagation_time(kafka) {
     let producer = kafka.producer(&[("topic.metadata.propagation.max.ms", "1000")]);
-    kafka.note(send(&producer, "missing", 1));
-    producer.flush(PATIENCE).unwrap();
-    kafka.note(send(&producer, "missing", 1));
+    kafka.log_line(send(&producer, "missing", 1));
+    producer.flush(TIMEOUT).unwrap();
+    kafka.log_line(send(&producer, "missing", 1));
 } => ["ok", "undelivered UnknownTopicOrPartition", "UnknownTopic"] }
 
 case! { a_record_times_out_without_brokers(kafka) {
     let producer = kafka.producer(&[("bootstrap.servers", ""), ("message.timeout.ms", "1000")]);
     send(&producer, "orders", 1);
-    kafka.note(outcome(producer.flush(ms(200))));
-    kafka.note(outcome(producer.flush(PATIENCE)));
+    kafka.log_line(format_result(producer.flush(ms(200))));
+    kafka.log_line(format_result(producer.flush(TIMEOUT)));
 } => ["OperationTimedOut", "undelivered MessageTimedOut", "ok"] }
 
 case! { dropping_a_producer_purges_its_records(kafka) {
@@ -129,18 +129,18 @@ case! { dropping_a_producer_purges_its_records(kafka) {
     let producer: FutureProducer = kafka.client(&[("linger.ms", "10000")]);
     let delivery = producer.send_result(FutureRecord::to("orders").key("k").payload("v")).unwrap();
     drop(producer);
-    kafka.note(delivery.await.unwrap().unwrap_err().0);
+    kafka.log_line(delivery.await.unwrap().unwrap_err().0);
 } => ["undelivered PurgeQueue", "Message production error: PurgeQueue (Local: Purged in queue)"] }
 
 case! { purge_distinguishes_queued_and_in_flight_records(kafka, with "faults = [{ at = '3s', pause = 'b2', resume-after = '800ms' }]") {
     let producer = kafka.producer(&[("max.in.flight", "1")]);
     send(&producer, "orders", 1);
-    producer.flush(PATIENCE).unwrap();
+    producer.flush(TIMEOUT).unwrap();
     for millis in [3_050, 3_150] {
-        kafka.at(millis).await;
+        kafka.wait_until(millis).await;
         send(&producer, "orders", 1);
     }
-    kafka.at(3_250).await;
+    kafka.wait_until(3_250).await;
     producer.purge(PurgeConfig::default().queue());
     producer.poll(ms(50));
     producer.purge(PurgeConfig::default().inflight());
@@ -151,22 +151,22 @@ case! { only_errors_are_reported_on_request(kafka) {
     let producer = kafka.producer(&[("delivery.report.only.error", "true")]);
     send(&producer, "orders", 1);
     send(&producer, "small", 2_000);
-    producer.flush(PATIENCE).unwrap();
+    producer.flush(TIMEOUT).unwrap();
 } => ["undelivered MessageSizeTooLarge"] }
 
 case! { a_record_has_no_offset_with_acks_0(kafka) {
     let producer: FutureProducer = kafka.client(&[("acks", "0")]);
-    kafka.note(deliver(&producer, FutureRecord::to("orders").key("k").payload("v")).await);
+    kafka.log_line(deliver(&producer, FutureRecord::to("orders").key("k").payload("v")).await);
 } => ["0@-1001"] }
 
 case! { records_without_a_key_change_partition_over_time(kafka) {
     for linger in ["10", "60000"] {
         let (producer, mut partitions): (FutureProducer, _) = (kafka.client(&[("sticky.partitioning.linger.ms", linger)]), BTreeSet::new());
         for _ in 0..60 {
-            partitions.insert(producer.send(FutureRecord::<(), _>::to("wide").payload("v"), PATIENCE).await.unwrap().partition);
+            partitions.insert(producer.send(FutureRecord::<(), _>::to("wide").payload("v"), TIMEOUT).await.unwrap().partition);
             sleep(ms(15)).await;
         }
-        kafka.show(partitions.len());
+        kafka.log_value(partitions.len());
     }
 } => ["3", "1"] }
 
@@ -174,9 +174,9 @@ case! { each_partitioner_hashes_keys_in_its_own_way(kafka) {
     for partitioner in ["consistent_random", "consistent", "murmur2_random", "fnv1a"] {
         let (producer, mut partitions): (FutureProducer, _) = (kafka.client(&[("partitioner", partitioner)]), Vec::new());
         for key in ["alice", "bob", "carol", "dave", "erin"] {
-            partitions.push(producer.send(FutureRecord::to("wide").key(key).payload("v"), PATIENCE).await.unwrap().partition);
+            partitions.push(producer.send(FutureRecord::to("wide").key(key).payload("v"), TIMEOUT).await.unwrap().partition);
         }
-        kafka.show(partitions);
+        kafka.log_value(partitions);
     }
 } => ["[2, 2, 2, 2, 0]", "[2, 2, 2, 2, 0]", "[0, 0, 2, 1, 2]", "[2, 2, 2, 0, 1]"] }
 
@@ -198,7 +198,7 @@ impl ProducerContext<Self> for ByLength {
     type DeliveryOpaque = ();
 
     fn delivery(&self, result: &DeliveryResult<'_>, (): ()) {
-        self.0.add(result.as_ref().map_or_else(|(error, _)| short(error), place));
+        self.0.add(result.as_ref().map_or_else(|(error, _)| format_error(error), format_position));
     }
 
     fn get_custom_partitioner(&self) -> Option<&Self> {
@@ -209,8 +209,8 @@ impl ProducerContext<Self> for ByLength {
 case! { a_custom_partitioner_chooses_the_partition(kafka) {
     let producer: BaseProducer<ByLength, ByLength> = kafka.config(&[("acks", "all")]).create_with_context(ByLength(kafka.log.clone())).unwrap();
     for key in ["ab", "a", "abcd"] {
-        kafka.note(outcome(producer.send(BaseRecord::to("wide").key(key).payload("v")).map_err(|(error, _)| error)));
-        producer.flush(PATIENCE).unwrap();
+        kafka.log_line(format_result(producer.send(BaseRecord::to("wide").key(key).payload("v")).map_err(|(error, _)| error)));
+        producer.flush(TIMEOUT).unwrap();
     }
 } => {
     let called = "3 partitions, available: true false";
@@ -221,18 +221,18 @@ case! { headers_tombstones_and_timestamps_reach_the_consumer(kafka) {
     let producer: FutureProducer = kafka.client(&[]);
     let headers = OwnedHeaders::new().insert(Header { key: "a", value: Some("1") }).insert(Header::<&str> { key: "a", value: None });
     deliver(&producer, FutureRecord::to("orders").key("").headers(headers).timestamp(1_111)).await;
-    let consumer = kafka.reader(Offset::Beginning, &[]);
+    let consumer = kafka.assigned_consumer(Offset::Beginning, &[]);
     let message = consumer.recv().await.unwrap();
-    kafka.show((message.key(), message.payload(), message.timestamp()));
-    kafka.show(message.headers().unwrap().iter().map(|header| (header.key, header.value)).collect::<Vec<_>>());
+    kafka.log_value((message.key(), message.payload(), message.timestamp()));
+    kafka.log_value(message.headers().unwrap().iter().map(|header| (header.key, header.value)).collect::<Vec<_>>());
 } => ["(Some([]), None, CreateTime(1111))", "[(a, Some([49])), (a, None)]"] }
 
 case! { the_leader_assigns_log_append_times(kafka) {
     let producer: FutureProducer = kafka.client(&[]);
-    let delivered = producer.send(FutureRecord::to("stamped").key("k").payload("v").timestamp(1_111), PATIENCE).await.unwrap();
-    kafka.show(matches!(delivered.timestamp, Timestamp::LogAppendTime(millis) if millis > 1_111));
+    let delivered = producer.send(FutureRecord::to("stamped").key("k").payload("v").timestamp(1_111), TIMEOUT).await.unwrap();
+    kafka.log_value(matches!(delivered.timestamp, Timestamp::LogAppendTime(millis) if millis > 1_111));
     let consumer = kafka.member("stamped", &[]);
-    kafka.show(consumer.recv().await.unwrap().timestamp() == delivered.timestamp);
+    kafka.log_value(consumer.recv().await.unwrap().timestamp() == delivered.timestamp);
 } => ["true", "assign 1", "true", "revoke 1"] }
 
 #[derive(Default)]
@@ -256,5 +256,5 @@ case! { a_producer_reports_statistics(kafka) {
     producer.send(BaseRecord::to("orders").key("k").payload("v")).unwrap();
     producer.poll(ms(2_000));
     let last = producer.context().0.lock().unwrap();
-    kafka.show((&last.client_id, &last.client_type, last.txmsgs, last.msg_cnt, last.msg_max, last.topics["orders"].partitions[&0].leader));
+    kafka.log_value((&last.client_id, &last.client_type, last.txmsgs, last.msg_cnt, last.msg_max, last.topics["orders"].partitions[&0].leader));
 } => ["(till, producer, 1, 0, 100000, 2)"] }

@@ -16,7 +16,7 @@ use rdkafka::{ClientConfig, ClientContext, Message, Offset, TopicPartitionList};
 use tokio::time::{Instant, sleep_until, timeout_at};
 
 /// A timeout that no passing test reaches.
-pub const PATIENCE: Duration = Duration::from_secs(20);
+pub const TIMEOUT: Duration = Duration::from_secs(20);
 
 pub type Settings<'a> = &'a [(&'a str, &'a str)];
 
@@ -39,20 +39,20 @@ impl Log {
 
 /// A context that logs rebalances, commits, deliveries and errors.
 #[derive(Clone, Default)]
-pub struct Logged(pub Log);
+pub struct LoggingContext(pub Log);
 
-impl ClientContext for Logged {
+impl ClientContext for LoggingContext {
     fn error(&self, error: KafkaError, _: &str) {
-        self.0.add(format!("callback {}", short(&error)));
+        self.0.add(format!("callback {}", format_error(&error)));
     }
 }
 
-impl ConsumerContext for Logged {
+impl ConsumerContext for LoggingContext {
     fn pre_rebalance(&self, consumer: &BaseConsumer<Self>, rebalance: &Rebalance<'_>) {
         self.0.add(match rebalance {
             Rebalance::Assign(list) => format!("assign {}", list.count()),
             Rebalance::Revoke(list) => format!("{} {}", if consumer.assignment_lost() { "lost" } else { "revoke" }, list.count()),
-            Rebalance::Error(error) => short(error),
+            Rebalance::Error(error) => format_error(error),
         });
     }
 
@@ -61,24 +61,24 @@ impl ConsumerContext for Logged {
         let committed = offsets.elements().into_iter().filter(|element| matches!(element.offset(), Offset::Offset(_)));
         let committed: Vec<_> = committed.map(|element| element.offset().to_raw().unwrap()).collect();
         if result.is_ok() || !committed.is_empty() {
-            self.0.add(format!("committed {committed:?} {}", outcome(result)));
+            self.0.add(format!("committed {committed:?} {}", format_result(result)));
         }
     }
 }
 
-impl ProducerContext for Logged {
+impl ProducerContext for LoggingContext {
     type DeliveryOpaque = ();
 
     fn delivery(&self, result: &DeliveryResult<'_>, (): ()) {
         self.0.add(match result {
-            Ok(message) => format!("delivered {}", place(message)),
-            Err((error, _)) => format!("undelivered {}", short(error)),
+            Ok(message) => format!("delivered {}", format_position(message)),
+            Err((error, _)) => format!("undelivered {}", format_error(error)),
         });
     }
 }
 
 /// Describes an error by its variant and its code.
-pub fn short(error: &KafkaError) -> String {
+pub fn format_error(error: &KafkaError) -> String {
     match error {
         KafkaError::Transaction(error) => {
             let flags =
@@ -94,16 +94,16 @@ pub fn short(error: &KafkaError) -> String {
     }
 }
 
-pub fn outcome<T>(result: KafkaResult<T>) -> String {
-    result.map_or_else(|error| short(&error), |_| "ok".to_owned())
+pub fn format_result<T>(result: KafkaResult<T>) -> String {
+    result.map_or_else(|error| format_error(&error), |_| "ok".to_owned())
 }
 
-pub fn place(message: &impl Message) -> String {
+pub fn format_position(message: &impl Message) -> String {
     format!("{}-{}@{}", message.topic(), message.partition(), message.offset())
 }
 
-pub fn polled(result: KafkaResult<BorrowedMessage<'_>>) -> String {
-    result.map_or_else(|error| short(&error), |message| place(&message))
+pub fn format_poll(result: KafkaResult<BorrowedMessage<'_>>) -> String {
+    result.map_or_else(|error| format_error(&error), |message| format_position(&message))
 }
 
 pub fn list(partitions: &[(&str, i32, Offset)]) -> TopicPartitionList {
@@ -113,25 +113,25 @@ pub fn list(partitions: &[(&str, i32, Offset)]) -> TopicPartitionList {
 pub fn offsets(list: KafkaResult<TopicPartitionList>) -> String {
     let describe =
         |list: TopicPartitionList| format!("{:?}", list.elements().iter().map(TopicPartitionListElem::offset).collect::<Vec<_>>());
-    list.map_or_else(|error| short(&error), describe)
+    list.map_or_else(|error| format_error(&error), describe)
 }
 
 /// Returns what a consumer receives within a time span.
 pub async fn read<C: ConsumerContext + 'static>(consumer: &StreamConsumer<C>, millis: u64) -> Vec<String> {
-    let (until, mut seen) = (Instant::now() + ms(millis), Vec::new());
+    let (until, mut received) = (Instant::now() + ms(millis), Vec::new());
     while let Ok(next) = timeout_at(until, consumer.recv()).await {
-        seen.push(polled(next));
+        received.push(format_poll(next));
     }
-    seen
+    received
 }
 
 /// Returns the next `count` records or errors.
 pub async fn take<C: ConsumerContext + 'static>(consumer: &StreamConsumer<C>, count: usize) -> Vec<String> {
-    let mut seen = Vec::new();
-    while seen.len() < count {
-        seen.push(polled(tokio::time::timeout(PATIENCE, consumer.recv()).await.unwrap()));
+    let mut received = Vec::new();
+    while received.len() < count {
+        received.push(format_poll(tokio::time::timeout(TIMEOUT, consumer.recv()).await.unwrap()));
     }
-    seen
+    received
 }
 
 pub struct Kafka {
@@ -145,22 +145,22 @@ impl Kafka {
         Self { servers: servers.to_owned(), started: Instant::now(), log }
     }
 
-    pub fn note(&self, line: impl Display) {
+    pub fn log_line(&self, line: impl Display) {
         self.log.add(line);
     }
 
-    pub fn show(&self, value: impl Debug) {
+    pub fn log_value(&self, value: impl Debug) {
         self.log.add(format!("{value:?}").replace('"', ""));
     }
 
     /// Waits until the cluster has run for this long.
-    pub async fn at(&self, millis: u64) {
+    pub async fn wait_until(&self, millis: u64) {
         sleep_until(self.started + ms(millis)).await;
     }
 
     pub fn config(&self, settings: Settings<'_>) -> ClientConfig {
-        let all = [("bootstrap.servers", self.servers.as_str())].into_iter().chain(settings.iter().copied());
-        all.map(|(key, value)| (key.to_owned(), value.to_owned())).collect()
+        let merged = [("bootstrap.servers", self.servers.as_str())].into_iter().chain(settings.iter().copied());
+        merged.map(|(key, value)| (key.to_owned(), value.to_owned())).collect()
     }
 
     pub fn client<T: FromClientConfig>(&self, settings: Settings<'_>) -> T {
@@ -171,34 +171,34 @@ impl Kafka {
         self.client(&[])
     }
 
-    pub fn producer(&self, settings: Settings<'_>) -> BaseProducer<Logged> {
-        self.config(settings).create_with_context(Logged(self.log.clone())).unwrap()
+    pub fn producer(&self, settings: Settings<'_>) -> BaseProducer<LoggingContext> {
+        self.config(settings).create_with_context(LoggingContext(self.log.clone())).unwrap()
     }
 
     /// Creates a member of the group `g` that starts at the earliest offset and does not commit automatically.
     pub fn consumer_with<C: ClientContext, T: FromClientConfigAndContext<C>>(&self, context: C, settings: Settings<'_>) -> T {
-        let mut all = vec![("group.id", "g"), ("auto.offset.reset", "earliest"), ("enable.auto.commit", "false")];
-        all.push(("fetch.wait.max.ms", "100"));
+        let mut merged = vec![("group.id", "g"), ("auto.offset.reset", "earliest"), ("enable.auto.commit", "false")];
+        merged.push(("fetch.wait.max.ms", "100"));
         if !settings.contains(&("group.protocol", "consumer")) {
-            all.extend([("session.timeout.ms", "3000"), ("heartbeat.interval.ms", "300")]);
+            merged.extend([("session.timeout.ms", "3000"), ("heartbeat.interval.ms", "300")]);
         }
-        self.config(&[&all, settings].concat()).create_with_context(context).unwrap()
+        self.config(&[&merged, settings].concat()).create_with_context(context).unwrap()
     }
 
     /// Creates a consumer whose callbacks are not logged.
-    pub fn consumer(&self, settings: Settings<'_>) -> StreamConsumer<Logged> {
-        self.consumer_with(Logged::default(), settings)
+    pub fn consumer(&self, settings: Settings<'_>) -> StreamConsumer<LoggingContext> {
+        self.consumer_with(LoggingContext::default(), settings)
     }
 
     /// Creates a consumer that has subscribed to a topic and that logs its callbacks.
-    pub fn member(&self, topic: &str, settings: Settings<'_>) -> StreamConsumer<Logged> {
-        let consumer: StreamConsumer<Logged> = self.consumer_with(Logged(self.log.clone()), settings);
+    pub fn member(&self, topic: &str, settings: Settings<'_>) -> StreamConsumer<LoggingContext> {
+        let consumer: StreamConsumer<LoggingContext> = self.consumer_with(LoggingContext(self.log.clone()), settings);
         consumer.subscribe(&[topic]).unwrap();
         consumer
     }
 
     /// Creates a consumer that reads `orders` from an offset, without joining its group.
-    pub fn reader(&self, offset: Offset, settings: Settings<'_>) -> StreamConsumer<Logged> {
+    pub fn assigned_consumer(&self, offset: Offset, settings: Settings<'_>) -> StreamConsumer<LoggingContext> {
         let consumer = self.consumer(settings);
         consumer.assign(&list(&[("orders", 0, offset)])).unwrap();
         consumer
@@ -209,12 +209,12 @@ impl Kafka {
         let producer: FutureProducer = self.client(&[]);
         for number in 0..count {
             let record = FutureRecord::to(topic).partition(partition).key("k");
-            producer.send(record.payload(&number.to_string()), PATIENCE).await.unwrap();
+            producer.send(record.payload(&number.to_string()), TIMEOUT).await.unwrap();
         }
     }
 
     /// Returns the offset that the group `g` has committed for `orders`.
     pub fn committed(&self) -> String {
-        offsets(self.consumer(&[]).committed_offsets(list(&[("orders", 0, Offset::Invalid)]), PATIENCE))
+        offsets(self.consumer(&[]).committed_offsets(list(&[("orders", 0, Offset::Invalid)]), TIMEOUT))
     }
 }

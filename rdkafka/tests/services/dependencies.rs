@@ -27,8 +27,8 @@ fn requests(faults: &[&str]) -> Vec<(Result<u32, DependencyError>, u128)> {
         write_order().await;
         for at in [2_000, 8_000] {
             sleep_until(started + ms(at)).await;
-            let begun = Instant::now();
-            log.add((increment(&env).await, begun.elapsed().as_millis() / 500 * 500));
+            let sent_at = Instant::now();
+            log.add((increment(&env).await, sent_at.elapsed().as_millis() / 500 * 500));
         }
     };
     let (log, run) = observe(&scenario(&["a", "db"], faults), program, with_counter);
@@ -37,12 +37,12 @@ fn requests(faults: &[&str]) -> Vec<(Result<u32, DependencyError>, u128)> {
 }
 
 #[test]
-fn a_request_to_a_crashed_dependency_is_refused_and_not_executed() {
+fn crashed_dependency_rejects_requests() {
     assert_eq!(requests(&["at = '1s', crash = 'db', restart-after = '3s'"]), [(Err(DependencyError::Refused), 0), (Ok(1), 0)]);
 }
 
 #[test]
-fn a_crash_can_lose_the_response_to_a_request_that_was_executed() {
+fn crash_can_lose_response_of_executed_request() {
     let slow = "at = '1s', delay = { from = 'db', to = 'a', by = '500ms' }, heal-after = '3s'";
     assert_eq!(requests(&[slow]), [(Ok(1), 500), (Ok(2), 0)]);
     let crash = "at = '2.2s', crash = 'db', restart-after = '100ms'";
@@ -50,13 +50,13 @@ fn a_crash_can_lose_the_response_to_a_request_that_was_executed() {
 }
 
 #[test]
-fn a_request_waits_for_a_paused_or_partitioned_dependency() {
+fn request_waits_for_paused_or_partitioned_dependency() {
     assert_eq!(requests(&["at = '1s', pause = 'db', resume-after = '2400ms'"]), [(Ok(1), 1_000), (Ok(2), 0)]);
     assert_eq!(requests(&["at = '1s', cut = ['a', 'db'], heal-after = '2200ms'"]), [(Ok(1), 1_000), (Ok(2), 0)]);
 }
 
 #[test]
-fn the_state_survives_a_crash_of_the_service_but_not_the_end_of_the_run() {
+fn state_survives_crash_but_resets_between_runs() {
     let program = async |env: Env| {
         write_order().await;
         increment(&env).await?;
@@ -75,7 +75,7 @@ fn the_state_survives_a_crash_of_the_service_but_not_the_end_of_the_run() {
 }
 
 #[test]
-fn a_check_of_an_unused_dependency_or_of_a_misspelled_topic_does_not_pass() {
+fn check_of_unused_dependency_or_unknown_topic_fails() {
     let unused = with_counter(service("a", async |_| write_order().await)).check_state("db", |_: &u32, _| ());
     let failures = unused.run(&scenario(&[], &[]), 0).failures;
     let details: Vec<_> = failures.iter().map(|failure| failure.detail.as_str()).collect();
@@ -93,7 +93,7 @@ fn a_check_of_an_unused_dependency_or_of_a_misspelled_topic_does_not_pass() {
 }
 
 #[test]
-fn a_request_that_times_out_is_still_executed_unless_it_was_lost() {
+fn timed_out_request_executes_unless_lost() {
     let program = async |env: Env, log: Log<_>| {
         write_order().await;
         sleep(ms(1_500)).await;
@@ -112,7 +112,7 @@ fn a_request_that_times_out_is_still_executed_unless_it_was_lost() {
 }
 
 #[test]
-fn generated_faults_reach_the_link_to_a_dependency() {
+fn generated_faults_reach_link_to_dependency() {
     let faults = tribunal::testing::faults_of(&scenario(&["a", "db"], &[]), &[tribunal::scenario::ChaosKind::Cut]);
     let mut runner = TestRunner::deterministic();
     let mut generated =

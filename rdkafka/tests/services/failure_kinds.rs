@@ -14,7 +14,7 @@ fn two_topics() -> Scenario {
 }
 
 #[test]
-fn an_error_and_a_panic_are_not_confused_by_their_text() {
+fn classifies_errors_and_panics_regardless_of_text() {
     let returns_error = service("panicked", async |_| Err::<(), _>("the database panicked")).run(&two_topics(), 0);
     assert_eq!(returns_error.failure_kinds, [FailureKind::ServiceError]);
     let panics = async |env: Env| assert_eq!(env.incarnation(), u32::MAX, "ended with an error");
@@ -23,7 +23,7 @@ fn an_error_and_a_panic_are_not_confused_by_their_text() {
 
 #[test]
 #[allow(clippy::disallowed_methods, reason = "the service must block its thread")]
-fn a_stuck_service_is_not_run_again_whatever_its_name() {
+fn stuck_service_is_not_rerun() {
     let stuck = service("error-panicked", async |_| std::thread::sleep(std::time::Duration::from_secs(60)));
     let batch = stuck.run_seeds(&two_topics(), 0..1);
     let [(failure, kind)] = batch.failures_with_kinds().collect::<Vec<_>>().try_into().expect("there is one failure");
@@ -42,7 +42,7 @@ async fn write(invoices: &[&str]) -> KafkaResult<()> {
 }
 
 #[test]
-fn each_distinguishes_missing_duplicate_and_unexpected_records() {
+fn distinguishes_missing_duplicate_and_extra_records() {
     let kinds = |invoices: &'static [&'static str]| {
         service("billing", move |_| write(invoices)).each("orders", "invoices").run(&two_topics(), 0).failure_kinds
     };
@@ -53,7 +53,7 @@ fn each_distinguishes_missing_duplicate_and_unexpected_records() {
 }
 
 #[test]
-fn each_names_the_first_wrong_key_and_summarizes_the_rest() {
+fn reports_first_wrong_key_and_summarizes_rest() {
     let found = |invoices: &'static [&'static str]| {
         let outcome = service("billing", move |_| write(invoices)).each("orders", "invoices").run(&two_topics(), 0);
         let [failure] = outcome.failures.try_into().expect("there is one failure");
@@ -84,7 +84,7 @@ impl CustomCheck for MisleadingMessage {
 }
 
 #[test]
-fn a_custom_check_is_shrunk_whatever_its_message_says() {
+fn shrinks_custom_check_regardless_of_message() {
     let message = || {
         let scenario = Scenario::builder("audit")
             .duration(Duration::from_secs(2))

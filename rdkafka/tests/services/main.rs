@@ -2,13 +2,13 @@
 
 extern crate tribunal_rdkafka as rdkafka;
 
+mod application_bugs;
 mod bad_input;
 mod calls;
 mod dependencies;
+mod determinism;
 mod failure_kinds;
 mod former_names;
-mod mistakes;
-mod repeats;
 mod settings;
 mod shutdown;
 mod support;
@@ -21,14 +21,14 @@ mod verdicts;
 
 use std::ops::Range;
 
-use mistakes::MISTAKES;
+use application_bugs::BUGS;
 
 /// Asserts that each buggy service fails for at least one seed and that its fixed counterpart never fails.
-fn judge_pairs(careless: Range<u64>, careful: Range<u64>) {
-    for mistake in &MISTAKES {
-        let (name, scenario) = (mistake.name, mistake.scenario());
-        let found = mistake.trial(true).run_seeds(&scenario, careless.clone());
-        let clean = mistake.trial(false).run_seeds(&scenario, careful.clone());
+fn assert_bug_pairs(buggy_seeds: Range<u64>, fixed_seeds: Range<u64>) {
+    for bug in &BUGS {
+        let (name, scenario) = (bug.name, bug.scenario());
+        let found = bug.trial(true).run_seeds(&scenario, buggy_seeds.clone());
+        let clean = bug.trial(false).run_seeds(&scenario, fixed_seeds.clone());
         println!("{name}: {} of {} careless runs fail, {} of {} careful", found.failed, found.seeds, clean.failed, clean.seeds);
         assert!(found.failed > 0, "{name}: the mistake was not found");
         assert_eq!(clean.failures, [], "{name}: nothing is wrong with the careful one");
@@ -36,12 +36,12 @@ fn judge_pairs(careless: Range<u64>, careful: Range<u64>) {
 }
 
 #[test]
-fn each_careless_service_is_found_out_and_each_careful_one_is_clean() {
-    judge_pairs(0..2, 0..3);
+fn buggy_services_fail_and_fixed_services_pass() {
+    assert_bug_pairs(0..2, 0..3);
 }
 
 #[test]
 #[ignore = "runs 12,000 simulations, which takes minutes with --release"]
-fn a_thousand_seeds_of_each_careful_service_are_clean() {
-    judge_pairs(0..50, 0..1_000);
+fn fixed_services_pass_1000_seeds() {
+    assert_bug_pairs(0..50, 0..1_000);
 }

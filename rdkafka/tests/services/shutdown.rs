@@ -19,25 +19,25 @@ fn kills(run: &ServiceOutcome) -> Vec<u64> {
 }
 
 async fn cleans_up_for_two_seconds(env: Env, log: Log<String>) {
-    let begun = Instant::now();
+    let started = Instant::now();
     log.add(format!("incarnation {}", env.incarnation()));
     write_order().await;
     env.shutdown_signal().await;
-    log.add(format!("signal after {} s", begun.elapsed().as_secs_f32().round()));
+    log.add(format!("signal after {} s", started.elapsed().as_secs_f32().round()));
     sleep(ms(2_000)).await;
     write_order().await;
     log.add("cleaned up".to_owned());
 }
 
 #[test]
-fn a_service_finishes_its_work_after_the_signal_and_is_restarted() {
+fn service_finishes_its_work_after_signal_and_is_restarted() {
     let (log, run) = observe(&shutdown(), cleans_up_for_two_seconds, |trial| trial.count("orders", 3));
     assert_eq!(log, ["incarnation 1", "signal after 5 s", "cleaned up", "incarnation 2"]);
     assert_eq!((kills(&run), run.failures, run.outcome.verdict.warnings), (vec![], vec![], vec![]));
 }
 
 #[test]
-fn a_service_that_exceeds_its_grace_period_is_killed() {
+fn service_that_exceeds_its_grace_period_is_killed() {
     let (log, run) = observe(&shutdown(), cleans_up_for_two_seconds, |trial| trial.grace_period(tribunal::Duration::from_secs(1)));
     assert_eq!(log, ["incarnation 1", "signal after 5 s", "incarnation 2"]);
     assert_eq!(kills(&run), [6_000]);
@@ -45,7 +45,7 @@ fn a_service_that_exceeds_its_grace_period_is_killed() {
 }
 
 #[test]
-fn a_service_without_a_handler_is_killed_immediately() {
+fn service_without_handler_is_killed_immediately() {
     let program = async |env: Env, log: Log<u32>| {
         log.add(env.incarnation());
         write_order().await;
@@ -58,7 +58,7 @@ fn a_service_without_a_handler_is_killed_immediately() {
 
 /// The session timeout is 45 s, so the second incarnation receives the partition only if the first one has left the group.
 #[test]
-fn a_loop_of_blocking_polls_sees_the_signal_and_leaves_its_group() {
+fn blocking_poll_loop_leaves_group_on_signal() {
     let program = async |env: Env, log: Log<(u32, usize)>| {
         write_order().await;
         let mut config = ClientConfig::new();
@@ -76,7 +76,7 @@ fn a_loop_of_blocking_polls_sees_the_signal_and_leaves_its_group() {
 }
 
 #[test]
-fn a_shutdown_that_has_not_finished_when_the_run_ends_is_a_warning() {
+fn warns_of_unfinished_shutdown() {
     let program = async |env: Env, _: Log<()>| {
         let _ignored = env.shutdown_signal();
         write_order().await;

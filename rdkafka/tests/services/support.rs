@@ -55,7 +55,7 @@ pub fn observe<T: Clone + Send + 'static, F: Future<Output = ()> + 'static>(
     adjust: impl FnOnce(tribunal::service::ServiceTrial) -> tribunal::service::ServiceTrial,
 ) -> (Vec<T>, tribunal::service::ServiceOutcome) {
     let log = Log::new();
-    let written = log.clone();
-    let outcome = adjust(tribunal::service("a", move |env| program(env, written.clone()))).run(scenario, 0);
+    let shared_log = log.clone();
+    let outcome = adjust(tribunal::service("a", move |env| program(env, shared_log.clone()))).run(scenario, 0);
     (log.values(), outcome)
 }

@@ -6,7 +6,7 @@ use proptest::prelude::*;
 use proptest::strategy::ValueTree;
 use proptest::test_runner::TestRunner;
 use tribunal::scenario::{CHAOS, LESSONS, MUSEUM};
-use tribunal::testing::{self, DrawnScenario};
+use tribunal::testing::{self, GeneratedScenario};
 use tribunal::{ClientFact, CustomCheck, Duration, Event, Fact, RunState, Scenario, Status};
 
 fn orders() -> Scenario {
@@ -17,26 +17,26 @@ fn orders() -> Scenario {
     orders.build().expect("it is right")
 }
 
-fn draws(strategy: impl Strategy<Value = DrawnScenario>, count: usize) -> Vec<Scenario> {
+fn samples(strategy: impl Strategy<Value = GeneratedScenario>, count: usize) -> Vec<Scenario> {
     let mut runner = TestRunner::new(testing::config(1));
     (0..count).map(|_| strategy.new_tree(&mut runner).expect("a value").current().into()).collect()
 }
 
-fn simplest(strategy: impl Strategy<Value = DrawnScenario>) -> Scenario {
+fn simplest(strategy: impl Strategy<Value = GeneratedScenario>) -> Scenario {
     let mut tree = strategy.new_tree(&mut TestRunner::new(testing::config(1))).expect("a value");
     while tree.simplify() {}
     tree.current().into()
 }
 
 #[test]
-fn hundreds_of_draws_are_good_scenarios_that_differ() {
-    let drawn = draws(testing::scenarios(), 500);
-    for scenario in &drawn {
+fn generated_scenarios_are_valid_and_varied() {
+    let generated = samples(testing::scenarios(), 500);
+    for scenario in &generated {
         // The scenario's TOML text must be complete, so that a saved copy of the text reproduces the same runs.
-        let again = Scenario::read(&scenario.text, &scenario.file).unwrap_or_else(|mistake| panic!("{mistake}"));
-        assert_eq!(again, *scenario);
+        let reparsed = Scenario::read(&scenario.text, &scenario.file).unwrap_or_else(|error| panic!("{error}"));
+        assert_eq!(reparsed, *scenario);
     }
-    let count = |what: &dyn Fn(&Scenario) -> bool| drawn.iter().filter(|scenario| what(scenario)).count();
+    let count = |predicate: &dyn Fn(&Scenario) -> bool| generated.iter().filter(|scenario| predicate(scenario)).count();
     assert!(count(&|scenario| scenario.cluster.brokers > 2) > 200);
     assert!(count(&|scenario| scenario.faults.len() > 1) > 200);
     assert!(count(&|scenario| scenario.consumers.len() > 1) > 200);
@@ -44,7 +44,7 @@ fn hundreds_of_draws_are_good_scenarios_that_differ() {
 }
 
 #[test]
-fn the_simplest_draw_is_simple() {
+fn strategy_shrinks_to_minimal_scenario() {
     let scenario = simplest(testing::scenarios());
     assert_eq!((scenario.cluster.brokers, scenario.cluster.voters, scenario.cluster.release), (1, 1, None));
     assert_eq!((scenario.topics.len(), scenario.producers.len(), scenario.consumers.len(), scenario.faults.len()), (1, 1, 0, 0));
@@ -52,25 +52,25 @@ fn the_simplest_draw_is_simple() {
 }
 
 #[test]
-fn faults_fit_any_scenario() {
+fn generated_faults_are_valid_for_any_scenario() {
     for (name, _) in LESSONS.iter().chain(CHAOS).chain(MUSEUM.iter().take(10)) {
         let scenario = Scenario::embedded(name).expect("it is there").expect("it is right");
-        for drawn in draws(testing::faults_for(&scenario), 10) {
-            assert!(drawn.faults.len() <= scenario.faults.len() + 4, "{name}");
+        for generated in samples(testing::faults_for(&scenario), 10) {
+            assert!(generated.faults.len() <= scenario.faults.len() + 4, "{name}");
         }
     }
     // TOML does not allow a `[[faults]]` table after an inline `faults` array.
     let listed = orders().text + "\n[cluster.config]\n\"num.partitions\" = 2\n";
     let listed = format!("faults = [{{ at = \"5s\", crash = \"b1\" }}]\n{listed}");
     let listed = Scenario::read(&listed, "listed.toml").expect("it is right");
-    assert!(draws(testing::faults_for(&listed), 20).iter().any(|drawn| drawn.faults.len() > 2));
+    assert!(samples(testing::faults_for(&listed), 20).iter().any(|generated| generated.faults.len() > 2));
 }
 
 proptest! {
     #![proptest_config(testing::config(8))]
 
     #[test]
-    fn promises_hold_under_drawn_faults(scenario in testing::faults_for(&orders())) {
+    fn guarantees_hold_under_generated_faults(scenario in testing::faults_for(&orders())) {
         testing::check_seeds(&scenario, 0..1)?;
     }
 }
@@ -79,29 +79,29 @@ proptest! {
     #![proptest_config(testing::config(8))]
 
     #[test]
-    fn promises_hold_in_drawn_scenarios(scenario in testing::scenarios()) {
+    fn guarantees_hold_in_generated_scenarios(scenario in testing::scenarios()) {
         testing::check_seeds(&scenario, 0..1)?;
     }
 }
 
 #[test]
 #[ignore = "runs thousands of simulations, which takes minutes"]
-fn promises_hold_in_thousands_of_draws() {
-    let drawn = draws(testing::scenarios(), 1_000).into_iter().chain(draws(testing::faults_for(&orders()), 300));
-    let failed: Vec<String> = drawn
+fn guarantees_hold_in_thousands_of_samples() {
+    let generated = samples(testing::scenarios(), 1_000).into_iter().chain(samples(testing::faults_for(&orders()), 300));
+    let failed: Vec<String> = generated
         .zip(0..)
         .filter_map(|(scenario, seed)| {
-            let not_kept = testing::check_seeds(&scenario, seed..seed + 1).err()?;
-            Some(format!("{not_kept}\n{}", scenario.text))
+            let failure = testing::check_seeds(&scenario, seed..seed + 1).err()?;
+            Some(format!("{failure}\n{}", scenario.text))
         })
         .collect();
     assert!(failed.is_empty(), "{} fail\n{}", failed.len(), failed.join("\n== "));
 }
 
 /// Builds a scenario in which records are acknowledged while only the leader has them.
-fn careless() -> Scenario {
+fn unsafe_scenario() -> Scenario {
     let second = Duration::from_secs(1);
-    let careless = Scenario::builder("careless")
+    let unsafe_scenario = Scenario::builder("careless")
         .topic("orders", |topic| topic.replication_factor(3))
         .topic("others", |topic| topic)
         .producer("shop", "orders", |producer| producer.config("acks", 1).records_per_second(200))
@@ -111,22 +111,22 @@ fn careless() -> Scenario {
         .fault(|fault| fault.at(Duration::from_secs(4)).cut("leader(orders-0)", "followers(orders-0)").heal_after(second))
         .fault(|fault| fault.at(Duration::from_millis(4_300)).power_off("leader(orders-0)").restart_after(second))
         .must_hold("any-ack-durable");
-    careless.build().expect("it is right")
+    unsafe_scenario.build().expect("it is right")
 }
 
-fn panic_of(test: impl Fn() + std::panic::UnwindSafe) -> String {
+fn panic_message(test: impl Fn() + std::panic::UnwindSafe) -> String {
     *catch_unwind(test).expect_err("it fails").downcast::<String>().expect("a text")
 }
 
 #[test]
-fn an_assertion_prints_a_small_scenario_that_fails_and_its_command() {
-    let message = panic_of(|| testing::assert_passed(&careless(), 0..5));
+fn assertion_prints_shrunk_scenario_and_command() {
+    let message = panic_message(|| testing::assert_passed(&unsafe_scenario(), 0..5));
     assert!(message.starts_with("any-ack-durable: "), "{message}");
     let (_, text) = message.split_once("reproduces the failure:\n\n").expect("a scenario");
     let (text, command) = text.split_once("\n\nTo replay the run:\n  tribunal watch ").expect("a command");
-    let small = Scenario::read(text, "small.toml").expect("the scenario is complete");
-    assert!(small.faults.len() <= 2 && small.producers.len() == 1 && small.consumers.is_empty(), "{text}");
-    let outcome = tribunal::run(&small, small.seed);
+    let shrunk = Scenario::read(text, "small.toml").expect("the scenario is complete");
+    assert!(shrunk.faults.len() <= 2 && shrunk.producers.len() == 1 && shrunk.consumers.is_empty(), "{text}");
+    let outcome = tribunal::run(&shrunk, shrunk.seed);
     assert_eq!(outcome.check("any-ack-durable").map(|check| check.status), Some(Status::Violated));
     assert_eq!(std::fs::read_to_string(command).expect("the file is there").trim_end(), text);
 }
@@ -154,24 +154,27 @@ impl CustomCheck for OnePartition {
 }
 
 #[test]
-fn an_own_check_is_made_small_too() {
-    let message = panic_of(|| testing::assert_passed_with(&orders(), 0..3, OnePartition::default));
+fn shrinks_custom_check_failure() {
+    let message = panic_message(|| testing::assert_passed_with(&orders(), 0..3, OnePartition::default));
     assert!(message.starts_with("one partition/only: 1 was read\n3 of 3 seeds failed, starting with seed 0."), "{message}");
     assert!(message.ends_with("-one-partition-only.toml"), "{message}");
-    let not_kept = testing::check_seeds_with(&orders(), 4..6, OnePartition::default).expect_err("it fails");
-    assert_eq!((not_kept.failure().seed, not_kept.scenario().seed), (4, 4));
-    assert!(not_kept.to_string().lines().count() < 6, "proptest prints the scenario: {not_kept}");
+    let failure = testing::check_seeds_with(&orders(), 4..6, OnePartition::default).expect_err("it fails");
+    assert_eq!((failure.failure().seed, failure.scenario().seed), (4, 4));
+    assert!(failure.to_string().lines().count() < 6, "proptest prints the scenario: {failure}");
 }
 
 #[test]
-fn runs_without_a_case_are_no_success() {
+fn runs_that_exercise_nothing_fail() {
     let quiet = Scenario::builder("quiet").topic("orders", |topic| topic).build().expect("it is right");
-    let said = |result: Result<(), testing::TestFailure>| result.expect_err("nothing was tested").to_string();
-    assert_eq!(said(testing::check_seeds(&quiet, 0..2)), "records: no record was acknowledged or read, so nothing was tested");
-    assert_eq!(said(testing::check_seeds(&orders(), 0..0)), "seeds: the seed range is empty, so nothing was tested");
-    let own = said(testing::check_seeds_with(&quiet, 0..2, OnePartition::default));
-    assert_eq!(own, "one partition/only: no run exercised this check, so nothing was tested");
+    let error_message = |result: Result<(), testing::TestFailure>| result.expect_err("nothing was tested").to_string();
+    assert_eq!(
+        error_message(testing::check_seeds(&quiet, 0..2)),
+        "records: no record was acknowledged or read, so nothing was tested"
+    );
+    assert_eq!(error_message(testing::check_seeds(&orders(), 0..0)), "seeds: the seed range is empty, so nothing was tested");
+    let custom = error_message(testing::check_seeds_with(&quiet, 0..2, OnePartition::default));
+    assert_eq!(custom, "one partition/only: no run exercised this check, so nothing was tested");
     let idle = tribunal::service("idle", async |_| {});
-    let service = said(idle.check_seeds(&quiet, 0..2));
+    let service = error_message(idle.check_seeds(&quiet, 0..2));
     assert_eq!(service, "service: `idle` neither produced nor consumed a record, so nothing was tested");
 }

@@ -22,7 +22,7 @@ async fn measures_a_sleep(_: Env, log: Log<(u64, u64)>) {
 }
 
 #[test]
-fn a_clock_jump_affects_only_its_own_service() {
+fn clock_jump_affects_only_its_own_service() {
     let jump = |process: &str| {
         let scenario = scenario(&["a", "b"], &[&format!("at = '2s', clock-jump = {{ process = '{process}', by = '1h' }}")]);
         observe(&scenario, measures_a_sleep, |trial| trial.and("b", async |_| sleep(ms(9_000)).await)).0
@@ -32,7 +32,7 @@ fn a_clock_jump_affects_only_its_own_service() {
 }
 
 #[test]
-fn a_closure_has_the_clock_of_its_service() {
+fn closure_has_clock_of_its_service() {
     let program = async |_: Env, log: Log<Duration>| {
         sleep(ms(1_000)).await;
         let before = SystemTime::now();
@@ -47,7 +47,7 @@ fn a_closure_has_the_clock_of_its_service() {
 }
 
 #[test]
-fn times_and_random_numbers_in_a_closure_are_reproducible() {
+fn times_and_random_numbers_in_closure_are_reproducible() {
     let program = async |_: Env| {
         let read = || (SystemTime::now(), (0..20).collect::<HashSet<u8>>());
         tracing::info!("{:?}", spawn_blocking(read).await.expect("the closure returns"));
@@ -55,18 +55,18 @@ fn times_and_random_numbers_in_a_closure_are_reproducible() {
     assert_eq!(service("a", program).verify(&scenario(&[], &[]), 0..3), []);
 }
 
-fn reader() -> BaseConsumer {
+fn new_consumer() -> BaseConsumer {
     let consumer: BaseConsumer = ClientConfig::new().set("group.id", "g").create().expect("the configuration is valid");
     consumer.assign(&[("orders".to_owned(), 0, Offset::Beginning)].into_iter().collect()).expect("the consumer has a group");
     consumer
 }
 
 fn read_forever(env: &Env, log: &Log<(u32, i64)>) {
-    reader().iter().flatten().for_each(|order| log.add((env.incarnation(), order.offset())));
+    new_consumer().iter().flatten().for_each(|order| log.add((env.incarnation(), order.offset())));
 }
 
 #[test]
-fn a_crash_and_a_pause_interrupt_a_blocking_call() {
+fn crash_and_pause_interrupt_blocking_call() {
     let faults = scenario(&["a"], &["at = '2s', pause = 'a', resume-after = '1s'", "at = '5s', crash = 'a', restart-after = '1s'"]);
     let in_a_task = async |env: Env, log: Log<_>| {
         write_order().await;

@@ -33,11 +33,11 @@ async fn packer(rule: &Rule) -> KafkaResult<()> {
     }
 }
 
-fn scenario_of(rule: &Rule, clients: Clients) -> Scenario {
+fn build_scenario(rule: &Rule, clients: Clients) -> Scenario {
     Scenario::read(&rule.scenario(clients), "test.toml").expect("the scenario is valid")
 }
 
-fn control() -> &'static Rule {
+fn baseline_rule() -> &'static Rule {
     rules_for(Clients::Service).next().expect("the first row is the control")
 }
 
@@ -50,73 +50,74 @@ fn services_apply_every_rule() {
     for rule in rules_for(Clients::Service) {
         // The idle row's only record is due when the run ends, so that run must not continue.
         let trial = service("packer", |_| packer(rule)).settling(Duration::ZERO);
-        let scenario = scenario_of(rule, Clients::Service);
-        let ran = trial.run(&scenario, 1);
-        rule.assert_kinds("ServiceTrial::run", &ran.failure_kinds.iter().map(FailureKind::name).collect::<Vec<_>>());
-        assert_eq!(ran.outcome.met, Some(rule.failure.is_none()), "{}", rule.name);
+        let scenario = build_scenario(rule, Clients::Service);
+        let result = trial.run(&scenario, 1);
+        rule.assert_kinds("ServiceTrial::run", &result.failure_kinds.iter().map(FailureKind::name).collect::<Vec<_>>());
+        assert_eq!(result.outcome.met, Some(rule.failure.is_none()), "{}", rule.name);
         rule.assert_kinds("ServiceTrial::run_seeds", &kinds(&trial.run_seeds(&scenario, 1..2)));
         assert_eq!(trial.check_seeds(&scenario, 1..2).is_ok(), rule.failure.is_none(), "{}", rule.name);
-        let (recorded, ..) = Verdict::of_trace(&scenario, &ran.outcome.trace.expect("the trace was kept"));
+        let (recorded, ..) = Verdict::from_trace(&scenario, &result.outcome.trace.expect("the trace was kept"));
         assert_eq!(recorded.is_passed(), rule.failure.is_none(), "{}: {recorded}", rule.name);
     }
 }
 
 #[test]
-fn the_testing_module_applies_every_rule() {
+fn testing_module_applies_every_rule() {
     for rule in rules_for(Clients::Simulated) {
-        let result = testing::check_seeds(&scenario_of(rule, Clients::Simulated), 1..3);
+        let result = testing::check_seeds(&build_scenario(rule, Clients::Simulated), 1..3);
         assert_eq!(result.is_ok(), rule.failure.is_none(), "{}: {result:?}", rule.name);
     }
 }
 
 #[test]
-fn a_function_whose_name_is_not_the_target_of_the_faults_fails() {
-    let crash = Rule { tables: "[[faults]]\nat = \"5s\"\ncrash = \"packer\"\nrestart-after = \"1s\"", ..*control() };
-    let scenario = scenario_of(&crash, Clients::Service);
-    let misspelled = service("paker", |_| packer(control())).run(&scenario, 1).failure_kinds;
+fn fails_if_service_name_differs_from_fault_target() {
+    let crash = Rule { tables: "[[faults]]\nat = \"5s\"\ncrash = \"packer\"\nrestart-after = \"1s\"", ..*baseline_rule() };
+    let scenario = build_scenario(&crash, Clients::Service);
+    let misspelled = service("paker", |_| packer(baseline_rule())).run(&scenario, 1).failure_kinds;
     assert!(misspelled.starts_with(&[FailureKind::UndeclaredService, FailureKind::ServiceWithoutFunction]), "{misspelled:?}");
-    let additional = service("packer", |_| packer(control())).and("audit", |_| packer(control())).run(&scenario, 1).failure_kinds;
+    let additional =
+        service("packer", |_| packer(baseline_rule())).and("audit", |_| packer(baseline_rule())).run(&scenario, 1).failure_kinds;
     assert!(additional.contains(&FailureKind::UndeclaredService), "{additional:?}");
 }
 
 #[test]
 #[should_panic(expected = "every fault ended before the first record")]
-fn an_assertion_fails_if_the_service_has_restarted_before_the_first_record() {
-    let crash = Rule { tables: "[[faults]]\nat = \"1s\"\ncrash = \"packer\"\nrestart-after = \"100ms\"", ..*control() };
-    service("packer", |_| packer(control())).assert_passed(&scenario_of(&crash, Clients::Service), 1..2);
+fn fails_if_service_restarts_before_first_record() {
+    let crash = Rule { tables: "[[faults]]\nat = \"1s\"\ncrash = \"packer\"\nrestart-after = \"100ms\"", ..*baseline_rule() };
+    service("packer", |_| packer(baseline_rule())).assert_passed(&build_scenario(&crash, Clients::Service), 1..2);
 }
 
 #[test]
 #[should_panic(expected = "a topic that does not exist")]
-fn an_assertion_fails_if_the_service_ignores_failed_writes_to_a_misspelled_topic() {
+fn fails_if_service_ignores_write_errors() {
     let trial = service("packer", async |_| {
         let producer: FutureProducer = ClientConfig::new().create()?;
         tokio::spawn(async move { producer.send(FutureRecord::to("parcles").key("a").payload(""), Wait::ZERO).await.is_ok() });
-        packer(control()).await
+        packer(baseline_rule()).await
     });
-    trial.assert_passed(&scenario_of(control(), Clients::Service), 1..2);
+    trial.assert_passed(&build_scenario(baseline_rule(), Clients::Service), 1..2);
 }
 
 #[test]
-fn a_panic_in_a_blocking_closure_fails_even_after_the_panic_hook_was_replaced() {
+fn a_panic_in_a_blocking_closure_fails_with_custom_hook() {
     let trial = service("packer", async |_| {
         drop(tokio::task::spawn_blocking(|| panic!("the disk is full")));
-        packer(control()).await
+        packer(baseline_rule()).await
     });
-    let scenario = scenario_of(control(), Clients::Service);
+    let scenario = build_scenario(baseline_rule(), Clients::Service);
     assert_eq!(trial.run(&scenario, 1).failure_kinds.first(), Some(&FailureKind::ServicePanicked));
     // Other tests of this process need the hook at all times, so only a separate process can replace it.
     if std::env::var_os("TRIBUNAL_TEST_REPLACES_HOOK").is_some() {
         std::panic::set_hook(Box::new(|_| {}));
         return assert_eq!(trial.run(&scenario, 1).failure_kinds.first(), Some(&FailureKind::ServicePanicked));
     }
-    let mut again = std::process::Command::new(std::env::current_exe().expect("the test has an executable"));
-    let output = again.arg("a_panic_in_a_blocking_closure").env("TRIBUNAL_TEST_REPLACES_HOOK", "1").output().expect("it runs");
+    let mut rerun = std::process::Command::new(std::env::current_exe().expect("the test has an executable"));
+    let output = rerun.arg("a_panic_in_a_blocking_closure").env("TRIBUNAL_TEST_REPLACES_HOOK", "1").output().expect("it runs");
     assert!(output.status.success() && String::from_utf8_lossy(&output.stdout).contains("1 passed"), "{output:?}");
 }
 
 #[test]
-fn a_service_that_the_scenario_does_not_declare_works_with_vary() {
+fn undeclared_service_works_with_vary() {
     let scenario = Scenario::builder("vary")
         .duration(Duration::from_secs(5))
         .topic("orders", |topic| topic)
@@ -124,8 +125,8 @@ fn a_service_that_the_scenario_does_not_declare_works_with_vary() {
         .toml("vary = [{ setting = \"producer.shop.linger.ms\", values = [\"0\", \"50\"] }]")
         .build()
         .expect("the scenario is valid");
-    let ran = service("packer", |_| packer(control())).run(&scenario, 1);
-    assert_eq!((ran.failures, ran.outcome.summary.simulated), (Vec::new(), Duration::from_secs(15)));
+    let result = service("packer", |_| packer(baseline_rule())).run(&scenario, 1);
+    assert_eq!((result.failures, result.outcome.summary.simulated), (Vec::new(), Duration::from_secs(15)));
 }
 
 /// Sends one record without waiting for its acknowledgment, and then keeps running.
@@ -141,7 +142,7 @@ async fn send_one(env: Env) -> KafkaResult<()> {
 }
 
 #[test]
-fn records_of_two_incarnations_have_no_order() {
+fn records_of_different_incarnations_are_unordered() {
     // The network delays the last record of the first incarnation until the second incarnation has written its own record.
     let faults = r#"faults = [
         { at = "1.5s", delay = { from = "shop", to = "b1", by = "3s" }, heal-after = "1.5s" },
@@ -149,27 +150,27 @@ fn records_of_two_incarnations_have_no_order() {
     ]"#;
     let scenario = Scenario::builder("late").duration(Duration::from_secs(6)).service("shop");
     let scenario = scenario.toml("topics = [{ name = \"orders\", assignment = [[1]] }]").toml(faults).build().expect("it is valid");
-    let ran = service("shop", send_one).run(&scenario, 1);
-    let appended = ran.outcome.events().iter().filter_map(|event| match &event.fact {
+    let result = service("shop", send_one).run(&scenario, 1);
+    let appended = result.outcome.events().iter().filter_map(|event| match &event.fact {
         Fact::Log(LogFact::RecordsAppended { batch, .. }) if matches!(event.process, ProcessId::Broker(_)) => {
             batch.records.first()?.key.clone()
         }
         _ => None,
     });
     assert_eq!(appended.collect::<Vec<_>>(), ["first", "incarnation 2", "incarnation 1"]);
-    assert_eq!(ran.failures, []);
+    assert_eq!(result.failures, []);
 }
 
 /// Returns the trace file and the step in the `tribunal watch` command of the first failure.
-fn watched(batch: &Batch) -> (String, usize) {
+fn watch_target(batch: &Batch) -> (String, usize) {
     let (_, command) = batch.failures[0].detail.split_once("tribunal watch ").expect("the failure has a command");
     let (file, step) = command.split_once(" --at ").expect("the command opens the trace at the failure");
     (file.to_owned(), step.parse().expect("the step is a number"))
 }
 
 #[test]
-fn each_test_and_seed_has_a_trace_that_opens_at_the_failure() {
-    let scenario = scenario_of(control(), Clients::Service);
+fn each_test_and_seed_has_trace_that_opens_at_failure() {
+    let scenario = build_scenario(baseline_rule(), Clients::Service);
     let never_commits = service("packer", async |_| -> KafkaResult<()> {
         let orders: StreamConsumer = ClientConfig::new().set("group.id", "packers").set("enable.auto.commit", "false").create()?;
         orders.subscribe(&["orders"])?;
@@ -180,7 +181,7 @@ fn each_test_and_seed_has_a_trace_that_opens_at_the_failure() {
     let first = never_commits.run_seeds(&scenario, 1..2);
     let second = never_commits.run_seeds(&scenario, 1..2);
     assert!(first.failures[0].detail.contains("value `order at 4s` at offset 0 of orders-0"), "{:?}", first.failures);
-    let ((file, step), (other_file, _)) = (watched(&first), watched(&second));
+    let ((file, step), (other_file, _)) = (watch_target(&first), watch_target(&second));
     assert_ne!(file, other_file);
     let trace = Trace::read(file.as_ref()).expect("the trace was written");
     assert!(matches!(trace.events[step].fact, Fact::Client(ClientFact::SendInvoked { .. })));

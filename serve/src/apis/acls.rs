@@ -13,7 +13,7 @@ use tribunal_wire::messages::delete_acls::{
 use tribunal_wire::messages::describe_acls::{AclDescription, DescribeAclsRequest, DescribeAclsResource, DescribeAclsResponse};
 
 use crate::call::{CallPlan, ClientCall};
-use crate::cluster::number_of;
+use crate::cluster::error_to_wire;
 
 /// The wildcard value in an ACL filter's resource type, pattern type, operation and permission type.
 const ANY: i8 = 1;
@@ -23,7 +23,7 @@ const PREFIXED: i8 = 4;
 const DENY: i8 = 2;
 const ALLOW: i8 = 3;
 
-fn reason(error: Option<ErrorCode>) -> Option<String> {
+fn error_text(error: Option<ErrorCode>) -> Option<String> {
     match error? {
         ErrorCode::SecurityDisabled => Some("No Authorizer is configured on the broker".to_owned()),
         ErrorCode::ClusterAuthorizationFailed => Some("Cluster authorization failed.".to_owned()),
@@ -32,9 +32,9 @@ fn reason(error: Option<ErrorCode>) -> Option<String> {
 }
 
 /// Converts an ACL filter from its wire format. Returns `None` if the filter contains an enum value that Kafka does not define.
-fn filter_of(filter: DeleteAclsFilter) -> Option<AclFilter> {
-    fn or_any<T>(number: i8, known: impl FnOnce(u8) -> Option<T>) -> Option<Option<T>> {
-        if number == ANY { Some(None) } else { known(number.cast_unsigned()).map(Some) }
+fn filter_from_wire(filter: DeleteAclsFilter) -> Option<AclFilter> {
+    fn or_any<T>(number: i8, convert: impl FnOnce(u8) -> Option<T>) -> Option<Option<T>> {
+        if number == ANY { Some(None) } else { convert(number.cast_unsigned()).map(Some) }
     }
     Some(AclFilter {
         kind: or_any(filter.resource_type_filter, ResourceKind::from_number)?,
@@ -49,15 +49,15 @@ fn filter_of(filter: DeleteAclsFilter) -> Option<AclFilter> {
         principal: filter.principal_filter,
         host: filter.host_filter,
         operation: or_any(filter.operation, Operation::from_number)?,
-        allows: or_any(filter.permission_type, |number| allows(number.cast_signed()))?,
+        allows: or_any(filter.permission_type, |number| parse_permission(number.cast_signed()))?,
     })
 }
 
-fn allows(permission: i8) -> Option<bool> {
+fn parse_permission(permission: i8) -> Option<bool> {
     [ALLOW, DENY].contains(&permission).then_some(permission == ALLOW)
 }
 
-fn on_wire(acl: Acl) -> DeleteAclsMatchingAcl {
+fn acl_to_wire(acl: Acl) -> DeleteAclsMatchingAcl {
     DeleteAclsMatchingAcl {
         error_message: None,
         resource_type: acl.kind.number().cast_signed(),
@@ -72,8 +72,8 @@ fn on_wire(acl: Acl) -> DeleteAclsMatchingAcl {
 }
 
 pub(super) fn describe(request: DescribeAclsRequest, call: &ClientCall<'_>) -> CallPlan {
-    let at = call.at;
-    let filter = filter_of(DeleteAclsFilter {
+    let version = call.version;
+    let filter = filter_from_wire(DeleteAclsFilter {
         resource_type_filter: request.resource_type_filter,
         resource_name_filter: request.resource_name_filter,
         pattern_type_filter: request.pattern_type_filter,
@@ -85,11 +85,11 @@ pub(super) fn describe(request: DescribeAclsRequest, call: &ClientCall<'_>) -> C
     });
     // A filter with an unknown enum value matches no ACL.
     let is_known = filter.is_some();
-    CallPlan::ask(DescribeQuery { filter: Box::new(filter.unwrap_or_default()) }, move |reply: DescribeReply, _| {
-        let error = reply.result.as_ref().err().copied();
+    CallPlan::forward(DescribeQuery { filter: Box::new(filter.unwrap_or_default()) }, move |sim_response: DescribeReply, _| {
+        let error = sim_response.result.as_ref().err().copied();
         let mut resources: Vec<DescribeAclsResource> = Vec::new();
         // The broker returns the ACLs sorted by resource.
-        for acl in reply.result.into_iter().flatten().filter(|_| is_known).map(on_wire) {
+        for acl in sim_response.result.into_iter().flatten().filter(|_| is_known).map(acl_to_wire) {
             let DeleteAclsMatchingAcl {
                 resource_type,
                 resource_name,
@@ -115,15 +115,19 @@ pub(super) fn describe(request: DescribeAclsRequest, call: &ClientCall<'_>) -> C
                 }),
             }
         }
-        let body =
-            DescribeAclsResponse { error_code: number_of(error), error_message: reason(error), resources, ..Default::default() };
-        CallPlan::answer(&body, at)
+        let body = DescribeAclsResponse {
+            error_code: error_to_wire(error),
+            error_message: error_text(error),
+            resources,
+            ..Default::default()
+        };
+        CallPlan::respond(&body, version)
     })
 }
 
 /// Converts a creation request into an ACL, or returns the reason why the request is invalid.
-fn acl_of(creation: AclCreation) -> Result<Acl, String> {
-    let invalid = |what: &str, number: i8| format!("Invalid {what} {number}");
+fn acl_from_wire(creation: AclCreation) -> Result<Acl, String> {
+    let invalid = |field: &str, number: i8| format!("Invalid {field} {number}");
     let AclCreation {
         resource_type,
         resource_name,
@@ -156,43 +160,43 @@ fn acl_of(creation: AclCreation) -> Result<Acl, String> {
         principal,
         host,
         operation: Operation::from_number(operation.cast_unsigned()).ok_or_else(|| invalid("operation", operation))?,
-        allows: allows(permission_type).ok_or_else(|| invalid("permissionType", permission_type))?,
+        allows: parse_permission(permission_type).ok_or_else(|| invalid("permissionType", permission_type))?,
     })
 }
 
 pub(super) fn create(request: CreateAclsRequest, call: &ClientCall<'_>) -> CallPlan {
-    let at = call.at;
-    let acls: Vec<Result<Acl, String>> = request.creations.into_iter().map(acl_of).collect();
-    CallPlan::ask(CreateQuery { acls: acls.iter().flatten().cloned().collect() }, move |reply: CreateReply, _| {
-        let mut items = reply.0.items.into_iter();
+    let version = call.version;
+    let acls: Vec<Result<Acl, String>> = request.creations.into_iter().map(acl_from_wire).collect();
+    CallPlan::forward(CreateQuery { acls: acls.iter().flatten().cloned().collect() }, move |sim_response: CreateReply, _| {
+        let mut items = sim_response.0.items.into_iter();
         let results = acls.into_iter().map(|acl| {
-            let (error, error_message) = match (reply.0.error, acl) {
-                (None, Err(why)) => (Some(ErrorCode::InvalidRequest), Some(why)),
+            let (error, error_message) = match (sim_response.0.error, acl) {
+                (None, Err(message)) => (Some(ErrorCode::InvalidRequest), Some(message)),
                 (None, Ok(_)) => (items.next().and_then(|(_, error)| error), None),
-                (error, _) => (error, reason(error)),
+                (error, _) => (error, error_text(error)),
             };
-            AclCreationResult { error_code: number_of(error), error_message, ..Default::default() }
+            AclCreationResult { error_code: error_to_wire(error), error_message, ..Default::default() }
         });
-        CallPlan::answer(&CreateAclsResponse { results: results.collect(), ..Default::default() }, at)
+        CallPlan::respond(&CreateAclsResponse { results: results.collect(), ..Default::default() }, version)
     })
 }
 
 pub(super) fn delete(request: DeleteAclsRequest, call: &ClientCall<'_>) -> CallPlan {
-    let at = call.at;
-    let filters: Vec<Option<AclFilter>> = request.filters.into_iter().map(filter_of).collect();
-    CallPlan::ask(DeleteQuery { filters: filters.iter().flatten().cloned().collect() }, move |reply: DeleteReply, _| {
-        let refusal = reply.result.as_ref().err().copied();
-        let mut deleted = reply.result.into_iter().flatten();
+    let version = call.version;
+    let filters: Vec<Option<AclFilter>> = request.filters.into_iter().map(filter_from_wire).collect();
+    CallPlan::forward(DeleteQuery { filters: filters.iter().flatten().cloned().collect() }, move |sim_response: DeleteReply, _| {
+        let rejection = sim_response.result.as_ref().err().copied();
+        let mut deleted = sim_response.result.into_iter().flatten();
         let results = filters.iter().map(|filter| {
-            let error = refusal.or(filter.is_none().then_some(ErrorCode::InvalidRequest));
-            let matching_acls = filter.as_ref().and_then(|_| deleted.next()).into_iter().flatten().map(on_wire).collect();
+            let error = rejection.or(filter.is_none().then_some(ErrorCode::InvalidRequest));
+            let matching_acls = filter.as_ref().and_then(|_| deleted.next()).into_iter().flatten().map(acl_to_wire).collect();
             DeleteAclsFilterResult {
-                error_code: number_of(error),
-                error_message: reason(error),
+                error_code: error_to_wire(error),
+                error_message: error_text(error),
                 matching_acls,
                 ..Default::default()
             }
         });
-        CallPlan::answer(&DeleteAclsResponse { filter_results: results.collect(), ..Default::default() }, at)
+        CallPlan::respond(&DeleteAclsResponse { filter_results: results.collect(), ..Default::default() }, version)
     })
 }

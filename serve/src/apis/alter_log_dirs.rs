@@ -14,13 +14,13 @@ use tribunal_wire::messages::alter_replica_log_dirs::{
 
 use super::by_topic;
 use crate::call::{CallPlan, ClientCall};
-use crate::cluster::{BrokerCluster, code};
+use crate::cluster::{ClusterView, code};
 
 pub(super) fn alter(request: AlterReplicaLogDirsRequest, call: &ClientCall<'_>) -> CallPlan {
-    let at = call.at;
+    let version = call.version;
     // Send the simulated broker an empty Metadata request, so that the client gets a response only if that broker is responsive.
-    let nothing = MetadataRequest { topics: Vec::new(), all: false, may_create: false };
-    CallPlan::ask(nothing, move |_: MetadataResponse, cluster| {
+    let empty_request = MetadataRequest { topics: Vec::new(), all: false, may_create: false };
+    CallPlan::forward(empty_request, move |_: MetadataResponse, cluster| {
         let moves = request.dirs.iter().flat_map(|dir| {
             let partitions = dir.topics.iter().flat_map(|topic| topic.partitions.iter().map(|index| (topic.name.clone(), *index)));
             partitions.map(|(topic, partition_index)| {
@@ -33,21 +33,21 @@ pub(super) fn alter(request: AlterReplicaLogDirsRequest, call: &ClientCall<'_>) 
             partitions,
             ..Default::default()
         });
-        CallPlan::answer(&AlterReplicaLogDirsResponse { results: results.collect(), ..Default::default() }, at)
+        CallPlan::respond(&AlterReplicaLogDirsResponse { results: results.collect(), ..Default::default() }, version)
     })
 }
 
-fn move_replica(topic: &str, index: i32, path: &str, cluster: &BrokerCluster<'_>) -> i16 {
-    if let Err(error) = cluster.need_on_cluster(Operation::Alter) {
+fn move_replica(topic: &str, index: i32, path: &str, cluster: &ClusterView<'_>) -> i16 {
+    if let Err(error) = cluster.authorize_cluster(Operation::Alter) {
         return error.number();
     }
     let directories = cluster.config.log_dirs.text();
-    let Some(wanted) = directories.split(',').position(|directory| directory == path) else { return code::LOG_DIR_NOT_FOUND };
+    let Some(target_index) = directories.split(',').position(|directory| directory == path) else { return code::LOG_DIR_NOT_FOUND };
     let partition = cluster.partition(topic, Uuid::default(), index);
     let replica = cluster.replicas().find(|replica| Ok(replica.partition()) == partition);
     match replica {
         None => code::REPLICA_NOT_AVAILABLE,
-        Some(replica) if usize::from(replica.log().directory().0) == wanted => code::NONE,
+        Some(replica) if usize::from(replica.log().directory().0) == target_index => code::NONE,
         Some(_) => ErrorCode::InvalidReplicaAssignment.number(),
     }
 }

@@ -18,9 +18,9 @@ use tribunal_wire::messages::list_config_resources::{
     ConfigResource as ListedResource, ListConfigResourcesRequest, ListConfigResourcesResponse,
 };
 
-use super::reasons;
+use super::error_messages;
 use crate::call::{CallPlan, ClientCall};
-use crate::cluster::{BrokerCluster, OnWire as _, broker_of, number_of};
+use crate::cluster::{ClusterView, ToWire as _, broker_from_wire, error_to_wire};
 use crate::definitions;
 
 pub(super) const TOPIC: i8 = 2;
@@ -33,13 +33,13 @@ pub(super) const GROUP: i8 = 32;
 pub(super) const NOT_SIMULATED: [i8; 2] = [BROKER_LOGGER, CLIENT_METRICS];
 
 /// Returns the resource that a configuration belongs to, or an error if the resource type is unsupported or the name is invalid.
-pub(super) fn resource_of(kind: i8, name: &str) -> Result<ConfigResource, ErrorCode> {
+pub(super) fn parse_resource(kind: i8, name: &str) -> Result<ConfigResource, ErrorCode> {
     match (kind, name) {
         (TOPIC, name) => Ok(ConfigResource::Topic(name.to_owned())),
         // An empty broker name selects the cluster-wide defaults.
         (BROKER, "") => Ok(ConfigResource::Cluster),
         (BROKER, name) => {
-            let broker = name.parse().ok().and_then(broker_of).ok_or(ErrorCode::InvalidRequest)?;
+            let broker = name.parse().ok().and_then(broker_from_wire).ok_or(ErrorCode::InvalidRequest)?;
             Ok(ConfigResource::Broker(broker))
         }
         (GROUP, name) if !name.is_empty() => Ok(ConfigResource::Group(Arc::new(name.to_owned()))),
@@ -53,8 +53,8 @@ const DELETE: i8 = 1;
 const APPEND: i8 = 2;
 
 /// Applies an append or subtract operation to a list value and returns the new list (KIP-339).
-fn changed_list(present: &str, operation: i8, value: &str) -> String {
-    let mut items: Vec<&str> = present.split(',').filter(|item| !item.is_empty()).collect();
+fn apply_list_operation(current: &str, operation: i8, value: &str) -> String {
+    let mut items: Vec<&str> = current.split(',').filter(|item| !item.is_empty()).collect();
     for item in value.split(',').filter(|item| !item.is_empty()) {
         match (operation, items.contains(&item)) {
             (APPEND, false) => items.push(item),
@@ -73,7 +73,7 @@ struct ResourceChanges {
     /// The configuration keys and their new values. A value of `None` removes the current setting.
     changes: Vec<(String, Option<String>)>,
     /// The error and its message, if the changes are rejected before they reach the controller.
-    refusal: Option<(ErrorCode, String)>,
+    rejection: Option<(ErrorCode, String)>,
 }
 
 /// The result of changing one resource's configuration.
@@ -86,30 +86,33 @@ struct ResourceResult {
 
 /// Handles IncrementalAlterConfigs.
 pub(super) fn alter(request: IncrementalAlterConfigsRequest, call: &ClientCall<'_>) -> CallPlan {
-    let at = call.at;
+    let version = call.version;
     // Append and subtract operations depend on the current value of the list, so fetch that value first.
     let is_relative = |config: &AlterableConfig| config.config_operation >= APPEND;
     let lists = request.resources.iter().filter(|item| item.configs.iter().any(is_relative));
-    let lists = lists.filter_map(|item| resource_of(item.resource_type, &item.resource_name).ok());
+    let lists = lists.filter_map(|item| parse_resource(item.resource_type, &item.resource_name).ok());
     let lists: Vec<ConfigResource> = lists.collect();
-    let queries = lists.iter().map(|resource| DescribeQuery { resource: resource.clone() }.into()).collect();
-    CallPlan::ask_all(queries, move |replies: Vec<DescribeReply>, cluster| {
-        let present: Vec<(ConfigResource, Vec<DescribedConfig>)> =
-            lists.into_iter().zip(replies).map(|(resource, reply)| (resource, reply.result.unwrap_or_default())).collect();
-        let asked = request.resources.into_iter().map(|item| incremental_changes(item, &present)).collect();
-        carry_out(asked, request.validate_only, cluster, move |results| {
+    let sim_requests = lists.iter().map(|resource| DescribeQuery { resource: resource.clone() }.into()).collect();
+    CallPlan::forward_all(sim_requests, move |sim_responses: Vec<DescribeReply>, cluster| {
+        let current_configs: Vec<(ConfigResource, Vec<DescribedConfig>)> = lists
+            .into_iter()
+            .zip(sim_responses)
+            .map(|(resource, sim_response)| (resource, sim_response.result.unwrap_or_default()))
+            .collect();
+        let requested = request.resources.into_iter().map(|item| incremental_changes(item, &current_configs)).collect();
+        apply_changes(requested, request.validate_only, cluster, move |results| {
             let response = |ResourceResult { error_code, error_message, resource_type, resource_name }| {
                 AlterConfigsResourceResponse { error_code, error_message, resource_type, resource_name, ..Default::default() }
             };
             let responses = results.into_iter().map(response).collect();
-            CallPlan::answer(&IncrementalAlterConfigsResponse { responses, ..Default::default() }, at)
+            CallPlan::respond(&IncrementalAlterConfigsResponse { responses, ..Default::default() }, version)
         })
     })
 }
 
-fn incremental_changes(item: AlterConfigsResource, present: &[(ConfigResource, Vec<DescribedConfig>)]) -> ResourceChanges {
-    let resource = resource_of(item.resource_type, &item.resource_name).ok();
-    let described = resource.and_then(|resource| present.iter().find(|(other, _)| *other == resource));
+fn incremental_changes(item: AlterConfigsResource, current_configs: &[(ConfigResource, Vec<DescribedConfig>)]) -> ResourceChanges {
+    let resource = parse_resource(item.resource_type, &item.resource_name).ok();
+    let described = resource.and_then(|resource| current_configs.iter().find(|(other, _)| *other == resource));
     let value_of = |config: &AlterableConfig| {
         let value = config.value.clone().unwrap_or_default();
         match config.config_operation {
@@ -117,29 +120,30 @@ fn incremental_changes(item: AlterConfigsResource, present: &[(ConfigResource, V
             DELETE => None,
             operation => {
                 let current = described.and_then(|(_, configs)| configs.iter().find(|current| current.key == config.name));
-                Some(changed_list(current.map_or("", |current| &current.value), operation, &value))
+                Some(apply_list_operation(current.map_or("", |current| &current.value), operation, &value))
             }
         }
     };
     let without_value = item.configs.iter().filter(|config| config.config_operation != DELETE && config.value.is_none());
-    let refusal = null_refusal(without_value.map(|config| config.name.as_str()));
+    let rejection = reject_null_values(without_value.map(|config| config.name.as_str()));
     let changes = item.configs.iter().map(|config| (config.name.clone(), value_of(config))).collect();
-    ResourceChanges { kind: item.resource_type, name: item.resource_name, changes, refusal }
+    ResourceChanges { kind: item.resource_type, name: item.resource_name, changes, rejection }
 }
 
 /// Handles AlterConfigs, which replaces a resource's entire configuration. Omitted keys revert to their defaults.
 pub(super) fn replace(request: AlterConfigsRequest, call: &ClientCall<'_>) -> CallPlan {
-    let at = call.at;
-    let asked = request.resources.into_iter().map(|item| {
-        let refusal = null_refusal(item.configs.iter().filter(|config| config.value.is_none()).map(|config| config.name.as_str()));
-        let resource = resource_of(item.resource_type, &item.resource_name).ok();
-        let present = resource.iter().flat_map(|resource| call.cluster.image.config_of(resource));
-        let left_out = present.filter(|(key, _)| item.configs.iter().all(|config| config.name != *key));
-        let left_out: Vec<_> = left_out.map(|(key, _)| (key.to_owned(), None)).collect();
-        let changes = item.configs.into_iter().map(|config| (config.name, config.value)).chain(left_out).collect();
-        ResourceChanges { kind: item.resource_type, name: item.resource_name, changes, refusal }
+    let version = call.version;
+    let requested = request.resources.into_iter().map(|item| {
+        let rejection =
+            reject_null_values(item.configs.iter().filter(|config| config.value.is_none()).map(|config| config.name.as_str()));
+        let resource = parse_resource(item.resource_type, &item.resource_name).ok();
+        let current_configs = resource.iter().flat_map(|resource| call.cluster.image.config_of(resource));
+        let omitted = current_configs.filter(|(key, _)| item.configs.iter().all(|config| config.name != *key));
+        let omitted: Vec<_> = omitted.map(|(key, _)| (key.to_owned(), None)).collect();
+        let changes = item.configs.into_iter().map(|config| (config.name, config.value)).chain(omitted).collect();
+        ResourceChanges { kind: item.resource_type, name: item.resource_name, changes, rejection }
     });
-    carry_out(asked.collect(), request.validate_only, &call.cluster, move |results| {
+    apply_changes(requested.collect(), request.validate_only, &call.cluster, move |results| {
         let response = |ResourceResult { error_code, error_message, resource_type, resource_name }| {
             alter_configs::AlterConfigsResourceResponse {
                 error_code,
@@ -150,11 +154,11 @@ pub(super) fn replace(request: AlterConfigsRequest, call: &ClientCall<'_>) -> Ca
             }
         };
         let responses = results.into_iter().map(response).collect();
-        CallPlan::answer(&AlterConfigsResponse { responses, ..Default::default() }, at)
+        CallPlan::respond(&AlterConfigsResponse { responses, ..Default::default() }, version)
     })
 }
 
-fn null_refusal<'k>(keys: impl Iterator<Item = &'k str>) -> Option<(ErrorCode, String)> {
+fn reject_null_values<'k>(keys: impl Iterator<Item = &'k str>) -> Option<(ErrorCode, String)> {
     let keys: Vec<&str> = keys.collect();
     (!keys.is_empty()).then(|| (ErrorCode::InvalidRequest, format!("Null value not supported for : {}", keys.join(", "))))
 }
@@ -162,67 +166,75 @@ fn null_refusal<'k>(keys: impl Iterator<Item = &'k str>) -> Option<(ErrorCode, S
 /// Validates a group's settings against the bounds in the broker configuration. For example, `consumer.session.timeout.ms` must be
 /// between `group.consumer.min.session.timeout.ms` and `group.consumer.max.session.timeout.ms`. Source:
 /// `GroupConfig.validateValues`.
-fn group_refusal(group: &str, changes: &[(String, Option<String>)], cluster: &BrokerCluster<'_>) -> Option<(ErrorCode, String)> {
+fn validate_group_config(
+    group: &str,
+    changes: &[(String, Option<String>)],
+    cluster: &ClusterView<'_>,
+) -> Option<(ErrorCode, String)> {
     let values = changes.iter().map(|(key, value)| (key.as_str(), value.as_deref()));
-    if let Err(why) = cluster.image.check_share_config(&ConfigResource::Group(Arc::new(group.to_owned())), values, cluster.config) {
-        return Some((ErrorCode::InvalidConfig, why));
+    if let Err(reason) =
+        cluster.image.check_share_config(&ConfigResource::Group(Arc::new(group.to_owned())), values, cluster.config)
+    {
+        return Some((ErrorCode::InvalidConfig, reason));
     }
     // The simulator does not model the bounds for other types of groups, so Kafka's defaults apply.
-    let refused = changes.iter().filter(|(key, _)| !key.starts_with("share.")).find_map(|(key, value)| {
+    let rejected = changes.iter().filter(|(key, _)| !key.starts_with("share.")).find_map(|(key, value)| {
         let value: i64 = value.as_deref()?.trim().parse().ok()?;
         let (protocol, rest) = key.split_once('.')?;
-        let bound = |which: &str| -> Option<(String, i64)> {
-            let name = format!("group.{protocol}.{which}.{rest}");
+        let bound = |bound_name: &str| -> Option<(String, i64)> {
+            let name = format!("group.{protocol}.{bound_name}.{rest}");
             let limit = definitions::find(Owner::Broker, &name)?.default?.parse().ok()?;
             Some((name, limit))
         };
         let low = bound("min").filter(|(_, low)| value < *low).map(|(name, _)| ("greater", name));
-        let (than, name) = low.or_else(|| bound("max").filter(|(_, high)| value > *high).map(|(name, _)| ("less", name)))?;
-        Some(format!("{key} must be {than} than or equal to {name}"))
+        let (comparison, name) = low.or_else(|| bound("max").filter(|(_, high)| value > *high).map(|(name, _)| ("less", name)))?;
+        Some(format!("{key} must be {comparison} than or equal to {name}"))
     });
-    refused.map(|why| (ErrorCode::InvalidConfig, why))
+    rejected.map(|reason| (ErrorCode::InvalidConfig, reason))
 }
 
 /// Rejects the key store and trust store settings unless they have a listener prefix. Source: `DynamicBrokerConfig.validateConfigs`.
-fn listener_refusal(changes: &[(String, Option<String>)]) -> Option<(ErrorCode, String)> {
+fn validate_listener_config(changes: &[(String, Option<String>)]) -> Option<(ErrorCode, String)> {
     let is_store = |key: &&str| ["ssl.keystore.", "ssl.truststore.", "ssl.key.password"].iter().any(|start| key.starts_with(start));
     let keys: Vec<&str> =
         changes.iter().filter(|(_, value)| value.is_some()).map(|(key, _)| key.as_str()).filter(is_store).collect();
-    let why = "These security configs can be dynamically updated only per-listener using the listener prefix";
-    (!keys.is_empty()).then(|| (ErrorCode::InvalidRequest, format!("{why}: [{}]", keys.join(", "))))
+    let reason = "These security configs can be dynamically updated only per-listener using the listener prefix";
+    (!keys.is_empty()).then(|| (ErrorCode::InvalidRequest, format!("{reason}: [{}]", keys.join(", "))))
 }
 
 /// Sends the controller a separate request for each resource, so that each resource gets its own error code.
-fn carry_out(
-    mut asked: Vec<ResourceChanges>,
+fn apply_changes(
+    mut requested: Vec<ResourceChanges>,
     validate_only: bool,
-    cluster: &BrokerCluster<'_>,
-    answer: impl FnOnce(Vec<ResourceResult>) -> CallPlan + 'static,
+    cluster: &ClusterView<'_>,
+    respond: impl FnOnce(Vec<ResourceResult>) -> CallPlan + 'static,
 ) -> CallPlan {
-    let names: Vec<(i8, String)> = asked.iter().map(|item| (item.kind, item.name.clone())).collect();
-    for item in &mut asked {
-        let may = match item.kind {
-            TOPIC => cluster.need(Operation::AlterConfigs, ResourceKind::Topic, &item.name),
-            GROUP => cluster.need(Operation::AlterConfigs, ResourceKind::Group, &item.name),
-            _ => cluster.need_on_cluster(Operation::AlterConfigs),
+    let names: Vec<(i8, String)> = requested.iter().map(|item| (item.kind, item.name.clone())).collect();
+    for item in &mut requested {
+        let authorization = match item.kind {
+            TOPIC => cluster.authorize(Operation::AlterConfigs, ResourceKind::Topic, &item.name),
+            GROUP => cluster.authorize(Operation::AlterConfigs, ResourceKind::Group, &item.name),
+            _ => cluster.authorize_cluster(Operation::AlterConfigs),
         };
         // The controller authorizes the requests that it receives, so check permissions here only for requests that are not
         // forwarded.
-        if let Some(error) = may.err().filter(|_| validate_only || item.changes.is_empty() || NOT_SIMULATED.contains(&item.kind)) {
-            item.refusal = Some((error, reasons::NO_RIGHT.to_owned()));
+        if let Some(error) =
+            authorization.err().filter(|_| validate_only || item.changes.is_empty() || NOT_SIMULATED.contains(&item.kind))
+        {
+            item.rejection = Some((error, error_messages::NOT_AUTHORIZED.to_owned()));
         } else if names.iter().filter(|(kind, name)| (*kind, name) == (item.kind, &item.name)).count() > 1 {
-            item.refusal = Some((ErrorCode::InvalidRequest, "Each resource must appear at most once.".to_owned()));
-        } else if item.refusal.is_none() && item.kind == GROUP {
-            item.refusal = group_refusal(&item.name, &item.changes, cluster);
-        } else if item.refusal.is_none() && item.kind == BROKER && may.is_ok() {
-            item.refusal = listener_refusal(&item.changes);
+            item.rejection = Some((ErrorCode::InvalidRequest, "Each resource must appear at most once.".to_owned()));
+        } else if item.rejection.is_none() && item.kind == GROUP {
+            item.rejection = validate_group_config(&item.name, &item.changes, cluster);
+        } else if item.rejection.is_none() && item.kind == BROKER && authorization.is_ok() {
+            item.rejection = validate_listener_config(&item.changes);
         } else if item.changes.is_empty() && item.kind == TOPIC && cluster.image.topic_by_name(&item.name).is_none() {
             // An empty list of changes is never forwarded to the controller, so this handler must report the unknown topic itself.
-            item.refusal = Some((ErrorCode::UnknownTopicOrPartition, format!("The topic '{}' does not exist.", item.name)));
+            item.rejection = Some((ErrorCode::UnknownTopicOrPartition, format!("The topic '{}' does not exist.", item.name)));
         }
     }
-    let queries = asked.iter().map(|item| {
-        let resource = resource_of(item.kind, &item.name).ok().filter(|_| item.refusal.is_none())?;
+    let sim_requests = requested.iter().map(|item| {
+        let resource = parse_resource(item.kind, &item.name).ok().filter(|_| item.rejection.is_none())?;
         let change = |(key, value): &(String, Option<String>)| ConfigChange {
             resource: resource.clone(),
             key: key.clone(),
@@ -232,63 +244,66 @@ fn carry_out(
         };
         Some(AlterQuery { changes: item.changes.iter().map(change).collect() })
     });
-    let queries: Vec<Option<AlterQuery>> = queries.collect();
-    let are_asked: Vec<bool> = queries.iter().map(Option::is_some).collect();
-    let finish = move |replies: Vec<Option<ErrorCode>>, cluster: &BrokerCluster<'_>| {
-        let mut replies = replies.into_iter();
-        let results = asked.into_iter().zip(are_asked);
-        let results = results.map(|(item, is_asked)| result_of(item, if is_asked { replies.next() } else { None }, cluster));
-        answer(results.collect())
+    let sim_requests: Vec<Option<AlterQuery>> = sim_requests.collect();
+    let forwarded: Vec<bool> = sim_requests.iter().map(Option::is_some).collect();
+    let finish = move |sim_responses: Vec<Option<ErrorCode>>, cluster: &ClusterView<'_>| {
+        let mut sim_responses = sim_responses.into_iter();
+        let results = requested.into_iter().zip(forwarded);
+        let results = results
+            .map(|(item, is_forwarded)| resource_result(item, if is_forwarded { sim_responses.next() } else { None }, cluster));
+        respond(results.collect())
     };
-    let queries = queries.into_iter().flatten();
+    let sim_requests = sim_requests.into_iter().flatten();
     if validate_only {
-        let replies = queries.map(|query| cluster.preview(|preview| preview.alter_configs(&query)).first_error()).collect();
-        return finish(replies, cluster);
+        let sim_responses =
+            sim_requests.map(|sim_request| cluster.preview(|preview| preview.alter_configs(&sim_request)).first_error()).collect();
+        return finish(sim_responses, cluster);
     }
-    CallPlan::ask_all(queries.map(Into::into).collect(), move |replies: Vec<AlterReply>, cluster| {
-        finish(replies.iter().map(|reply| reply.0.first_error()).collect(), cluster)
+    CallPlan::forward_all(sim_requests.map(Into::into).collect(), move |sim_responses: Vec<AlterReply>, cluster| {
+        finish(sim_responses.iter().map(|sim_response| sim_response.0.first_error()).collect(), cluster)
     })
 }
 
-/// Builds the result for one resource. `reply` holds the controller's error, or is `None` if no request was sent to the controller.
-fn result_of(item: ResourceChanges, reply: Option<Option<ErrorCode>>, cluster: &BrokerCluster<'_>) -> ResourceResult {
-    let (error, error_message) = match reply {
+/// Builds the result for one resource. `sim_response` holds the controller's error, or is `None` if no request was sent to the controller.
+fn resource_result(item: ResourceChanges, sim_response: Option<Option<ErrorCode>>, cluster: &ClusterView<'_>) -> ResourceResult {
+    let (error, error_message) = match sim_response {
         None => {
             let unknown = || (ErrorCode::InvalidRequest, format!("Unknown resource type {}", item.kind));
-            let (error, why) = item.refusal.unwrap_or_else(unknown);
-            (Some(error), Some(why))
+            let (error, explanation) = item.rejection.unwrap_or_else(unknown);
+            (Some(error), Some(explanation))
         }
         Some(error) => {
             let changes: Vec<_> = item.changes.iter().map(|(key, value)| (key.as_str(), value.as_deref())).collect();
-            let reason = error.zip(resource_of(item.kind, &item.name).ok());
-            (error, reason.and_then(|(error, resource)| reasons::of_configs(error, &resource, &changes, cluster)))
+            let reason = error.zip(parse_resource(item.kind, &item.name).ok());
+            (error, reason.and_then(|(error, resource)| error_messages::for_configs(error, &resource, &changes, cluster)))
         }
     };
-    ResourceResult { error_code: number_of(error), error_message, resource_type: item.kind, resource_name: item.name }
+    ResourceResult { error_code: error_to_wire(error), error_message, resource_type: item.kind, resource_name: item.name }
 }
 
 /// The resource types that ListConfigResources supports: topics, brokers, broker loggers, client metrics subscriptions and groups.
-const LISTED: [i8; 5] = [TOPIC, BROKER, BROKER_LOGGER, CLIENT_METRICS, GROUP];
+const LISTABLE_TYPES: [i8; 5] = [TOPIC, BROKER, BROKER_LOGGER, CLIENT_METRICS, GROUP];
 
 /// Lists the topics and brokers. Other resource types have no configuration in the simulator.
 pub(super) fn list_resources(request: ListConfigResourcesRequest, call: &ClientCall<'_>) -> CallPlan {
-    let is_unknown = request.resource_types.iter().any(|kind| !LISTED.contains(kind));
+    let is_unknown = request.resource_types.iter().any(|kind| !LISTABLE_TYPES.contains(kind));
     if let Some(error) =
-        call.cluster.need_on_cluster(Operation::DescribeConfigs).err().or(is_unknown.then_some(ErrorCode::UnsupportedVersion))
+        call.cluster.authorize_cluster(Operation::DescribeConfigs).err().or(is_unknown.then_some(ErrorCode::UnsupportedVersion))
     {
         let error_code = error.number();
-        return CallPlan::answer(&ListConfigResourcesResponse { error_code, ..Default::default() }, call.at);
+        return CallPlan::respond(&ListConfigResourcesResponse { error_code, ..Default::default() }, call.version);
     }
     let image = call.cluster.image;
     let topics = image.topics().map(|topic| (TOPIC, topic.name.clone()));
-    let brokers = image.brokers().map(|(broker, _)| (BROKER, broker.on_wire().to_string()));
+    let brokers = image.brokers().map(|(broker, _)| (BROKER, broker.to_wire().to_string()));
     // Version 0 only lists client metrics subscriptions, and the simulator has none.
-    let is_wanted = |kind: i8| call.at.number > 0 && (request.resource_types.is_empty() || request.resource_types.contains(&kind));
+    let is_requested =
+        |kind: i8| call.version.number > 0 && (request.resource_types.is_empty() || request.resource_types.contains(&kind));
     let resources = topics
         .chain(brokers)
-        .filter(|(kind, _)| is_wanted(*kind))
+        .filter(|(kind, _)| is_requested(*kind))
         .map(|(resource_type, resource_name)| ListedResource { resource_name, resource_type, ..Default::default() });
-    CallPlan::answer(&ListConfigResourcesResponse { config_resources: resources.collect(), ..Default::default() }, call.at)
+    CallPlan::respond(&ListConfigResourcesResponse { config_resources: resources.collect(), ..Default::default() }, call.version)
 }
 
 #[cfg(test)]
@@ -296,9 +311,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn lists_grow_and_shrink_by_their_items() {
-        assert_eq!(changed_list("delete", APPEND, "compact"), "delete,compact");
-        assert_eq!(changed_list("delete,compact", APPEND, "compact"), "delete,compact");
-        assert_eq!(changed_list("delete,compact", 3, "delete"), "compact");
+    fn appends_and_subtracts_list_items() {
+        assert_eq!(apply_list_operation("delete", APPEND, "compact"), "delete,compact");
+        assert_eq!(apply_list_operation("delete,compact", APPEND, "compact"), "delete,compact");
+        assert_eq!(apply_list_operation("delete,compact", 3, "delete"), "compact");
     }
 }

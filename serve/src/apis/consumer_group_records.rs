@@ -15,9 +15,9 @@ use tribunal::time::Duration;
 use tribunal_wire::Version;
 use tribunal_wire::messages::group_records as wire;
 
-use super::group_records::{KEY, bytes_of};
+use super::group_records::{KEY, encode_prefixed};
 use super::member_data::subscription_bytes;
-use crate::cluster::{OnWire as _, uuid_of};
+use crate::cluster::{ToWire as _, topic_uuid};
 
 /// The record type IDs that prefix each key.
 const GROUP: i16 = 3;
@@ -28,7 +28,7 @@ const CURRENT: i16 = 8;
 const VALUE: Version = Version { number: 0, is_flexible: true };
 
 /// Returns a record's key and value in Kafka's format.
-pub(super) fn translated(group: &str, record: &ConsumerRecord) -> (Bytes, Option<Bytes>) {
+pub(super) fn encode_record(group: &str, record: &ConsumerRecord) -> (Bytes, Option<Bytes>) {
     let group_id = group.to_owned();
     match record {
         ConsumerRecord::Group(value) => {
@@ -38,17 +38,17 @@ pub(super) fn translated(group: &str, record: &ConsumerRecord) -> (Bytes, Option
                 ..Default::default()
             });
             let key = wire::ConsumerGroupMetadataKey { group_id, ..Default::default() };
-            (bytes_of(GROUP, &key, KEY), value.map(|value| bytes_of(0, &value, VALUE)))
+            (encode_prefixed(GROUP, &key, KEY), value.map(|value| encode_prefixed(0, &value, VALUE)))
         }
         ConsumerRecord::Member(member, value) => {
             let key = wire::ConsumerGroupMemberMetadataKey { group_id, member_id: member.to_string(), ..Default::default() };
-            (bytes_of(MEMBER, &key, KEY), value.as_ref().map(|value| bytes_of(0, &of_member(value), VALUE)))
+            (encode_prefixed(MEMBER, &key, KEY), value.as_ref().map(|value| encode_prefixed(0, &member_to_wire(value), VALUE)))
         }
         ConsumerRecord::TargetEpoch(value) => {
             let value = value
                 .map(|epoch| wire::ConsumerGroupTargetAssignmentMetadataValue { assignment_epoch: epoch, ..Default::default() });
             let key = wire::ConsumerGroupTargetAssignmentMetadataKey { group_id, ..Default::default() };
-            (bytes_of(TARGET_EPOCH, &key, KEY), value.map(|value| bytes_of(0, &value, VALUE)))
+            (encode_prefixed(TARGET_EPOCH, &key, KEY), value.map(|value| encode_prefixed(0, &value, VALUE)))
         }
         ConsumerRecord::Target(member, value) => {
             let key =
@@ -56,24 +56,24 @@ pub(super) fn translated(group: &str, record: &ConsumerRecord) -> (Bytes, Option
             let value = value.as_ref().map(|partitions| wire::ConsumerGroupTargetAssignmentMemberValue {
                 topic_partitions: by_topic(partitions)
                     .map(|(topic, partitions)| wire::TopicPartition {
-                        topic_id: uuid_of(topic),
-                        partitions: partitions.into_iter().map(|partition| partition.partition.on_wire()).collect(),
+                        topic_id: topic_uuid(topic),
+                        partitions: partitions.into_iter().map(|partition| partition.partition.to_wire()).collect(),
                         ..Default::default()
                     })
                     .collect(),
                 ..Default::default()
             });
-            (bytes_of(TARGET, &key, KEY), value.map(|value| bytes_of(0, &value, VALUE)))
+            (encode_prefixed(TARGET, &key, KEY), value.map(|value| encode_prefixed(0, &value, VALUE)))
         }
         ConsumerRecord::Current(member, value) => {
             let key =
                 wire::ConsumerGroupCurrentMemberAssignmentKey { group_id, member_id: member.to_string(), ..Default::default() };
-            (bytes_of(CURRENT, &key, KEY), value.as_ref().map(|value| bytes_of(0, &of_assignment(value), VALUE)))
+            (encode_prefixed(CURRENT, &key, KEY), value.as_ref().map(|value| encode_prefixed(0, &assignment_to_wire(value), VALUE)))
         }
     }
 }
 
-fn of_member(member: &MemberMetadata) -> wire::ConsumerGroupMemberMetadataValue {
+fn member_to_wire(member: &MemberMetadata) -> wire::ConsumerGroupMemberMetadataValue {
     wire::ConsumerGroupMemberMetadataValue {
         instance_id: member.instance.as_deref().cloned(),
         rack_id: member.rack.clone(),
@@ -83,12 +83,12 @@ fn of_member(member: &MemberMetadata) -> wire::ConsumerGroupMemberMetadataValue 
         subscribed_topic_regex: member.pattern.clone(),
         rebalance_timeout_ms: millis(member.rebalance_timeout),
         server_assignor: member.assignor.clone(),
-        classic_member_metadata: member.classic.as_ref().map(of_classic_member),
+        classic_member_metadata: member.classic.as_ref().map(classic_member_to_wire),
         ..Default::default()
     }
 }
 
-fn of_classic_member(member: &ClassicMemberMetadata) -> wire::ClassicMemberMetadata {
+fn classic_member_to_wire(member: &ClassicMemberMetadata) -> wire::ClassicMemberMetadata {
     let protocols = member.protocols.iter().map(|(name, subscription)| wire::ClassicProtocol {
         name: name.clone(),
         metadata: subscription_bytes(subscription),
@@ -101,9 +101,9 @@ fn of_classic_member(member: &ClassicMemberMetadata) -> wire::ClassicMemberMetad
     }
 }
 
-fn of_assignment(current: &CurrentAssignment) -> wire::ConsumerGroupCurrentMemberAssignmentValue {
+fn assignment_to_wire(current: &CurrentAssignment) -> wire::ConsumerGroupCurrentMemberAssignmentValue {
     let partitions = |partitions: &[TopicPartition]| {
-        by_topic(partitions).map(|(topic, partitions)| of_topic(topic, &partitions, current)).collect()
+        by_topic(partitions).map(|(topic, partitions)| topic_to_wire(topic, &partitions, current)).collect()
     };
     wire::ConsumerGroupCurrentMemberAssignmentValue {
         member_epoch: current.epoch,
@@ -119,15 +119,15 @@ fn of_assignment(current: &CurrentAssignment) -> wire::ConsumerGroupCurrentMembe
     }
 }
 
-fn of_topic(topic: TopicId, partitions: &[TopicPartition], current: &CurrentAssignment) -> wire::TopicPartitions {
-    let since = |partition: &TopicPartition| {
-        let known = current.since.iter().find(|(known, _)| known == partition);
-        known.map_or(current.epoch, |(_, epoch)| *epoch)
+fn topic_to_wire(topic: TopicId, partitions: &[TopicPartition], current: &CurrentAssignment) -> wire::TopicPartitions {
+    let assignment_epoch = |partition: &TopicPartition| {
+        let entry = current.since.iter().find(|(entry, _)| entry == partition);
+        entry.map_or(current.epoch, |(_, epoch)| *epoch)
     };
     wire::TopicPartitions {
-        topic_id: uuid_of(topic),
-        partitions: partitions.iter().map(|partition| partition.partition.on_wire()).collect(),
-        assignment_epochs: Some(partitions.iter().map(since).collect()),
+        topic_id: topic_uuid(topic),
+        partitions: partitions.iter().map(|partition| partition.partition.to_wire()).collect(),
+        assignment_epochs: Some(partitions.iter().map(assignment_epoch).collect()),
         ..Default::default()
     }
 }
@@ -159,7 +159,7 @@ mod tests {
 
     /// The expected bytes come from Apache Kafka 4.3.0 (`MessageUtil.toVersionPrefixedBytes`).
     #[test]
-    fn the_records_of_a_group_have_kafkas_bytes() {
+    fn group_records_match_kafka_bytes() {
         let member = || Arc::new("m1".to_owned());
         let orders = |partition| TopicPartition::new(TopicId(5), PartitionIndex(partition));
         let metadata = MemberMetadata {
@@ -203,10 +203,10 @@ mod tests {
             ),
         ];
         for (record, expected) in records {
-            let (_, value) = translated("packers", &record);
+            let (_, value) = encode_record("packers", &record);
             assert_eq!(value.map(|value| hex(&value)).as_deref(), Some(expected), "{record:?}");
         }
-        let (key, value) = translated("packers", &ConsumerRecord::Member(member(), None));
+        let (key, value) = encode_record("packers", &ConsumerRecord::Member(member(), None));
         assert_eq!((hex(&key).as_str(), value), ("000500077061636b65727300026d31", None));
     }
 }

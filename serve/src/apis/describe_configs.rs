@@ -19,9 +19,9 @@ use tribunal_wire::messages::describe_configs::{
     DescribeConfigsSynonym,
 };
 
-use super::configs::{BROKER_LOGGER, GROUP, NOT_SIMULATED, TOPIC, resource_of};
+use super::configs::{BROKER_LOGGER, GROUP, NOT_SIMULATED, TOPIC, parse_resource};
 use crate::call::{CallPlan, ClientCall};
-use crate::cluster::{BrokerCluster, number_of};
+use crate::cluster::{ClusterView, error_to_wire};
 use crate::definitions::{self, Definition};
 
 const MIN_ISR: &str = "min.insync.replicas";
@@ -39,24 +39,24 @@ fn source_number(source: ConfigSource) -> i8 {
 }
 
 pub(super) fn describe(request: DescribeConfigsRequest, call: &ClientCall<'_>) -> CallPlan {
-    let at = call.at;
-    let known = |item: &DescribeConfigsResource| resource_of(item.resource_type, &item.resource_name);
-    let queries = request.resources.iter().filter_map(|item| Some(DescribeQuery { resource: known(item).ok()? }.into()));
-    CallPlan::ask_all(queries.collect(), move |replies: Vec<DescribeReply>, cluster| {
-        let mut replies = replies.into_iter();
+    let version = call.version;
+    let resolve = |item: &DescribeConfigsResource| parse_resource(item.resource_type, &item.resource_name);
+    let sim_requests = request.resources.iter().filter_map(|item| Some(DescribeQuery { resource: resolve(item).ok()? }.into()));
+    CallPlan::forward_all(sim_requests.collect(), move |sim_responses: Vec<DescribeReply>, cluster| {
+        let mut sim_responses = sim_responses.into_iter();
         let results = request.resources.iter().map(|item| {
-            let denial =
-                cluster.need_on_cluster(Operation::DescribeConfigs).err().filter(|_| NOT_SIMULATED.contains(&item.resource_type));
-            if item.resource_type == BROKER_LOGGER && denial.is_none() {
+            let auth_error =
+                cluster.authorize_cluster(Operation::DescribeConfigs).err().filter(|_| NOT_SIMULATED.contains(&item.resource_type));
+            if item.resource_type == BROKER_LOGGER && auth_error.is_none() {
                 return loggers(item, cluster);
             }
-            let configs = known(item).map_err(|error| denial.unwrap_or(error)).and_then(|resource| {
-                // Take the effective values from `Layers`, which covers more configuration keys than the simulated broker's
+            let configs = resolve(item).map_err(|error| auth_error.unwrap_or(error)).and_then(|resource| {
+                // Take the effective values from `ConfigLayers`, which covers more configuration keys than the simulated broker's
                 // response.
-                replies.next().map_or(Err(ErrorCode::UnknownServerError), |reply| reply.result)?;
-                Ok(Layers(cluster).describe(&resource))
+                sim_responses.next().map_or(Err(ErrorCode::UnknownServerError), |sim_response| sim_response.result)?;
+                Ok(ConfigLayers(cluster).describe(&resource))
             });
-            let mut result = answer(item, configs, request.include_synonyms);
+            let mut result = resource_result(item, configs, request.include_synonyms);
             if request.include_documentation {
                 let owner = if item.resource_type == TOPIC { Owner::Topic } else { Owner::Broker };
                 // A group's key has the documentation of the broker key that provides its default.
@@ -67,25 +67,25 @@ pub(super) fn describe(request: DescribeConfigsRequest, call: &ClientCall<'_>) -
             }
             result
         });
-        CallPlan::answer(&DescribeConfigsResponse { results: results.collect(), ..Default::default() }, at)
+        CallPlan::respond(&DescribeConfigsResponse { results: results.collect(), ..Default::default() }, version)
     })
 }
 
 /// Describes a broker's loggers (KIP-412). A broker can describe only its own loggers.
 ///
 /// Kafka differs: Kafka lists its Log4j loggers. A simulated broker has no loggers, so the list is empty.
-fn loggers(item: &DescribeConfigsResource, cluster: &BrokerCluster<'_>) -> DescribeConfigsResult {
-    let (name, me) = (&item.resource_name, i32::from(cluster.me.0));
+fn loggers(item: &DescribeConfigsResource, cluster: &ClusterView<'_>) -> DescribeConfigsResult {
+    let (name, broker_id) = (&item.resource_name, i32::from(cluster.broker_id.0));
     let message = match name.parse::<i32>() {
-        Ok(id) if id == me => return answer(item, Ok(Vec::new()), false),
-        Ok(_) => format!("Unexpected broker id, expected {me} but received {name}"),
+        Ok(id) if id == broker_id => return resource_result(item, Ok(Vec::new()), false),
+        Ok(_) => format!("Unexpected broker id, expected {broker_id} but received {name}"),
         Err(_) if name.is_empty() => "Broker id must not be empty".to_owned(),
         Err(_) => format!("Broker id must be an integer, but it is: {name}"),
     };
-    DescribeConfigsResult { error_message: Some(message), ..answer(item, Err(ErrorCode::InvalidRequest), false) }
+    DescribeConfigsResult { error_message: Some(message), ..resource_result(item, Err(ErrorCode::InvalidRequest), false) }
 }
 
-fn answer(
+fn resource_result(
     item: &DescribeConfigsResource,
     configs: Result<Vec<DescribeConfigsResourceResult>, ErrorCode>,
     has_synonyms: bool,
@@ -97,7 +97,7 @@ fn answer(
         configs.iter_mut().for_each(|config| config.synonyms.clear());
     }
     DescribeConfigsResult {
-        error_code: number_of(error),
+        error_code: error_to_wire(error),
         error_message: None,
         resource_type: item.resource_type,
         resource_name: item.resource_name.clone(),
@@ -107,120 +107,131 @@ fn answer(
 }
 
 /// One broker's view of the configuration sources.
-struct Layers<'c>(&'c BrokerCluster<'c>);
+struct ConfigLayers<'c>(&'c ClusterView<'c>);
 
-impl Layers<'_> {
+impl ConfigLayers<'_> {
     fn describe(&self, resource: &ConfigResource) -> Vec<DescribeConfigsResourceResult> {
         match resource {
             ConfigResource::Topic(_) => {
-                let own: BTreeMap<&str, &str> = self.0.image.config_of(resource).collect();
-                definitions::of(Owner::Topic).map(|key| self.of_topic(&key, own.get(key.name).copied())).collect()
+                let overrides: BTreeMap<&str, &str> = self.0.image.config_of(resource).collect();
+                definitions::for_owner(Owner::Topic).map(|key| self.topic_entry(&key, overrides.get(key.name).copied())).collect()
             }
             ConfigResource::Broker(_) => {
-                let of_server = |key: Definition| DescribeConfigsResourceResult {
-                    read_only: definitions::is_fixed(Owner::Broker, key.name),
-                    ..entry(&key, self.of_server(&broker_names(key.name)), None)
+                let broker_entry = |key: Definition| DescribeConfigsResourceResult {
+                    read_only: definitions::is_read_only(Owner::Broker, key.name),
+                    ..entry(&key, self.broker_synonyms(&broker_names(key.name)), None)
                 };
-                definitions::of(Owner::Broker).map(of_server).chain(self.undefined(resource, ConfigSource::DynamicBroker)).collect()
+                definitions::for_owner(Owner::Broker)
+                    .map(broker_entry)
+                    .chain(self.undefined_entries(resource, ConfigSource::DynamicBroker))
+                    .collect()
             }
             // A request for the cluster-wide defaults returns only the keys that were set at that level.
             ConfigResource::Cluster => {
-                let set = definitions::of(Owner::Broker).filter_map(|key| {
-                    let value = self.dynamic(resource, key.name)?;
+                let configured = definitions::for_owner(Owner::Broker).filter_map(|key| {
+                    let value = self.dynamic_value(resource, key.name)?;
                     Some(entry(&key, vec![synonym(key.name, value, ConfigSource::DynamicDefault)], None))
                 });
-                set.chain(self.undefined(resource, ConfigSource::DynamicDefault)).collect()
+                configured.chain(self.undefined_entries(resource, ConfigSource::DynamicDefault)).collect()
             }
             // No resource type of DescribeConfigs selects a quota.
             ConfigResource::Quota(_) => Vec::new(),
             ConfigResource::Group(_) => {
-                let mut own: BTreeMap<&str, &str> = self.0.image.config_of(resource).collect();
-                let mut all: Vec<_> = definitions::of_group().map(|key| self.of_group(&key, own.remove(key.name))).collect();
-                all.extend(own.into_iter().map(|(key, value)| stored(key, value, ConfigSource::Group)));
-                all.sort_by(|one, other| one.name.cmp(&other.name));
-                all
+                let mut overrides: BTreeMap<&str, &str> = self.0.image.config_of(resource).collect();
+                let mut entries: Vec<_> =
+                    definitions::for_group().map(|key| self.group_entry(&key, overrides.remove(key.name))).collect();
+                entries.extend(overrides.into_iter().map(|(key, value)| stored_entry(key, value, ConfigSource::Group)));
+                entries.sort_by(|a, b| a.name.cmp(&b.name));
+                entries
             }
         }
     }
 
-    fn of_group(&self, key: &Definition, own: Option<&str>) -> DescribeConfigsResourceResult {
-        let mut synonyms: Vec<_> = own.map(|value| synonym(key.name, value.to_owned(), ConfigSource::Group)).into_iter().collect();
+    fn group_entry(&self, key: &Definition, override_value: Option<&str>) -> DescribeConfigsResourceResult {
+        let mut synonyms: Vec<_> =
+            override_value.map(|value| synonym(key.name, value.to_owned(), ConfigSource::Group)).into_iter().collect();
         match definitions::group_default(key.name) {
-            Some(server) => synonyms.extend(self.of_server(&[server.name])),
+            Some(server) => synonyms.extend(self.broker_synonyms(&[server.name])),
             None => synonyms.extend(key.default.map(|value| synonym(key.name, value.to_owned(), ConfigSource::Default))),
         }
         entry(key, synonyms, None)
     }
 
     /// Describes the keys that were set on a resource although Kafka does not define them, such as keys with a listener prefix.
-    fn undefined(&self, resource: &ConfigResource, source: ConfigSource) -> Vec<DescribeConfigsResourceResult> {
+    fn undefined_entries(&self, resource: &ConfigResource, source: ConfigSource) -> Vec<DescribeConfigsResourceResult> {
         let undefined = self.0.image.config_of(resource).filter(|(key, _)| definitions::find(Owner::Broker, key).is_none());
-        undefined.map(|(key, value)| hidden_if(tribunal::config::known::is_sensitive(key), stored(key, value, source))).collect()
+        undefined
+            .map(|(key, value)| redact_if(tribunal::config::known::is_sensitive(key), stored_entry(key, value, source)))
+            .collect()
     }
 
-    fn of_topic(&self, key: &Definition, own: Option<&str>) -> DescribeConfigsResourceResult {
-        let mut synonyms: Vec<_> = own.map(|value| synonym(key.name, value.to_owned(), ConfigSource::Topic)).into_iter().collect();
+    fn topic_entry(&self, key: &Definition, override_value: Option<&str>) -> DescribeConfigsResourceResult {
+        let mut synonyms: Vec<_> =
+            override_value.map(|value| synonym(key.name, value.to_owned(), ConfigSource::Topic)).into_iter().collect();
         if let Some(server) = server_name(key.name) {
-            synonyms.extend(self.of_server(&broker_names(server)));
+            synonyms.extend(self.broker_synonyms(&broker_names(server)));
         }
         entry(key, synonyms, self.0.file.1.get(key.name))
     }
 
     /// Returns the value of a broker setting from every configuration source that sets it, starting with the effective value.
     /// `names` holds the setting's name, followed by its lower-priority synonyms.
-    fn of_server(&self, names: &[&'static str]) -> Vec<DescribeConfigsSynonym> {
-        let all_of = |source: ConfigSource, value_of: &dyn Fn(&str) -> Option<String>| -> Vec<DescribeConfigsSynonym> {
+    fn broker_synonyms(&self, names: &[&'static str]) -> Vec<DescribeConfigsSynonym> {
+        let synonyms_from = |source: ConfigSource, value_of: &dyn Fn(&str) -> Option<String>| -> Vec<DescribeConfigsSynonym> {
             names.iter().filter_map(|name| Some(synonym(name, value_of(name)?, source))).collect()
         };
-        let mut all = all_of(ConfigSource::DynamicBroker, &|name| self.dynamic(&ConfigResource::Broker(self.0.me), name));
-        all.extend(all_of(ConfigSource::DynamicDefault, &|name| self.dynamic(&ConfigResource::Cluster, name)));
-        all.extend(all_of(ConfigSource::Static, &|name| self.of_file(name)));
-        all.extend(all_of(ConfigSource::Default, &|name| self.default_of(name)));
+        let mut synonyms =
+            synonyms_from(ConfigSource::DynamicBroker, &|name| self.dynamic_value(&ConfigResource::Broker(self.0.broker_id), name));
+        synonyms.extend(synonyms_from(ConfigSource::DynamicDefault, &|name| self.dynamic_value(&ConfigResource::Cluster, name)));
+        synonyms.extend(synonyms_from(ConfigSource::Static, &|name| self.static_value(name)));
+        synonyms.extend(synonyms_from(ConfigSource::Default, &|name| self.default_value(name)));
         // Kafka's synonym list starts with the requested key itself, so drop any entries that precede that key.
-        let first = all.iter().position(|synonym| Some(synonym.name.as_str()) == names.first().copied()).unwrap_or(all.len());
-        all.split_off(first)
+        let first =
+            synonyms.iter().position(|synonym| Some(synonym.name.as_str()) == names.first().copied()).unwrap_or(synonyms.len());
+        synonyms.split_off(first)
     }
 
-    fn dynamic(&self, resource: &ConfigResource, name: &str) -> Option<String> {
-        let set = self.0.image.config_of(resource).find(|(key, _)| *key == name).map(|(_, value)| value.to_owned());
+    fn dynamic_value(&self, resource: &ConfigResource, name: &str) -> Option<String> {
+        let configured = self.0.image.config_of(resource).find(|(key, _)| *key == name).map(|(_, value)| value.to_owned());
         // When eligible leader replicas (KIP-966) are enabled, `min.insync.replicas` always has a cluster-wide value. The
         // controller initializes the cluster-wide value from its configuration file.
         let is_given = name == MIN_ISR && *resource == ConfigResource::Cluster && self.0.variants.elr.is_on();
-        set.or_else(|| is_given.then(|| self.0.file.1.min_insync_replicas.to_string()))
+        configured.or_else(|| is_given.then(|| self.0.file.1.min_insync_replicas.to_string()))
     }
 
     /// Returns a setting's value from the broker's configuration file, along with the simulator's definition of the setting.
     /// Returns `None` if the simulator does not model the setting.
-    fn in_file(&self, name: &str) -> Option<(String, &'static Key)> {
-        let (own, topics) = self.0.file;
+    fn file_setting(&self, name: &str) -> Option<(String, &'static Key)> {
+        let (file_config, topics) = self.0.file;
         let value = match SYNONYMS.iter().find(|synonym| synonym.server == name && synonym.factor == 1) {
             Some(synonym) => (topics.get(synonym.topic)?, Owner::Topic.lookup(synonym.topic)),
-            None => (own.get(name)?, Owner::Broker.lookup(name)),
+            None => (file_config.get(name)?, Owner::Broker.lookup(name)),
         };
         if let (value, Lookup::Modelled(key)) = value { Some((value, key)) } else { None }
     }
 
     /// Returns the value that the broker's configuration file sets. A value counts as unset if it equals Kafka's default or the
     /// default of the `fast` configuration profile.
-    fn of_file(&self, name: &str) -> Option<String> {
+    fn static_value(&self, name: &str) -> Option<String> {
         // Every broker's configuration file sets these keys.
-        let (host, port) = self.0.address(self.0.me);
+        let (host, port) = self.0.address(self.0.broker_id);
         match name {
-            "node.id" | "broker.id" => return Some(self.0.me.0.to_string()),
+            "node.id" | "broker.id" => return Some(self.0.broker_id.0.to_string()),
             "process.roles" => return Some("broker".to_owned()),
             "listeners" | "advertised.listeners" => return Some(format!("{}://{host}:{port}", self.0.host.protocol)),
             "controller.listener.names" => return Some("CONTROLLER".to_owned()),
             _ => {}
         }
-        let modelled = self.in_file(name).filter(|(value, key)| value != key.kafka && value != key.fast).map(|(value, _)| value);
-        modelled.or_else(|| self.0.host.get(name).cloned())
+        let simulated =
+            self.file_setting(name).filter(|(value, key)| value != key.kafka && value != key.fast).map(|(value, _)| value);
+        simulated.or_else(|| self.0.host.get(name).cloned())
     }
 
-    fn default_of(&self, name: &str) -> Option<String> {
-        let kafkas = definitions::find(Owner::Broker, name)?.default?;
+    fn default_value(&self, name: &str) -> Option<String> {
+        let kafka_default = definitions::find(Owner::Broker, name)?.default?;
         // The `fast` configuration profile overrides some of Kafka's defaults.
-        let own = self.in_file(name).filter(|(value, key)| value == key.fast && value != key.kafka);
-        Some(own.map_or_else(|| kafkas.to_owned(), |(value, _)| value))
+        let simulator_default = self.file_setting(name).filter(|(value, key)| value == key.fast && value != key.kafka);
+        Some(simulator_default.map_or_else(|| kafka_default.to_owned(), |(value, _)| value))
     }
 }
 
@@ -230,9 +241,9 @@ fn server_name(topic_key: &str) -> Option<&'static str> {
         return Some("log.roll.jitter.ms");
     }
     // If the broker setting has synonyms with different time units, use the synonym with the smallest unit, which is listed last.
-    let modelled = SYNONYMS.iter().rev().find(|synonym| synonym.topic == topic_key).map(|synonym| synonym.server);
-    let of_server = |name: &str| definitions::find(Owner::Broker, name).map(|same| same.name);
-    modelled.or_else(|| of_server(topic_key)).or_else(|| of_server(&format!("log.{topic_key}")))
+    let simulated = SYNONYMS.iter().rev().find(|synonym| synonym.topic == topic_key).map(|synonym| synonym.server);
+    let broker_definition = |name: &str| definitions::find(Owner::Broker, name).map(|definition| definition.name);
+    simulated.or_else(|| broker_definition(topic_key)).or_else(|| broker_definition(&format!("log.{topic_key}")))
 }
 
 /// Returns the name of a broker setting, followed by its synonyms with larger time units. The synonyms apply when the setting is
@@ -251,7 +262,7 @@ fn synonym(name: &str, value: String, source: ConfigSource) -> DescribeConfigsSy
     DescribeConfigsSynonym { name: name.to_owned(), value: Some(value), source: source_number(source), ..Default::default() }
 }
 
-fn stored(key: &str, value: &str, source: ConfigSource) -> DescribeConfigsResourceResult {
+fn stored_entry(key: &str, value: &str, source: ConfigSource) -> DescribeConfigsResourceResult {
     DescribeConfigsResourceResult {
         name: key.to_owned(),
         value: Some(value.to_owned()),
@@ -270,16 +281,16 @@ fn entry(key: &Definition, synonyms: Vec<DescribeConfigsSynonym>, default: Optio
         name: key.name.to_owned(),
         value,
         config_source: first.map_or(source_number(ConfigSource::Default), |first| first.source),
-        config_type: key.kind_number(),
+        config_type: key.type_code(),
         documentation: None,
         synonyms,
         ..Default::default()
     };
-    hidden_if(key.is_sensitive(), entry)
+    redact_if(key.is_sensitive(), entry)
 }
 
 /// Removes the value of a sensitive key from its entry and from all of its synonyms.
-fn hidden_if(is_sensitive: bool, mut entry: DescribeConfigsResourceResult) -> DescribeConfigsResourceResult {
+fn redact_if(is_sensitive: bool, mut entry: DescribeConfigsResourceResult) -> DescribeConfigsResourceResult {
     if is_sensitive {
         (entry.value, entry.is_sensitive) = (None, true);
         entry.synonyms.iter_mut().for_each(|synonym| synonym.value = None);

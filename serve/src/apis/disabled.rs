@@ -17,7 +17,7 @@ use tribunal_wire::messages::streams_group_describe::{self, StreamsGroupDescribe
 use tribunal_wire::messages::streams_group_heartbeat::{StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse};
 use tribunal_wire::messages::unregister_broker::{UnregisterBrokerRequest, UnregisterBrokerResponse};
 
-use super::reasons::NO_RIGHT;
+use super::error_messages::NOT_AUTHORIZED;
 use crate::call::{CallPlan, ClientCall};
 
 const UNSUPPORTED_VERSION: i16 = 35;
@@ -52,37 +52,37 @@ pub(super) fn create_token(request: CreateDelegationTokenRequest, call: &ClientC
         max_timestamp_ms: timestamp,
         ..Default::default()
     };
-    CallPlan::answer(&response, call.at)
+    CallPlan::respond(&response, call.version)
 }
 
 pub(super) fn renew_token(_: RenewDelegationTokenRequest, call: &ClientCall<'_>) -> CallPlan {
     let (error_code, expiry_timestamp_ms) = token_error(call);
-    CallPlan::answer(&RenewDelegationTokenResponse { error_code, expiry_timestamp_ms, ..Default::default() }, call.at)
+    CallPlan::respond(&RenewDelegationTokenResponse { error_code, expiry_timestamp_ms, ..Default::default() }, call.version)
 }
 
 pub(super) fn expire_token(_: ExpireDelegationTokenRequest, call: &ClientCall<'_>) -> CallPlan {
     let (error_code, expiry_timestamp_ms) = token_error(call);
-    CallPlan::answer(&ExpireDelegationTokenResponse { error_code, expiry_timestamp_ms, ..Default::default() }, call.at)
+    CallPlan::respond(&ExpireDelegationTokenResponse { error_code, expiry_timestamp_ms, ..Default::default() }, call.version)
 }
 
 pub(super) fn describe_tokens(_: DescribeDelegationTokenRequest, call: &ClientCall<'_>) -> CallPlan {
     let (error_code, _) = token_error(call);
-    CallPlan::answer(&DescribeDelegationTokenResponse { error_code, ..Default::default() }, call.at)
+    CallPlan::respond(&DescribeDelegationTokenResponse { error_code, ..Default::default() }, call.version)
 }
 
 /// Returns the error for an admin request that requires `operation` on the cluster.
 ///
 /// Kafka differs: Kafka has no way to disable these requests, so it executes them.
 fn admin_error(call: &ClientCall<'_>, operation: Operation, feature: &str) -> (i16, Option<String>) {
-    match call.cluster.need_on_cluster(operation) {
+    match call.cluster.authorize_cluster(operation) {
         Ok(()) => (UNSUPPORTED_VERSION, Some(format!("Tribunal does not support {feature}."))),
-        Err(denial) => (denial.number(), Some(NO_RIGHT.to_owned())),
+        Err(auth_error) => (auth_error.number(), Some(NOT_AUTHORIZED.to_owned())),
     }
 }
 
 pub(super) fn unregister_broker(_: UnregisterBrokerRequest, call: &ClientCall<'_>) -> CallPlan {
     let (error_code, error_message) = admin_error(call, Operation::Alter, "unregistering a broker");
-    CallPlan::answer(&UnregisterBrokerResponse { error_code, error_message, ..Default::default() }, call.at)
+    CallPlan::respond(&UnregisterBrokerResponse { error_code, error_message, ..Default::default() }, call.version)
 }
 
 /// Returns the error for a client's request to the share coordinator.
@@ -90,9 +90,9 @@ pub(super) fn unregister_broker(_: UnregisterBrokerRequest, call: &ClientCall<'_
 /// Kafka differs: Kafka executes these requests for a client that has ClusterAction permission. Here, only the simulated brokers can
 /// call a share coordinator.
 fn share_state_error(call: &ClientCall<'_>, action: &str) -> (i16, Option<String>) {
-    match call.cluster.need_on_cluster(Operation::ClusterAction) {
+    match call.cluster.authorize_cluster(Operation::ClusterAction) {
         Ok(()) => (ErrorCode::NotCoordinator.number(), Some(format!("Unable to {action}: This is not the correct coordinator."))),
-        Err(denial) => (denial.number(), Some(NO_RIGHT.to_owned())),
+        Err(auth_error) => (auth_error.number(), Some(NOT_AUTHORIZED.to_owned())),
     }
 }
 
@@ -110,7 +110,7 @@ macro_rules! share_state_handlers {
                 partitions: topic.partitions.into_iter().map(partition).collect(),
                 ..Default::default()
             });
-            CallPlan::answer(&$response { results: results.collect(), ..Default::default() }, call.at)
+            CallPlan::respond(&$response { results: results.collect(), ..Default::default() }, call.version)
         }
     )*};
 }
@@ -129,12 +129,12 @@ share_state_handlers! {
 }
 
 pub(super) fn streams_heartbeat(_: StreamsGroupHeartbeatRequest, call: &ClientCall<'_>) -> CallPlan {
-    CallPlan::answer(&StreamsGroupHeartbeatResponse { error_code: UNSUPPORTED_VERSION, ..Default::default() }, call.at)
+    CallPlan::respond(&StreamsGroupHeartbeatResponse { error_code: UNSUPPORTED_VERSION, ..Default::default() }, call.version)
 }
 
 pub(super) fn describe_streams_groups(request: StreamsGroupDescribeRequest, call: &ClientCall<'_>) -> CallPlan {
     let group =
         |group_id| streams_group_describe::DescribedGroup { error_code: UNSUPPORTED_VERSION, group_id, ..Default::default() };
     let groups = request.group_ids.into_iter().map(group).collect();
-    CallPlan::answer(&StreamsGroupDescribeResponse { groups, ..Default::default() }, call.at)
+    CallPlan::respond(&StreamsGroupDescribeResponse { groups, ..Default::default() }, call.version)
 }

@@ -11,7 +11,7 @@ use tribunal_wire::Version;
 use crate::call::CallPlan;
 
 /// Each row holds the API key, the first version that supports the error, the error, and its replacement in earlier versions.
-const TABLE: &[(i16, i16, ErrorCode, ErrorCode)] = &[
+const FALLBACKS: &[(i16, i16, ErrorCode, ErrorCode)] = &[
     (0, 11, ErrorCode::TransactionAbortable, ErrorCode::InvalidTxnState),
     (1, 6, ErrorCode::KafkaStorageError, ErrorCode::NotLeaderOrFollower),
     (2, 5, ErrorCode::OffsetNotAvailable, ErrorCode::LeaderNotAvailable),
@@ -27,29 +27,32 @@ const TABLE: &[(i16, i16, ErrorCode, ErrorCode)] = &[
 ];
 
 /// Wraps a [`CallPlan`] so that the response contains only error codes that the request's version supports.
-pub(super) fn for_version(plan: CallPlan, key: i16, at: Version) -> CallPlan {
-    let is_needed = TABLE.iter().any(|(api, since, ..)| *api == key && at.number < *since);
+pub(super) fn for_version(plan: CallPlan, key: i16, version: Version) -> CallPlan {
+    let is_needed = FALLBACKS.iter().any(|(api, min_version, ..)| *api == key && version.number < *min_version);
     match plan {
-        CallPlan::Ask(requests, finish) if is_needed => {
-            let finish = move |mut responses: Vec<Response>, cluster: &crate::cluster::BrokerCluster<'_>| {
-                responses.iter_mut().for_each(|response| each_error(response, &|error| *error = known(*error, key, at)));
+        CallPlan::Forward(requests, finish) if is_needed => {
+            let finish = move |mut responses: Vec<Response>, cluster: &crate::cluster::ClusterView<'_>| {
+                responses
+                    .iter_mut()
+                    .for_each(|response| for_each_error(response, &|error| *error = error_for_version(*error, key, version)));
                 // A response may trigger a follow-up request, whose errors also need to be replaced.
-                for_version(finish(responses, cluster), key, at)
+                for_version(finish(responses, cluster), key, version)
             };
-            CallPlan::Ask(requests, Box::new(finish))
+            CallPlan::Forward(requests, Box::new(finish))
         }
         plan => plan,
     }
 }
 
-fn known(error: ErrorCode, key: i16, at: Version) -> ErrorCode {
-    let is_it =
-        |(api, since, unknown, _): &&(i16, i16, ErrorCode, ErrorCode)| *api == key && at.number < *since && *unknown == error;
-    TABLE.iter().find(is_it).map_or(error, |(.., instead)| *instead)
+fn error_for_version(error: ErrorCode, key: i16, version: Version) -> ErrorCode {
+    let applies = |(api, min_version, new_error, _): &&(i16, i16, ErrorCode, ErrorCode)| {
+        *api == key && version.number < *min_version && *new_error == error
+    };
+    FALLBACKS.iter().find(applies).map_or(error, |(.., fallback)| *fallback)
 }
 
-/// Calls `change` on each error code in a response whose API appears in `TABLE`.
-fn each_error(response: &mut Response, change: &dyn Fn(&mut ErrorCode)) {
+/// Calls `change` on each error code in a response whose API appears in `FALLBACKS`.
+fn for_each_error(response: &mut Response, change: &dyn Fn(&mut ErrorCode)) {
     match response {
         Response::Produce(produced) => {
             produced.partitions.iter_mut().filter_map(|item| item.result.as_mut().err()).for_each(change);
@@ -66,7 +69,7 @@ fn each_error(response: &mut Response, change: &dyn Fn(&mut ErrorCode)) {
             added.partitions.iter_mut().filter_map(|(_, error)| error.as_mut()).for_each(change);
         }
         Response::AddOffsetsToTxn(added) => added.error.iter_mut().for_each(change),
-        Response::InitProducerId(given) => given.result.as_mut().err().into_iter().for_each(change),
+        Response::InitProducerId(initialized) => initialized.result.as_mut().err().into_iter().for_each(change),
         Response::EndTxn(ended) => ended.result.as_mut().err().into_iter().for_each(change),
         _ => {}
     }

@@ -17,21 +17,21 @@ use tribunal_wire::messages::describe_groups::{
 };
 use tribunal_wire::messages::list_groups::{ListGroupsRequest, ListGroupsResponse, ListedGroup};
 
-use super::groups::{CONSUMER, untyped};
+use super::error_messages;
+use super::groups::{CONSUMER, split_protocol};
 use super::member_data::{assignment_bytes, subscription_bytes};
-use super::reasons;
 use crate::call::{CallPlan, ClientCall};
-use crate::cluster::number_of;
+use crate::cluster::error_to_wire;
 
 /// Before this version, DescribeGroups reports an unknown group as being in the "Dead" state (KIP-1043).
-const KNOWS_UNKNOWN: i16 = 6;
+const GROUP_NOT_FOUND_VERSION: i16 = 6;
 
 pub(super) fn list_groups(request: ListGroupsRequest, call: &ClientCall<'_>) -> CallPlan {
-    let at = call.at;
-    CallPlan::ask(ListQuery, move |reply: ListReply, _| {
-        let is_wanted =
-            |filter: &[String], value: &str| filter.is_empty() || filter.iter().any(|word| word.eq_ignore_ascii_case(value));
-        let groups = reply.groups.iter().map(|(group, kind, state)| ListedGroup {
+    let version = call.version;
+    CallPlan::forward(ListQuery, move |sim_response: ListReply, _| {
+        let matches_filter =
+            |filter: &[String], value: &str| filter.is_empty() || filter.iter().any(|entry| entry.eq_ignore_ascii_case(value));
+        let groups = sim_response.groups.iter().map(|(group, kind, state)| ListedGroup {
             group_id: group.to_string(),
             protocol_type: if *kind == GroupKind::Share { "share" } else { CONSUMER }.to_owned(),
             group_state: state.text().to_owned(),
@@ -39,10 +39,11 @@ pub(super) fn list_groups(request: ListGroupsRequest, call: &ClientCall<'_>) -> 
             ..Default::default()
         });
         let groups = groups.filter(|group| {
-            is_wanted(&request.states_filter, &group.group_state) && is_wanted(&request.types_filter, &group.group_type)
+            matches_filter(&request.states_filter, &group.group_state) && matches_filter(&request.types_filter, &group.group_type)
         });
-        let body = ListGroupsResponse { error_code: number_of(reply.error), groups: groups.collect(), ..Default::default() };
-        CallPlan::answer(&body, at)
+        let body =
+            ListGroupsResponse { error_code: error_to_wire(sim_response.error), groups: groups.collect(), ..Default::default() };
+        CallPlan::respond(&body, version)
     })
 }
 
@@ -55,26 +56,29 @@ fn kind_name(kind: GroupKind) -> &'static str {
 }
 
 pub(super) fn describe_groups(request: DescribeGroupsRequest, call: &ClientCall<'_>) -> CallPlan {
-    let at = call.at;
+    let version = call.version;
     let groups = request.groups.into_iter().map(Arc::new).collect();
-    CallPlan::ask(DescribeQuery { groups }, move |reply: DescribeReply, cluster| {
-        let groups = reply.groups.into_iter().map(|(group, result)| {
-            let described = described(group.to_string(), result, at);
-            let is_asked = request.include_authorized_operations && described.error_code == 0;
-            DescribedGroup { authorized_operations: cluster.operations(is_asked, ResourceKind::Group, &group), ..described }
+    CallPlan::forward(DescribeQuery { groups }, move |sim_response: DescribeReply, cluster| {
+        let groups = sim_response.groups.into_iter().map(|(group, result)| {
+            let description = described_group(group.to_string(), result, version);
+            let include_operations = request.include_authorized_operations && description.error_code == 0;
+            DescribedGroup {
+                authorized_operations: cluster.authorized_operations(include_operations, ResourceKind::Group, &group),
+                ..description
+            }
         });
-        CallPlan::answer(&DescribeGroupsResponse { groups: groups.collect(), ..Default::default() }, at)
+        CallPlan::respond(&DescribeGroupsResponse { groups: groups.collect(), ..Default::default() }, version)
     })
 }
 
-fn described(group_id: String, result: Result<GroupReply, ErrorCode>, at: Version) -> DescribedGroup {
+fn described_group(group_id: String, result: Result<GroupReply, ErrorCode>, version: Version) -> DescribedGroup {
     let group = match result {
         Ok(group) => group,
         Err(error) => {
             let is_unknown = error == ErrorCode::GroupIdNotFound;
             return DescribedGroup {
-                error_code: if is_unknown && at.number < KNOWS_UNKNOWN { 0 } else { error.number() },
-                error_message: reasons::of_group(error, &group_id),
+                error_code: if is_unknown && version.number < GROUP_NOT_FOUND_VERSION { 0 } else { error.number() },
+                error_message: error_messages::for_group(error, &group_id),
                 group_state: if is_unknown { GroupState::Dead.text().to_owned() } else { String::new() },
                 group_id,
                 ..Default::default()
@@ -91,7 +95,7 @@ fn described(group_id: String, result: Result<GroupReply, ErrorCode>, at: Versio
         member_assignment: member.subscription.as_ref().map(|_| assignment_bytes(&member.assignment)).unwrap_or_default(),
         ..Default::default()
     };
-    let (protocol_type, protocol_data) = untyped(&group.assignor);
+    let (protocol_type, protocol_data) = split_protocol(&group.assignor);
     DescribedGroup {
         group_id,
         group_state: group.state.text().to_owned(),
@@ -103,14 +107,14 @@ fn described(group_id: String, result: Result<GroupReply, ErrorCode>, at: Versio
 }
 
 pub(super) fn delete_groups(request: DeleteGroupsRequest, call: &ClientCall<'_>) -> CallPlan {
-    let at = call.at;
+    let version = call.version;
     let groups = request.groups_names.into_iter().map(Arc::new).collect();
-    CallPlan::ask(DeleteQuery { groups }, move |reply: DeleteReply, _| {
-        let results = reply.groups.into_iter().map(|(group, error)| DeletableGroupResult {
+    CallPlan::forward(DeleteQuery { groups }, move |sim_response: DeleteReply, _| {
+        let results = sim_response.groups.into_iter().map(|(group, error)| DeletableGroupResult {
             group_id: group.to_string(),
-            error_code: number_of(error),
+            error_code: error_to_wire(error),
             ..Default::default()
         });
-        CallPlan::answer(&DeleteGroupsResponse { results: results.collect(), ..Default::default() }, at)
+        CallPlan::respond(&DeleteGroupsResponse { results: results.collect(), ..Default::default() }, version)
     })
 }

@@ -19,9 +19,9 @@ use tribunal_wire::messages::group_records::{
 use tribunal_wire::{Version, Wire};
 
 use super::consumer_group_records;
-use super::groups::untyped;
+use super::groups::split_protocol;
 use super::member_data::{assignment_bytes, subscription_bytes};
-use crate::cluster::{BrokerCluster, OnWire as _, uuid_of};
+use crate::cluster::{ClusterView, ToWire as _, topic_uuid};
 
 /// The record type IDs that prefix each key.
 const OFFSET_COMMIT: i16 = 1;
@@ -31,72 +31,73 @@ const OFFSET_VALUE: Version = Version { number: 4, is_flexible: true };
 const GROUP_VALUE: Version = Version { number: 3, is_flexible: false };
 
 /// Translates a `__consumer_offsets` batch into Kafka's format, preserving its offsets.
-pub(super) fn translated(batch: Bytes, cluster: &BrokerCluster<'_>) -> Bytes {
+pub(super) fn translate_batch(batch: Bytes, cluster: &ClusterView<'_>) -> Bytes {
     let Ok(RecordBatch { header, records, .. }) = RecordBatch::decode(batch.clone()) else { return batch };
     // Transaction markers already use Kafka's format.
     if header.attributes.is_control() {
         return batch;
     }
-    let records: Vec<Record> = records.into_iter().map(|record| translated_record(record, cluster)).collect();
+    let records: Vec<Record> = records.into_iter().map(|record| translate_record(record, cluster)).collect();
     encode(&header, &records)
 }
 
-fn translated_record(record: Record, cluster: &BrokerCluster<'_>) -> Record {
-    let read = GroupRecord::decode(record.key.as_deref().unwrap_or_default(), record.value.as_ref());
-    let (key, value) = match read {
+fn translate_record(record: Record, cluster: &ClusterView<'_>) -> Record {
+    let decoded = GroupRecord::decode(record.key.as_deref().unwrap_or_default(), record.value.as_ref());
+    let (key, value) = match decoded {
         Ok(GroupRecord::Offset(group, partition, value)) => {
             let key = OffsetCommitKey {
                 group: group.to_string(),
                 topic: partition.topic.clone(),
-                partition: partition.partition.on_wire(),
+                partition: partition.partition.to_wire(),
                 ..Default::default()
             };
-            let value = value.map(|value| bytes_of(OFFSET_VALUE.number, &of_offset(value, &partition, cluster), OFFSET_VALUE));
-            (bytes_of(OFFSET_COMMIT, &key, KEY), value)
+            let value =
+                value.map(|value| encode_prefixed(OFFSET_VALUE.number, &offset_to_wire(value, &partition, cluster), OFFSET_VALUE));
+            (encode_prefixed(OFFSET_COMMIT, &key, KEY), value)
         }
         Ok(GroupRecord::Classic(group, value)) => {
             let key = GroupMetadataKey { group: group.to_string(), ..Default::default() };
-            let value = value.map(|value| bytes_of(GROUP_VALUE.number, &of_group(&value), GROUP_VALUE));
-            (bytes_of(GROUP_METADATA, &key, KEY), value)
+            let value = value.map(|value| encode_prefixed(GROUP_VALUE.number, &group_to_wire(&value), GROUP_VALUE));
+            (encode_prefixed(GROUP_METADATA, &key, KEY), value)
         }
-        Ok(GroupRecord::Consumer(group, consumer)) => consumer_group_records::translated(&group, &consumer),
+        Ok(GroupRecord::Consumer(group, consumer)) => consumer_group_records::encode_record(&group, &consumer),
         Ok(GroupRecord::Share(..)) | Err(_) => return record,
     };
     Record { key: Some(key), value, ..record }
 }
 
 /// Serializes a message, prefixed with its record type or version number.
-pub(super) fn bytes_of(number: i16, message: &impl Wire, at: Version) -> Bytes {
+pub(super) fn encode_prefixed(number: i16, message: &impl Wire, version: Version) -> Bytes {
     let mut out = number.to_be_bytes().to_vec();
-    message.write(&mut out, at);
+    message.write(&mut out, version);
     out.into()
 }
 
-fn of_offset(value: StoredOffset, partition: &NamedPartition, cluster: &BrokerCluster<'_>) -> OffsetCommitValue {
+fn offset_to_wire(value: StoredOffset, partition: &NamedPartition, cluster: &ClusterView<'_>) -> OffsetCommitValue {
     OffsetCommitValue {
-        offset: value.offset.on_wire(),
-        leader_epoch: value.leader_epoch.map_or(-1, LeaderEpoch::on_wire),
+        offset: value.offset.to_wire(),
+        leader_epoch: value.leader_epoch.map_or(-1, LeaderEpoch::to_wire),
         metadata: value.metadata,
         commit_timestamp: value.committed_at.0,
-        topic_id: cluster.image.topic_by_name(&partition.topic).map(|topic| uuid_of(topic.id)).unwrap_or_default(),
+        topic_id: cluster.image.topic_by_name(&partition.topic).map(|topic| topic_uuid(topic.id)).unwrap_or_default(),
         ..Default::default()
     }
 }
 
-fn of_group(group: &GroupMetadataValue) -> WireGroup {
-    let (protocol_type, _) = untyped(group.protocol.as_deref().unwrap_or_default());
+fn group_to_wire(group: &GroupMetadataValue) -> WireGroup {
+    let (protocol_type, _) = split_protocol(group.protocol.as_deref().unwrap_or_default());
     WireGroup {
         protocol_type: protocol_type.to_owned(),
         generation: group.generation,
-        protocol: group.protocol.as_deref().map(|name| untyped(name).1),
+        protocol: group.protocol.as_deref().map(|name| split_protocol(name).1),
         leader: group.leader.as_deref().cloned(),
         current_state_timestamp: group.changed_at.0,
-        members: group.members.iter().map(of_member).collect(),
+        members: group.members.iter().map(member_to_wire).collect(),
         ..Default::default()
     }
 }
 
-fn of_member(member: &GroupMetadataMember) -> MemberMetadata {
+fn member_to_wire(member: &GroupMetadataMember) -> MemberMetadata {
     let millis = |time: Duration| i32::try_from(time.as_millis()).unwrap_or(i32::MAX);
     // The group's selected protocol is first in the list.
     let subscription = member.protocols.first().map_or_else(Subscription::default, |(_, subscription)| subscription.clone());

@@ -13,24 +13,24 @@ use tribunal_wire::messages::describe_log_dirs::{
 
 use super::by_topic;
 use crate::call::{CallPlan, ClientCall};
-use crate::cluster::OnWire as _;
+use crate::cluster::ToWire as _;
 
 pub(super) fn describe(request: DescribeLogDirsRequest, call: &ClientCall<'_>) -> CallPlan {
-    let at = call.at;
+    let version = call.version;
     // Send the simulated broker an empty Metadata request, so that the client gets a response only if that broker is responsive.
-    let nothing = MetadataRequest { topics: Vec::new(), all: false, may_create: false };
-    CallPlan::ask(nothing, move |_: MetadataResponse, cluster| {
-        if let Err(error) = cluster.need_on_cluster(Operation::Describe) {
-            return CallPlan::answer(&DescribeLogDirsResponse { error_code: error.number(), ..Default::default() }, at);
+    let empty_request = MetadataRequest { topics: Vec::new(), all: false, may_create: false };
+    CallPlan::forward(empty_request, move |_: MetadataResponse, cluster| {
+        if let Err(error) = cluster.authorize_cluster(Operation::Describe) {
+            return CallPlan::respond(&DescribeLogDirsResponse { error_code: error.number(), ..Default::default() }, version);
         }
-        let is_wanted = |topic: &str, index: i32| {
+        let is_requested = |topic: &str, index: i32| {
             let topics = request.topics.as_ref();
             topics.is_none_or(|topics| topics.iter().any(|item| item.topic == topic && item.partitions.contains(&index)))
         };
         let mut directories: BTreeMap<LogDirectory, Vec<(String, DescribeLogDirsPartition)>> = BTreeMap::new();
         for replica in cluster.replicas() {
-            let (topic, partition_index) = (cluster.name(replica.partition().topic), replica.partition().partition.on_wire());
-            if is_wanted(&topic, partition_index) {
+            let (topic, partition_index) = (cluster.name(replica.partition().topic), replica.partition().partition.to_wire());
+            if is_requested(&topic, partition_index) {
                 let partition_size = i64::try_from(replica.log().size_bytes()).unwrap_or(i64::MAX);
                 let partition = DescribeLogDirsPartition { partition_index, partition_size, ..Default::default() };
                 directories.entry(replica.log().directory()).or_default().push((topic, partition));
@@ -46,6 +46,6 @@ pub(super) fn describe(request: DescribeLogDirsRequest, call: &ClientCall<'_>) -
                 ..Default::default()
             }
         });
-        CallPlan::answer(&DescribeLogDirsResponse { results: results.collect(), ..Default::default() }, at)
+        CallPlan::respond(&DescribeLogDirsResponse { results: results.collect(), ..Default::default() }, version)
     })
 }

@@ -15,22 +15,22 @@ use tribunal_wire::{Reader, Version, Wire as _, WireError};
 
 /// The prefix that marks a fake topic name, which is used to store an opaque payload. No real topic name can contain this
 /// character.
-const CARRIER: char = '\0';
+const PAYLOAD_PREFIX: char = '\0';
 const PLAIN: Version = Version { number: 0, is_flexible: false };
 
 /// Parses a member's subscription.
-pub(super) fn subscription_of(bytes: &Bytes) -> Subscription {
-    let mut read = read_subscription(bytes).unwrap_or_default();
-    if subscription_bytes(&read) != *bytes {
-        read.owned.push(carrier(bytes));
+pub(super) fn parse_subscription(bytes: &Bytes) -> Subscription {
+    let mut parsed = read_subscription(bytes).unwrap_or_default();
+    if subscription_bytes(&parsed) != *bytes {
+        parsed.owned.push(wrap_payload(bytes));
     }
-    read
+    parsed
 }
 
 /// Returns the subscription bytes that the client originally sent, or the bytes that a simulated consumer would send.
 pub(super) fn subscription_bytes(subscription: &Subscription) -> Bytes {
-    if let Some(carried) = carried(&subscription.owned) {
-        return carried;
+    if let Some(payload) = unwrap_payload(&subscription.owned) {
+        return payload;
     }
     let mut out = Vec::new();
     3_i16.write(&mut out, PLAIN);
@@ -43,17 +43,17 @@ pub(super) fn subscription_bytes(subscription: &Subscription) -> Bytes {
 }
 
 /// Parses the partitions that the group leader assigned to a member.
-pub(super) fn assignment_of(bytes: &Bytes) -> Vec<NamedPartition> {
+pub(super) fn parse_assignment(bytes: &Bytes) -> Vec<NamedPartition> {
     let mut partitions = read_assignment(bytes).unwrap_or_default();
     if assignment_bytes(&partitions) != *bytes {
-        partitions.push(carrier(bytes));
+        partitions.push(wrap_payload(bytes));
     }
     partitions
 }
 
 pub(super) fn assignment_bytes(partitions: &[NamedPartition]) -> Bytes {
-    if let Some(carried) = carried(partitions) {
-        return carried;
+    if let Some(payload) = unwrap_payload(partitions) {
+        return payload;
     }
     let mut out = Vec::new();
     3_i16.write(&mut out, PLAIN);
@@ -67,17 +67,17 @@ fn read_subscription(bytes: &Bytes) -> Result<Subscription, WireError> {
     let version = i16::read(&mut input, PLAIN)?;
     let topics = Vec::<String>::read(&mut input, PLAIN)?;
     Option::<Bytes>::read(&mut input, PLAIN)?;
-    let mut read = Subscription { topics, generation: -1, ..Subscription::default() };
+    let mut parsed = Subscription { topics, generation: -1, ..Subscription::default() };
     if version >= 1 {
-        read.owned = read_partitions(&mut input)?;
+        parsed.owned = read_partitions(&mut input)?;
     }
     if version >= 2 {
-        read.generation = i32::read(&mut input, PLAIN)?;
+        parsed.generation = i32::read(&mut input, PLAIN)?;
     }
     if version >= 3 {
-        read.rack = Option::<String>::read(&mut input, PLAIN)?;
+        parsed.rack = Option::<String>::read(&mut input, PLAIN)?;
     }
-    Ok(read)
+    Ok(parsed)
 }
 
 fn read_assignment(bytes: &Bytes) -> Result<Vec<NamedPartition>, WireError> {
@@ -87,15 +87,15 @@ fn read_assignment(bytes: &Bytes) -> Result<Vec<NamedPartition>, WireError> {
 }
 
 fn read_partitions(input: &mut Reader) -> Result<Vec<NamedPartition>, WireError> {
-    let mut all = Vec::new();
+    let mut partitions = Vec::new();
     for _ in 0..i32::read(input, PLAIN)? {
         let topic = String::read(input, PLAIN)?;
         for partition in Vec::<i32>::read(input, PLAIN)? {
             let partition = PartitionIndex(u32::try_from(partition).unwrap_or(u32::MAX));
-            all.push(NamedPartition { topic: topic.clone(), partition });
+            partitions.push(NamedPartition { topic: topic.clone(), partition });
         }
     }
-    Ok(all)
+    Ok(partitions)
 }
 
 fn write_partitions(partitions: &[NamedPartition], out: &mut Vec<u8>) {
@@ -108,14 +108,14 @@ fn write_partitions(partitions: &[NamedPartition], out: &mut Vec<u8>) {
     }
 }
 
-fn carrier(bytes: &[u8]) -> NamedPartition {
-    let topic = std::iter::once(CARRIER).chain(bytes.iter().map(|byte| char::from(*byte))).collect();
+fn wrap_payload(bytes: &[u8]) -> NamedPartition {
+    let topic = std::iter::once(PAYLOAD_PREFIX).chain(bytes.iter().map(|byte| char::from(*byte))).collect();
     NamedPartition { topic, partition: PartitionIndex(0) }
 }
 
-fn carried(partitions: &[NamedPartition]) -> Option<Bytes> {
-    let name = partitions.iter().rev().find_map(|item| item.topic.strip_prefix(CARRIER))?;
-    name.chars().map(|letter| u8::try_from(u32::from(letter)).ok()).collect::<Option<Vec<u8>>>().map(Bytes::from)
+fn unwrap_payload(partitions: &[NamedPartition]) -> Option<Bytes> {
+    let name = partitions.iter().rev().find_map(|item| item.topic.strip_prefix(PAYLOAD_PREFIX))?;
+    name.chars().map(|ch| u8::try_from(u32::from(ch)).ok()).collect::<Option<Vec<u8>>>().map(Bytes::from)
 }
 
 #[cfg(test)]
@@ -123,26 +123,26 @@ mod tests {
     use super::*;
 
     #[test]
-    fn members_get_the_bytes_that_others_sent() {
-        let by_kafka_python = Bytes::from_static(b"\0\0\0\0\0\x01\0\x01t\0\0\0\0");
-        let by_librdkafka = Bytes::from_static(b"\0\x03\0\0\0\x01\0\x01t\0\0\0\0\0\0\0\0\xff\xff\xff\xff\0\0");
-        let by_java = Bytes::from_static(b"\0\x03\0\0\0\x01\0\x01t\xff\xff\xff\xff\0\0\0\0\xff\xff\xff\xff\xff\xff");
-        for bytes in [&by_kafka_python, &by_librdkafka, &by_java] {
-            let read = subscription_of(bytes);
-            assert_eq!(read.topics, ["t"]);
-            assert_eq!(subscription_bytes(&read), *bytes);
+    fn subscription_bytes_round_trip() {
+        let kafka_python_bytes = Bytes::from_static(b"\0\0\0\0\0\x01\0\x01t\0\0\0\0");
+        let librdkafka_bytes = Bytes::from_static(b"\0\x03\0\0\0\x01\0\x01t\0\0\0\0\0\0\0\0\xff\xff\xff\xff\0\0");
+        let java_bytes = Bytes::from_static(b"\0\x03\0\0\0\x01\0\x01t\xff\xff\xff\xff\0\0\0\0\xff\xff\xff\xff\xff\xff");
+        for bytes in [&kafka_python_bytes, &librdkafka_bytes, &java_bytes] {
+            let parsed = parse_subscription(bytes);
+            assert_eq!(parsed.topics, ["t"]);
+            assert_eq!(subscription_bytes(&parsed), *bytes);
         }
-        assert_eq!(subscription_of(&by_java).owned, [], "the struct gives them back by itself");
-        let by_connect = Bytes::from_static(b"\0\x02anything\xfe\xff");
-        assert_eq!(subscription_bytes(&subscription_of(&by_connect)), by_connect);
-        assert_eq!(assignment_bytes(&assignment_of(&by_connect)), by_connect);
+        assert_eq!(parse_subscription(&java_bytes).owned, [], "the struct gives them back by itself");
+        let connect_bytes = Bytes::from_static(b"\0\x02anything\xfe\xff");
+        assert_eq!(subscription_bytes(&parse_subscription(&connect_bytes)), connect_bytes);
+        assert_eq!(assignment_bytes(&parse_assignment(&connect_bytes)), connect_bytes);
     }
 
     #[test]
-    fn an_assignment_names_its_partitions() {
+    fn parses_assigned_partitions() {
         let bytes = Bytes::from_static(b"\0\0\0\0\0\x01\0\x01t\0\0\0\x02\0\0\0\0\0\0\0\x01\0\0\0\0");
-        let read = assignment_of(&bytes);
-        assert_eq!(read.iter().take(2).map(ToString::to_string).collect::<Vec<_>>(), ["t-0", "t-1"]);
-        assert_eq!(assignment_bytes(&read), bytes);
+        let parsed = parse_assignment(&bytes);
+        assert_eq!(parsed.iter().take(2).map(ToString::to_string).collect::<Vec<_>>(), ["t-0", "t-1"]);
+        assert_eq!(assignment_bytes(&parsed), bytes);
     }
 }

@@ -14,6 +14,7 @@ mod consumer_group_records;
 mod consumer_groups;
 mod describe_configs;
 mod disabled;
+mod error_messages;
 mod errors;
 mod fetch;
 mod group_admin;
@@ -27,7 +28,6 @@ mod offsets;
 mod produce;
 mod producers;
 mod quotas;
-mod reasons;
 mod replicas;
 mod share_fetch;
 mod share_groups;
@@ -56,11 +56,11 @@ macro_rules! handlers {
         /// Returns an error if the body is not a valid request for this API.
         pub(crate) fn begin(key: i16, input: &mut Reader, call: &ClientCall<'_>) -> Result<CallPlan, WireError> {
             let plan = match key {
-                $($key => $handler(messages::$module::$request::read(input, call.at)?, call),)*
-                $($off_key => $off_handler(messages::$off_module::$off_request::read(input, call.at)?, call),)*
+                $($key => $handler(messages::$module::$request::read(input, call.version)?, call),)*
+                $($off_key => $off_handler(messages::$off_module::$off_request::read(input, call.version)?, call),)*
                 _ => CallPlan::Close,
             };
-            Ok(errors::for_version(plan, key, call.at))
+            Ok(errors::for_version(plan, key, call.version))
         }
     };
 }
@@ -152,20 +152,20 @@ fn is_advertised(api: &Api) -> bool {
 
 /// Whether the server supports a given API and version.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum ServedApi {
-    Yes(Version),
+pub(crate) enum ApiSupport {
+    Supported(Version),
     /// An ApiVersions request with an unsupported version, which still gets a response.
-    OtherVersions,
-    No,
+    UnsupportedVersion,
+    Unsupported,
 }
 
-pub(crate) fn served(key: i16, version: i16) -> ServedApi {
+pub(crate) fn api_support(key: i16, version: i16) -> ApiSupport {
     match APIS.iter().find(|api| api.key == key).filter(|api| is_advertised(api)) {
         Some(api) if (api.first..=api.last).contains(&version) => {
-            ServedApi::Yes(Version { number: version, is_flexible: version >= api.flexible })
+            ApiSupport::Supported(Version { number: version, is_flexible: version >= api.flexible })
         }
-        Some(api) if api.key == versions::KEY => ServedApi::OtherVersions,
-        _ => ServedApi::No,
+        Some(api) if api.key == versions::KEY => ApiSupport::UnsupportedVersion,
+        _ => ApiSupport::Unsupported,
     }
 }
 
@@ -183,21 +183,21 @@ fn by_topic<K: PartialEq, T>(items: impl Iterator<Item = (K, T)>) -> Vec<(K, Vec
 
 #[cfg(test)]
 mod tests {
-    use tribunal::scenario::ANSWERED_APIS;
+    use tribunal::scenario::RESPONSE_FAULT_APIS;
     use tribunal_wire::NAMES;
 
     use super::*;
     use crate::security::sasl;
 
     #[test]
-    fn the_answers_of_every_served_api_can_be_harmed() {
-        // AlterClientQuotas (49) and the share group APIs are missing, because the length of `ANSWERED_APIS` is part of its public
+    fn every_api_supports_response_faults() {
+        // AlterClientQuotas (49) and the share group APIs are missing, because the length of `RESPONSE_FAULT_APIS` is part of its public
         // type.
         let served = SERVED
             .iter()
             .filter(|key| ![49, 76, 77, 78, 79, 90, 91, 92, versions::KEY, sasl::HANDSHAKE, sasl::AUTHENTICATE].contains(key));
         let served: Vec<(&str, i16)> =
             served.filter_map(|key| NAMES.iter().find(|(known, _)| known == key).map(|(key, name)| (*name, *key))).collect();
-        assert_eq!(ANSWERED_APIS.map(|(name, key)| (name, i16::from(key))).to_vec(), served);
+        assert_eq!(RESPONSE_FAULT_APIS.map(|(name, key)| (name, i16::from(key))).to_vec(), served);
     }
 }

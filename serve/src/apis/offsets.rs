@@ -17,22 +17,22 @@ use tribunal_wire::messages::offset_for_leader_epoch::{
 };
 
 use crate::call::{CallPlan, ClientCall};
-use crate::cluster::{OnWire as _, epoch_of, number_of};
+use crate::cluster::{ToWire as _, epoch_from_wire, error_to_wire};
 
 /// Converts a ListOffsets timestamp, which may be a negative sentinel, into an offset specification.
 ///
 /// Returns `None` for the two tiered storage offsets, because simulated partitions have no tiered storage. These offsets are the
 /// latest tiered offset (-5, KIP-1005) and the earliest offset pending upload (-6, KIP-1023).
-fn spec_of(timestamp: i64, is_committed: bool, version: i16) -> Result<Option<OffsetSpec>, ErrorCode> {
+fn offset_spec(timestamp: i64, is_committed: bool, version: i16) -> Result<Option<OffsetSpec>, ErrorCode> {
     // Find the first version that supports this sentinel. Source: `ListOffsetsRequest.validateMinVersionForTimestamp`.
-    let since = match timestamp {
+    let min_version = match timestamp {
         -3 => 7,
         -4 => 8,
         -5 => 9,
         -6 => 11,
         _ => 1,
     };
-    if version < since {
+    if version < min_version {
         return Err(ErrorCode::UnsupportedVersion);
     }
     Ok(Some(match (timestamp, is_committed) {
@@ -49,21 +49,21 @@ fn spec_of(timestamp: i64, is_committed: bool, version: i16) -> Result<Option<Of
 }
 
 pub(super) fn list_offsets(request: ListOffsetsRequest, call: &ClientCall<'_>) -> CallPlan {
-    let at = call.at;
+    let version = call.version;
     // `ready` holds the result for each partition, or `None` if the result must come from the broker.
     let (mut partitions, mut ready) = (Vec::new(), Vec::new());
     for topic in &request.topics {
         for item in &topic.partitions {
             let partition = call.cluster.partition(&topic.name, Uuid::default(), item.partition_index);
-            let spec = spec_of(item.timestamp, request.isolation_level == 1, at.number);
+            let spec = offset_spec(item.timestamp, request.isolation_level == 1, version.number);
             // The broker authorizes the partitions that it receives. The other results must not reveal that the topic exists.
             let spec = match spec {
                 Ok(Some(spec)) => Ok(Some(spec)),
-                other => call.cluster.need(Operation::Describe, ResourceKind::Topic, &topic.name).and(other),
+                other => call.cluster.authorize(Operation::Describe, ResourceKind::Topic, &topic.name).and(other),
             };
             match partition.and_then(|partition| Ok((partition, spec?))) {
                 Ok((partition, Some(spec))) => {
-                    let current_leader_epoch = epoch_of(item.current_leader_epoch);
+                    let current_leader_epoch = epoch_from_wire(item.current_leader_epoch);
                     partitions.push(ListOffsetsPartition { partition, current_leader_epoch, spec });
                     ready.push(None);
                 }
@@ -72,60 +72,61 @@ pub(super) fn list_offsets(request: ListOffsetsRequest, call: &ClientCall<'_>) -
             }
         }
     }
-    CallPlan::ask(ListQuery { partitions }, move |reply: ListReply, _| {
-        let (mut reply, mut ready) = (reply.partitions.into_iter(), ready.into_iter());
+    CallPlan::forward(ListQuery { partitions }, move |sim_response: ListReply, _| {
+        let (mut sim_response, mut ready) = (sim_response.partitions.into_iter(), ready.into_iter());
         let topics = request.topics.iter().map(|topic| {
             let partitions = topic.partitions.iter().map(|item| {
-                let query = || reply.next().map(Some).ok_or(ErrorCode::UnknownServerError);
-                let listed = ready.next().flatten().unwrap_or_else(query);
+                let next_result = || sim_response.next().map(Some).ok_or(ErrorCode::UnknownServerError);
+                let listed = ready.next().flatten().unwrap_or_else(next_result);
                 listed_offset(item.partition_index, listed)
             });
             ListOffsetsTopicResponse { name: topic.name.clone(), partitions: partitions.collect(), ..Default::default() }
         });
-        CallPlan::answer(&ListOffsetsResponse { topics: topics.collect(), ..Default::default() }, at)
+        CallPlan::respond(&ListOffsetsResponse { topics: topics.collect(), ..Default::default() }, version)
     })
 }
 
 /// Builds the response for one partition. `Ok(None)` means that the requested offset does not exist.
 fn listed_offset(partition_index: i32, listed: Result<Option<ListedOffset>, ErrorCode>) -> ListOffsetsPartitionResponse {
-    let answer = ListOffsetsPartitionResponse { partition_index, ..Default::default() };
+    let response = ListOffsetsPartitionResponse { partition_index, ..Default::default() };
     let error = listed.as_ref().map_or_else(|error| Some(*error), |listed| listed.and_then(|listed| listed.error));
     match listed.and_then(|listed| error.map_or(Ok(listed), Err)) {
-        Ok(None) => answer,
+        Ok(None) => response,
         Ok(Some(listed)) => ListOffsetsPartitionResponse {
-            offset: listed.offset.map_or(-1, Offset::on_wire),
+            offset: listed.offset.map_or(-1, Offset::to_wire),
             timestamp: listed.timestamp.map_or(-1, |timestamp| timestamp.0),
-            leader_epoch: listed.leader_epoch.map_or(-1, LeaderEpoch::on_wire),
-            ..answer
+            leader_epoch: listed.leader_epoch.map_or(-1, LeaderEpoch::to_wire),
+            ..response
         },
-        Err(error) => ListOffsetsPartitionResponse { error_code: error.number(), ..answer },
+        Err(error) => ListOffsetsPartitionResponse { error_code: error.number(), ..response },
     }
 }
 
 pub(super) fn offset_for_leader_epoch(request: OffsetForLeaderEpochRequest, call: &ClientCall<'_>) -> CallPlan {
-    let at = call.at;
-    let (mut partitions, mut refused) = (Vec::new(), Vec::new());
+    let version = call.version;
+    let (mut partitions, mut rejected) = (Vec::new(), Vec::new());
     for topic in &request.topics {
         for item in &topic.partitions {
             let partition = call.cluster.partition(&topic.topic, Uuid::default(), item.partition);
-            refused.push(partition.err());
+            rejected.push(partition.err());
             partitions.extend(partition.map(|partition| OffsetForLeaderPartition {
                 partition,
-                current_leader_epoch: epoch_of(item.current_leader_epoch),
-                leader_epoch: epoch_of(item.leader_epoch).unwrap_or_default(),
+                current_leader_epoch: epoch_from_wire(item.current_leader_epoch),
+                leader_epoch: epoch_from_wire(item.leader_epoch).unwrap_or_default(),
             }));
         }
     }
-    CallPlan::ask(EpochQuery { partitions }, move |reply: EpochReply, _| {
-        let (mut reply, mut refused) = (reply.partitions.into_iter(), refused.into_iter());
+    CallPlan::forward(EpochQuery { partitions }, move |sim_response: EpochReply, _| {
+        let (mut sim_response, mut rejected) = (sim_response.partitions.into_iter(), rejected.into_iter());
         let topics = request.topics.iter().map(|topic| {
             let partitions = topic.partitions.iter().map(|item| {
-                let end = refused.next().flatten().map_or_else(|| reply.next().ok_or(ErrorCode::UnknownTopicOrPartition), Err);
+                let end =
+                    rejected.next().flatten().map_or_else(|| sim_response.next().ok_or(ErrorCode::UnknownTopicOrPartition), Err);
                 end_offset(item.partition, end)
             });
             OffsetForLeaderTopicResult { topic: topic.topic.clone(), partitions: partitions.collect(), ..Default::default() }
         });
-        CallPlan::answer(&OffsetForLeaderEpochResponse { topics: topics.collect(), ..Default::default() }, at)
+        CallPlan::respond(&OffsetForLeaderEpochResponse { topics: topics.collect(), ..Default::default() }, version)
     })
 }
 
@@ -136,9 +137,9 @@ fn end_offset(partition: i32, end: Result<EndOffset, ErrorCode>) -> EpochEndOffs
     };
     EpochEndOffset {
         partition,
-        error_code: number_of(end.error),
-        leader_epoch: end.leader_epoch.map_or(-1, LeaderEpoch::on_wire),
-        end_offset: end.end_offset.map_or(-1, Offset::on_wire),
+        error_code: error_to_wire(end.error),
+        leader_epoch: end.leader_epoch.map_or(-1, LeaderEpoch::to_wire),
+        end_offset: end.end_offset.map_or(-1, Offset::to_wire),
         ..Default::default()
     }
 }

@@ -21,22 +21,22 @@ use tribunal_wire::messages::produce::{
 
 use super::metadata::is_internal;
 use crate::call::{CallPlan, ClientCall};
-use crate::cluster::{BrokerCluster, OnWire as _, millis_of};
+use crate::cluster::{ClusterView, ToWire as _, duration_from_wire};
 
 /// The first version in which the leader, rather than the client, adds a partition to the transaction (KIP-890).
-const ADDED_BY_LEADER: i16 = 12;
+const IMPLICIT_ADD_VERSION: i16 = 12;
 /// The first version that supports zstd compression.
-const WITH_ZSTD: i16 = 7;
+const ZSTD_VERSION: i16 = 7;
 
 pub(super) fn produce(request: ProduceRequest, call: &ClientCall<'_>) -> CallPlan {
-    let at = call.at;
+    let version = call.version;
     // A client without permission must not learn from a validation error that a topic exists.
-    let may_write = |topic: &TopicProduceData| call.cluster.need_on_topic(Operation::Write, &topic.name, topic.topic_id);
+    let may_write = |topic: &TopicProduceData| call.cluster.authorize_topic(Operation::Write, &topic.name, topic.topic_id);
     let acks = match request.acks {
         0 => Acks::None,
         1 => Acks::Leader,
         -1 => Acks::All,
-        _ => return refuse(&request, at, |topic| may_write(topic).err().unwrap_or(ErrorCode::InvalidRequiredAcks)),
+        _ => return reject(&request, version, |topic| may_write(topic).err().unwrap_or(ErrorCode::InvalidRequiredAcks)),
     };
     let is_transactional = has_transactional_batch(&request);
     // Without a transactional ID, no coordinator would ever end the transaction, and it would block the last stable offset forever.
@@ -44,54 +44,60 @@ pub(super) fn produce(request: ProduceRequest, call: &ClientCall<'_>) -> CallPla
         return if acks == Acks::None {
             CallPlan::Close
         } else {
-            refuse(&request, at, |_| ErrorCode::TransactionalIdAuthorizationFailed)
+            reject(&request, version, |_| ErrorCode::TransactionalIdAuthorizationFailed)
         };
     }
     let mut partitions = Vec::new();
-    // For each partition in the request, `refused` holds the error if the partition is rejected before it reaches the broker.
-    let mut refused = Vec::new();
+    // For each partition in the request, `rejected` holds the error if the partition is rejected before it reaches the broker.
+    let mut rejected = Vec::new();
     for topic in &request.topic_data {
         for item in &topic.partition_data {
-            let partition = call.cluster.partition_to(Operation::Write, &topic.name, topic.topic_id, item.index);
+            let partition = call.cluster.authorized_partition(Operation::Write, &topic.name, topic.topic_id, item.index);
             // Only the admin client ID (`AdminUtils.ADMIN_CLIENT_ID`) may write to internal topics.
             let is_closed = |partition: &TopicPartition| {
                 let name = call.cluster.name(partition.topic);
                 // If the client lacks write permission, the broker returns an authorization error instead.
                 is_internal(&name)
                     && call.client != "__admin_client"
-                    && call.cluster.need(Operation::Write, ResourceKind::Topic, &name).is_ok()
+                    && call.cluster.authorize(Operation::Write, ResourceKind::Topic, &name).is_ok()
             };
             let partition = partition
                 .and_then(|partition| if is_closed(&partition) { Err(ErrorCode::InvalidTopicException) } else { Ok(partition) });
             match partition.and_then(|partition| {
-                Ok((partition, one_batch(item.records.as_ref(), at).map_err(|error| may_write(topic).err().unwrap_or(error))?))
+                Ok((
+                    partition,
+                    validate_single_batch(item.records.as_ref(), version)
+                        .map_err(|error| may_write(topic).err().unwrap_or(error))?,
+                ))
             }) {
                 Ok((partition, batch)) => {
                     partitions.push(ProducePartition { partition, batch });
-                    refused.push(None);
+                    rejected.push(None);
                 }
-                Err(error) => refused.push(Some(error)),
+                Err(error) => rejected.push(Some(error)),
             }
         }
     }
-    let is_refused = refused.iter().any(Option::is_some);
+    let is_rejected = rejected.iter().any(Option::is_some);
     // Kafka ignores the transactional ID of a request without transactional batches.
     let transactional_id = request.transactional_id.clone().filter(|_| is_transactional).map(Arc::new);
-    let query = Query {
+    let sim_request = Query {
         transactional_id,
-        adds_own_partitions: at.number < ADDED_BY_LEADER,
+        adds_own_partitions: version.number < IMPLICIT_ADD_VERSION,
         acks,
-        timeout: millis_of(request.timeout_ms),
+        timeout: duration_from_wire(request.timeout_ms),
         partitions,
     };
     if acks == Acks::None {
         // With acks=0 there is no response, so the broker signals an error by closing the connection.
-        return if is_refused { CallPlan::Close } else { CallPlan::Tell(query.into()) };
+        return if is_rejected { CallPlan::Close } else { CallPlan::ForwardOneWay(sim_request.into()) };
     }
-    if query.partitions.is_empty() {
-        return answer(&request, refused, &mut Vec::new().into_iter(), &call.cluster, at);
+    if sim_request.partitions.is_empty() {
+        return build_response(&request, rejected, &mut Vec::new().into_iter(), &call.cluster, version);
     }
-    CallPlan::ask(query, move |reply: Reply, cluster| answer(&request, refused, &mut reply.partitions.into_iter(), cluster, at))
+    CallPlan::forward(sim_request, move |sim_response: Reply, cluster| {
+        build_response(&request, rejected, &mut sim_response.partitions.into_iter(), cluster, version)
+    })
 }
 
 fn has_transactional_batch(request: &ProduceRequest) -> bool {
@@ -101,15 +107,15 @@ fn has_transactional_batch(request: &ProduceRequest) -> bool {
 
 /// Checks that a partition's records form exactly one batch in a format that the request version allows. A batch in an older format
 /// is invalid rather than corrupt, so the producer must not retry it. Source: `ProduceRequest.validateRecords`.
-fn one_batch(records: Option<&Bytes>, at: Version) -> Result<Bytes, ErrorCode> {
+fn validate_single_batch(records: Option<&Bytes>, version: Version) -> Result<Bytes, ErrorCode> {
     /// The position of the magic byte, which is the same in all record formats.
-    const FORMAT: usize = 16;
+    const MAGIC_OFFSET: usize = 16;
     let records = records.filter(|records| !records.is_empty()).ok_or(ErrorCode::InvalidRecord)?;
-    if records.get(FORMAT).is_some_and(|format| *format != 2) {
+    if records.get(MAGIC_OFFSET).is_some_and(|format| *format != 2) {
         return Err(ErrorCode::InvalidRecord);
     }
     let Ok(header) = BatchHeader::parse(records) else { return Ok(records.clone()) };
-    if at.number < WITH_ZSTD && header.attributes.compression() == Compression::Zstd {
+    if version.number < ZSTD_VERSION && header.attributes.compression() == Compression::Zstd {
         return Err(ErrorCode::UnsupportedCompressionType);
     }
     // The leader cannot detect a duplicate or a gap without a sequence number. Only a coordinator's own batches have none.
@@ -126,68 +132,70 @@ fn record_errors(
     error: ErrorCode,
     records: Option<&Bytes>,
     partition: TopicPartition,
-    cluster: &BrokerCluster<'_>,
+    cluster: &ClusterView<'_>,
 ) -> Option<(Vec<BatchIndexAndErrorMessage>, String)> {
     let config = cluster.topic_config(partition)?;
     let batch = RecordBatch::decode(records?.clone()).ok()?;
     let name = NamedPartition { topic: cluster.name(partition.topic), partition: partition.partition };
     let keyless = format!("Compacted topic cannot accept message without key in topic partition {name}");
-    let at_fault = |index: i32, is_wrong: bool, why: &str| {
-        let batch_index_error_message = Some(why.to_owned());
-        is_wrong.then(|| BatchIndexAndErrorMessage { batch_index: index, batch_index_error_message, ..Default::default() })
+    let record_error = |index: i32, is_invalid: bool, reason: &str| {
+        let batch_index_error_message = Some(reason.to_owned());
+        is_invalid.then(|| BatchIndexAndErrorMessage { batch_index: index, batch_index_error_message, ..Default::default() })
     };
     match error {
         ErrorCode::InvalidRecord if config.cleanup_policy.compact => {
-            let all = (0..).zip(&batch.records).filter_map(|(index, record)| at_fault(index, record.key.is_none(), &keyless));
-            let all: Vec<_> = all.collect();
-            let shown = all.iter().take(3).map(|one| format!("RecordError(batchIndex={}, message='{keyless}')", one.batch_index));
+            let errors =
+                (0..).zip(&batch.records).filter_map(|(index, record)| record_error(index, record.key.is_none(), &keyless));
+            let errors: Vec<_> = errors.collect();
+            let first_errors =
+                errors.iter().take(3).map(|entry| format!("RecordError(batchIndex={}, message='{keyless}')", entry.batch_index));
             let text = format!(
                 "One or more records have been rejected due to {} record errors in total, and only showing the first three errors at \
                  most: [{}]",
-                all.len(),
-                shown.collect::<Vec<_>>().join(", ")
+                errors.len(),
+                first_errors.collect::<Vec<_>>().join(", ")
             );
-            (!all.is_empty()).then_some((all, text))
+            (!errors.is_empty()).then_some((errors, text))
         }
         ErrorCode::InvalidTimestamp => {
             let millis = |time: Duration| i64::try_from(time.as_millis()).unwrap_or(i64::MAX);
             let now = crate::now().0;
             let first = now.saturating_sub(millis(config.message_timestamp_before_max));
             let last = now.saturating_add(millis(config.message_timestamp_after_max));
-            let all = (0..).zip(&batch.records).filter_map(|(index, record)| {
+            let errors = (0..).zip(&batch.records).filter_map(|(index, record)| {
                 let time = record.timestamp.0;
-                let why = format!(
+                let reason = format!(
                     "Timestamp {time} of message with offset {index} is out of range. The timestamp should be within [{first}, {last}]"
                 );
-                at_fault(index, time != -1 && !(first..=last).contains(&time), &why)
+                record_error(index, time != -1 && !(first..=last).contains(&time), &reason)
             });
-            Some((all.collect(), "One or more records have been rejected due to invalid timestamp".to_owned()))
+            Some((errors.collect(), "One or more records have been rejected due to invalid timestamp".to_owned()))
         }
         _ => None,
     }
 }
 
-/// Builds the response, with the partitions in request order. `reply` covers only the partitions that reached the broker.
-fn answer(
+/// Builds the response, with the partitions in request order. `sim_response` covers only the partitions that reached the broker.
+fn build_response(
     request: &ProduceRequest,
-    refused: Vec<Option<ErrorCode>>,
-    reply: &mut dyn Iterator<Item = ProducedPartition>,
-    cluster: &BrokerCluster<'_>,
-    at: Version,
+    rejected: Vec<Option<ErrorCode>>,
+    sim_response: &mut dyn Iterator<Item = ProducedPartition>,
+    cluster: &ClusterView<'_>,
+    version: Version,
 ) -> CallPlan {
-    let mut refused = refused.into_iter();
+    let mut rejected = rejected.into_iter();
     let mut leaders = Vec::new();
     let responses = request.topic_data.iter().map(|topic| {
         let partitions = topic.partition_data.iter().map(|item| {
-            let result = match refused.next().flatten() {
+            let result = match rejected.next().flatten() {
                 Some(error) => Err(error),
-                None => reply.next().ok_or(ErrorCode::UnknownServerError),
+                None => sim_response.next().ok_or(ErrorCode::UnknownServerError),
             };
             leaders.extend(result.as_ref().ok().and_then(|produced| produced.current_leader));
-            let refused = result.as_ref().ok().and_then(|produced| Some((produced.result.err()?, produced.partition)));
-            let why = refused.and_then(|(error, partition)| record_errors(error, item.records.as_ref(), partition, cluster));
-            let response = of_partition(item.index, result);
-            match why {
+            let rejected = result.as_ref().ok().and_then(|produced| Some((produced.result.err()?, produced.partition)));
+            let reason = rejected.and_then(|(error, partition)| record_errors(error, item.records.as_ref(), partition, cluster));
+            let response = partition_response(item.index, result);
+            match reason {
                 Some((record_errors, text)) => PartitionProduceResponse { record_errors, error_message: Some(text), ..response },
                 None => response,
             }
@@ -203,52 +211,52 @@ fn answer(
     leaders.sort_by_key(|leader| leader.leader);
     leaders.dedup_by_key(|leader| leader.leader);
     let node_endpoints = leaders.iter().map(|leader| endpoint(*leader, cluster)).collect();
-    CallPlan::answer(
+    CallPlan::respond(
         &ProduceResponse { responses, node_endpoints, throttle_time_ms: cluster.throttle_ms, ..Default::default() },
-        at,
+        version,
     )
 }
 
-fn of_partition(index: i32, result: Result<ProducedPartition, ErrorCode>) -> PartitionProduceResponse {
+fn partition_response(index: i32, result: Result<ProducedPartition, ErrorCode>) -> PartitionProduceResponse {
     let error =
         |error: ErrorCode| PartitionProduceResponse { index, error_code: error.number(), base_offset: -1, ..Default::default() };
     match result {
         Err(code) => error(code),
         Ok(produced) => {
-            let (log_start_offset, current_leader) = (produced.log_start_offset.on_wire(), leader_of(produced.current_leader));
-            let answer = match produced.result {
+            let (log_start_offset, current_leader) = (produced.log_start_offset.to_wire(), leader_to_wire(produced.current_leader));
+            let response = match produced.result {
                 Ok(base) => PartitionProduceResponse {
                     index,
-                    base_offset: base.on_wire(),
+                    base_offset: base.to_wire(),
                     log_append_time_ms: produced.log_append_time.map_or(-1, |time| time.0),
                     ..Default::default()
                 },
                 Err(code) => error(code),
             };
-            PartitionProduceResponse { log_start_offset, current_leader, ..answer }
+            PartitionProduceResponse { log_start_offset, current_leader, ..response }
         }
     }
 }
 
-fn leader_of(leader: Option<Leader>) -> LeaderIdAndEpoch {
+fn leader_to_wire(leader: Option<Leader>) -> LeaderIdAndEpoch {
     leader.map_or_else(LeaderIdAndEpoch::default, |leader| LeaderIdAndEpoch {
-        leader_id: leader.leader.on_wire(),
-        leader_epoch: leader.epoch.on_wire(),
+        leader_id: leader.leader.to_wire(),
+        leader_epoch: leader.epoch.to_wire(),
         ..Default::default()
     })
 }
 
-fn endpoint(leader: Leader, cluster: &BrokerCluster<'_>) -> NodeEndpoint {
+fn endpoint(leader: Leader, cluster: &ClusterView<'_>) -> NodeEndpoint {
     let (host, port) = cluster.address(leader.leader);
-    NodeEndpoint { node_id: leader.leader.on_wire(), host, port, rack: cluster.rack(leader.leader), ..Default::default() }
+    NodeEndpoint { node_id: leader.leader.to_wire(), host, port, rack: cluster.rack(leader.leader), ..Default::default() }
 }
 
-fn refuse(request: &ProduceRequest, at: Version, error: impl Fn(&TopicProduceData) -> ErrorCode) -> CallPlan {
+fn reject(request: &ProduceRequest, version: Version, error: impl Fn(&TopicProduceData) -> ErrorCode) -> CallPlan {
     let responses = request.topic_data.iter().map(|topic| TopicProduceResponse {
         name: topic.name.clone(),
         topic_id: topic.topic_id,
-        partition_responses: topic.partition_data.iter().map(|item| of_partition(item.index, Err(error(topic)))).collect(),
+        partition_responses: topic.partition_data.iter().map(|item| partition_response(item.index, Err(error(topic)))).collect(),
         ..Default::default()
     });
-    CallPlan::answer(&ProduceResponse { responses: responses.collect(), ..Default::default() }, at)
+    CallPlan::respond(&ProduceResponse { responses: responses.collect(), ..Default::default() }, version)
 }

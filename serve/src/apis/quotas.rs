@@ -21,9 +21,9 @@ use tribunal_wire::messages::describe_client_quotas::{
     self as describe, DescribeClientQuotasRequest, DescribeClientQuotasResponse,
 };
 
-use super::reasons::NO_RIGHT;
+use super::error_messages::NOT_AUTHORIZED;
 use crate::call::{CallPlan, ClientCall};
-use crate::cluster::{code, number_of};
+use crate::cluster::{code, error_to_wire};
 
 const USER: &str = "user";
 const CLIENT: &str = "client-id";
@@ -31,9 +31,9 @@ const IP: &str = "ip";
 const UNSUPPORTED_VERSION: i16 = 35;
 
 /// A Kafka error code and its message.
-type Refusal = (i16, String);
+type Rejection = (i16, String);
 
-fn invalid(message: impl Into<String>) -> Refusal {
+fn invalid(message: impl Into<String>) -> Rejection {
     (ErrorCode::InvalidRequest.number(), message.into())
 }
 
@@ -46,25 +46,27 @@ fn components(entity: &QuotaEntity) -> impl Iterator<Item = (&'static str, Optio
 }
 
 pub(super) fn describe(request: DescribeClientQuotasRequest, call: &ClientCall<'_>) -> CallPlan {
-    let is_allowed = call.cluster.need_on_cluster(Operation::DescribeConfigs).map_err(|error| (error.number(), None));
+    let is_allowed = call.cluster.authorize_cluster(Operation::DescribeConfigs).map_err(|error| (error.number(), None));
     if let Err((error_code, error_message)) =
-        is_allowed.and_then(|()| check_filter(&request).map_err(|(code, why)| (code, Some(why))))
+        is_allowed.and_then(|()| check_filter(&request).map_err(|(code, reason)| (code, Some(reason))))
     {
         let response = DescribeClientQuotasResponse { error_code, error_message, entries: None, ..Default::default() };
-        return CallPlan::answer(&response, call.at);
+        return CallPlan::respond(&response, call.version);
     }
     let matches = |entity: &&QuotaEntity| {
-        let has = |wanted: &describe::ComponentData| {
+        let has_component = |requested: &describe::ComponentData| {
             // The match types are an exact name, the default entity and any name.
             let is_match = |name| {
-                [wanted.match_.as_deref(), None].get(usize::from(wanted.match_type.unsigned_abs())).is_none_or(|it| *it == name)
+                [requested.match_.as_deref(), None]
+                    .get(usize::from(requested.match_type.unsigned_abs()))
+                    .is_none_or(|it| *it == name)
             };
-            components(entity).any(|(kind, name)| kind == wanted.entity_type && is_match(name))
+            components(entity).any(|(kind, name)| kind == requested.entity_type && is_match(name))
         };
-        request.components.iter().all(has) && (!request.strict || components(entity).count() == request.components.len())
+        request.components.iter().all(has_component) && (!request.strict || components(entity).count() == request.components.len())
     };
     let entries = call.cluster.image.quota_entities().filter(matches).map(|entity| {
-        let part = |(kind, name): (&str, Option<&str>)| describe::EntityData {
+        let to_component = |(kind, name): (&str, Option<&str>)| describe::EntityData {
             entity_type: kind.to_owned(),
             entity_name: name.map(str::to_owned),
             ..Default::default()
@@ -73,12 +75,12 @@ pub(super) fn describe(request: DescribeClientQuotasRequest, call: &ClientCall<'
             Some(describe::ValueData { key: key.to_owned(), value: value.parse().ok()?, ..Default::default() })
         };
         let values = call.cluster.image.config_of(&ConfigResource::Quota(Box::new(entity.clone()))).filter_map(value).collect();
-        describe::EntryData { entity: components(entity).map(part).collect(), values, ..Default::default() }
+        describe::EntryData { entity: components(entity).map(to_component).collect(), values, ..Default::default() }
     });
-    CallPlan::answer(&DescribeClientQuotasResponse { entries: Some(entries.collect()), ..Default::default() }, call.at)
+    CallPlan::respond(&DescribeClientQuotasResponse { entries: Some(entries.collect()), ..Default::default() }, call.version)
 }
 
-fn check_filter(request: &DescribeClientQuotasRequest) -> Result<(), Refusal> {
+fn check_filter(request: &DescribeClientQuotasRequest) -> Result<(), Rejection> {
     let mut kinds = BTreeSet::new();
     for component in &request.components {
         let kind = component.entity_type.as_str();
@@ -96,44 +98,47 @@ fn check_filter(request: &DescribeClientQuotasRequest) -> Result<(), Refusal> {
         }
     }
     if kinds.contains(IP) && kinds.len() > 1 {
-        let why = "Invalid entity filter component combination. IP filter component should not be used with user or clientId filter component.";
-        return Err(invalid(why));
+        let reason = "Invalid entity filter component combination. IP filter component should not be used with user or clientId filter component.";
+        return Err(invalid(reason));
     }
     Ok(())
 }
 
 pub(super) fn alter(request: AlterClientQuotasRequest, call: &ClientCall<'_>) -> CallPlan {
-    let at = call.at;
-    let is_allowed = call.cluster.need_on_cluster(Operation::AlterConfigs).map_err(|denial| (denial.number(), NO_RIGHT.to_owned()));
-    let decided: Vec<_> = request.entries.iter().map(|entry| is_allowed.clone().and_then(|()| changes_of(entry))).collect();
-    let changes: Vec<ConfigChange> = decided.iter().flatten().flatten().filter(|_| !request.validate_only).cloned().collect();
+    let version = call.version;
+    let is_allowed = call
+        .cluster
+        .authorize_cluster(Operation::AlterConfigs)
+        .map_err(|auth_error| (auth_error.number(), NOT_AUTHORIZED.to_owned()));
+    let validated: Vec<_> = request.entries.iter().map(|entry| is_allowed.clone().and_then(|()| parse_changes(entry))).collect();
+    let changes: Vec<ConfigChange> = validated.iter().flatten().flatten().filter(|_| !request.validate_only).cloned().collect();
     let respond = move |error: Option<ErrorCode>| {
-        let entries = request.entries.into_iter().zip(decided).map(|(entry, decision)| {
-            let part =
+        let entries = request.entries.into_iter().zip(validated).map(|(entry, validation)| {
+            let to_component =
                 |EntityData { entity_type, entity_name, .. }| AnsweredEntityData { entity_type, entity_name, ..Default::default() };
-            let (error_code, error_message) = match decision {
+            let (error_code, error_message) = match validation {
                 Ok(changes) if changes.is_empty() => (code::NONE, None),
-                Ok(_) => (number_of(error), None),
-                Err((code, why)) => (code, Some(why)),
+                Ok(_) => (error_to_wire(error), None),
+                Err((code, reason)) => (code, Some(reason)),
             };
             AnsweredEntryData {
                 error_code,
                 error_message,
-                entity: entry.entity.into_iter().map(part).collect(),
+                entity: entry.entity.into_iter().map(to_component).collect(),
                 ..Default::default()
             }
         });
-        CallPlan::answer(&AlterClientQuotasResponse { entries: entries.collect(), ..Default::default() }, at)
+        CallPlan::respond(&AlterClientQuotasResponse { entries: entries.collect(), ..Default::default() }, version)
     };
     if changes.is_empty() {
         respond(None)
     } else {
-        CallPlan::ask(Query { changes }, |reply: Reply, _| respond(reply.0.first_error()))
+        CallPlan::forward(Query { changes }, |sim_response: Reply, _| respond(sim_response.0.first_error()))
     }
 }
 
-fn changes_of(entry: &EntryData) -> Result<Vec<ConfigChange>, Refusal> {
-    let entity = entity_of(&entry.entity)?;
+fn parse_changes(entry: &EntryData) -> Result<Vec<ConfigChange>, Rejection> {
+    let entity = parse_entity(&entry.entity)?;
     let mut keys = BTreeSet::new();
     let changes = entry.ops.iter().map(|op| {
         if !keys.insert(&op.key) {
@@ -148,7 +153,7 @@ fn changes_of(entry: &EntryData) -> Result<Vec<ConfigChange>, Refusal> {
     changes.collect()
 }
 
-fn entity_of(parts: &[EntityData]) -> Result<QuotaEntity, Refusal> {
+fn parse_entity(parts: &[EntityData]) -> Result<QuotaEntity, Rejection> {
     if parts.is_empty() {
         return Err(invalid("Invalid empty client quota entity"));
     }

@@ -14,7 +14,7 @@ use tribunal_wire::messages::{
 
 use super::by_topic;
 use crate::call::{CallPlan, ClientCall};
-use crate::cluster::{BrokerCluster, OnWire as _, number_of, offset_of, uuid_of};
+use crate::cluster::{ClusterView, ToWire as _, error_to_wire, offset_from_wire, topic_uuid};
 
 /// Returns Kafka's message for an error that applies to a whole group.
 fn message(error: Option<ErrorCode>, group: &str) -> Option<String> {
@@ -25,66 +25,70 @@ fn message(error: Option<ErrorCode>, group: &str) -> Option<String> {
     }
 }
 
-fn topic_id(name: &str, cluster: &BrokerCluster<'_>) -> Uuid {
-    cluster.image.topic_by_name(name).map(|topic| uuid_of(topic.id)).unwrap_or_default()
+fn topic_id(name: &str, cluster: &ClusterView<'_>) -> Uuid {
+    cluster.image.topic_by_name(name).map(|topic| topic_uuid(topic.id)).unwrap_or_default()
 }
 
-fn named(topic: &str, index: i32) -> NamedPartition {
+fn named_partition(topic: &str, index: i32) -> NamedPartition {
     NamedPartition { topic: topic.to_owned(), partition: PartitionIndex(u32::try_from(index).unwrap_or(u32::MAX)) }
 }
 
 pub(super) fn heartbeat(request: heartbeat::ShareGroupHeartbeatRequest, call: &ClientCall<'_>) -> CallPlan {
-    let (at, group) = (call.at, Arc::new(request.group_id));
-    let query = simulated::ShareGroupHeartbeatRequest {
+    let (version, group) = (call.version, Arc::new(request.group_id));
+    let sim_request = simulated::ShareGroupHeartbeatRequest {
         group: Arc::clone(&group),
         member: Arc::new(request.member_id),
         epoch: request.member_epoch,
         client: Arc::new(call.client.to_owned()),
         topics: request.subscribed_topic_names,
     };
-    CallPlan::ask(query, move |reply: simulated::ShareGroupHeartbeatResponse, _| {
-        let assignment = reply.assignment.map(|partitions| {
-            let topics = by_topic(partitions.iter().map(|item| (item.topic, item.partition.on_wire()))).into_iter();
+    CallPlan::forward(sim_request, move |sim_response: simulated::ShareGroupHeartbeatResponse, _| {
+        let assignment = sim_response.assignment.map(|partitions| {
+            let topics = by_topic(partitions.iter().map(|item| (item.topic, item.partition.to_wire()))).into_iter();
             let topics = topics.map(|(topic, partitions)| heartbeat::TopicPartitions {
-                topic_id: uuid_of(topic),
+                topic_id: topic_uuid(topic),
                 partitions,
                 ..Default::default()
             });
             heartbeat::Assignment { topic_partitions: topics.collect(), ..Default::default() }
         });
         let body = heartbeat::ShareGroupHeartbeatResponse {
-            error_code: number_of(reply.error),
-            error_message: message(reply.error, &group),
-            member_id: reply.error.is_none().then(|| reply.member.to_string()),
-            member_epoch: reply.epoch,
-            heartbeat_interval_ms: i32::try_from(reply.heartbeat_interval.as_millis()).unwrap_or(i32::MAX),
+            error_code: error_to_wire(sim_response.error),
+            error_message: message(sim_response.error, &group),
+            member_id: sim_response.error.is_none().then(|| sim_response.member.to_string()),
+            member_epoch: sim_response.epoch,
+            heartbeat_interval_ms: i32::try_from(sim_response.heartbeat_interval.as_millis()).unwrap_or(i32::MAX),
             assignment,
             ..Default::default()
         };
-        CallPlan::answer(&body, at)
+        CallPlan::respond(&body, version)
     })
 }
 
 pub(super) fn describe(request: describe::ShareGroupDescribeRequest, call: &ClientCall<'_>) -> CallPlan {
-    let (at, groups) = (call.at, request.group_ids.into_iter().map(Arc::new).collect());
-    CallPlan::ask(simulated::ShareGroupDescribeRequest { groups }, move |reply: simulated::ShareGroupDescribeResponse, cluster| {
-        let groups = reply.groups.into_iter().map(|(id, result)| {
-            let (error, is_asked) = (result.as_ref().err().copied(), request.include_authorized_operations && result.is_ok());
-            describe::DescribedGroup {
-                group_id: id.to_string(),
-                error_code: number_of(error),
-                error_message: message(error, &id),
-                authorized_operations: cluster.operations(is_asked, ResourceKind::Group, &id),
-                ..result.map(|group| described_group(group, cluster)).unwrap_or_default()
-            }
-        });
-        CallPlan::answer(&describe::ShareGroupDescribeResponse { groups: groups.collect(), ..Default::default() }, at)
-    })
+    let (version, groups) = (call.version, request.group_ids.into_iter().map(Arc::new).collect());
+    CallPlan::forward(
+        simulated::ShareGroupDescribeRequest { groups },
+        move |sim_response: simulated::ShareGroupDescribeResponse, cluster| {
+            let groups = sim_response.groups.into_iter().map(|(id, result)| {
+                let (error, include_operations) =
+                    (result.as_ref().err().copied(), request.include_authorized_operations && result.is_ok());
+                describe::DescribedGroup {
+                    group_id: id.to_string(),
+                    error_code: error_to_wire(error),
+                    error_message: message(error, &id),
+                    authorized_operations: cluster.authorized_operations(include_operations, ResourceKind::Group, &id),
+                    ..result.map(|group| described_group(group, cluster)).unwrap_or_default()
+                }
+            });
+            CallPlan::respond(&describe::ShareGroupDescribeResponse { groups: groups.collect(), ..Default::default() }, version)
+        },
+    )
 }
 
-fn described_group(group: DescribedGroup, cluster: &BrokerCluster<'_>) -> describe::DescribedGroup {
+fn described_group(group: DescribedGroup, cluster: &ClusterView<'_>) -> describe::DescribedGroup {
     let member = |member: DescribedMember| {
-        let topics = by_topic(member.assignment.into_iter().map(|item| (item.topic, item.partition.on_wire()))).into_iter();
+        let topics = by_topic(member.assignment.into_iter().map(|item| (item.topic, item.partition.to_wire()))).into_iter();
         let topics = topics.map(|(topic_name, partitions)| describe::TopicPartitions {
             topic_id: topic_id(&topic_name, cluster),
             topic_name,
@@ -112,18 +116,23 @@ fn described_group(group: DescribedGroup, cluster: &BrokerCluster<'_>) -> descri
 }
 
 pub(super) fn describe_offsets(request: offsets::DescribeShareGroupOffsetsRequest, call: &ClientCall<'_>) -> CallPlan {
-    let at = call.at;
-    let query = |group: &offsets::DescribeShareGroupOffsetsRequestGroup| {
+    let version = call.version;
+    let sim_request = |group: &offsets::DescribeShareGroupOffsetsRequestGroup| {
         let partitions = group.topics.as_ref().map(|topics| {
-            topics.iter().flat_map(|topic| topic.partitions.iter().map(|index| named(&topic.topic_name, *index))).collect()
+            topics
+                .iter()
+                .flat_map(|topic| topic.partitions.iter().map(|index| named_partition(&topic.topic_name, *index)))
+                .collect()
         });
         simulated::DescribeShareGroupOffsetsRequest { group: Arc::new(group.group_id.clone()), partitions }.into()
     };
-    let queries = request.groups.iter().map(query).collect();
-    CallPlan::ask_all(queries, move |replies: Vec<simulated::DescribeShareGroupOffsetsResponse>, cluster| {
-        let groups = request.groups.into_iter().zip(replies).map(|(group, reply)| {
-            let partitions =
-                reply.partitions.into_iter().map(|(named, result)| (named.topic, described_offset(named.partition, result)));
+    let sim_requests = request.groups.iter().map(sim_request).collect();
+    CallPlan::forward_all(sim_requests, move |sim_responses: Vec<simulated::DescribeShareGroupOffsetsResponse>, cluster| {
+        let groups = request.groups.into_iter().zip(sim_responses).map(|(group, sim_response)| {
+            let partitions = sim_response
+                .partitions
+                .into_iter()
+                .map(|(partition, result)| (partition.topic, described_offset(partition.partition, result)));
             let topics =
                 by_topic(partitions).into_iter().map(|(topic_name, partitions)| offsets::DescribeShareGroupOffsetsResponseTopic {
                     topic_id: topic_id(&topic_name, cluster),
@@ -134,11 +143,11 @@ pub(super) fn describe_offsets(request: offsets::DescribeShareGroupOffsetsReques
             offsets::DescribeShareGroupOffsetsResponseGroup {
                 group_id: group.group_id,
                 topics: topics.collect(),
-                error_code: number_of(reply.error),
+                error_code: error_to_wire(sim_response.error),
                 ..Default::default()
             }
         });
-        CallPlan::answer(&offsets::DescribeShareGroupOffsetsResponse { groups: groups.collect(), ..Default::default() }, at)
+        CallPlan::respond(&offsets::DescribeShareGroupOffsetsResponse { groups: groups.collect(), ..Default::default() }, version)
     })
 }
 
@@ -148,25 +157,28 @@ fn described_offset(
 ) -> offsets::DescribeShareGroupOffsetsResponsePartition {
     let offset = result.unwrap_or_default();
     offsets::DescribeShareGroupOffsetsResponsePartition {
-        partition_index: index.on_wire(),
-        start_offset: offset.start.map_or(-1, Offset::on_wire),
-        leader_epoch: offset.leader_epoch.on_wire(),
+        partition_index: index.to_wire(),
+        start_offset: offset.start.map_or(-1, Offset::to_wire),
+        leader_epoch: offset.leader_epoch.to_wire(),
         lag: offset.lag.and_then(|lag| i64::try_from(lag).ok()).unwrap_or(-1),
-        error_code: number_of(result.err()),
+        error_code: error_to_wire(result.err()),
         ..Default::default()
     }
 }
 
 pub(super) fn alter_offsets(request: alter::AlterShareGroupOffsetsRequest, call: &ClientCall<'_>) -> CallPlan {
-    let (at, group) = (call.at, Arc::new(request.group_id));
+    let (version, group) = (call.version, Arc::new(request.group_id));
     let partitions = request.topics.iter().flat_map(|topic| {
-        topic.partitions.iter().map(|item| (named(&topic.topic_name, item.partition_index), offset_of(item.start_offset)))
+        topic
+            .partitions
+            .iter()
+            .map(|item| (named_partition(&topic.topic_name, item.partition_index), offset_from_wire(item.start_offset)))
     });
-    let query = simulated::AlterShareGroupOffsetsRequest { group: Arc::clone(&group), partitions: partitions.collect() };
-    CallPlan::ask(query, move |reply: simulated::AlterShareGroupOffsetsResponse, cluster| {
-        let partitions = reply.partitions.into_iter().map(|(named, error)| {
-            let (partition_index, error_code) = (named.partition.on_wire(), number_of(error));
-            (named.topic, alter::AlterShareGroupOffsetsResponsePartition { partition_index, error_code, ..Default::default() })
+    let sim_request = simulated::AlterShareGroupOffsetsRequest { group: Arc::clone(&group), partitions: partitions.collect() };
+    CallPlan::forward(sim_request, move |sim_response: simulated::AlterShareGroupOffsetsResponse, cluster| {
+        let partitions = sim_response.partitions.into_iter().map(|(partition, error)| {
+            let (partition_index, error_code) = (partition.partition.to_wire(), error_to_wire(error));
+            (partition.topic, alter::AlterShareGroupOffsetsResponsePartition { partition_index, error_code, ..Default::default() })
         });
         let topics = by_topic(partitions).into_iter().map(|(topic_name, partitions)| alter::AlterShareGroupOffsetsResponseTopic {
             topic_id: topic_id(&topic_name, cluster),
@@ -174,20 +186,20 @@ pub(super) fn alter_offsets(request: alter::AlterShareGroupOffsetsRequest, call:
             partitions,
             ..Default::default()
         });
-        let (error_code, error_message) = (number_of(reply.error), message(reply.error, &group));
-        CallPlan::answer(
+        let (error_code, error_message) = (error_to_wire(sim_response.error), message(sim_response.error, &group));
+        CallPlan::respond(
             &alter::AlterShareGroupOffsetsResponse { error_code, error_message, responses: topics.collect(), ..Default::default() },
-            at,
+            version,
         )
     })
 }
 
 pub(super) fn delete_offsets(request: delete::DeleteShareGroupOffsetsRequest, call: &ClientCall<'_>) -> CallPlan {
-    let (at, group) = (call.at, Arc::new(request.group_id));
+    let (version, group) = (call.version, Arc::new(request.group_id));
     let topics = request.topics.into_iter().map(|topic| topic.topic_name).collect();
-    let query = simulated::DeleteShareGroupOffsetsRequest { group: Arc::clone(&group), topics };
-    CallPlan::ask(query, move |reply: simulated::DeleteShareGroupOffsetsResponse, cluster| {
-        let topics = reply.topics.into_iter().map(|(topic_name, error)| {
+    let sim_request = simulated::DeleteShareGroupOffsetsRequest { group: Arc::clone(&group), topics };
+    CallPlan::forward(sim_request, move |sim_response: simulated::DeleteShareGroupOffsetsResponse, cluster| {
+        let topics = sim_response.topics.into_iter().map(|(topic_name, error)| {
             let exists = cluster.image.topic_by_name(&topic_name).is_some();
             let error_message = (error == Some(ErrorCode::UnknownTopicOrPartition)).then(|| {
                 if exists { "There is no offset information to delete." } else { "This server does not host this topic-partition." }
@@ -196,20 +208,20 @@ pub(super) fn delete_offsets(request: delete::DeleteShareGroupOffsetsRequest, ca
             delete::DeleteShareGroupOffsetsResponseTopic {
                 topic_id: if error.is_none() { topic_id(&topic_name, cluster) } else { Uuid::default() },
                 topic_name,
-                error_code: number_of(error),
+                error_code: error_to_wire(error),
                 error_message,
                 ..Default::default()
             }
         });
-        let (error_code, error_message) = (number_of(reply.error), message(reply.error, &group));
-        CallPlan::answer(
+        let (error_code, error_message) = (error_to_wire(sim_response.error), message(sim_response.error, &group));
+        CallPlan::respond(
             &delete::DeleteShareGroupOffsetsResponse {
                 error_code,
                 error_message,
                 responses: topics.collect(),
                 ..Default::default()
             },
-            at,
+            version,
         )
     })
 }

@@ -23,7 +23,7 @@ use tribunal_wire::messages::sasl_authenticate::{SaslAuthenticateRequest, SaslAu
 use tribunal_wire::messages::sasl_handshake::{SaslHandshakeRequest, SaslHandshakeResponse};
 
 use crate::call::{CallPlan, ClientCall};
-use crate::cluster::{code, number_of};
+use crate::cluster::{code, error_to_wire};
 use crate::security::scram::Keys;
 
 const MECHANISMS: [(i8, ScramMechanism); 2] = [(1, ScramMechanism::Sha256), (2, ScramMechanism::Sha512)];
@@ -31,49 +31,51 @@ const ITERATIONS_MIN: u32 = 4_096;
 const ITERATIONS_MAX: u32 = 16_384;
 
 /// A Kafka error code and its message.
-type Refusal = (i16, &'static str);
+type Rejection = (i16, &'static str);
 
 pub(super) fn handshake(_: SaslHandshakeRequest, call: &ClientCall<'_>) -> CallPlan {
-    CallPlan::answer(&SaslHandshakeResponse { error_code: code::ILLEGAL_SASL_STATE, ..Default::default() }, call.at)
+    CallPlan::respond(&SaslHandshakeResponse { error_code: code::ILLEGAL_SASL_STATE, ..Default::default() }, call.version)
 }
 
 pub(super) fn authenticate(_: SaslAuthenticateRequest, call: &ClientCall<'_>) -> CallPlan {
     let error_message = Some("SaslAuthenticate request received after successful authentication".to_owned());
-    CallPlan::answer(
+    CallPlan::respond(
         &SaslAuthenticateResponse { error_code: code::ILLEGAL_SASL_STATE, error_message, ..Default::default() },
-        call.at,
+        call.version,
     )
 }
 
 pub(super) fn describe(request: DescribeUserScramCredentialsRequest, call: &ClientCall<'_>) -> CallPlan {
-    let named: Vec<String> = request.users.into_iter().flatten().map(|user| user.name).collect();
-    if let Err(error) = call.cluster.need_on_cluster(Operation::Describe) {
+    let requested_users: Vec<String> = request.users.into_iter().flatten().map(|user| user.name).collect();
+    if let Err(error) = call.cluster.authorize_cluster(Operation::Describe) {
         let error_code = error.number();
-        let results = named.iter().map(|_| DescribeUserScramCredentialsResult { error_code, ..Default::default() }).collect();
+        let results =
+            requested_users.iter().map(|_| DescribeUserScramCredentialsResult { error_code, ..Default::default() }).collect();
         let error_message = Some("Cluster authorization failed.".to_owned());
-        return CallPlan::answer(
+        return CallPlan::respond(
             &DescribeUserScramCredentialsResponse { error_code, error_message, results, ..Default::default() },
-            call.at,
+            call.version,
         );
     }
-    let mut known: BTreeMap<&str, Vec<CredentialInfo>> = BTreeMap::new();
+    let mut credentials: BTreeMap<&str, Vec<CredentialInfo>> = BTreeMap::new();
     for (user, mechanism, credential) in call.cluster.image.credentials() {
-        let mechanism = MECHANISMS.iter().find(|(_, known)| *known == mechanism).map_or(0, |(number, _)| *number);
+        let mechanism = MECHANISMS.iter().find(|(_, credentials)| *credentials == mechanism).map_or(0, |(number, _)| *number);
         let iterations = i32::try_from(credential.iterations).unwrap_or(i32::MAX);
-        known.entry(user).or_default().push(CredentialInfo { mechanism, iterations, ..Default::default() });
+        credentials.entry(user).or_default().push(CredentialInfo { mechanism, iterations, ..Default::default() });
     }
     // Count how many times the request names each user.
-    let mut wanted: BTreeMap<&str, usize> = known.keys().filter(|_| named.is_empty()).map(|user| (*user, 1)).collect();
-    named.iter().for_each(|user| *wanted.entry(user).or_default() += 1);
-    let results = wanted.into_iter().map(|(user, times)| {
-        let (error_code, error_message, credential_infos) = match known.remove(user) {
-            _ if times > 1 => {
-                let why = format!("Cannot describe SCRAM credentials for the same user twice in a single request: {user}");
-                (code::DUPLICATE_RESOURCE, Some(why), Vec::new())
+    let mut requested: BTreeMap<&str, usize> =
+        credentials.keys().filter(|_| requested_users.is_empty()).map(|user| (*user, 1)).collect();
+    requested_users.iter().for_each(|user| *requested.entry(user).or_default() += 1);
+    let results = requested.into_iter().map(|(user, count)| {
+        let (error_code, error_message, credential_infos) = match credentials.remove(user) {
+            _ if count > 1 => {
+                let reason = format!("Cannot describe SCRAM credentials for the same user twice in a single request: {user}");
+                (code::DUPLICATE_RESOURCE, Some(reason), Vec::new())
             }
             None => {
-                let why = format!("Attempt to describe a user credential that does not exist: {user}");
-                (ErrorCode::ResourceNotFound.number(), Some(why), Vec::new())
+                let reason = format!("Attempt to describe a user credential that does not exist: {user}");
+                (ErrorCode::ResourceNotFound.number(), Some(reason), Vec::new())
             }
             Some(infos) => (code::NONE, None, infos),
         };
@@ -85,13 +87,13 @@ pub(super) fn describe(request: DescribeUserScramCredentialsRequest, call: &Clie
             ..Default::default()
         }
     });
-    CallPlan::answer(
+    CallPlan::respond(
         &DescribeUserScramCredentialsResponse { error_message: None, results: results.collect(), ..Default::default() },
-        call.at,
+        call.version,
     )
 }
 
-fn mechanism_of(user: &str, number: i8) -> Result<ScramMechanism, Refusal> {
+fn parse_mechanism(user: &str, number: i8) -> Result<ScramMechanism, Rejection> {
     if user.is_empty() {
         return Err((code::UNACCEPTABLE_CREDENTIAL, "Username must not be empty"));
     }
@@ -100,15 +102,17 @@ fn mechanism_of(user: &str, number: i8) -> Result<ScramMechanism, Refusal> {
 }
 
 pub(super) fn alter(request: AlterUserScramCredentialsRequest, call: &ClientCall<'_>) -> CallPlan {
-    let at = call.at;
-    let deletions =
-        request.deletions.into_iter().map(|item| (mechanism_of(&item.name, item.mechanism).map(|known| (known, None)), item.name));
+    let version = call.version;
+    let deletions = request
+        .deletions
+        .into_iter()
+        .map(|item| (parse_mechanism(&item.name, item.mechanism).map(|known| (known, None)), item.name));
     let upsertions = request.upsertions.into_iter().map(|item| {
         let change =
-            mechanism_of(&item.name, item.mechanism).and_then(|mechanism| match u32::try_from(item.iterations).unwrap_or(0) {
+            parse_mechanism(&item.name, item.mechanism).and_then(|mechanism| match u32::try_from(item.iterations).unwrap_or(0) {
                 ..ITERATIONS_MIN => Err((code::UNACCEPTABLE_CREDENTIAL, "Too few iterations")),
                 iterations @ ITERATIONS_MIN..=ITERATIONS_MAX => {
-                    Ok((mechanism, Some(Keys::of_salted(mechanism, &item.salted_password, item.salt.to_vec(), iterations))))
+                    Ok((mechanism, Some(Keys::from_salted(mechanism, &item.salted_password, item.salt.to_vec(), iterations))))
                 }
                 _ => Err((code::UNACCEPTABLE_CREDENTIAL, "Too many iterations")),
             });
@@ -116,28 +120,29 @@ pub(super) fn alter(request: AlterUserScramCredentialsRequest, call: &ClientCall
     });
     let mut users = BTreeMap::new();
     for (change, user) in deletions.chain(upsertions) {
-        let twice = (code::DUPLICATE_RESOURCE, "A user credential cannot be altered twice in the same request");
-        users.entry(user).and_modify(|known| *known = Err(twice)).or_insert(change);
+        let duplicate = (code::DUPLICATE_RESOURCE, "A user credential cannot be altered twice in the same request");
+        users.entry(user).and_modify(|known| *known = Err(duplicate)).or_insert(change);
     }
     // The controller will reject an unauthorized request, so do not let such a client fill up the credential store.
-    let is_allowed = call.cluster.need_on_cluster(Operation::Alter).is_ok();
+    let is_allowed = call.cluster.authorize_cluster(Operation::Alter).is_ok();
     let changes = users.iter().filter_map(|(user, change)| {
         let (mechanism, keys) = change.clone().ok()?;
-        let credential = keys.map(|keys| if is_allowed { call.vault.store(user, keys) } else { Credential::of(Secret::WRONG) });
+        let credential =
+            keys.map(|keys| if is_allowed { call.credential_store.store(user, keys) } else { Credential::new(Secret::WRONG) });
         Some(CredentialChange { user: user.clone(), mechanism, credential })
     });
-    CallPlan::ask(AlterQuery { changes: changes.collect() }, move |reply: AlterReply, _| {
+    CallPlan::forward(AlterQuery { changes: changes.collect() }, move |sim_response: AlterReply, _| {
         let results = users.into_iter().map(|(user, change)| {
-            let of_user = || reply.0.items.iter().find(|(name, _)| *name == user).and_then(|(_, error)| *error);
-            let (error_code, why) = match (reply.0.error.or_else(of_user), change) {
-                (None, Err((code, why))) => (code, Some(why)),
+            let user_error = || sim_response.0.items.iter().find(|(name, _)| *name == user).and_then(|(_, error)| *error);
+            let (error_code, reason) = match (sim_response.0.error.or_else(user_error), change) {
+                (None, Err((code, reason))) => (code, Some(reason)),
                 (Some(error @ ErrorCode::ResourceNotFound), _) => {
                     (error.number(), Some("Attempt to delete a user credential that does not exist"))
                 }
-                (error, _) => (number_of(error), None),
+                (error, _) => (error_to_wire(error), None),
             };
-            AlterUserScramCredentialsResult { user, error_code, error_message: why.map(str::to_owned), ..Default::default() }
+            AlterUserScramCredentialsResult { user, error_code, error_message: reason.map(str::to_owned), ..Default::default() }
         });
-        CallPlan::answer(&AlterUserScramCredentialsResponse { results: results.collect(), ..Default::default() }, at)
+        CallPlan::respond(&AlterUserScramCredentialsResponse { results: results.collect(), ..Default::default() }, version)
     })
 }

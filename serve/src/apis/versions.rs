@@ -10,12 +10,12 @@ use tribunal_wire::{APIS, Api, Version};
 
 use super::is_advertised;
 use crate::call::{CallPlan, ClientCall};
-use crate::cluster::{BrokerCluster, OnWire as _};
+use crate::cluster::{ClusterView, ToWire as _};
 
 pub(crate) const KEY: i16 = 18;
 const PRODUCE: i16 = 0;
 /// The first version in which a client reports its software name and version.
-const SOFTWARE: i16 = 3;
+const CLIENT_SOFTWARE_VERSION: i16 = 3;
 /// The `metadata.version` level of Kafka 4.3.
 const METADATA_VERSION: i16 = 30;
 /// The minimum and maximum supported level of each feature.
@@ -30,29 +30,31 @@ const FEATURES: [(&str, i16, i16); 6] = [
 
 /// Returns the range of levels that a controller supports for a feature.
 pub(super) fn levels(feature: &str) -> Option<(i16, i16)> {
-    FEATURES.iter().find(|(name, ..)| *name == feature).map(|(_, least, most)| (*least, *most))
+    FEATURES.iter().find(|(name, ..)| *name == feature).map(|(_, min, max)| (*min, *max))
 }
 
 /// Returns whether `name` is a valid client software name or version (KIP-511).
-fn is_software(name: &str) -> bool {
-    let is_end = |sign: Option<char>| sign.is_some_and(|sign| sign.is_ascii_alphanumeric());
-    let is_inside = |sign: char| sign.is_ascii_alphanumeric() || sign == '-' || sign == '.';
-    is_end(name.chars().next()) && is_end(name.chars().last()) && name.chars().all(is_inside)
+fn is_valid_software_name(name: &str) -> bool {
+    let is_valid_edge = |ch: Option<char>| ch.is_some_and(|ch| ch.is_ascii_alphanumeric());
+    let is_valid_inner = |ch: char| ch.is_ascii_alphanumeric() || ch == '-' || ch == '.';
+    is_valid_edge(name.chars().next()) && is_valid_edge(name.chars().last()) && name.chars().all(is_valid_inner)
 }
 
 pub(super) fn api_versions(request: ApiVersionsRequest, call: &ClientCall<'_>) -> CallPlan {
-    let at = call.at;
-    if at.number >= SOFTWARE && !(is_software(&request.client_software_name) && is_software(&request.client_software_version)) {
+    let version = call.version;
+    if version.number >= CLIENT_SOFTWARE_VERSION
+        && !(is_valid_software_name(&request.client_software_name) && is_valid_software_name(&request.client_software_version))
+    {
         let error_code = ErrorCode::InvalidRequest.number();
-        return CallPlan::answer(&ApiVersionsResponse { error_code, ..Default::default() }, at);
+        return CallPlan::respond(&ApiVersionsResponse { error_code, ..Default::default() }, version);
     }
     // The simulated broker does not implement ApiVersions. Send an empty Metadata request instead, so that a partitioned or paused
     // broker does not respond.
-    let nothing = MetadataRequest { topics: Vec::new(), all: false, may_create: false };
-    CallPlan::ask(nothing, move |_: MetadataResponse, cluster| answer(cluster, at))
+    let empty_request = MetadataRequest { topics: Vec::new(), all: false, may_create: false };
+    CallPlan::forward(empty_request, move |_: MetadataResponse, cluster| build_response(cluster, version))
 }
 
-fn answer(cluster: &BrokerCluster<'_>, at: Version) -> CallPlan {
+fn build_response(cluster: &ClusterView<'_>, version: Version) -> CallPlan {
     let level = |feature: &str| match feature {
         "group.version" | "share.version" => 1,
         "metadata.version" => METADATA_VERSION,
@@ -69,7 +71,7 @@ fn answer(cluster: &BrokerCluster<'_>, at: Version) -> CallPlan {
     });
     // Before ApiVersions version 4, clients reject any feature with a minimum version of 0. Omit such features for those clients
     // (KAFKA-17011).
-    let supported = supported.filter(|feature| at.number >= 4 || feature.min_version > 0);
+    let supported = supported.filter(|feature| version.number >= 4 || feature.min_version > 0);
     // A feature at level 0 is disabled and is not listed.
     let finalized = FEATURES.iter().map(|(name, ..)| (*name, level(name))).filter(|(_, level)| *level > 0);
     let finalized = finalized.map(|(name, level)| FinalizedFeatureKey {
@@ -79,24 +81,24 @@ fn answer(cluster: &BrokerCluster<'_>, at: Version) -> CallPlan {
         ..Default::default()
     });
     let body = ApiVersionsResponse {
-        api_keys: APIS.iter().filter(|api| is_advertised(api)).map(version_of).collect(),
+        api_keys: APIS.iter().filter(|api| is_advertised(api)).map(version_range).collect(),
         supported_features: supported.collect(),
-        finalized_features_epoch: cluster.image.end().on_wire(),
+        finalized_features_epoch: cluster.image.end().to_wire(),
         finalized_features: finalized.collect(),
         ..Default::default()
     };
-    CallPlan::answer(&body, at)
+    CallPlan::respond(&body, version)
 }
 
 /// Returns the response to an ApiVersions request with an unsupported version. The response uses version 0, which every client can
 /// parse, and lists the supported versions (KIP-511).
 pub(crate) fn unsupported() -> CallPlan {
-    let api_keys = APIS.iter().filter(|api| api.key == KEY).map(version_of).collect();
+    let api_keys = APIS.iter().filter(|api| api.key == KEY).map(version_range).collect();
     let body = ApiVersionsResponse { error_code: ErrorCode::UnsupportedVersion.number(), api_keys, ..Default::default() };
-    CallPlan::answer(&body, Version { number: 0, is_flexible: false })
+    CallPlan::respond(&body, Version { number: 0, is_flexible: false })
 }
 
-fn version_of(api: &Api) -> ApiVersion {
+fn version_range(api: &Api) -> ApiVersion {
     // Produce versions 0 to 2 are rejected, but older librdkafka releases disable compression unless those versions are advertised
     // (KAFKA-18659).
     let min_version = if api.key == PRODUCE { 0 } else { api.first };

@@ -45,7 +45,7 @@ enum ConditionForm {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum GroupCondition {
-    Is(GroupState),
+    InState(GroupState),
     Members(usize),
     NoLag,
 }
@@ -68,26 +68,27 @@ impl FromStr for Condition {
     }
 }
 
-fn parse(words: &[&str]) -> Option<ConditionForm> {
+fn parse(tokens: &[&str]) -> Option<ConditionForm> {
     let broker = |name: &str| name.strip_prefix('b').unwrap_or(name).parse::<u16>().ok();
     let group = |id: &[&str], condition| (!id.is_empty()).then(|| ConditionForm::Group(id.join(" "), condition));
     let partition = |name: &str, condition| {
         let (topic, index) = name.rsplit_once('-')?;
         Some(ConditionForm::Partition(topic.to_owned(), index.parse().ok()?, condition))
     };
-    match *words {
+    match *tokens {
         [count, "records" | "record", "in", topic] => {
             Some(ConditionForm::Records { topic: topic.to_owned(), count: count.parse().ok()? })
         }
-        ["group", ref id @ .., "is", state] => {
-            group(id, GroupCondition::Is(GROUP_STATES.into_iter().find(|known| known.text().eq_ignore_ascii_case(state))?))
-        }
+        ["group", ref id @ .., "is", state] => group(
+            id,
+            GroupCondition::InState(GROUP_STATES.into_iter().find(|candidate| candidate.text().eq_ignore_ascii_case(state))?),
+        ),
         ["group", ref id @ .., "has", "no", "lag"] => group(id, GroupCondition::NoLag),
         ["group", ref id @ .., "has", count, "members" | "member"] => group(id, GroupCondition::Members(count.parse().ok()?)),
         [name, "has", "a", "leader"] => partition(name, PartitionCondition::HasLeader),
         [leader, "leads", name] => partition(name, PartitionCondition::LedBy(broker(leader)?)),
         ["isr", "of", name, "is", ref ids @ ..] if !ids.is_empty() => {
-            let ids = ids.iter().flat_map(|word| word.split(',')).filter(|id| !id.is_empty());
+            let ids = ids.iter().flat_map(|token| token.split(',')).filter(|id| !id.is_empty());
             partition(name, PartitionCondition::Isr(ids.map(broker).collect::<Option<_>>()?))
         }
         [name, state @ ("fenced" | "unfenced")] => {
@@ -102,14 +103,14 @@ impl Condition {
     /// Calls `check` until it stops returning a [`ControlErrorKind::Timeout`] error, or until `timeout` has elapsed. `check` should
     /// run [`ClusterControl::check`] on the cluster's thread.
     pub fn wait(&self, timeout: Duration, mut check: impl FnMut() -> Result<(), ControlError>) -> Result<(), ControlError> {
-        let began = Instant::now();
+        let started = Instant::now();
         loop {
-            let asked = Instant::now();
+            let poll_start = Instant::now();
             let state = match check() {
                 Err(ControlError { kind: ControlErrorKind::Timeout, message }) => message,
                 other => return other,
             };
-            let Some(left) = timeout.checked_sub(began.elapsed()) else {
+            let Some(left) = timeout.checked_sub(started.elapsed()) else {
                 return Err(ControlErrorKind::Timeout.error(format!(
                     "timed out after {timeout:?} while waiting for `{}`: {state}. Check that the application is running, or \
                      increase the timeout",
@@ -117,7 +118,7 @@ impl Condition {
                 )));
             };
             // Counting a large topic takes time, and most of the cluster's time must remain for its clients.
-            std::thread::sleep((asked.elapsed() * 4).clamp(POLL_INTERVAL, POLL_INTERVAL * 100).min(left));
+            std::thread::sleep((poll_start.elapsed() * 4).clamp(POLL_INTERVAL, POLL_INTERVAL * 100).min(left));
         }
     }
 }
@@ -144,7 +145,7 @@ impl ClusterControl {
             ConditionForm::Group(id, condition) => {
                 let GroupDescription { state, members, offsets, lag, .. } = self.group(live, id)?;
                 let holds = match *condition {
-                    GroupCondition::Is(wanted) => state == wanted.text(),
+                    GroupCondition::InState(expected) => state == expected.text(),
                     GroupCondition::Members(count) => members.len() == count && (count == 0 || state == GroupState::Stable.text()),
                     GroupCondition::NoLag => lag == 0 && !offsets.is_empty() && !self.has_pending_markers(),
                 };
@@ -156,7 +157,7 @@ impl ClusterControl {
                 let BrokerDescription { name, fenced, .. } = self.broker(live, *broker)?;
                 (fenced == *is_fenced, format!("{name} is {}", if fenced { "fenced" } else { "unfenced" }))
             }
-            ConditionForm::Healthy => self.first_ailment(live).map_or((true, String::new()), |ailment| (false, ailment)),
+            ConditionForm::Healthy => self.first_health_problem(live).map_or((true, String::new()), |problem| (false, problem)),
         })
     }
 
@@ -181,7 +182,7 @@ impl ClusterControl {
         let holds = match condition {
             PartitionCondition::HasLeader => running.is_some(),
             PartitionCondition::LedBy(broker) => running == Some(*broker),
-            PartitionCondition::Isr(wanted) => isr.iter().copied().collect::<BTreeSet<_>>() == *wanted,
+            PartitionCondition::Isr(expected) => isr.iter().copied().collect::<BTreeSet<_>>() == *expected,
         };
         let leader = match (leader, running) {
             (None, _) => "no leader".to_owned(),
@@ -192,16 +193,18 @@ impl ClusterControl {
     }
 
     /// Describes the first broker that is not in service, or else the first partition with a replica that is not in sync.
-    fn first_ailment(&self, live: &Live) -> Option<String> {
+    fn first_health_problem(&self, live: &Live) -> Option<String> {
         if let Some(broker) = self.brokers(live).into_iter().find(|broker| !is_in_service(live, broker.id)) {
             return Some(format!("{} is {}", broker.name, if broker.up { "not in service" } else { "down" }));
         }
-        let seen = self.seen().borrow();
-        let state = seen.applications.checks().state();
-        let behind = seen.applications.partitions().find(|partition| {
-            state.metadata(*partition).is_some_and(|facts| facts.leader.is_none() || facts.isr.len() < facts.replicas.len())
+        let observations = self.observations().borrow();
+        let state = observations.applications.checks().state();
+        let under_replicated = observations.applications.partitions().find(|partition| {
+            state
+                .metadata(*partition)
+                .is_some_and(|metadata| metadata.leader.is_none() || metadata.isr.len() < metadata.replicas.len())
         });
-        behind.map(|partition| format!("{} has a replica that is not in sync", live.names().partition(partition)))
+        under_replicated.map(|partition| format!("{} has a replica that is not in sync", live.names().partition(partition)))
     }
 
     fn broker(&self, live: &Live, id: u16) -> Result<BrokerDescription, ControlError> {
@@ -224,14 +227,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_form_in_the_error_message_is_valid() {
+    fn documented_forms_parse() {
         let forms: Vec<&str> = FORMS.split('`').skip(1).step_by(2).collect();
         assert_eq!(forms.len(), 10);
         forms.into_iter().for_each(|form| assert!(form.parse::<Condition>().is_ok(), "{form}"));
     }
 
     #[test]
-    fn an_incomplete_or_misspelled_condition_is_rejected() {
+    fn rejects_malformed_conditions() {
         for text in ["", "many records in orders", "group is Stable", "group g is Stabel", "orders has a leader", "isr of t-0 is"] {
             assert_eq!(text.parse::<Condition>().map_err(|error| error.kind), Err(ControlErrorKind::InvalidRequest), "{text}");
         }

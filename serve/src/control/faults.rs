@@ -12,7 +12,7 @@ use super::condition::is_in_service;
 use super::{ClusterControl, ControlError, ControlErrorKind};
 
 /// The time limit for a server to shut down, or to be back in service after a restart.
-const SERVER_TIME_MAX: Duration = Duration::from_secs(60);
+const SERVER_TIMEOUT: Duration = Duration::from_secs(60);
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
@@ -30,48 +30,52 @@ impl ClusterControl {
     ///
     /// Returns an error if the fault is invalid or its target matches no process.
     pub fn inject(&mut self, live: &mut Live, fault: Document) -> Result<InjectedFault, ControlError> {
-        let (text, ends_by) = (fault.one_line(), missing_duration_key(&fault));
-        let struck = live.inject(fault, ends_by).map_err(|error| ControlErrorKind::InvalidFault.error(error.to_string()))?;
-        let spec = live.fault_specs().into_iter().nth(struck.number);
+        let (text, duration_key) = (fault.one_line(), missing_duration_key(&fault));
+        let injection =
+            live.inject(fault, duration_key).map_err(|error| ControlErrorKind::InvalidFault.error(error.to_string()))?;
+        let spec = live.fault_specs().into_iter().nth(injection.number);
         if spec.is_some() {
-            self.name_fault(struck.number, &text);
+            self.name_fault(injection.number, &text);
         }
-        if struck.was_missed {
+        if injection.was_missed {
             return Err(ControlErrorKind::InvalidFault.error(format!(
                 "the fault's target matches no process: {text} (a role must be filled when the fault fires; add `after` to wait for \
                  an event)"
             )));
         }
-        self.open_faults.extend(ends_by.map(|_| struck.number));
-        let hit = struck.matched.concat();
-        let is_back = |live: &Live| hit.iter().all(|it| !matches!(it, ProcessId::Broker(broker) if !is_in_service(live, broker.0)));
+        self.active_faults.extend(duration_key.map(|_| injection.number));
+        let affected = injection.matched.concat();
+        let is_recovered =
+            |live: &Live| affected.iter().all(|it| !matches!(it, ProcessId::Broker(broker) if !is_in_service(live, broker.0)));
         let action = spec.filter(|spec| spec.when.time().is_some()).map(|spec| spec.action);
         let is_complete = match action {
-            Some(FaultAction::ShutDown { .. }) => live.wait_for_end(&hit, SERVER_TIME_MAX),
-            Some(FaultAction::Restart { .. }) => live.wait_until(SERVER_TIME_MAX, is_back),
+            Some(FaultAction::ShutDown { .. }) => live.wait_for_end(&affected, SERVER_TIMEOUT),
+            Some(FaultAction::Restart { .. }) => live.wait_until(SERVER_TIMEOUT, is_recovered),
             _ => true,
         };
         match action {
-            Some(FaultAction::Crash { .. } | FaultAction::ShutDown { .. }) => drop(self.stopped.insert(struck.number, hit.clone())),
-            Some(FaultAction::Restart { .. }) => self.note_restart(live, &hit),
+            Some(FaultAction::Crash { .. } | FaultAction::ShutDown { .. }) => {
+                drop(self.stopped.insert(injection.number, affected.clone()))
+            }
+            Some(FaultAction::Restart { .. }) => self.record_restart(live, &affected),
             _ => {}
         }
         if !is_complete {
-            let why =
-                format!("the fault `{text}` fired but did not complete within {SERVER_TIME_MAX}; is the controller reachable?");
-            return Err(ControlErrorKind::Timeout.error(why));
+            let reason =
+                format!("the fault `{text}` fired but did not complete within {SERVER_TIMEOUT}; is the controller reachable?");
+            return Err(ControlErrorKind::Timeout.error(reason));
         }
-        Ok(InjectedFault { id: struck.number, targets: hit.into_iter().map(|process| live.name_of(process)).collect() })
+        Ok(InjectedFault { id: injection.number, targets: affected.into_iter().map(|process| live.name_of(process)).collect() })
     }
 
     /// Notes the faults that a restart has ended. The events do not connect a separate `restart` with the crash before it.
-    fn note_restart(&mut self, live: &Live, restarted: &[ProcessId]) {
-        let has_clients = self.seen().borrow().applications.findings(live.names()).clients > 0;
+    fn record_restart(&mut self, live: &Live, restarted: &[ProcessId]) {
+        let has_clients = self.observations().borrow().applications.findings(live.names()).clients > 0;
         let ended = self.stopped.extract_if(.., |_, stopped| {
             stopped.retain(|process| !restarted.contains(process));
             stopped.is_empty()
         });
-        self.undone.extend(ended.map(|(number, _)| number).filter(|_| !has_clients));
+        self.reverted_faults.extend(ended.map(|(number, _)| number).filter(|_| !has_clients));
     }
 
     /// Sets the description under which the verdict mentions a fault.
@@ -81,9 +85,9 @@ impl ClusterControl {
 
     /// Ends one fault that has no duration, or all such faults that have fired. Returns an error if `id` is not such a fault.
     pub fn heal(&mut self, live: &mut Live, id: Option<usize>) -> Result<(), ControlError> {
-        let fired = self.seen().borrow().applications.summary().activity.fired;
+        let fired = self.observations().borrow().applications.summary().activity.fired;
         let has_fired = |number: &usize| u16::try_from(*number).is_ok_and(|number| fired.contains(&FaultIndex(number)));
-        let active = self.open_faults.iter().copied().filter(has_fired);
+        let active = self.active_faults.iter().copied().filter(has_fired);
         let ended: Vec<usize> = active.filter(|number| id.is_none_or(|id| id == *number)).collect();
         if let Some(id) = id.filter(|_| ended.is_empty()) {
             return Err(ControlErrorKind::InvalidFault.error(format!(
@@ -92,7 +96,7 @@ impl ClusterControl {
             )));
         }
         for number in ended {
-            self.open_faults.remove(&number);
+            self.active_faults.remove(&number);
             live.end_fault(number);
         }
         Ok(())

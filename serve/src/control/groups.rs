@@ -137,15 +137,15 @@ impl ClusterControl {
 
     /// Returns an error if the group does not exist.
     pub fn group(&self, live: &Live, id: &str) -> Result<GroupDescription, ControlError> {
-        let (groups, seen) = (self.monitor.groups.borrow(), self.seen().borrow());
+        let (groups, observations) = (self.monitor.groups.borrow(), self.observations().borrow());
         let group = groups.0.get(&GroupId::new(id.to_owned())).ok_or_else(|| {
             ControlErrorKind::UnknownGroup.error(format!("there is no consumer group `{id}`{}", suggestion(id, &self.groups())))
         })?;
-        let (applications, topic) = (&seen.applications, |it: &TopicPartition| live.names().topic(it.topic).into_owned());
+        let (applications, topic) = (&observations.applications, |it: &TopicPartition| live.names().topic(it.topic).into_owned());
         let offset = |partition: TopicPartition| {
             let committed = *group.offsets.get(&partition)?;
-            let unread = committed.unwrap_or(Offset::ZERO)..applications.checks().state().committed_end(partition);
-            let (committed, lag) = (committed.map(|offset| offset.0), applications.readable_count(partition, unread));
+            let lag_range = committed.unwrap_or(Offset::ZERO)..applications.checks().state().committed_end(partition);
+            let (committed, lag) = (committed.map(|offset| offset.0), applications.readable_count(partition, lag_range));
             Some(GroupOffset { topic: topic(&partition), partition: partition.partition.0, committed, lag })
         };
         let offsets: Vec<GroupOffset> = applications.partitions().filter_map(offset).collect();

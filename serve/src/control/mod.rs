@@ -33,8 +33,8 @@ use tribunal::live::Live;
 use tribunal::scenario::Scenario;
 
 use crate::Endpoints;
-use crate::application::Seen;
-use crate::host::holds::Holds;
+use crate::application::Observations;
+use crate::host::pending_outages::PendingOutages;
 
 pub use condition::Condition;
 pub use faults::InjectedFault;
@@ -45,14 +45,14 @@ pub use state::{BrokerDescription, Isolation, PartitionDescription, TopicRecord}
 pub(crate) use topics::create_internal_topics;
 pub use topics::{TopicOptions, create_topic};
 
-/// The shared state that a [`Watched`](crate::application::Watched) host keeps up to date.
+/// The shared state that a [`Watched`](crate::application::MonitoredHost) host keeps up to date.
 #[derive(Debug)]
 pub struct ClusterMonitor {
-    pub(crate) seen: Rc<RefCell<Seen>>,
+    pub(crate) observations: Rc<RefCell<Observations>>,
     pub(crate) groups: Rc<RefCell<Groups>>,
     /// The transactions that have ended but whose markers are still being written.
     pub(crate) completing: Rc<RefCell<BTreeSet<TransactionalId>>>,
-    pub(crate) holds: Holds,
+    pub(crate) pending_outages: PendingOutages,
     pub(crate) endpoints: Endpoints,
 }
 
@@ -67,11 +67,11 @@ pub struct ClusterControl {
     /// The descriptions of the injected faults as the user wrote them, by fault number.
     fault_texts: BTreeMap<usize, String>,
     /// The numbers of the faults that last until they are healed.
-    open_faults: BTreeSet<usize>,
+    active_faults: BTreeSet<usize>,
     /// The processes that each crash or shutdown has stopped and that no `restart` has started since, by fault number.
     stopped: BTreeMap<usize, Vec<ProcessId>>,
     /// The numbers of the crashes and shutdowns that a `restart` undid before any client connected.
-    undone: Vec<usize>,
+    reverted_faults: Vec<usize>,
     /// The outages whose fault the session rejected, each with a clause that gives the reason.
     failed_outages: Vec<(Outage, String)>,
 }
@@ -86,17 +86,17 @@ impl ClusterControl {
             scenario,
             address_name: address_name.to_owned(),
             fault_texts: BTreeMap::new(),
-            open_faults: BTreeSet::new(),
+            active_faults: BTreeSet::new(),
             stopped: BTreeMap::new(),
-            undone: Vec::new(),
+            reverted_faults: Vec::new(),
             failed_outages: Vec::new(),
         }
     }
 
     /// Returns the observed behavior of the applications. Do not keep it borrowed while the cluster runs.
     #[must_use]
-    pub fn seen(&self) -> &RefCell<Seen> {
-        &self.monitor.seen
+    pub fn observations(&self) -> &RefCell<Observations> {
+        &self.monitor.observations
     }
 
     /// Returns whether a transaction's markers are still being written. The coordinator responds to a commit before it writes them,
@@ -148,8 +148,8 @@ impl From<ControlError> for String {
 }
 
 /// Returns a suggestion for a misspelled name, with a leading space, or an empty string if no known name is similar.
-fn suggestion(wrong: &str, known: &[String]) -> String {
-    nearest(wrong, known.iter().map(String::as_str)).map(|near| format!(" (did you mean `{near}`?)")).unwrap_or_default()
+fn suggestion(name: &str, known: &[String]) -> String {
+    nearest(name, known.iter().map(String::as_str)).map(|closest| format!(" (did you mean `{closest}`?)")).unwrap_or_default()
 }
 
 /// Returns the running brokers' state machines.

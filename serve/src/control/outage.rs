@@ -10,7 +10,7 @@ use tribunal::scenario::{Document, Literal};
 use tribunal::time::Duration;
 
 use super::{ClusterControl, ControlError, ControlErrorKind, session_timeout};
-use crate::host::holds::Hold;
+use crate::host::pending_outages::PendingOutage;
 
 const DOWNTIME: Duration = Duration::from_secs(1);
 
@@ -54,21 +54,24 @@ impl Outage {
     }
 
     /// Returns whether a request of this type starts the outage.
-    pub(crate) fn starts_at(self, api: ApiKey) -> bool {
+    pub(crate) fn is_triggered_by(self, api: ApiKey) -> bool {
         api == self.api() || (self == Self::CoordinatorCrash && api == ApiKey::TxnOffsetCommit)
     }
 
     /// Returns the fault for a request that `broker` has received.
     fn fault(self, broker: ProcessId, topic: Option<&str>, live: &Live) -> Document {
-        let response =
-            |fault: &str| Document::of("response", topic.map_or_else(|| fault.to_owned(), |it| format!("{fault},topic={it}")));
+        let response = |fault: &str| {
+            Document::from_entry("response", topic.map_or_else(|| fault.to_owned(), |it| format!("{fault},topic={it}")))
+        };
         match self {
-            Self::LeaderCrash | Self::CoordinatorCrash => Document::of("crash", broker.to_string()).with("restart-after", DOWNTIME),
+            Self::LeaderCrash | Self::CoordinatorCrash => {
+                Document::from_entry("crash", broker.to_string()).with("restart-after", DOWNTIME)
+            }
             Self::IsolatedLeader => {
                 let others: Vec<String> = live.servers().filter(|(it, _)| *it != broker).map(|(it, _)| it.to_string()).collect();
                 let sides: Vec<Literal> = vec![broker.to_string().into(), others.into()];
                 // The controller checks for expired sessions only periodically.
-                Document::of("cut", sides).with("heal-after", Duration(session_timeout(live).0 * 3 / 2))
+                Document::from_entry("cut", sides).with("heal-after", Duration(session_timeout(live).0 * 3 / 2))
             }
             Self::LostResponse => response("Produce=drop"),
             Self::RejectedWrite => response("Produce=NOT_ENOUGH_REPLICAS,times=2"),
@@ -98,7 +101,7 @@ impl FromStr for Outage {
 impl ClusterControl {
     /// Prepares an outage for the next matching request. If `topic` is set, only a request for that topic matches.
     pub fn prepare_outage(&self, outage: Outage, topic: Option<&str>) {
-        self.monitor.holds.list().push(Hold { outage, topic: topic.map(str::to_owned), caught_by: None });
+        self.monitor.pending_outages.list().push(PendingOutage { outage, topic: topic.map(str::to_owned), intercepted_by: None });
     }
 
     /// Starts the outages whose request has arrived. Call this method whenever [`Live::serve`] returns, because the request waits
@@ -106,23 +109,29 @@ impl ClusterControl {
     pub fn start_outages(&mut self, live: &mut Live) {
         loop {
             // The host consults the list while the fault is injected, so the list must not stay locked.
-            let due = self.monitor.holds.list().iter().enumerate().find_map(|(at, hold)| Some((at, hold.caught_by?, hold.clone())));
-            let Some((index, broker, Hold { outage, topic, .. })) = due else { return };
+            let due = self
+                .monitor
+                .pending_outages
+                .list()
+                .iter()
+                .enumerate()
+                .find_map(|(position, pending)| Some((position, pending.intercepted_by?, pending.clone())));
+            let Some((index, broker, PendingOutage { outage, topic, .. })) = due else { return };
             match self.inject(live, outage.fault(broker.process(), topic.as_deref(), live)) {
                 Ok(fault) => self.name_fault(fault.id, &format!("outage {outage}")),
                 Err(error) => self.failed_outages.push((outage, format!("could not be injected: {error}"))),
             }
-            self.monitor.holds.list().remove(index);
+            self.monitor.pending_outages.list().remove(index);
         }
     }
 
     /// Returns each outage that has not fired, with a clause that gives the reason.
     pub(super) fn unfired_outages(&self) -> Vec<(Outage, String)> {
-        let why = |Hold { outage, topic, .. }: &Hold| {
+        let reason = |PendingOutage { outage, topic, .. }: &PendingOutage| {
             let topic = topic.as_ref().map(|topic| format!(" for the topic `{topic}`")).unwrap_or_default();
             let replicated = if *outage == Outage::IsolatedLeader { " to a partition with several replicas" } else { "" };
             (*outage, format!("never fired, because no {:?} request{topic} was sent{replicated}", outage.api()))
         };
-        self.monitor.holds.list().iter().map(why).chain(self.failed_outages.iter().cloned()).collect()
+        self.monitor.pending_outages.list().iter().map(reason).chain(self.failed_outages.iter().cloned()).collect()
     }
 }

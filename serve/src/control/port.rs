@@ -21,8 +21,8 @@ use serde::Deserialize;
 use serde_json::{Map, Value, json};
 
 use super::api::{self, ApiRequest, ApiResult};
-use crate::Caller;
 use crate::SetupError;
+use crate::WakeHandle;
 use crate::control::{Condition, ControlError, ControlErrorKind};
 use crate::security::ControlToken;
 
@@ -45,7 +45,7 @@ pub trait ControlHandler {
 /// A request of a program.
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "lowercase")]
-enum ControlOrder {
+enum ControlMessage {
     /// A shell command.
     Command(String),
     /// The keys of a `[[faults]]` table, one per line and without `at`.
@@ -63,11 +63,11 @@ struct CommandRequest {
 }
 
 /// A request and the channel for its result.
-type Asked = (ControlOrder, SyncSender<ApiResult>);
+type PendingRequest = (ControlMessage, SyncSender<ApiResult>);
 
 /// The control port, which collects the commands from all connections.
 pub struct Control {
-    orders: Receiver<Asked>,
+    requests: Receiver<PendingRequest>,
     /// The TCP address or socket path on which the control port listens.
     pub address: String,
     /// Set when the port is dropped, so that the thread that accepts connections ends.
@@ -91,9 +91,9 @@ impl Control {
     /// Listens on a port of 127.0.0.1 or on a new Unix socket. If `token` is set, every request must contain that token.
     ///
     /// Returns an error if the port is in use or the socket file already exists.
-    pub fn open(address: &str, token: Option<ControlToken>, caller: &Caller) -> Result<Self, SetupError> {
-        let ((sender, orders), is_closed) = (channel(), Arc::<AtomicBool>::default());
-        let failed = |why: std::io::Error| SetupError::new(format!("--control {address}: {why}"));
+    pub fn open(address: &str, token: Option<ControlToken>, caller: &WakeHandle) -> Result<Self, SetupError> {
+        let ((sender, requests), is_closed) = (channel(), Arc::<AtomicBool>::default());
+        let failed = |reason: std::io::Error| SetupError::new(format!("--control {address}: {reason}"));
         if let Ok(port) = address.parse::<u16>() {
             let listener = TcpListener::bind(("127.0.0.1", port)).map_err(failed)?;
             let (address, ends) = (listener.local_addr().map_err(failed)?.to_string(), Arc::clone(&is_closed));
@@ -104,7 +104,7 @@ impl Control {
                 Some(stream)
             };
             serve(accept, TcpStream::try_clone, sender, token, caller);
-            return Ok(Self { orders, address, is_closed, file: None });
+            return Ok(Self { requests, address, is_closed, file: None });
         }
         #[cfg(unix)]
         {
@@ -112,24 +112,24 @@ impl Control {
 
             let listener = UnixListener::bind(address).map_err(failed)?;
             serve(move || listener.accept().ok().map(|(stream, _)| stream), UnixStream::try_clone, sender, token, caller);
-            Ok(Self { orders, address: address.to_owned(), is_closed, file: Some(address.into()) })
+            Ok(Self { requests, address: address.to_owned(), is_closed, file: Some(address.into()) })
         }
         #[cfg(not(unix))]
         Err(SetupError::new(format!("--control requires a port number on this platform, but got `{address}`")))
     }
 
     /// Executes the pending control commands. Returns `false` if the program should exit.
-    pub fn obey(&self, session: &mut dyn ControlHandler) -> bool {
-        while let Ok((order, answer)) = self.orders.try_recv() {
-            let (result, next) = match order {
-                ControlOrder::Command(line) => session.run_command(&line),
-                ControlOrder::Fault(keys) => (session.inject_fault(&keys), ControlFlow::Continue(())),
-                ControlOrder::Api(cluster, request) => {
+    pub fn execute_pending(&self, session: &mut dyn ControlHandler) -> bool {
+        while let Ok((control_message, result_sender)) = self.requests.try_recv() {
+            let (result, next) = match control_message {
+                ControlMessage::Command(line) => session.run_command(&line),
+                ControlMessage::Fault(keys) => (session.inject_fault(&keys), ControlFlow::Continue(())),
+                ControlMessage::Api(cluster, request) => {
                     (session.handle_request(cluster.as_deref(), request), ControlFlow::Continue(()))
                 }
             };
             // The client may disconnect before it receives the response.
-            let _ = answer.send(result);
+            let _ = result_sender.send(result);
             if next.is_break() {
                 return false;
             }
@@ -142,19 +142,19 @@ impl Control {
 #[allow(clippy::disallowed_methods, reason = "these threads only wait for external programs, so runs stay deterministic")]
 fn serve<S: Read + Write + Send + 'static>(
     accept: impl Fn() -> Option<S> + Send + 'static,
-    copy: fn(&S) -> std::io::Result<S>,
-    orders: Sender<Asked>,
+    try_clone: fn(&S) -> std::io::Result<S>,
+    requests: Sender<PendingRequest>,
     token: Option<ControlToken>,
-    caller: &Caller,
+    caller: &WakeHandle,
 ) {
     let caller = caller.clone();
     std::thread::spawn(move || {
         while let Some(stream) = accept() {
-            let (orders, token, caller) = (orders.clone(), token.clone(), caller.clone());
+            let (requests, token, caller) = (requests.clone(), token.clone(), caller.clone());
             std::thread::spawn(move || {
-                if let Ok(input) = copy(&stream) {
+                if let Ok(input) = try_clone(&stream) {
                     // Ignore errors, which only mean that the connection was lost.
-                    let _ = talk(BufReader::new(input), stream, &orders, token.as_ref(), &caller);
+                    let _ = handle_connection(BufReader::new(input), stream, &requests, token.as_ref(), &caller);
                 }
             });
         }
@@ -170,10 +170,10 @@ enum Rejection {
 }
 
 /// Parses a request. The token is checked and removed here, so that it cannot reach the cluster, a trace or a session.
-fn parse(line: &[u8], token: Option<&ControlToken>) -> Result<ControlOrder, Rejection> {
-    let malformed = |why: serde_json::Error| {
-        let why = if line.len() as u64 >= LINE_MAX { "the request is longer than 1 MiB".to_owned() } else { why.to_string() };
-        Rejection::Connection(format!("{why}; expected a line such as {{\"op\": \"topics\"}} or {{\"command\": \"crash b1\"}}"))
+fn parse(line: &[u8], token: Option<&ControlToken>) -> Result<ControlMessage, Rejection> {
+    let malformed = |reason: serde_json::Error| {
+        let reason = if line.len() as u64 >= LINE_MAX { "the request is longer than 1 MiB".to_owned() } else { reason.to_string() };
+        Rejection::Connection(format!("{reason}; expected a line such as {{\"op\": \"topics\"}} or {{\"command\": \"crash b1\"}}"))
     };
     let mut request: Map<String, Value> = serde_json::from_slice(line).map_err(malformed)?;
     if let Some(token) = token {
@@ -185,58 +185,60 @@ fn parse(line: &[u8], token: Option<&ControlToken>) -> Result<ControlOrder, Reje
         }
     }
     if request.contains_key("op") {
-        parse_operation(request).map_err(|why| Rejection::Operation(why.to_string()))
+        parse_operation(request).map_err(|reason| Rejection::Operation(reason.to_string()))
     } else {
         serde_json::from_value(request.into()).map_err(malformed)
     }
 }
 
-fn parse_operation(mut request: Map<String, Value>) -> Result<ControlOrder, serde_json::Error> {
+fn parse_operation(mut request: Map<String, Value>) -> Result<ControlMessage, serde_json::Error> {
     request.retain(|_, value| !value.is_null());
     let cluster: Option<String> = request.remove("cluster").map(serde_json::from_value).transpose()?;
     if request.get("op").is_none_or(|operation| operation != "command") {
-        return Ok(ControlOrder::Api(cluster, serde_json::from_value(request.into())?));
+        return Ok(ControlMessage::Api(cluster, serde_json::from_value(request.into())?));
     }
     request.remove("op");
     let CommandRequest { line } = serde_json::from_value(request.into())?;
     // The shell of two clusters sends a line to the cluster that its first word names.
-    Ok(ControlOrder::Command(cluster.into_iter().chain([line]).collect::<Vec<_>>().join(" ")))
+    Ok(ControlMessage::Command(cluster.into_iter().chain([line]).collect::<Vec<_>>().join(" ")))
 }
 
-fn talk(
+fn handle_connection(
     mut input: impl BufRead,
     mut output: impl Write,
-    orders: &Sender<Asked>,
+    requests: &Sender<PendingRequest>,
     token: Option<&ControlToken>,
-    caller: &Caller,
+    caller: &WakeHandle,
 ) -> std::io::Result<()> {
     let mut respond = |result: ApiResult| output.write_all((api::response(result) + "\n").as_bytes());
-    let invalid = |why: String| Err(ControlErrorKind::InvalidRequest.error(why));
+    let invalid = |reason: String| Err(ControlErrorKind::InvalidRequest.error(reason));
     loop {
         let mut line = Vec::new();
         if input.by_ref().take(LINE_MAX).read_until(b'\n', &mut line)? == 0 {
             return Ok(());
         }
         match parse(&line, token) {
-            Ok(order) => respond(execute(order, orders, caller))?,
-            Err(Rejection::Operation(why)) => respond(invalid(why))?,
-            Err(Rejection::Connection(why)) => return respond(invalid(why)),
+            Ok(control_message) => respond(execute(control_message, requests, caller))?,
+            Err(Rejection::Operation(reason)) => respond(invalid(reason))?,
+            Err(Rejection::Connection(reason)) => return respond(invalid(reason)),
         }
     }
 }
 
 /// Passes a request to the cluster's thread and returns the result. A `wait` polls from this thread, so that it delays no other
 /// connection.
-fn execute(order: ControlOrder, orders: &Sender<Asked>, caller: &Caller) -> ApiResult {
-    let ask = |order: ControlOrder| -> Result<Value, ControlError> {
+fn execute(control_message: ControlMessage, requests: &Sender<PendingRequest>, caller: &WakeHandle) -> ApiResult {
+    let submit = |control_message: ControlMessage| -> Result<Value, ControlError> {
         let stopped = || ControlErrorKind::Unavailable.error("the cluster has stopped");
-        let (answer, answered) = sync_channel(1);
-        orders.send((order, answer)).map_err(|_| stopped())?;
-        caller.call();
-        answered.recv().map_err(|_| stopped())?
+        let (result_sender, result_receiver) = sync_channel(1);
+        requests.send((control_message, result_sender)).map_err(|_| stopped())?;
+        caller.wake();
+        result_receiver.recv().map_err(|_| stopped())?
     };
-    let ControlOrder::Api(cluster, request @ ApiRequest::Wait { until, timeout_ms }) = &order else { return ask(order) };
+    let ControlMessage::Api(cluster, request @ ApiRequest::Wait { until, timeout_ms }) = &control_message else {
+        return submit(control_message);
+    };
     let timeout = timeout_ms.map_or(WAIT_DEFAULT, Duration::from_millis);
-    until.parse::<Condition>()?.wait(timeout, || ask(ControlOrder::Api(cluster.clone(), request.clone())).map(drop))?;
+    until.parse::<Condition>()?.wait(timeout, || submit(ControlMessage::Api(cluster.clone(), request.clone())).map(drop))?;
     Ok(json!({}))
 }

@@ -11,7 +11,7 @@ use tribunal::time::Duration;
 use super::{ClusterControl, ControlError, ControlErrorKind, suggestion};
 
 /// The longest time that a healthy follower takes to fetch a record, with the default `replica.fetch.wait.max.ms`.
-const REPLICATION_MAX: Duration = Duration::from_millis(510);
+const REPLICATION_TIMEOUT: Duration = Duration::from_millis(510);
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
@@ -88,8 +88,8 @@ impl ClusterControl {
     /// Returns the names of all topics except the internal ones, in alphabetical order.
     #[must_use]
     pub fn topics(&self, live: &Live) -> Vec<String> {
-        let seen = self.seen().borrow();
-        let first = seen.applications.partitions().filter(|partition| partition.partition.0 == 0);
+        let observations = self.observations().borrow();
+        let first = observations.applications.partitions().filter(|partition| partition.partition.0 == 0);
         let mut names: Vec<String> = first.map(|partition| live.names().topic(partition.topic).into_owned()).collect();
         names.retain(|name| !is_internal(name));
         names.sort();
@@ -102,15 +102,16 @@ impl ClusterControl {
     }
 
     pub(super) fn describe(&self, live: &Live, partition: TopicPartition) -> Option<PartitionDescription> {
-        let seen = self.seen().borrow();
-        let (facts, log) = (seen.applications.checks().state().metadata(partition)?, self.committed_log(live, partition));
+        let observations = self.observations().borrow();
+        let (metadata, log) =
+            (observations.applications.checks().state().metadata(partition)?, self.committed_log(live, partition));
         let ids = |brokers: &[BrokerId]| brokers.iter().map(|broker| broker.0).collect();
         Some(PartitionDescription {
             partition: partition.partition.0,
-            leader: facts.leader.map(|leader| leader.0),
-            leader_epoch: facts.epoch.0,
-            replicas: ids(&facts.replicas),
-            isr: ids(&live.isr_in_order(partition, &facts.replicas, facts.isr)),
+            leader: metadata.leader.map(|leader| leader.0),
+            leader_epoch: metadata.epoch.0,
+            replicas: ids(&metadata.replicas),
+            isr: ids(&live.isr_in_order(partition, &metadata.replicas, metadata.isr)),
             start_offset: log.as_ref().map(|it| it.log.start_offset().0),
             high_watermark: log.map(|it| it.high_watermark.0),
         })
@@ -129,7 +130,7 @@ impl ClusterControl {
     ) -> Result<Vec<TopicRecord>, ControlError> {
         let partitions = self.find_partitions(live, topic, partition)?;
         // A record that was just acknowledged with `acks=1` is committed a moment later, and a test expects to see it.
-        let deadline = live.now().plus(REPLICATION_MAX);
+        let deadline = live.now().plus(REPLICATION_TIMEOUT);
         let is_behind =
             |live: &Live, partition| self.committed_log(live, partition).is_some_and(|it| it.high_watermark < it.log.end_offset());
         let is_pending = |live: &Live| self.has_pending_markers() || partitions.iter().any(|partition| is_behind(live, *partition));
@@ -140,9 +141,9 @@ impl ClusterControl {
         for partition in partitions {
             let CommittedLog { broker, log, high_watermark } = self.readable_log(live, partition)?;
             let disk = live.disk(ProcessId::Broker(broker));
-            let stored = log.inspect_records(high_watermark, isolation == Isolation::ReadCommitted, disk).map_err(|why| {
+            let stored = log.inspect_records(high_watermark, isolation == Isolation::ReadCommitted, disk).map_err(|error| {
                 let name = live.names().partition(partition);
-                ControlErrorKind::Unavailable.error(format!("the log of {name} on b{} cannot be read: {why}", broker.0))
+                ControlErrorKind::Unavailable.error(format!("the log of {name} on b{} cannot be read: {error}", broker.0))
             })?;
             records.extend(stored.into_iter().map(|record| TopicRecord {
                 partition: partition.partition.0,
@@ -162,7 +163,7 @@ impl ClusterControl {
         let count = |partition| {
             let CommittedLog { log, high_watermark, .. } = self.readable_log(live, partition)?;
             let offsets = log.start_offset()..log.last_stable_offset(high_watermark);
-            Ok(self.seen().borrow().applications.readable_count(partition, offsets))
+            Ok(self.observations().borrow().applications.readable_count(partition, offsets))
         };
         self.find_partitions(live, topic, None)?.into_iter().map(count).sum()
     }
@@ -176,7 +177,8 @@ impl ClusterControl {
     ) -> Result<Vec<TopicPartition>, ControlError> {
         // A name belongs to several IDs if the topic was recreated.
         let ids: Vec<_> = live.names().topics().filter(|(_, name)| *name == topic).map(|(id, _)| id).collect();
-        let mut found: Vec<_> = self.seen().borrow().applications.partitions().filter(|it| ids.contains(&it.topic)).collect();
+        let mut found: Vec<_> =
+            self.observations().borrow().applications.partitions().filter(|it| ids.contains(&it.topic)).collect();
         found.sort();
         let Some(last) = found.last().map(|last| last.partition.0) else {
             let hint = suggestion(topic, &self.topics(live));
@@ -199,10 +201,10 @@ impl ClusterControl {
 
     /// Returns the leader's log. If the leader is down, another in-sync replica has the same committed records.
     fn committed_log<'l>(&self, live: &'l Live, partition: TopicPartition) -> Option<CommittedLog<'l>> {
-        let seen = self.seen().borrow();
-        let state = seen.applications.checks().state();
-        let facts = state.metadata(partition)?;
-        facts.leader.into_iter().chain(facts.isr.iter()).find_map(|broker| {
+        let observations = self.observations().borrow();
+        let state = observations.applications.checks().state();
+        let metadata = state.metadata(partition)?;
+        metadata.leader.into_iter().chain(metadata.isr.iter()).find_map(|broker| {
             let log = live.world().node(ProcessId::Broker(broker))?.broker()?.partitions().get(partition)?.log();
             Some(CommittedLog { broker, log, high_watermark: state.committed_end(partition).min(log.end_offset()) })
         })

@@ -9,7 +9,7 @@ use tribunal::time::Duration;
 use super::{ControlError, ControlErrorKind, running_brokers};
 
 /// The maximum time to wait for the brokers to learn of a new topic. A paused or isolated broker never does.
-const PROPAGATION_MAX: Duration = Duration::from_secs(1);
+const PROPAGATION_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// A topic to create. Values that are not set come from the brokers' configuration, as in Kafka.
 ///
@@ -49,34 +49,35 @@ impl TopicOptions {
 #[doc(hidden)]
 pub fn create_topic(live: &mut Live, topic: &TopicOptions) -> Result<(), ControlError> {
     let name = &topic.name;
-    let rejected = |why: &str| ControlErrorKind::Rejected.error(format!("cannot create the topic `{name}`: {why}"));
+    let rejected = |reason: &str| ControlErrorKind::Rejected.error(format!("cannot create the topic `{name}`: {reason}"));
     // The command is split into words, so whitespace would let a name or a value add further keys.
-    let mut words = topic.config.iter().flat_map(|(key, value)| [key, value]).chain([name]);
-    if name.is_empty() || words.any(|word| word.contains(char::is_whitespace)) {
+    let mut tokens = topic.config.iter().flat_map(|(key, value)| [key, value]).chain([name]);
+    if name.is_empty() || tokens.any(|token| token.contains(char::is_whitespace)) {
         return Err(rejected("the name must not be empty, and neither the name nor the configuration may contain whitespace"));
     }
     if running_brokers(live).any(|broker| broker.image().topic_by_name(name).is_some()) {
         return Err(rejected("it already exists"));
     }
-    let defaults = running_brokers(live).next().map(|broker| broker.topic_by_default(name));
+    let defaults = running_brokers(live).next().map(|broker| broker.topic_with_defaults(name));
     let Some(NewTopic { partitions, replication_factor, config, .. }) = defaults else {
         return Err(ControlErrorKind::Unavailable.error(format!("cannot create the topic `{name}`, because no broker is running")));
     };
     let (partitions, replicas) = (topic.partitions.unwrap_or(partitions), topic.replication_factor.unwrap_or(replication_factor));
     let pairs: String = config.iter().chain(&topic.config).map(|(key, value)| format!(" {key}={value}")).collect();
-    let answer = live.order(&format!("create-topic {name} partitions={partitions} replication-factor={replicas}{pairs}"));
-    let answer = answer.map_err(|error| match &error.help {
+    let response =
+        live.run_admin_command(&format!("create-topic {name} partitions={partitions} replication-factor={replicas}{pairs}"));
+    let response = response.map_err(|error| match &error.help {
         Some(help) => rejected(&format!("{} ({help})", error.message)),
         None => rejected(&error.message),
     })?;
-    match answer.code {
+    match response.code {
         None => {}
         Some(ErrorCode::InvalidTopicException) => {
             return Err(rejected("the name collides with a topic that differs only in `.` and `_`"));
         }
         Some(code) => return Err(rejected(&format!("the controller responded with {}", code.name()))),
     }
-    let deadline = live.now().plus(PROPAGATION_MAX);
+    let deadline = live.now().plus(PROPAGATION_TIMEOUT);
     while !live.world().has_topics([name].into_iter()) && live.now() < deadline && !live.is_over() {
         live.wait(Duration::ZERO);
     }

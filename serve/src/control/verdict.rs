@@ -9,7 +9,7 @@ use tribunal::trial::verdict::{Allowance, FailureKind, Requirements, Verdict};
 use super::{ClusterControl, session_timeout};
 
 /// The time that a failover may take after the controller has detected the failure.
-const ELECTION_MAX: Duration = Duration::from_secs(2);
+const ELECTION_TIMEOUT: Duration = Duration::from_secs(2);
 
 impl ClusterControl {
     /// Runs the cluster until no leader has records that its followers lack and no transaction is completing, or until a failover
@@ -20,24 +20,24 @@ impl ClusterControl {
     pub fn settle(&self, live: &mut Live) {
         // Requests that have already been sent are handled first.
         live.wait(Duration::from_millis(1));
-        let is_settled = |_: &Live| self.unreplicated().is_none() && !self.has_pending_markers();
+        let is_settled = |_: &Live| self.unreplicated_partition().is_none() && !self.has_pending_markers();
         if !is_settled(live) {
-            live.wait_until(session_timeout(live).plus(ELECTION_MAX), is_settled);
+            live.wait_until(session_timeout(live).plus(ELECTION_TIMEOUT), is_settled);
             // The new leader learns of its election.
             live.wait(Duration::from_millis(5));
         }
     }
 
     /// Returns a partition whose leader has records above the high watermark, even if that leader is down.
-    fn unreplicated(&self) -> Option<TopicPartition> {
-        let seen = self.seen().borrow();
-        let state = seen.applications.checks().state();
+    fn unreplicated_partition(&self) -> Option<TopicPartition> {
+        let observations = self.observations().borrow();
+        let state = observations.applications.checks().state();
         let is_ahead = |partition: &TopicPartition| {
-            let end = state.metadata(*partition).and_then(|facts| state.log_end(facts.leader?, *partition));
+            let end = state.metadata(*partition).and_then(|metadata| state.log_end(metadata.leader?, *partition));
             end.is_some_and(|end| end > state.committed_end(*partition))
                 && !tribunal::event::is_internal(&state.names().topic(partition.topic))
         };
-        seen.applications.partitions().find(is_ahead)
+        observations.applications.partitions().find(is_ahead)
     }
 
     /// Returns the verdict by the rules of `tribunal test`. Call [`ClusterControl::settle`] first.
@@ -48,21 +48,21 @@ impl ClusterControl {
         let is_linked = scenario.is_some_and(|scenario| scenario.geography.line.is_some());
         let count = if is_linked { self.fault_texts.keys().last().map_or(0, |last| last + 1) } else { specs.len() };
         let injected = || specs.iter().enumerate().take(count).skip(scenario.map_or(0, |scenario| scenario.faults.len()));
-        let text = |number: usize, written: &String| self.fault_texts.get(&number).unwrap_or(written).clone();
+        let text = |number: usize, default_text: &String| self.fault_texts.get(&number).unwrap_or(default_text).clone();
         let texts: Vec<String> = injected().map(|(number, spec)| text(number, &spec.text)).collect();
-        let mut verdict = self.seen().borrow().verdict(live, (scenario, &texts), &self.address_name, requirements);
+        let mut verdict = self.observations().borrow().verdict(live, (scenario, &texts), &self.address_name, requirements);
         // A test may restart a broker only to inspect it afterward, so a restart need not affect the application.
         for (number, spec) in injected().filter(|(_, spec)| matches!(spec.action, FaultAction::Restart { .. })) {
             let restart = text(number, &spec.text);
             verdict.failures.retain(|failure| failure.kind != FailureKind::FaultNotFired || failure.subject != restart);
         }
-        for fault in self.undone.iter().filter_map(|number| self.fault_texts.get(number)) {
+        for fault in self.reverted_faults.iter().filter_map(|number| self.fault_texts.get(number)) {
             verdict.add_unfired_fault(fault, "ended before the application connected", requirements);
         }
-        for (outage, why) in self.unfired_outages() {
-            verdict.add_unfired_fault(&format!("outage {outage}"), &why, requirements);
+        for (outage, reason) in self.unfired_outages() {
+            verdict.add_unfired_fault(&format!("outage {outage}"), &reason, requirements);
         }
-        let unreplicated = self.unreplicated().map(|partition| live.names().partition(partition));
+        let unreplicated = self.unreplicated_partition().map(|partition| live.names().partition(partition));
         verdict
             .not_tested
             .extend(unreplicated.map(|name| format!("the durability of the last records in {name}, which are not replicated yet")));

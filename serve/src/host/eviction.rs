@@ -12,7 +12,7 @@ use crate::connection::ClientConnection;
 /// The maximum total size of incomplete requests across all connections, in bytes.
 const BUFFERED_MAX: usize = 200 << 20;
 /// The interval between checks for idle connections.
-const IDLE_CHECK: Duration = Duration::from_millis(500);
+const IDLE_CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
 impl Host {
     /// Closes connections that have been idle for `connections.max.idle.ms`.
@@ -21,16 +21,18 @@ impl Host {
         if now < self.next_idle_check {
             return;
         }
-        self.next_idle_check = now.plus(IDLE_CHECK);
+        self.next_idle_check = now.plus(IDLE_CHECK_INTERVAL);
         let brokers = self.ports.iter().filter_map(|port| Some((port.broker, self.settings.limits(port.broker, world)?.idle)));
         let limits: BTreeMap<BrokerId, Duration> = brokers.collect();
-        let is_idle = |one: &ClientConnection| {
+        let is_idle = |connection: &ClientConnection| {
             // A connection that is waiting for a response is not idle.
-            let limit = limits.get(&one.broker).filter(|_| one.pending.is_none() && one.parked.is_none());
-            limit.is_some_and(|limit| now.since(one.last_used) >= *limit)
+            let limit =
+                limits.get(&connection.broker).filter(|_| connection.pending.is_none() && connection.delayed_request.is_none());
+            limit.is_some_and(|limit| now.since(connection.last_used) >= *limit)
         };
-        let idle: Vec<usize> = self.connections.iter().filter(|(_, one)| is_idle(one)).map(|(token, _)| *token).collect();
-        idle.into_iter().for_each(|token| self.end(token, world));
+        let idle: Vec<usize> =
+            self.connections.iter().filter(|(_, connection)| is_idle(connection)).map(|(token, _)| *token).collect();
+        idle.into_iter().for_each(|token| self.close_connection(token, world));
     }
 
     /// Closes the connections with the largest incomplete requests until the total buffer size is within the limit.
@@ -38,7 +40,7 @@ impl Host {
         while self.connections.values().map(ClientConnection::buffered).sum::<usize>() > BUFFERED_MAX {
             let largest = self.connections.iter().max_by_key(|(_, connection)| connection.buffered()).map(|(token, _)| *token);
             let Some(token) = largest else { return };
-            self.end(token, world);
+            self.close_connection(token, world);
         }
     }
 }

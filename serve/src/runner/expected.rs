@@ -117,7 +117,10 @@ mod tests {
                 && ExpectedCount::read("=4").is_err()
                 && ExpectedCount::read("orders=many").is_err()
         );
-        assert!(LastValues::read("stock=").is_err() && LastValues::read("stock=-").is_ok_and(|wanted| wanted.is_standard_input()));
+        assert!(
+            LastValues::read("stock=").is_err()
+                && LastValues::read("stock=-").is_ok_and(|expected_values| expected_values.is_standard_input())
+        );
         assert!(
             ExpectedPairs::read("orders=parcels").is_ok()
                 && ExpectedPairs::read("orders=orders").is_err()
@@ -130,7 +133,7 @@ mod tests {
     }
 
     #[test]
-    fn an_expected_file_may_have_a_byte_order_mark_blank_lines_and_spaces() {
+    fn expect_file_allows_bom_blank_lines_and_spaces() {
         let text = "\u{feff}pans = 3\r\n \r\n\tpots=12\t\r\na=b\t7\r\n padded = 1\r\n";
         let utf16: Vec<u8> = text.encode_utf16().flat_map(u16::to_le_bytes).collect();
         // The verdict ignores the remaining whitespace, unless the topic has it too.
@@ -138,8 +141,9 @@ mod tests {
         for bytes in [text.as_bytes(), &utf16] {
             let file = tempfile::NamedTempFile::new().expect("a temporary file");
             std::fs::write(&file, bytes).expect("the file is writable");
-            let wanted = LastValues { topic: "stock".to_owned(), file: file.path().to_owned() }.open().expect("the file is valid");
-            assert_eq!(wanted.values, values);
+            let expected_values =
+                LastValues { topic: "stock".to_owned(), file: file.path().to_owned() }.open().expect("the file is valid");
+            assert_eq!(expected_values.values, values);
         }
     }
 }

@@ -5,11 +5,11 @@
 //! control port until the application exits, and finishes with [`settle`] and [`TestPlan::judge`]. The caller owns each cluster's
 //! session, because the program's shell also operates on it.
 
-mod answers;
 mod expected;
 mod pair;
 mod process;
 mod report;
+mod response_faults;
 mod user;
 
 use std::collections::BTreeSet;
@@ -18,19 +18,19 @@ use std::path::PathBuf;
 use std::time::Duration as Wait;
 
 use tribunal::event::keys::one_line;
-use tribunal::live::outside::Gate;
-use tribunal::live::{ClusterText, Live};
+use tribunal::live::external_clients::Gateway;
+use tribunal::live::{ClusterDefinition, Live};
 use tribunal::scenario::Scenario;
 use tribunal::time::{Duration, Instant, Timestamp};
 use tribunal::trial::verdict::{Allowance, FailureKind, FailureReason, Requirements, Verdict};
 
-use crate::application::{TopicRecords, Watched};
+use crate::application::{MonitoredHost, TopicRecords};
 use crate::control::ClusterControl;
 use crate::control::port::Control;
 use crate::limits::HOST_KEYS;
 use crate::security::{ControlToken, MECHANISMS_KEY};
-use crate::{Caller, Host, Listen, Opened, SetupError};
-use answers::HarmedAnswers;
+use crate::{Host, Listen, OpenCluster, SetupError, WakeHandle};
+use response_faults::InjectedResponseFault;
 
 pub use expected::{ExpectedCount, ExpectedPairs, ExpectedValues, LastValues};
 pub use pair::{combine_verdicts, topic_of};
@@ -69,12 +69,12 @@ pub struct TestPlan {
 
 /// The runner's state for one cluster while the application runs.
 pub struct TestCluster {
-    caller: Caller,
-    answers: Vec<HarmedAnswers>,
+    wake_handle: WakeHandle,
+    responses: Vec<InjectedResponseFault>,
     /// The environment variables that tell the application how to connect. Each name starts with `KAFKA_`.
     variables: Vec<(&'static str, OsString)>,
     /// The credentials, if the cluster is secured.
-    folder: Option<user::UserFolder>,
+    directory: Option<user::UserDirectory>,
 }
 
 /// The verdict for one cluster, or the combined verdict for two clusters.
@@ -102,7 +102,7 @@ impl TestCluster {
     }
 
     pub fn is_secured(&self) -> bool {
-        self.folder.is_some()
+        self.directory.is_some()
     }
 }
 
@@ -114,11 +114,11 @@ impl TestPlan {
         listen: Listen<'_>,
         (seed, now, head_start): (u64, Timestamp, Duration),
         connect: Option<impl FnOnce(&mut Host, Instant)>,
-    ) -> Result<(TestCluster, Live, ClusterControl, Opened), SetupError> {
+    ) -> Result<(TestCluster, Live, ClusterControl, OpenCluster), SetupError> {
         let is_paired = connect.is_some();
-        let (cluster, _) = ClusterText::served(scenario, now)?;
-        let cluster = cluster.with_later_faults(part_of(LATER_MAX, seed));
-        let (cluster, folder) = self.user.apply(cluster, scenario)?;
+        let (cluster, _) = ClusterDefinition::served(scenario, now)?;
+        let cluster = cluster.with_fault_delay(part_of(LATER_MAX, seed));
+        let (cluster, directory) = self.user.apply(cluster, scenario)?;
         let mut live = Live::start_cluster(seed, cluster)?;
         // Faults are scheduled on the cluster's clock, so delaying the application's start makes them fire earlier in its run.
         live.wait(head_start);
@@ -126,57 +126,57 @@ impl TestPlan {
             live.record_session(file).map_err(SetupError::new)?;
         }
         let (mut watched_by, started) = (None, live.now());
-        let gate = |mut host: Host| -> Box<dyn Gate> {
+        let gateway = |mut host: Host| -> Box<dyn Gateway> {
             if let Some(connect) = connect {
                 connect(&mut host, started);
             }
-            let (watched, _) = Watched::new(host);
+            let (watched, _) = MonitoredHost::new(host);
             watched_by = Some(watched.monitor());
             Box::new(watched)
         };
-        let protection = folder.as_ref().map(|folder| &folder.protection);
+        let protection = directory.as_ref().map(|directory| &directory.protection);
         let (opened, protected) =
-            crate::open_protected(&mut live, listen, protection, gate).map_err(|error| SetupError::new(error.to_string()))?;
+            crate::open_secured(&mut live, listen, protection, gateway).map_err(|error| SetupError::new(error.to_string()))?;
         let monitor = watched_by.ok_or_else(|| SetupError::new("internal error: the cluster started without an observer"))?;
         let cluster = scenario.filter(|_| is_paired).map_or("kafka", |scenario| &scenario.name);
         let mut control = ClusterControl::new(monitor, scenario.cloned(), &variable_of(cluster, "KAFKA_BOOTSTRAP_SERVERS"));
-        let injected = answers::strike(&mut live, &self.response_faults)?;
-        injected.iter().for_each(|answer| control.name_fault(usize::from(answer.fault.0), &answer.text));
-        let answers = answers::of_scenario(scenario).into_iter().chain(injected).collect();
+        let injected = response_faults::inject(&mut live, &self.response_faults)?;
+        injected.iter().for_each(|response| control.name_fault(usize::from(response.fault.0), &response.text));
+        let responses = response_faults::from_scenario(scenario).into_iter().chain(injected).collect();
         let mut variables = vec![("KAFKA_BOOTSTRAP_SERVERS", opened.bootstrap.clone().into())];
-        variables.extend(folder.iter().flat_map(|folder| self.user.variables(folder, &protected, live.world())));
-        Ok((TestCluster { caller: opened.caller.clone(), answers, variables, folder }, live, control, opened))
+        variables.extend(directory.iter().flat_map(|directory| self.user.variables(directory, &protected, live.world())));
+        Ok((TestCluster { wake_handle: opened.caller.clone(), responses, variables, directory }, live, control, opened))
     }
 
     /// Opens the control port, and starts the application with `variables`, `BOOTSTRAP_SERVERS` and `TRIBUNAL_CONTROL` in its
-    /// environment. `caller` is woken when the application sends a control request or exits.
+    /// environment. `wake_handle` is woken when the application sends a control request or exits.
     pub fn start_command(
         &self,
         (bootstrap, is_secured): (&str, bool),
         mut variables: Vec<(String, OsString)>,
-        caller: &Caller,
+        wake_handle: &WakeHandle,
         interrupt: &Interrupt,
     ) -> Result<(ApplicationProcess, Control), SetupError> {
         let token = is_secured.then(ControlToken::generate);
         variables.extend(token.as_ref().map(|token| ("TRIBUNAL_CONTROL_TOKEN".to_owned(), token.secret().into())));
-        let control = Control::open("0", token, caller)?;
+        let control = Control::open("0", token, wake_handle)?;
         variables.push(("TRIBUNAL_CONTROL".to_owned(), control.address.clone().into()));
         variables.push(("BOOTSTRAP_SERVERS".to_owned(), bootstrap.into()));
         Ok((
-            ApplicationProcess::start(&self.command, variables, self.timeout, self.is_quiet, (caller.clone(), interrupt))?,
+            ApplicationProcess::start(&self.command, variables, self.timeout, self.is_quiet, (wake_handle.clone(), interrupt))?,
             control,
         ))
     }
 
     /// Returns the requirements that the options specify for one cluster.
-    fn requirements(&self, wanted: &[ExpectedValues], across: Vec<InputElsewhere>) -> Requirements {
+    fn requirements(&self, requested: &[ExpectedValues], across: Vec<InputElsewhere>) -> Requirements {
         let all = self.allow.iter().copied().fold(Requirements::default(), Requirements::allow);
         let all = self.count.iter().fold(all, |all, count| all.count(&count.topic, count.records));
         let all = self.each.iter().fold(all, |all, each| all.each(&each.from, &each.to));
         let all = across
             .into_iter()
             .fold(all, |all, (input, ExpectedPairs { from, to })| all.each_of(input, topic_of(&to), [&from, &to]));
-        let all = wanted.iter().fold(all, |all, wanted| all.last_values(&wanted.topic, wanted.values.clone()));
+        let all = requested.iter().fold(all, |all, requested| all.last_values(&requested.topic, requested.values.clone()));
         self.within.into_iter().fold(all, |all, limit| all.within(Duration(u64::try_from(limit.as_micros()).unwrap_or(u64::MAX))))
     }
 
@@ -186,23 +186,23 @@ impl TestPlan {
         &self,
         under: &mut TestCluster,
         (live, control): (&mut Live, &ClusterControl),
-        (scenario, wanted): (Option<&Scenario>, &[ExpectedValues]),
+        (scenario, requested): (Option<&Scenario>, &[ExpectedValues]),
         across: Vec<InputElsewhere>,
         (seed, end, took): (u64, ApplicationExit, Wait),
     ) -> ClusterVerdict {
-        let (mut answers, notes) = (std::mem::take(&mut under.answers), under.caller.take_notes());
+        let (mut responses, notes) = (std::mem::take(&mut under.responses), under.wake_handle.take_diagnostics());
         let effects = live.fault_effects();
-        for answer in &mut answers {
-            answer.count = effects.get(usize::from(answer.fault.0)).map_or(0, |fault| fault.effect.answers());
+        for response in &mut responses {
+            response.count = effects.get(usize::from(response.fault.0)).map_or(0, |fault| fault.effect.responses());
         }
-        let mut verdict = control.verdict(live, &self.requirements(wanted, across));
-        let seen = control.seen().borrow();
+        let mut verdict = control.verdict(live, &self.requirements(requested, across));
+        let observations = control.observations().borrow();
         if !end.is_success() {
             let summary = if end == ApplicationExit::Interrupted { "the test was interrupted" } else { "the application failed" };
             verdict.fail_first(FailureReason::new("command", FailureKind::ApplicationFailed, summary));
         }
         verdict.warnings.extend(notes);
-        let connected = seen.connected.iter().flatten().cloned().collect::<Vec<_>>().join(", ");
+        let connected = observations.connected.iter().flatten().cloned().collect::<Vec<_>>().join(", ");
         if !connected.is_empty() {
             verdict.warnings.push(format!(
                 "these clients were terminated because they were still connected after the application exited: {}",
@@ -211,9 +211,16 @@ impl TestPlan {
         }
         let keys = scenario.into_iter().flat_map(without_effect);
         verdict.warnings.extend(keys.map(|key| format!("this Kafka setting has no effect in the simulator: {key}")));
-        let (findings, account) = (seen.applications.findings(live.names()), seen.applications.summary());
-        let report =
-            report::TestReport { verdict: &verdict, findings, account, answers, refusals: seen.refusals.counted(), end, took };
+        let (findings, account) = (observations.applications.findings(live.names()), observations.applications.summary());
+        let report = report::TestReport {
+            verdict: &verdict,
+            findings,
+            client_summary: account,
+            response_faults: responses,
+            rejections: observations.refusals.counts(),
+            end,
+            elapsed: took,
+        };
         ClusterVerdict { rows: report.rows(), json: report.json(seed), verdict }
     }
 }
@@ -226,7 +233,7 @@ pub fn settle(live: &mut Live, control: &ClusterControl, end: &ApplicationExit) 
     }
     // Child processes that the application left running may still have work to finish.
     for _ in 0..FAREWELL.1 {
-        if control.seen().borrow().connected.iter().all(BTreeSet::is_empty) {
+        if control.observations().borrow().connected.iter().all(BTreeSet::is_empty) {
             break;
         }
         live.wait(FAREWELL.0);

@@ -16,8 +16,8 @@ pub fn combine_verdicts(
     seed: u64,
 ) -> ClusterVerdict {
     let named = || pair.iter().map(|scenario| &scenario.name).zip(results);
-    let mut verdict = Verdict::of_clusters(named().map(|(name, result)| (name.as_str(), &result.verdict)));
-    let has_line_fault = pair.iter().any(|scenario| !scenario.line_faults().is_empty());
+    let mut verdict = Verdict::from_clusters(named().map(|(name, result)| (name.as_str(), &result.verdict)));
+    let has_line_fault = pair.iter().any(|scenario| !scenario.link_faults().is_empty());
     if has_line_fault && !is_link_used {
         let [west, east] = pair.each_ref().map(|scenario| &scenario.name);
         let summary = format!(

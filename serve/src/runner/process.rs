@@ -7,11 +7,11 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
-use crate::Caller;
 use crate::SetupError;
+use crate::WakeHandle;
 
 /// The interval at which the application's status is polled. The cluster keeps running in the meantime.
-const LOOK_EVERY: Duration = Duration::from_millis(5);
+const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 /// The way in which the application exited.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -49,18 +49,18 @@ impl ApplicationProcess {
         variables: Vec<(String, std::ffi::OsString)>,
         limit: Duration,
         is_quiet: bool,
-        (caller, interrupt): (Caller, &Interrupt),
+        (caller, interrupt): (WakeHandle, &Interrupt),
     ) -> Result<Self, SetupError> {
         let Some((program, arguments)) = command.split_first() else { return Err(SetupError::new("no command was given")) };
-        let mut starting = Command::new(program);
-        starting.args(arguments).envs(variables);
+        let mut builder = Command::new(program);
+        builder.args(arguments).envs(variables);
         if is_quiet {
-            starting.stdout(std::io::stderr());
+            builder.stdout(std::io::stderr());
         }
         // Use a separate process group, so that the application's child processes can be killed with it.
         #[cfg(unix)]
-        std::os::unix::process::CommandExt::process_group(&mut starting, 0);
-        let child = starting.spawn().map_err(|error| {
+        std::os::unix::process::CommandExt::process_group(&mut builder, 0);
+        let child = builder.spawn().map_err(|error| {
             SetupError::with_help(
                 format!("cannot start `{program}`: {error}"),
                 "put the application's command after --, as in `tribunal test -- python3 app.py`",
@@ -72,7 +72,7 @@ impl ApplicationProcess {
         std::thread::spawn(move || {
             let end = wait(child, limit, &interrupt);
             *ended.lock().unwrap_or_else(PoisonError::into_inner) = Some(end);
-            caller.call();
+            caller.wake();
         });
         Ok(application)
     }
@@ -91,25 +91,25 @@ impl ApplicationProcess {
 impl Drop for ApplicationProcess {
     /// Kills any remaining processes, even if the test itself exits early.
     fn drop(&mut self) {
-        end_group(self.id);
+        kill_process_group(self.id);
     }
 }
 
 fn wait(mut child: Child, limit: Duration, interrupt: &AtomicBool) -> (ApplicationExit, Duration) {
-    let began = Instant::now();
+    let started = Instant::now();
     let end = loop {
         match child.try_wait() {
-            Ok(Some(status)) if is_interrupted(status) => return (ApplicationExit::Interrupted, began.elapsed()),
-            Ok(Some(status)) => return (ApplicationExit::Exited(ExitStatus::code(&status)), began.elapsed()),
+            Ok(Some(status)) if is_interrupted(status) => return (ApplicationExit::Interrupted, started.elapsed()),
+            Ok(Some(status)) => return (ApplicationExit::Exited(ExitStatus::code(&status)), started.elapsed()),
             _ if interrupt.load(Ordering::Relaxed) => break ApplicationExit::Interrupted,
-            Ok(None) if began.elapsed() < limit => std::thread::sleep(LOOK_EVERY),
+            Ok(None) if started.elapsed() < limit => std::thread::sleep(POLL_INTERVAL),
             Ok(None) | Err(_) => break ApplicationExit::TimedOut,
         }
     };
-    end_group(child.id());
+    kill_process_group(child.id());
     let _ = child.kill();
     let _ = child.wait();
-    (end, began.elapsed())
+    (end, started.elapsed())
 }
 
 /// Returns whether Ctrl-C killed the application. While the application is in the foreground, SIGINT goes to the application and
@@ -128,11 +128,11 @@ fn is_interrupted(_: ExitStatus) -> bool {
 
 /// Kills the processes that remain in the application's process group.
 #[cfg(unix)]
-fn end_group(leader: u32) {
+fn kill_process_group(leader: u32) {
     let group = i32::try_from(leader).ok().and_then(rustix::process::Pid::from_raw);
     // Ignore the error that occurs if no process remains.
     let _ = group.map(|group| rustix::process::kill_process_group(group, rustix::process::Signal::KILL));
 }
 
 #[cfg(not(unix))]
-fn end_group(_: u32) {}
+fn kill_process_group(_: u32) {}

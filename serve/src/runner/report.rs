@@ -5,29 +5,29 @@ use std::fmt::Write as _;
 use std::time::Duration;
 
 use serde_json::{Value, json};
-use tribunal::check::Account;
+use tribunal::check::ClientSummary;
 use tribunal::event::counted;
 use tribunal::event::keys::one_line;
 use tribunal::trial::verdict::{Allowance, FailureKind, FailureReason, Requirement, Verdict};
 
-use super::answers::HarmedAnswers;
 use super::process::ApplicationExit;
+use super::response_faults::InjectedResponseFault;
 use crate::application::Findings;
 use crate::json;
 
 /// The maximum number of partitions or groups listed for each kind of finding.
-const NAMED: usize = 8;
+const LISTED_MAX: usize = 8;
 
 pub(super) struct TestReport<'a> {
     pub(super) verdict: &'a Verdict,
     pub(super) findings: Findings,
-    pub(super) account: Account,
+    pub(super) client_summary: ClientSummary,
     /// The response faults from both the command line and the scenario.
-    pub(super) answers: Vec<HarmedAnswers>,
+    pub(super) response_faults: Vec<InjectedResponseFault>,
     /// Each message about a rejected client, with the number of times that it occurred.
-    pub(super) refusals: BTreeMap<String, u64>,
+    pub(super) rejections: BTreeMap<String, u64>,
     pub(super) end: ApplicationExit,
-    pub(super) took: Duration,
+    pub(super) elapsed: Duration,
 }
 
 impl TestReport<'_> {
@@ -42,8 +42,8 @@ impl TestReport<'_> {
             &self.findings;
         let mut text: String =
             self.verdict.warnings.iter().map(|note| format!("note: {note}\n")).chain(["\n".to_owned()]).collect();
-        let mut row = |name: &str, what: &str| {
-            let _ = writeln!(text, "  {name:<10} {}", one_line(what));
+        let mut row = |name: &str, label: &str| {
+            let _ = writeln!(text, "  {name:<10} {}", one_line(label));
         };
         let end = match &self.end {
             ApplicationExit::Exited(Some(status)) => format!("exited with status {status}"),
@@ -51,59 +51,62 @@ impl TestReport<'_> {
             ApplicationExit::TimedOut => "exceeded --timeout and was killed".to_owned(),
             ApplicationExit::Interrupted => "was interrupted".to_owned(),
         };
-        row("command", &format!("{end} after {:.1} s", self.took.as_secs_f64()));
+        row("command", &format!("{end} after {:.1} s", self.elapsed.as_secs_f64()));
         if *stored > 0 {
             let (written, wait) = (counted(written, "record"), longest_wait.as_millis());
             row("written", &format!("{written} acknowledged, {stored} stored; the slowest response took {wait} ms"));
         }
-        for (partition, lost) in lost.iter().take(NAMED) {
+        for (partition, lost) in lost.iter().take(LISTED_MAX) {
             row("lost", &format!("{} in {partition}: {}", counted(lost.records, "acknowledged record"), lost.why));
         }
-        for (partition, count) in doubled.iter().take(NAMED) {
+        for (partition, count) in doubled.iter().take(LISTED_MAX) {
             row("duplicates", &format!("{} stored twice in {partition}", counted(count, "record")));
         }
-        for (partition, count) in disorder.iter().take(NAMED) {
+        for (partition, count) in disorder.iter().take(LISTED_MAX) {
             row("reordered", &format!("{} stored out of order in {partition}", counted(count, "record")));
         }
-        for (topic, count) in scattered.iter().take(NAMED) {
+        for (topic, count) in scattered.iter().take(LISTED_MAX) {
             row("scattered", &format!("{} spread over several partitions of {topic}", counted(count, "key")));
         }
-        let groups = || self.account.readers.iter().filter(|reader| reader.is_group);
-        for (group, lag) in groups().flat_map(|group| group.lag.iter().map(move |lag| (&group.name, lag))).take(NAMED) {
+        let groups = || self.client_summary.readers.iter().filter(|consumer| consumer.is_group);
+        for (group, lag) in groups().flat_map(|group| group.lag.iter().map(move |lag| (&group.name, lag))).take(LISTED_MAX) {
             row("read", &format!("group {group}: {lag}"));
         }
-        for problem in self.problems(Allowance::Skipped).take(NAMED) {
+        for problem in self.problems(Allowance::Skipped).take(LISTED_MAX) {
             row("skipped", &problem.detail);
         }
-        for ((group, partition), count) in unread.iter().take(NAMED) {
-            let verb = if self.account.share_groups.iter().any(|share| share.name == *group) { "acknowledge" } else { "commit" };
+        for ((group, partition), count) in unread.iter().take(LISTED_MAX) {
+            let verb =
+                if self.client_summary.share_groups.iter().any(|share| share.name == *group) { "acknowledge" } else { "commit" };
             row("unread", &format!("group {group} did not {verb} {} in {partition}", counted(count, "record")));
         }
-        for part in self.verdict.not_tested.iter().take(NAMED) {
+        for part in self.verdict.not_tested.iter().take(LISTED_MAX) {
             row("not tested", part);
         }
-        for HarmedAnswers { text, count, .. } in self.answers.iter().filter(|answer| answer.count > 0) {
+        for InjectedResponseFault { text, count, .. } in
+            self.response_faults.iter().filter(|response_fault| response_fault.count > 0)
+        {
             row("injected", &format!("`{text}` affected {}", counted(count, "response")));
         }
-        for id in open.iter().take(NAMED) {
+        for id in open.iter().take(LISTED_MAX) {
             row("open", &format!("the last transaction of {id} was neither committed nor aborted"));
         }
-        for (what, times) in self.refusals.iter().take(NAMED) {
-            row("rejected", &format!("{what} ({times}×)"));
+        for (label, times) in self.rejections.iter().take(LISTED_MAX) {
+            row("rejected", &format!("{label} ({times}×)"));
         }
         for problem in self.problems(Allowance::Unused) {
             row("unused", &problem.detail);
         }
-        let shares = self.account.share_groups.iter().flat_map(|group| {
+        let shares = self.client_summary.share_groups.iter().flat_map(|group| {
             let name = format!("share group {}", tribunal::event::keys::escaped(group.name.as_bytes()));
             let accepted = format!("{} accepted", counted(group.accepted, "record"));
             std::iter::once(accepted).chain(group.lines()).map(move |line| (name.clone(), line))
         });
-        for (subject, problem) in shares.chain(self.account.cluster_lines().into_iter().take(NAMED)) {
+        for (subject, problem) in shares.chain(self.client_summary.cluster_lines().into_iter().take(LISTED_MAX)) {
             row("cluster", &format!("{subject}: {problem}"));
         }
         if !errors.is_empty() {
-            row("errors", &listed(errors));
+            row("errors", &format_errors(errors));
         }
         text
     }
@@ -125,12 +128,12 @@ impl TestReport<'_> {
         json!({
             "met": self.verdict.failures.is_empty(),
             "verdict": json::of_verdict(self.verdict),
-            "summary": json::of_account(&self.account),
+            "summary": json::client_summary_json(&self.client_summary),
             "seed": seed,
             "reasons": reasons.map(|failure| &failure.summary).collect::<Vec<_>>(),
             "status": status,
             "timed_out": self.end == ApplicationExit::TimedOut,
-            "took_us": u64::try_from(self.took.as_micros()).unwrap_or(u64::MAX),
+            "took_us": u64::try_from(self.elapsed.as_micros()).unwrap_or(u64::MAX),
             "clients": findings.clients,
             "acknowledged": findings.written,
             "stored": findings.stored,
@@ -147,13 +150,13 @@ impl TestReport<'_> {
             "errors": errors.collect::<Vec<_>>(),
             "expected": expected.collect::<Vec<_>>(),
             "unused_faults": self.problems(Allowance::Unused).map(|problem| &problem.subject).collect::<Vec<_>>(),
-            "refused": self.refusals,
+            "refused": self.rejections,
             "notes": self.verdict.warnings,
         })
     }
 }
 
-fn listed(errors: &BTreeMap<(&'static str, &'static str), u64>) -> String {
-    let all = errors.iter().take(NAMED).map(|((api, error), count)| format!("{api}: {error} {count}"));
+fn format_errors(errors: &BTreeMap<(&'static str, &'static str), u64>) -> String {
+    let all = errors.iter().take(LISTED_MAX).map(|((api, error), count)| format!("{api}: {error} {count}"));
     all.collect::<Vec<_>>().join(", ")
 }

@@ -4,12 +4,12 @@
 use std::ffi::OsString;
 
 use tempfile::TempDir;
-use tribunal::live::ClusterText;
+use tribunal::live::ClusterDefinition;
 use tribunal::scenario::Scenario;
 use tribunal::sim::world::World;
 
 use crate::SetupError;
-use crate::security::{OAUTHBEARER, Protected, Protection, Protocol, UserFiles};
+use crate::security::{ClientSecurity, OAUTHBEARER, Protection, Protocol, UserFiles};
 
 /// The way in which the application authenticates.
 #[derive(Clone, Debug, Default)]
@@ -23,15 +23,15 @@ pub struct Authentication {
 }
 
 /// The temporary directory for the credentials of one run. The directory is removed when the run ends.
-pub(super) struct UserFolder {
-    _folder: TempDir,
+pub(super) struct UserDirectory {
+    _directory: TempDir,
     pub(super) protection: Protection,
 }
 
 /// Returns the names of the scenario's users that can authenticate.
 pub fn users_of(scenario: Option<&Scenario>) -> Vec<&str> {
     let users = scenario.into_iter().flat_map(|scenario| &scenario.security.users);
-    users.filter(|user| user.can_log_in()).map(|user| user.name.as_str()).collect()
+    users.filter(|user| user.can_authenticate()).map(|user| user.name.as_str()).collect()
 }
 
 impl Authentication {
@@ -39,9 +39,9 @@ impl Authentication {
     /// scenario defines users and `--user` does not name one of them.
     pub(super) fn apply(
         &self,
-        mut cluster: ClusterText,
+        mut cluster: ClusterDefinition,
         scenario: Option<&Scenario>,
-    ) -> Result<(ClusterText, Option<UserFolder>), SetupError> {
+    ) -> Result<(ClusterDefinition, Option<UserDirectory>), SetupError> {
         let users = users_of(scenario);
         let help = format!("pass --user {}", users.join(" or --user "));
         match self.user.as_deref() {
@@ -61,19 +61,19 @@ impl Authentication {
         if !tls && self.user.is_none() {
             return Ok((cluster, None));
         }
-        let folder = tempfile::Builder::new().prefix("tribunal-").tempdir()?;
-        let protection = Protection { folder: folder.path().join("clients"), tls, client_certificates: self.mtls };
-        Ok((cluster, Some(UserFolder { _folder: folder, protection })))
+        let directory = tempfile::Builder::new().prefix("tribunal-").tempdir()?;
+        let protection = Protection { folder: directory.path().join("clients"), tls, client_certificates: self.mtls };
+        Ok((cluster, Some(UserDirectory { _directory: directory, protection })))
     }
 
     /// Returns the application's environment variables. The variables contain file paths but never a password or token.
     pub(super) fn variables(
         &self,
-        folder: &UserFolder,
-        Protected { protocol, mechanism, .. }: &Protected,
+        directory: &UserDirectory,
+        ClientSecurity { protocol, mechanism, .. }: &ClientSecurity,
         world: &World,
     ) -> Vec<(&'static str, OsString)> {
-        let files = UserFiles::of(&folder.protection.folder, self.user.as_deref());
+        let files = UserFiles::new(&directory.protection.folder, self.user.as_deref());
         let token = self.user.as_ref().and_then(|user| world.token_of(user)).map(|_| files.token());
         let mut all = vec![
             ("KAFKA_SECURITY_PROTOCOL", protocol.name().into()),

@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use ring::digest::{SHA256, digest};
 
 use super::files::write;
-use super::scram::random_text;
+use super::scram::random_hex;
 
 /// A random secret that each request to the control port must contain.
 #[derive(Clone)]
@@ -19,19 +19,19 @@ pub struct ControlToken(String);
 impl ControlToken {
     #[must_use]
     pub fn generate() -> Self {
-        Self(random_text())
+        Self(random_hex())
     }
 
     /// Returns the path of the token's file in a directory of credentials.
     #[must_use]
-    pub fn path(folder: &Path) -> PathBuf {
-        folder.join("control.token")
+    pub fn path(directory: &Path) -> PathBuf {
+        directory.join("control.token")
     }
 
     /// Writes the token to [`ControlToken::path`], where only the file's owner can read it. Returns an error if the file cannot be
     /// written.
-    pub fn save(&self, folder: &Path) -> Result<(), String> {
-        write(&Self::path(folder), &self.0)
+    pub fn save(&self, directory: &Path) -> Result<(), String> {
+        write(&Self::path(directory), &self.0)
     }
 
     /// Returns the token, for a child process that needs it.

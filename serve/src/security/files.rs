@@ -20,10 +20,10 @@ use tribunal::encoding::read_text;
 use tribunal::time::Duration;
 
 use super::tls::UserCertificate;
-use super::{OAUTHBEARER, Protected, Protocol};
+use super::{ClientSecurity, OAUTHBEARER, Protocol};
 
 /// The marker file that identifies a directory managed by this module.
-const MARK: &str = ".tribunal";
+const MARKER_FILE: &str = ".tribunal";
 const PASSWORD_MAX: u64 = 1_024;
 /// The maximum size of a password file in bytes, including the whitespace around the password.
 const PASSWORD_FILE_MAX: u64 = 4 * PASSWORD_MAX;
@@ -45,16 +45,16 @@ pub struct UserFiles {
 impl UserFiles {
     /// Returns the paths of a user's files, or of the anonymous client's files if `user` is `None`.
     #[must_use]
-    pub fn of(folder: &Path, user: Option<&str>) -> Self {
-        let own = |ending: &str| folder.join(format!("{}.{ending}", user.unwrap_or("client")));
+    pub fn new(directory: &Path, user: Option<&str>) -> Self {
+        let user_path = |extension: &str| directory.join(format!("{}.{extension}", user.unwrap_or("client")));
         Self {
-            authority: folder.join("ca.pem"),
-            password: own("password"),
-            certificate: own("crt"),
-            key: own("key"),
-            keystore: own("keystore.pem"),
-            properties: own("properties"),
-            conf: own("conf"),
+            authority: directory.join("ca.pem"),
+            password: user_path("password"),
+            certificate: user_path("crt"),
+            key: user_path("key"),
+            keystore: user_path("keystore.pem"),
+            properties: user_path("properties"),
+            conf: user_path("conf"),
         }
     }
 
@@ -65,44 +65,44 @@ impl UserFiles {
     }
 }
 
-pub(super) struct ClientFolder {
+pub(super) struct ClientDirectory {
     path: PathBuf,
-    pub protected: Protected,
+    pub client_security: ClientSecurity,
     bootstrap: String,
 }
 
-fn failed(path: &Path) -> impl Fn(io::Error) -> String {
-    move |why| format!("{}: {why}", path.display())
+fn io_error(path: &Path) -> impl Fn(io::Error) -> String {
+    move |error| format!("{}: {error}", path.display())
 }
 
-impl ClientFolder {
-    pub fn open(path: &Path, protected: Protected, bootstrap: &str) -> Result<Self, String> {
+impl ClientDirectory {
+    pub fn open(path: &Path, client_security: ClientSecurity, bootstrap: &str) -> Result<Self, String> {
         let mut builder = fs::DirBuilder::new();
         #[cfg(unix)]
         std::os::unix::fs::DirBuilderExt::mode(&mut builder, 0o700);
-        builder.recursive(true).create(path).map_err(failed(path))?;
+        builder.recursive(true).create(path).map_err(io_error(path))?;
         // Use absolute paths so that clients can find the files from any working directory.
-        let path = std::path::absolute(path).map_err(failed(path))?;
+        let path = std::path::absolute(path).map_err(io_error(path))?;
         if path.to_str().is_none_or(|text| text.contains(char::is_control)) {
             return Err(format!("{path:?}: this path cannot be used in client configuration files"));
         }
-        let mut files = fs::read_dir(&path).map_err(failed(&path))?.flatten().map(|entry| entry.path());
-        if !path.join(MARK).exists() && files.any(|file| file.extension().is_none_or(|ending| ending != "password")) {
+        let mut files = fs::read_dir(&path).map_err(io_error(&path))?.flatten().map(|entry| entry.path());
+        if !path.join(MARKER_FILE).exists() && files.any(|file| file.extension().is_none_or(|extension| extension != "password")) {
             return Err(format!(
                 "{} contains other files that might be overwritten: specify a new or empty directory",
                 path.display()
             ));
         }
-        write(&path.join(MARK), "`tribunal serve` overwrites the files in this directory.\n")?;
-        Ok(Self { path, protected, bootstrap: bootstrap.to_owned() })
+        write(&path.join(MARKER_FILE), "`tribunal serve` overwrites the files in this directory.\n")?;
+        Ok(Self { path, client_security, bootstrap: bootstrap.to_owned() })
     }
 
     /// Returns the password from the user's existing password file, if there is one.
-    pub fn password_of(&self, user: &str) -> Result<Option<String>, String> {
-        let path = UserFiles::of(&self.path, Some(user)).password;
+    pub fn read_password(&self, user: &str) -> Result<Option<String>, String> {
+        let path = UserFiles::new(&self.path, Some(user)).password;
         let text = match fs::File::open(&path) {
-            Err(why) if why.kind() == io::ErrorKind::NotFound => return Ok(None),
-            file => file.and_then(|file| read_text(file, PASSWORD_FILE_MAX)).map_err(failed(&path))?,
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
+            file => file.and_then(|file| read_text(file, PASSWORD_FILE_MAX)).map_err(io_error(&path))?,
         };
         let password = text.trim();
         // Client libraries differ in how they escape other characters, both in configuration files and in SCRAM.
@@ -116,14 +116,14 @@ impl ClientFolder {
         Ok(Some(password.to_owned()))
     }
 
-    pub fn write_authority(&self, pem: &str) -> Result<(), String> {
-        let files = UserFiles::of(&self.path, None);
+    pub fn write_ca_certificate(&self, pem: &str) -> Result<(), String> {
+        let files = UserFiles::new(&self.path, None);
         write(&files.authority, pem)?;
-        if self.protected.protocol == Protocol::Ssl { self.write_settings(&files, "", "") } else { Ok(()) }
+        if self.client_security.protocol == Protocol::Ssl { self.write_settings(&files, "", "") } else { Ok(()) }
     }
 
     pub fn write_password(&self, user: &str, password: &str) -> Result<(), String> {
-        let (files, mechanism) = (UserFiles::of(&self.path, Some(user)), self.protected.mechanism);
+        let (files, mechanism) = (UserFiles::new(&self.path, Some(user)), self.client_security.mechanism);
         let module = if mechanism == "PLAIN" { "plain.PlainLoginModule" } else { "scram.ScramLoginModule" };
         let java = format!(
             "sasl.mechanism={mechanism}\nsasl.jaas.config=org.apache.kafka.common.security.{module} required username=\"{user}\" \
@@ -140,7 +140,7 @@ impl ClientFolder {
     /// Writes a user's token. The settings make each library create and refresh its own unsecured tokens with the same lifetime,
     /// because neither library can reread an unsecured token from a file without a callback.
     pub fn write_token(&self, user: &str, token: &str, lifetime: Duration) -> Result<(), String> {
-        let (files, seconds) = (UserFiles::of(&self.path, Some(user)), lifetime.as_millis().div_ceil(1_000));
+        let (files, seconds) = (UserFiles::new(&self.path, Some(user)), lifetime.as_millis().div_ceil(1_000));
         let java = format!(
             "sasl.mechanism={OAUTHBEARER}\nsasl.jaas.config=org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule \
              required unsecuredLoginStringClaim_sub=\"{user}\" unsecuredLoginLifetimeSeconds=\"{seconds}\";\n"
@@ -154,23 +154,23 @@ impl ClientFolder {
     }
 
     pub fn write_certificate(&self, user: &str, UserCertificate { certificate, key }: &UserCertificate) -> Result<(), String> {
-        let files = UserFiles::of(&self.path, Some(user));
+        let files = UserFiles::new(&self.path, Some(user));
         write(&files.key, key)?;
         write(&files.certificate, certificate)?;
         write(&files.keystore, &format!("{key}{certificate}"))?;
         let java = format!("ssl.keystore.type=PEM\nssl.keystore.location={}\n", as_property(&files.keystore));
-        let others =
+        let librdkafka =
             format!("ssl.certificate.location={}\nssl.key.location={}\n", files.certificate.display(), files.key.display());
-        self.write_settings(&files, &java, &others)
+        self.write_settings(&files, &java, &librdkafka)
     }
 
     fn write_settings(&self, files: &UserFiles, java: &str, librdkafka: &str) -> Result<(), String> {
-        let protocol = self.protected.protocol;
-        let head = format!("bootstrap.servers={}\nsecurity.protocol={}\n", self.bootstrap, protocol.name());
+        let protocol = self.client_security.protocol;
+        let common = format!("bootstrap.servers={}\nsecurity.protocol={}\n", self.bootstrap, protocol.name());
         let trust = |text: String| if protocol.has_tls() { text } else { String::new() };
         let java_trust = trust(format!("ssl.truststore.type=PEM\nssl.truststore.location={}\n", as_property(&files.authority)));
-        write(&files.properties, &format!("{head}{java_trust}{java}"))?;
-        write(&files.conf, &format!("{head}{}{librdkafka}", trust(format!("ssl.ca.location={}\n", files.authority.display()))))
+        write(&files.properties, &format!("{common}{java_trust}{java}"))?;
+        write(&files.conf, &format!("{common}{}{librdkafka}", trust(format!("ssl.ca.location={}\n", files.authority.display()))))
     }
 }
 
@@ -185,12 +185,12 @@ fn as_property(path: &Path) -> String {
 
 /// Replaces a file atomically, so that a concurrent reader sees either the old or the new content.
 pub(super) fn write(path: &Path, text: &str) -> Result<(), String> {
-    let part = path.with_added_extension("part");
+    let temp_path = path.with_added_extension("part");
     // A temporary file left by an earlier run may have different permissions.
-    let _ = fs::remove_file(&part);
+    let _ = fs::remove_file(&temp_path);
     let mut options = fs::OpenOptions::new();
     #[cfg(unix)]
     std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
-    let written = options.write(true).create_new(true).open(&part).and_then(|mut file| file.write_all(text.as_bytes()));
-    written.and_then(|()| fs::rename(&part, path)).map_err(failed(path))
+    let written = options.write(true).create_new(true).open(&temp_path).and_then(|mut file| file.write_all(text.as_bytes()));
+    written.and_then(|()| fs::rename(&temp_path, path)).map_err(io_error(path))
 }

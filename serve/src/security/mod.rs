@@ -1,22 +1,22 @@
 //! Passwords and certificates for external clients. The simulated cluster makes the authorization decisions, and this module
 //! supplies the real cryptography that the simulator omits.
 //!
-//! * `sasl` authenticates a connection, `scram` implements the SCRAM computations, and `vault` maps the simulator's password IDs to
+//! * `sasl` authenticates a connection, `scram` implements the SCRAM computations, and `credential_store` maps the simulator's password IDs to
 //!   real passwords.
-//! * `tls` issues certificates and runs TLS on a socket, `files` writes the client files, and [`refusals`] tracks rejected clients.
+//! * `tls` issues certificates and runs TLS on a socket, `files` writes the client files, and [`rejections`] tracks rejected clients.
 //! * `oauth` parses and issues OAuth bearer tokens.
 //! * `control` holds the token of the control port.
 //!
 //! Invariant: passwords leave this module only through the clients' credential files, which are readable only by the file owner.
 
 mod control;
+pub(crate) mod credential_store;
 mod files;
 mod oauth;
-pub mod refusals;
+pub mod rejections;
 pub(crate) mod sasl;
 pub(crate) mod scram;
 pub(crate) mod tls;
-pub(crate) mod vault;
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -29,11 +29,11 @@ use tribunal::sim::world::World;
 use tribunal::time::Instant;
 
 pub use control::ControlToken;
-use files::ClientFolder;
+use credential_store::CredentialStore;
+use files::ClientDirectory;
 pub use files::UserFiles;
 use sasl::Mechanism;
-use tls::Authority;
-use vault::Vault;
+use tls::CertificateAuthority;
 
 /// The broker configuration key that lists the enabled SASL mechanisms.
 pub const MECHANISMS_KEY: &str = "sasl.enabled.mechanisms";
@@ -52,10 +52,10 @@ pub struct Protection {
 }
 
 impl Protection {
-    /// Selects password authentication without TLS, with the client files in `folder`. Set `tls` to enable TLS.
+    /// Selects password authentication without TLS, with the client files in `directory`. Set `tls` to enable TLS.
     #[must_use]
-    pub fn new(folder: impl Into<PathBuf>) -> Self {
-        Self { folder: folder.into(), tls: false, client_certificates: false }
+    pub fn new(directory: impl Into<PathBuf>) -> Self {
+        Self { folder: directory.into(), tls: false, client_certificates: false }
     }
 }
 
@@ -96,14 +96,14 @@ impl Protocol {
 
     /// Returns whether clients can connect without authenticating.
     #[must_use]
-    pub fn is_open_to_all(self) -> bool {
+    pub fn allows_anonymous(self) -> bool {
         matches!(self, Self::Plaintext | Self::Ssl)
     }
 }
 
 /// The security settings that clients need in order to connect.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Protected {
+pub struct ClientSecurity {
     pub protocol: Protocol,
     /// The value of `sasl.mechanism` in the client files of the users who have a password.
     pub mechanism: &'static str,
@@ -115,11 +115,11 @@ pub struct Protected {
 pub(crate) struct PortSecurity {
     pub protocol: Protocol,
     pub mechanisms: Vec<Mechanism>,
-    pub vault: Vault,
-    pub authority: Option<Authority>,
-    folder: Option<ClientFolder>,
+    pub credential_store: CredentialStore,
+    pub authority: Option<CertificateAuthority>,
+    directory: Option<ClientDirectory>,
     /// The password most recently written to each user's files.
-    written: BTreeMap<String, Option<Secret>>,
+    saved_passwords: BTreeMap<String, Option<Secret>>,
     /// The simulated time at which the token in each user's file was issued.
     tokens: BTreeMap<String, Instant>,
     /// The users whose clients have presented a token from the user's file.
@@ -132,27 +132,27 @@ impl PortSecurity {
     ///
     /// Returns an error if the directory is unusable or the settings conflict.
     pub fn new(
-        protection: &Protection,
+        options: &Protection,
         world: &World,
         (bootstrap, names): (&str, Vec<String>),
         mechanisms: Option<&str>,
     ) -> Result<Self, String> {
-        let users = world.security().into_iter().flat_map(|security| &security.users).filter(|user| user.can_log_in());
-        let written: BTreeMap<String, Option<Secret>> = users.map(|user| (user.name.clone(), None)).collect();
-        let has_certificate = written.keys().any(|user| world.validity_of(&Holder::User(user.clone())).is_some());
-        let protocol = match (protection.tls, written.is_empty()) {
-            (true, true) if protection.client_certificates => {
+        let users = world.security().into_iter().flat_map(|security| &security.users).filter(|user| user.can_authenticate());
+        let saved_passwords: BTreeMap<String, Option<Secret>> = users.map(|user| (user.name.clone(), None)).collect();
+        let has_certificate = saved_passwords.keys().any(|user| world.validity_of(&Holder::User(user.clone())).is_some());
+        let protocol = match (options.tls, saved_passwords.is_empty()) {
+            (true, true) if options.client_certificates => {
                 return Err("client certificates require at least one user".to_owned());
             }
             (false, true) => return Err("password authentication requires at least one user".to_owned()),
             (true, true) => Protocol::Ssl,
-            (true, false) if protection.client_certificates || has_certificate => Protocol::MutualSsl,
+            (true, false) if options.client_certificates || has_certificate => Protocol::MutualSsl,
             (true, false) => Protocol::SaslSsl,
             (false, false) => Protocol::SaslPlaintext,
         };
         let has_token = |user: &String| world.token_of(user).is_some();
-        let mechanisms = Mechanism::enabled(mechanisms, written.keys().any(has_token))?;
-        for user in written.keys() {
+        let mechanisms = Mechanism::enabled(mechanisms, saved_passwords.keys().any(has_token))?;
+        for user in saved_passwords.keys() {
             let is_usable = |mechanism: &Mechanism| (*mechanism == Mechanism::OAuthBearer) == has_token(user);
             if has_token(user) && !protocol.has_sasl() {
                 return Err(format!(
@@ -165,54 +165,66 @@ impl PortSecurity {
             }
         }
         let mechanism = mechanisms.iter().copied().max().map_or("", Mechanism::name);
-        let folder = ClientFolder::open(
-            &protection.folder,
-            Protected { protocol, mechanism, users: written.keys().cloned().collect() },
+        let directory = ClientDirectory::open(
+            &options.folder,
+            ClientSecurity { protocol, mechanism, users: saved_passwords.keys().cloned().collect() },
             bootstrap,
         )?;
-        let vault = Vault::default();
-        for user in written.keys().filter(|_| protocol.has_sasl()) {
-            folder.password_of(user)?.into_iter().for_each(|password| vault.choose(user, Secret::FIRST, password));
+        let credential_store = CredentialStore::default();
+        for user in saved_passwords.keys().filter(|_| protocol.has_sasl()) {
+            directory
+                .read_password(user)?
+                .into_iter()
+                .for_each(|password| credential_store.set_password(user, Secret::FIRST, password));
         }
-        let authority = protocol.has_tls().then(|| Authority::new(names, protocol == Protocol::MutualSsl, world)).transpose()?;
+        let authority =
+            protocol.has_tls().then(|| CertificateAuthority::new(names, protocol == Protocol::MutualSsl, world)).transpose()?;
         if let Some(authority) = &authority {
-            folder.write_authority(&authority.pem())?;
+            directory.write_ca_certificate(&authority.pem())?;
         }
-        let mut security = Self { protocol, mechanisms, vault, authority, folder: Some(folder), written, ..Self::default() };
-        security.follow(world, &mut std::iter::empty())?;
+        let mut security = Self {
+            protocol,
+            mechanisms,
+            credential_store,
+            authority,
+            directory: Some(directory),
+            saved_passwords,
+            ..Self::default()
+        };
+        security.refresh_credentials(world, &mut std::iter::empty())?;
         Ok(security)
     }
 
-    pub fn protected(&self) -> Protected {
-        self.folder.as_ref().map(|folder| folder.protected.clone()).unwrap_or_default()
+    pub fn client_security(&self) -> ClientSecurity {
+        self.directory.as_ref().map(|directory| directory.client_security.clone()).unwrap_or_default()
     }
 
     /// Rewrites a user's credential files if the password, token or certificate has changed. Also updates the clocks that brokers
     /// use to validate certificates.
-    pub fn follow(&mut self, world: &World, brokers: &mut dyn Iterator<Item = BrokerId>) -> Result<(), String> {
-        let Some(folder) = &self.folder else { return Ok(()) };
+    pub fn refresh_credentials(&mut self, world: &World, brokers: &mut dyn Iterator<Item = BrokerId>) -> Result<(), String> {
+        let Some(directory) = &self.directory else { return Ok(()) };
         if let Some(authority) = &mut self.authority {
-            brokers.for_each(|broker| authority.set_clock(broker, world.wall_of(Some(ProcessId::Broker(broker)))));
+            brokers.for_each(|broker| authority.set_clock(broker, world.wall_time(Some(ProcessId::Broker(broker)))));
         }
-        for (user, written) in &mut self.written {
+        for (user, saved_password) in &mut self.saved_passwords {
             if let Some((issued, expires)) = world.token_of(user) {
                 if self.tokens.insert(user.clone(), issued) != Some(issued) {
-                    // Tokens are dated by the real clock (see `BrokerCluster::token_clock`).
+                    // Tokens are dated by the real clock (see `ClusterView::token_clock`).
                     let (start, lifetime) = (crate::now().minus(world.now().since(issued)), expires.since(issued));
-                    folder.write_token(user, &oauth::issue(user, start, start.plus(lifetime)), lifetime)?;
+                    directory.write_token(user, &oauth::issue(user, start, start.plus(lifetime)), lifetime)?;
                 }
                 continue;
             }
             match &mut self.authority {
                 Some(authority) if self.protocol == Protocol::MutualSsl => {
                     if let Some(certificate) = authority.renew_user(user, world)? {
-                        folder.write_certificate(user, &certificate)?;
+                        directory.write_certificate(user, &certificate)?;
                     }
                 }
                 _ => {
                     let secret = world.password_of(user);
-                    if written.replace(secret) != Some(secret) {
-                        folder.write_password(user, &self.vault.password(user, secret))?;
+                    if saved_password.replace(secret) != Some(secret) {
+                        directory.write_password(user, &self.credential_store.password(user, secret))?;
                     }
                 }
             }
@@ -220,3 +232,7 @@ impl PortSecurity {
         Ok(())
     }
 }
+
+// These former names remain available for existing programs.
+#[doc(hidden)]
+pub use self::{ClientSecurity as Protected, rejections as refusals};

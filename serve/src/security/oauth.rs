@@ -25,14 +25,14 @@ const SUBJECT_MAX: usize = 200;
 /// A client's first message, which has the form `n,a=AUTHZID,^Aauth=Bearer TOKEN^AKEY=VALUE^A^A`. The authorization ID and the
 /// extensions are optional.
 pub(super) struct InitialResponse<'m> {
-    pub acts_as: &'m str,
+    pub authzid: &'m str,
     pub token: &'m str,
 }
 
 impl<'m> InitialResponse<'m> {
-    pub fn read(message: &'m [u8]) -> Option<Self> {
-        let (acts_as, pairs) = std::str::from_utf8(message).ok()?.strip_prefix("n,")?.split_once(',')?;
-        let acts_as = if acts_as.is_empty() { acts_as } else { acts_as.strip_prefix("a=").filter(|name| !name.is_empty())? };
+    pub fn parse(message: &'m [u8]) -> Option<Self> {
+        let (authzid, pairs) = std::str::from_utf8(message).ok()?.strip_prefix("n,")?.split_once(',')?;
+        let authzid = if authzid.is_empty() { authzid } else { authzid.strip_prefix("a=").filter(|name| !name.is_empty())? };
         let consists_of = |text: &str, is_legal: fn(&u8) -> bool| !text.is_empty() && text.as_bytes().iter().all(is_legal);
         let mut auth = None;
         for pair in pairs.strip_prefix(SEPARATOR)?.strip_suffix(SEPARATOR)?.strip_suffix(SEPARATOR)?.split(SEPARATOR) {
@@ -47,7 +47,7 @@ impl<'m> InitialResponse<'m> {
         let (scheme, token) = auth?.split_once(' ')?;
         let token = token.trim_start_matches(' ');
         let is_token = consists_of(token, |byte| byte.is_ascii_alphanumeric() || b"-_.~+/".contains(byte));
-        (is_token && scheme.eq_ignore_ascii_case("bearer")).then_some(Self { acts_as, token })
+        (is_token && scheme.eq_ignore_ascii_case("bearer")).then_some(Self { authzid, token })
     }
 }
 
@@ -62,7 +62,7 @@ pub(super) struct Claims {
 
 impl Claims {
     /// Parses an unsecured token. Returns `None` if the token is malformed or signed, or lacks `sub` or `exp`.
-    pub fn read(token: &str) -> Option<Self> {
+    pub fn parse(token: &str) -> Option<Self> {
         let object = |part: &str| serde_json::from_slice::<Map<String, Value>>(&BASE64.decode(part).ok()?).ok();
         let (header, claims) = token.strip_suffix('.')?.split_once('.')?;
         let (header, claims) = (object(header)?, object(claims)?);
@@ -87,8 +87,8 @@ impl Claims {
 
 /// Converts a time in seconds since 1970, which may have a fraction.
 fn timestamp(seconds: &Value) -> Option<Timestamp> {
-    let since_1970 = std::time::Duration::try_from_secs_f64(seconds.as_f64()?.max(0.0)).ok()?;
-    i64::try_from(since_1970.as_millis()).ok().map(Timestamp)
+    let since_epoch = std::time::Duration::try_from_secs_f64(seconds.as_f64()?.max(0.0)).ok()?;
+    i64::try_from(since_epoch.as_millis()).ok().map(Timestamp)
 }
 
 /// Returns an unsecured token for a user of the scenario. The names of such users need no escaping in JSON.

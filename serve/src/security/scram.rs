@@ -9,7 +9,7 @@ use ring::{digest, hmac, pbkdf2};
 use tribunal::security::ScramMechanism;
 
 /// Returns 128 random bits as a hexadecimal string.
-pub(super) fn random_text() -> String {
+pub(super) fn random_hex() -> String {
     let mut bytes = [0; 16];
     SystemRandom::new().fill(&mut bytes).expect("the operating system should provide random numbers");
     format!("{:032x}", u128::from_be_bytes(bytes))
@@ -22,8 +22,8 @@ pub(crate) struct Keys {
     pub mechanism: ScramMechanism,
     pub iterations: u32,
     salt: Vec<u8>,
-    stored: Vec<u8>,
-    server: Vec<u8>,
+    stored_key: Vec<u8>,
+    server_key: Vec<u8>,
 }
 
 fn algorithms(mechanism: ScramMechanism) -> (hmac::Algorithm, pbkdf2::Algorithm) {
@@ -42,27 +42,27 @@ fn hash(mechanism: ScramMechanism, bytes: &[u8]) -> Vec<u8> {
 }
 
 impl Keys {
-    pub fn of_password(mechanism: ScramMechanism, password: &[u8], salt: Vec<u8>, iterations: u32) -> Self {
+    pub fn from_password(mechanism: ScramMechanism, password: &[u8], salt: Vec<u8>, iterations: u32) -> Self {
         let (signing, derivation) = algorithms(mechanism);
         let mut salted = vec![0; signing.digest_algorithm().output_len()];
         pbkdf2::derive(derivation, NonZeroU32::new(iterations).unwrap_or(NonZeroU32::MIN), &salt, password, &mut salted);
-        Self::of_salted(mechanism, &salted, salt, iterations)
+        Self::from_salted(mechanism, &salted, salt, iterations)
     }
 
     /// Derives the keys from a salted password, which admin clients send instead of the password itself (KIP-554).
-    pub fn of_salted(mechanism: ScramMechanism, salted: &[u8], salt: Vec<u8>, iterations: u32) -> Self {
-        let stored = hash(mechanism, &sign(mechanism, salted, b"Client Key"));
-        Self { mechanism, iterations, salt, stored, server: sign(mechanism, salted, b"Server Key") }
+    pub fn from_salted(mechanism: ScramMechanism, salted: &[u8], salt: Vec<u8>, iterations: u32) -> Self {
+        let stored_key = hash(mechanism, &sign(mechanism, salted, b"Client Key"));
+        Self { mechanism, iterations, salt, stored_key, server_key: sign(mechanism, salted, b"Server Key") }
     }
 
-    pub(super) fn is_password(&self, password: &[u8]) -> bool {
-        self.is_stored(&Self::of_password(self.mechanism, password, self.salt.clone(), self.iterations).stored)
+    pub(super) fn matches_password(&self, password: &[u8]) -> bool {
+        self.matches_stored_key(&Self::from_password(self.mechanism, password, self.salt.clone(), self.iterations).stored_key)
     }
 
     /// Checks whether `key` equals the stored key by comparing their HMACs, because `ring` verifies an HMAC in constant time.
-    fn is_stored(&self, key: &[u8]) -> bool {
-        let signer = hmac::Key::new(algorithms(self.mechanism).0, &self.server);
-        hmac::verify(&signer, key, hmac::sign(&signer, &self.stored).as_ref()).is_ok()
+    fn matches_stored_key(&self, key: &[u8]) -> bool {
+        let signer = hmac::Key::new(algorithms(self.mechanism).0, &self.server_key);
+        hmac::verify(&signer, key, hmac::sign(&signer, &self.stored_key).as_ref()).is_ok()
     }
 }
 
@@ -70,20 +70,20 @@ impl Keys {
 pub(super) struct ClientFirst<'m> {
     pub user: String,
     /// The authorization ID, which is empty if the client acts as itself.
-    pub acts_as: String,
+    pub authzid: String,
     nonce: &'m str,
     /// The message without its GS2 header.
     bare: &'m str,
 }
 
 impl<'m> ClientFirst<'m> {
-    pub fn read(message: &'m [u8]) -> Option<Self> {
-        let (acts_as, bare) = std::str::from_utf8(message).ok()?.strip_prefix("n,")?.split_once(',')?;
-        let acts_as = if acts_as.is_empty() { "" } else { acts_as.strip_prefix("a=")? };
+    pub fn parse(message: &'m [u8]) -> Option<Self> {
+        let (authzid, bare) = std::str::from_utf8(message).ok()?.strip_prefix("n,")?.split_once(',')?;
+        let authzid = if authzid.is_empty() { "" } else { authzid.strip_prefix("a=")? };
         let mut parts = bare.split(',');
         let (user, nonce) = (parts.next()?.strip_prefix("n=")?, parts.next()?.strip_prefix("r=")?);
         let unescaped = |name: &str| name.replace("=2C", ",").replace("=3D", "=");
-        (!nonce.is_empty()).then(|| Self { user: unescaped(user), acts_as: unescaped(acts_as), nonce, bare })
+        (!nonce.is_empty()).then(|| Self { user: unescaped(user), authzid: unescaped(authzid), nonce, bare })
     }
 }
 
@@ -92,27 +92,28 @@ pub(super) struct Challenge {
     keys: Keys,
     nonce: String,
     /// The first two SCRAM messages, which are inputs to the client's proof.
-    so_far: String,
+    transcript: String,
 }
 
 impl Challenge {
     /// Starts an exchange and returns it together with the server's first message.
-    pub fn new(first: &ClientFirst<'_>, keys: Keys, own_nonce: &str) -> (Self, String) {
-        let nonce = format!("{}{own_nonce}", first.nonce);
+    pub fn new(first: &ClientFirst<'_>, keys: Keys, server_nonce: &str) -> (Self, String) {
+        let nonce = format!("{}{server_nonce}", first.nonce);
         let message = format!("r={nonce},s={},i={}", BASE64.encode(&keys.salt), keys.iterations);
-        (Self { keys, nonce, so_far: format!("{},{message}", first.bare) }, message)
+        (Self { keys, nonce, transcript: format!("{},{message}", first.bare) }, message)
     }
 
     /// Returns the server's final message if the client's proof is valid.
-    pub fn judge(&self, message: &[u8]) -> Option<String> {
-        let (unproved, proof) = std::str::from_utf8(message).ok()?.rsplit_once(",p=")?;
-        let nonce = unproved.strip_prefix("c=")?.split(',').nth(1)?.strip_prefix("r=")?;
-        let (mechanism, signed) = (self.keys.mechanism, format!("{},{unproved}", self.so_far));
-        let (proof, signature) = (BASE64.decode(proof).ok()?, sign(mechanism, &self.keys.stored, signed.as_bytes()));
-        let client_key: Vec<u8> = proof.iter().zip(&signature).map(|(one, other)| one ^ other).collect();
+    pub fn verify(&self, message: &[u8]) -> Option<String> {
+        let (without_proof, proof) = std::str::from_utf8(message).ok()?.rsplit_once(",p=")?;
+        let nonce = without_proof.strip_prefix("c=")?.split(',').nth(1)?.strip_prefix("r=")?;
+        let (mechanism, auth_message) = (self.keys.mechanism, format!("{},{without_proof}", self.transcript));
+        let (proof, signature) = (BASE64.decode(proof).ok()?, sign(mechanism, &self.keys.stored_key, auth_message.as_bytes()));
+        let client_key: Vec<u8> = proof.iter().zip(&signature).map(|(a, b)| a ^ b).collect();
         // The nonce must match exactly. Kafka therefore rejects old versions of librdkafka, which repeat the client's part.
-        let is_proved = nonce == self.nonce && proof.len() == signature.len() && self.keys.is_stored(&hash(mechanism, &client_key));
-        is_proved.then(|| format!("v={}", BASE64.encode(sign(mechanism, &self.keys.server, signed.as_bytes()))))
+        let is_valid =
+            nonce == self.nonce && proof.len() == signature.len() && self.keys.matches_stored_key(&hash(mechanism, &client_key));
+        is_valid.then(|| format!("v={}", BASE64.encode(sign(mechanism, &self.keys.server_key, auth_message.as_bytes()))))
     }
 }
 
@@ -122,17 +123,17 @@ mod tests {
 
     /// Uses the example from RFC 7677, section 3.
     #[test]
-    fn the_exchange_of_the_standard_is_accepted_and_no_other() {
+    fn verifies_rfc_7677_example() {
         let salt = BASE64.decode("W22ZaJ0SNY7soEsUEjb6gQ==").expect("it is Base64");
-        let keys = Keys::of_password(ScramMechanism::Sha256, b"pencil", salt, 4_096);
-        assert!(keys.is_password(b"pencil") && !keys.is_password(b"pencils"));
-        let first = ClientFirst::read(b"n,,n=user,r=rOprNGfwEbeRWgbNEkqO").expect("it is well formed");
+        let keys = Keys::from_password(ScramMechanism::Sha256, b"pencil", salt, 4_096);
+        assert!(keys.matches_password(b"pencil") && !keys.matches_password(b"pencils"));
+        let first = ClientFirst::parse(b"n,,n=user,r=rOprNGfwEbeRWgbNEkqO").expect("it is well formed");
         let (challenge, _) = Challenge::new(&first, keys.clone(), "%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0");
         let last = "c=biws,r=rOprNGfwEbeRWgbNEkqO%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0,p=dHzbZapWIk4jUhN+Ute9ytag9zjfMHgsqmmiz7AndVQ=";
-        assert_eq!(challenge.judge(last.as_bytes()).as_deref(), Some("v=6rriTRBi23WpRR/wtup+mMhUZUn/dB5nLTJRsjl95G4="));
-        assert_eq!(challenge.judge(last.replace("p=d", "p=e").as_bytes()), None);
+        assert_eq!(challenge.verify(last.as_bytes()).as_deref(), Some("v=6rriTRBi23WpRR/wtup+mMhUZUn/dB5nLTJRsjl95G4="));
+        assert_eq!(challenge.verify(last.replace("p=d", "p=e").as_bytes()), None);
         let suffix = Challenge { nonce: challenge.nonce.split_at(4).1.to_owned(), ..challenge };
-        assert_eq!(suffix.judge(last.as_bytes()), None, "a valid proof with a longer nonce is rejected");
-        assert_eq!(Challenge::new(&first, keys, "another").0.judge(last.as_bytes()), None, "a proof is good for one exchange");
+        assert_eq!(suffix.verify(last.as_bytes()), None, "a valid proof with a longer nonce is rejected");
+        assert_eq!(Challenge::new(&first, keys, "another").0.verify(last.as_bytes()), None, "a proof is good for one exchange");
     }
 }

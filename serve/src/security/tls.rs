@@ -22,7 +22,7 @@ use tribunal::sim::world::World;
 use tribunal::time::Timestamp;
 
 /// A certificate's validity period in simulated time, or `None` if the scenario does not specify one.
-type Dates = Option<(Timestamp, Timestamp)>;
+type ValidityPeriod = Option<(Timestamp, Timestamp)>;
 
 /// A user's certificate and private key in PEM format.
 pub(super) struct UserCertificate {
@@ -41,42 +41,42 @@ impl TimeProvider for BrokerClock {
 }
 
 /// The certificate authority that signs broker and user certificates.
-pub(crate) struct Authority {
+pub(crate) struct CertificateAuthority {
     issuer: CertifiedIssuer<'static, KeyPair>,
     /// The host names and addresses that clients use to reach the brokers.
     names: Vec<String>,
     needs_client_certificates: bool,
     /// The offset of real time from simulated time, in milliseconds.
-    ahead_ms: i64,
+    clock_offset_ms: i64,
     clocks: BTreeMap<BrokerId, Arc<BrokerClock>>,
-    brokers: BTreeMap<BrokerId, (Dates, Arc<ServerConfig>)>,
-    users: BTreeMap<String, Dates>,
+    brokers: BTreeMap<BrokerId, (ValidityPeriod, Arc<ServerConfig>)>,
+    users: BTreeMap<String, ValidityPeriod>,
     /// All user certificates issued so far and their usernames, including certificates that have been replaced.
     issued: Vec<(CertificateDer<'static>, String)>,
 }
 
-fn failed(why: impl std::fmt::Display) -> String {
-    format!("cannot create a certificate: {why}")
+fn tls_error(error: impl std::fmt::Display) -> String {
+    format!("cannot create a certificate: {error}")
 }
 
-fn named(name: &str, alternatives: Vec<String>) -> Result<CertificateParams, String> {
-    let mut params = CertificateParams::new(alternatives).map_err(failed)?;
+fn certificate_params(name: &str, alt_names: Vec<String>) -> Result<CertificateParams, String> {
+    let mut params = CertificateParams::new(alt_names).map_err(tls_error)?;
     params.distinguished_name = rcgen::DistinguishedName::new();
     params.distinguished_name.push(DnType::CommonName, name);
     Ok(params)
 }
 
-impl Authority {
+impl CertificateAuthority {
     pub fn new(names: Vec<String>, needs_client_certificates: bool, world: &World) -> Result<Self, String> {
-        let mut params = named("Tribunal test authority", Vec::new())?;
+        let mut params = certificate_params("Tribunal test authority", Vec::new())?;
         params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
         params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
-        let issuer = CertifiedIssuer::self_signed(params, KeyPair::generate().map_err(failed)?).map_err(failed)?;
+        let issuer = CertifiedIssuer::self_signed(params, KeyPair::generate().map_err(tls_error)?).map_err(tls_error)?;
         // Detect invalid host names now rather than when the first client connects.
-        named("broker", names.clone())?;
-        let ahead_ms = crate::now().0 - world.wall_of(None).0;
+        certificate_params("broker", names.clone())?;
+        let clock_offset_ms = crate::now().0 - world.wall_time(None).0;
         let (clocks, brokers, users) = Default::default();
-        Ok(Self { issuer, names, needs_client_certificates, ahead_ms, clocks, brokers, users, issued: Vec::new() })
+        Ok(Self { issuer, names, needs_client_certificates, clock_offset_ms, clocks, brokers, users, issued: Vec::new() })
     }
 
     pub fn pem(&self) -> String {
@@ -84,7 +84,7 @@ impl Authority {
     }
 
     fn seconds(&self, at: Timestamp) -> u64 {
-        u64::try_from(at.0.saturating_add(self.ahead_ms) / 1_000).unwrap_or(0)
+        u64::try_from(at.0.saturating_add(self.clock_offset_ms) / 1_000).unwrap_or(0)
     }
 
     pub fn set_clock(&mut self, broker: BrokerId, now: Timestamp) {
@@ -95,61 +95,68 @@ impl Authority {
     fn issue(
         &self,
         mut params: CertificateParams,
-        dates: Dates,
+        validity: ValidityPeriod,
         purpose: ExtendedKeyUsagePurpose,
     ) -> Result<(rcgen::Certificate, KeyPair), String> {
-        let (now, year_ms) = (crate::now().0, Validity::USUAL_US / 1_000);
-        let (from, until) = dates.unwrap_or((Timestamp(now - year_ms), Timestamp(now + year_ms)));
+        let (now, year_ms) = (crate::now().0, Validity::DEFAULT_US / 1_000);
+        let (from, until) = validity.unwrap_or((Timestamp(now - year_ms), Timestamp(now + year_ms)));
         let date = |at| rcgen::date_time_ymd(1970, 1, 1) + std::time::Duration::from_secs(self.seconds(at));
         (params.not_before, params.not_after) = (date(from), date(until));
         params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
         params.extended_key_usages = vec![purpose];
         // Since version 3.13, Python rejects certificates that lack this extension.
         params.use_authority_key_identifier_extension = true;
-        let key = KeyPair::generate().map_err(failed)?;
-        Ok((params.signed_by(&key, &self.issuer).map_err(failed)?, key))
+        let key = KeyPair::generate().map_err(tls_error)?;
+        Ok((params.signed_by(&key, &self.issuer).map_err(tls_error)?, key))
     }
 
     /// Issues a certificate if the user has none yet or if the user's simulated certificate has changed.
     pub(super) fn renew_user(&mut self, user: &str, world: &World) -> Result<Option<UserCertificate>, String> {
-        let dates = world.validity_of(&Holder::User(user.to_owned()));
-        if self.users.get(user) == Some(&dates) {
+        let validity = world.validity_of(&Holder::User(user.to_owned()));
+        if self.users.get(user) == Some(&validity) {
             return Ok(None);
         }
-        self.users.insert(user.to_owned(), dates);
-        let (certificate, key) = self.issue(named(user, Vec::new())?, dates, ExtendedKeyUsagePurpose::ClientAuth)?;
+        self.users.insert(user.to_owned(), validity);
+        let (certificate, key) =
+            self.issue(certificate_params(user, Vec::new())?, validity, ExtendedKeyUsagePurpose::ClientAuth)?;
         self.issued.push((certificate.der().clone(), user.to_owned()));
         Ok(Some(UserCertificate { certificate: certificate.pem(), key: key.serialize_pem() }))
     }
 
     /// Starts TLS on a new connection, using the broker's current certificate.
     pub fn accept(&mut self, broker: BrokerId, world: &World) -> Result<Tls, String> {
-        let dates = world.validity_of(&Holder::Server(ProcessId::Broker(broker)));
+        let validity = world.validity_of(&Holder::Server(ProcessId::Broker(broker)));
         let config = match self.brokers.get(&broker) {
-            Some((known, config)) if *known == dates => Arc::clone(config),
-            _ => Arc::new(self.config(broker, dates)?),
+            Some((cached, config)) if *cached == validity => Arc::clone(config),
+            _ => Arc::new(self.config(broker, validity)?),
         };
-        self.brokers.insert(broker, (dates, Arc::clone(&config)));
-        ServerConnection::new(config).map(|connection| Tls(Box::new(connection))).map_err(failed)
+        self.brokers.insert(broker, (validity, Arc::clone(&config)));
+        ServerConnection::new(config).map(|connection| Tls(Box::new(connection))).map_err(tls_error)
     }
 
-    fn config(&mut self, broker: BrokerId, dates: Dates) -> Result<ServerConfig, String> {
-        let (certificate, key) =
-            self.issue(named(&broker.to_string(), self.names.clone())?, dates, ExtendedKeyUsagePurpose::ServerAuth)?;
+    fn config(&mut self, broker: BrokerId, validity: ValidityPeriod) -> Result<ServerConfig, String> {
+        let (certificate, key) = self.issue(
+            certificate_params(&broker.to_string(), self.names.clone())?,
+            validity,
+            ExtendedKeyUsagePurpose::ServerAuth,
+        )?;
         #[allow(deprecated, reason = "ring lacks post-quantum key exchange, but it builds without a C++ toolchain")]
         let provider = Arc::new(rustls::crypto::ring::default_provider());
         let verifier = if self.needs_client_certificates {
             let mut roots = RootCertStore::empty();
-            roots.add(self.issuer.der().clone()).map_err(failed)?;
-            WebPkiClientVerifier::builder_with_provider(Arc::new(roots), Arc::clone(&provider)).build().map_err(failed)?
+            roots.add(self.issuer.der().clone()).map_err(tls_error)?;
+            WebPkiClientVerifier::builder_with_provider(Arc::new(roots), Arc::clone(&provider)).build().map_err(tls_error)?
         } else {
             WebPkiClientVerifier::no_client_auth()
         };
         let clock = Arc::clone(self.clocks.entry(broker).or_default());
-        let builder = ServerConfig::builder_with_details(provider, clock).with_safe_default_protocol_versions().map_err(failed)?;
+        let builder =
+            ServerConfig::builder_with_details(provider, clock).with_safe_default_protocol_versions().map_err(tls_error)?;
         let key = PrivatePkcs8KeyDer::from(key.serialize_der()).into();
-        let mut config =
-            builder.with_client_cert_verifier(verifier).with_single_cert(vec![certificate.der().clone()], key).map_err(failed)?;
+        let mut config = builder
+            .with_client_cert_verifier(verifier)
+            .with_single_cert(vec![certificate.der().clone()], key)
+            .map_err(tls_error)?;
         // Disable session resumption, because a resumed session skips certificate validation and would hide an expired certificate.
         (config.session_storage, config.send_tls13_tickets) = (Arc::new(NoServerSessionStorage {}), 0);
         Ok(config)
@@ -157,9 +164,9 @@ impl Authority {
 
     /// Returns the common name in the client's certificate. Kafka needs `ssl.principal.mapping.rules=RULE:^CN=(.*)$/$1/` to use the
     /// common name as the principal.
-    pub fn user_of(&self, tls: &Tls) -> Option<&str> {
-        let shown = tls.0.peer_certificates()?.first()?;
-        self.issued.iter().find(|(certificate, _)| certificate == shown).map(|(_, user)| user.as_str())
+    pub fn peer_user(&self, tls: &Tls) -> Option<&str> {
+        let presented = tls.0.peer_certificates()?.first()?;
+        self.issued.iter().find(|(certificate, _)| certificate == presented).map(|(_, user)| user.as_str())
     }
 }
 
@@ -168,11 +175,11 @@ pub(crate) struct Tls(Box<ServerConnection>);
 
 impl Tls {
     /// Reads decrypted data from the socket. The returned error may be a TLS error, which [`explain`] can describe.
-    pub fn read(&mut self, socket: &mut TcpStream, into: &mut [u8]) -> io::Result<usize> {
+    pub fn read(&mut self, socket: &mut TcpStream, buffer: &mut [u8]) -> io::Result<usize> {
         loop {
-            match self.0.reader().read(into) {
+            match self.0.reader().read(buffer) {
                 Err(error) if error.kind() == io::ErrorKind::WouldBlock => {}
-                done => return done,
+                result => return result,
             }
             self.0.read_tls(socket)?;
             let processed = self.0.process_new_packets();

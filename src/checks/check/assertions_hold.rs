@@ -4,16 +4,16 @@
 //!
 //! The check fails at an `AssertionFailed` event, which ends the run. Every run exercises this check.
 
-use super::finding::{CheckContext, ClaimPromise, Finding};
+use super::finding::{CheckContext, CheckGuarantee, Finding};
 use super::list::{Check, RunEnd, Shared};
-use super::{CheckResult, Claim, ViolationKind};
+use super::{CheckInfo, CheckResult, ViolationKind};
 use tribunal_model::event::{Fact, WorldFact};
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct AssertionsHold(Finding);
 
 impl Check for AssertionsHold {
-    const CLAIM: Claim = Claim {
+    const INFO: CheckInfo = CheckInfo {
         name: "assertions-hold",
         sentence: "No assertion in the simulator fails.",
         needs: "processes started",
@@ -31,11 +31,11 @@ impl Check for AssertionsHold {
                 let detail = format!("an assertion failed in {}: {message}", ctx.names.process(ctx.event.process));
                 self.0.violate(ctx, ViolationKind("assertion-failed"), None, detail);
             }
-            _ => self.0.judge(),
+            _ => self.0.count_case(),
         }
     }
 
     fn finish(self, end: &RunEnd<'_>) -> CheckResult {
-        self.0.result(&Self::CLAIM, ClaimPromise::MADE, end)
+        self.0.result(&Self::INFO, CheckGuarantee::APPLIES, end)
     }
 }

@@ -2,27 +2,27 @@
 //!
 //! One event can cause several changes in sequence. For example, after an election, the shared state first registers the new leader
 //! and then removes any records that the leader lacks from the committed log. The shared state calls
-//! [`Check::follow`](super::list::Check::follow) on every check at each change. A check ignores the changes that are irrelevant to
+//! [`Check::on_change`](super::list::Check::on_change) on every check at each change. A check ignores the changes that are irrelevant to
 //! it.
 
-use super::KafkaFault;
-use super::clients::sends::{Disorder, Foreign, StoredCounts};
+use super::KnownKafkaBug;
+use super::clients::sends::{ForeignRecord, Reordering, StoredCounts};
 use super::durability::acked::AckedRecord;
 use crate::check::shared::comparison::IsrComparison;
 use crate::check::shared::ledger::CommitAdvance;
-use crate::check::shared::log_copy::{ComparedRecord, Written};
-use crate::check::shared::quiet::Unsettled;
+use crate::check::shared::quiet_period::ConvergenceFailure;
+use crate::check::shared::replica_log::{AppendResult, ComparedRecord};
 use tribunal_model::event::{BatchFacts, GroupId, PartitionFacts, RecoveryFacts, TruncationReason};
 use tribunal_model::ids::{LeaderEpoch, Offset, Step, TopicId, TopicPartition};
 
 #[derive(Clone, Copy)]
 pub(super) enum ObservedChange<'a> {
     /// The process has resumed after a disk stall.
-    DiskAnswered,
+    DiskResumed,
     /// The process is about to restart with an empty disk, and its logs have been cleared.
     DiskReplaced,
     /// A disk read returned corrupted data. Any violation found at the same simulated time is attributed to the corruption.
-    DiskLied {
+    DiskReadCorrupted {
         partition: TopicPartition,
     },
 
@@ -33,12 +33,12 @@ pub(super) enum ObservedChange<'a> {
     Appended {
         partition: TopicPartition,
         batch: &'a BatchFacts,
-        written: &'a Written,
+        append_result: &'a AppendResult,
     },
     Truncating {
         partition: TopicPartition,
         to: Offset,
-        why: TruncationReason,
+        reason: TruncationReason,
     },
     Truncated {
         partition: TopicPartition,
@@ -49,21 +49,21 @@ pub(super) enum ObservedChange<'a> {
         epoch: LeaderEpoch,
         start: Offset,
     },
-    /// The log start offset advanced. `is_anew` is true if `start` was beyond the log end offset, so that the log was reset to an
+    /// The log start offset advanced. `is_reset` is true if `start` was beyond the log end offset, so that the log was reset to an
     /// empty log at `start`.
     StartAdvanced {
         partition: TopicPartition,
         start: Offset,
-        is_anew: bool,
+        is_reset: bool,
     },
     /// A log has been read from disk, but the shared state does not include the recovered log yet.
     Recovering {
         recovery: &'a RecoveryFacts,
     },
-    /// A log was recovered. `gone` lists the offsets that the log cleaner had removed without emitting an event.
+    /// A log was recovered. `removed` lists the offsets that the log cleaner had removed without emitting an event.
     Recovered {
         recovery: &'a RecoveryFacts,
-        gone: &'a [Offset],
+        removed: &'a [Offset],
     },
     LogDeleted {
         partition: TopicPartition,
@@ -75,11 +75,11 @@ pub(super) enum ObservedChange<'a> {
     },
     /// The process is the leader of the newest epoch, so its log is authoritative. The committed log may still contain records that
     /// this leader lacks.
-    Leads {
+    BecameNewestLeader {
         partition: TopicPartition,
     },
     /// The committed log was truncated to `from` because the leader of `epoch` lacks the later records. `lost` is usually empty.
-    GaveUp {
+    CommittedLogTruncated {
         partition: TopicPartition,
         epoch: LeaderEpoch,
         from: Offset,
@@ -121,11 +121,11 @@ pub(super) enum ObservedChange<'a> {
     Acknowledged {
         partition: TopicPartition,
         record: AckedRecord,
-        order: Result<usize, Disorder>,
+        order: Result<usize, Reordering>,
     },
     /// A poll returned records. `foreign` is the first record that was never sent, or that was read more often than it was sent.
     Read {
-        foreign: Option<Foreign>,
+        foreign: Option<ForeignRecord>,
     },
 
     /// The batches of a transaction were committed or aborted. `records` lists the records whose sending application is known, each
@@ -137,16 +137,16 @@ pub(super) enum ObservedChange<'a> {
         records: &'a [(usize, Offset)],
     },
     /// An application learned the outcome of its transaction.
-    TransactionAnswered {
+    TransactionOutcomeReported {
         transaction: usize,
     },
 
-    /// A period of `heal-time` has passed without disruptions. `unsettled` describes the first part of the cluster that has failed
+    /// A period of `heal-time` has passed without disruptions. `unconverged` describes the first part of the cluster that has failed
     /// to converge.
-    QuietTimeEnded {
-        unsettled: Option<&'a Unsettled>,
+    QuietPeriodEnded {
+        unconverged: Option<&'a ConvergenceFailure>,
         /// A known bug, if any, that would prevent Apache Kafka from converging in the same situation.
-        fault: Option<KafkaFault>,
+        fault: Option<KnownKafkaBug>,
         /// If a consumer group has not converged, the step of the coordinator's latest decision about that group.
         group_step: Option<Step>,
     },
@@ -158,7 +158,7 @@ pub(super) enum ObservedChange<'a> {
 
 impl ObservedChange<'_> {
     /// Returns whether this change is an append to the metadata log or a recovery of that log.
-    pub(super) fn is_of_metadata(self) -> bool {
+    pub(super) fn is_metadata_change(self) -> bool {
         match self {
             ObservedChange::Appended { partition, .. } => partition == TopicPartition::METADATA,
             ObservedChange::Recovered { recovery, .. } => recovery.partition == TopicPartition::METADATA,

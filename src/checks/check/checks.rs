@@ -4,14 +4,14 @@
 //! (`follow`), and after the event has been applied (`observe`). Each check implements only the methods that it needs.
 
 use super::CheckResult;
-use super::account::losses::Losses;
-use super::account::sends::Sends;
-use super::account::{Account, AccountFold};
+use super::client_summary::losses::Losses;
+use super::client_summary::sends::SendTracker;
+use super::client_summary::{ClientSummary, SummaryBuilder};
 use super::counts::Counts;
 use super::finding::CheckContext;
 use super::group::idle_time::IdleTime;
+use super::guarantees::Guarantees;
 use super::list::{CheckList, RunEnd};
-use super::promises::Promises;
 use crate::check::shared::run_state::RunState;
 use crate::check::shared::state::{Listeners, SharedState};
 use tribunal_model::event::{ConnectionNumber, Event, Fact, NetworkFact};
@@ -23,55 +23,59 @@ use tribunal_trace::Names;
 pub struct Checks {
     pub(super) state: SharedState,
     checks: CheckList,
-    account: Option<Box<AccountFold>>,
+    client_summary: Option<Box<SummaryBuilder>>,
 }
 
 impl Default for Checks {
     /// Creates the checks for the default guarantees. A derived implementation would give the periodic checks an interval of zero.
     fn default() -> Self {
-        Self::new(Promises::default())
+        Self::new(Guarantees::default())
     }
 }
 
 impl Checks {
     /// Creates the checks for a run with the given guarantees.
     #[must_use]
-    pub fn new(promises: Promises) -> Self {
-        Self { checks: CheckList::new(&promises), state: SharedState::new(promises), account: None }
+    pub fn new(guarantees: Guarantees) -> Self {
+        Self { checks: CheckList::new(&guarantees), state: SharedState::new(guarantees), client_summary: None }
     }
 
     /// Switches to the guarantees and names of a scenario that extends the one with which the run started.
-    pub fn adopt(&mut self, mut promises: Promises, names: Names) {
+    pub fn reconfigure(&mut self, mut guarantees: Guarantees, names: Names) {
         // An admin command may have enabled unclean elections, which the scenario's topics do not show.
-        promises.unclean_leader_election |= self.state.promises.unclean_leader_election;
-        self.checks.adopt(&promises);
-        (self.state.promises, self.state.names) = (promises, names);
+        guarantees.unclean_leader_election |= self.state.guarantees.unclean_leader_election;
+        self.checks.reconfigure(&guarantees);
+        (self.state.guarantees, self.state.names) = (guarantees, names);
     }
 
     /// Starts collecting the client summary.
-    pub fn keep_account(&mut self) {
-        self.account = Some(Box::new(AccountFold::new(&self.state.promises.begins)));
+    pub fn enable_client_summary(&mut self) {
+        self.client_summary = Some(Box::new(SummaryBuilder::new(&self.state.guarantees.begins)));
     }
 
     /// Starts collecting the client summary for external clients that connect over TCP.
-    pub(super) fn keep_account_of_applications(&mut self) {
-        self.account = Some(Box::new(AccountFold::of_applications()));
+    pub(super) fn enable_external_client_summary(&mut self) {
+        self.client_summary = Some(Box::new(SummaryBuilder::for_applications()));
     }
 
-    pub(super) fn sends(&self) -> Option<&Sends> {
-        self.account.as_ref().map(|account| &account.sends)
+    pub(super) fn sends(&self) -> Option<&SendTracker> {
+        self.client_summary.as_ref().map(|client_summary| &client_summary.sends)
     }
 
     pub(super) fn losses(&self) -> Option<&Losses> {
-        self.account.as_ref().map(|account| &account.losses)
+        self.client_summary.as_ref().map(|client_summary| &client_summary.losses)
     }
 
     /// Returns the client summary so far, or `None` if no summary is being collected.
     #[must_use]
-    pub fn account(&self) -> Option<Account> {
-        let report = self.account.as_ref().map(|account| account.report(&self.state));
-        let leaderless = self.state.counts.leaderless_us.saturating_sub(self.state.quorum_time.starting_us);
-        report.map(|account| Account { without_quorum: Duration(leaderless), duplicates: self.stored_again(), ..account })
+    pub fn client_summary(&self) -> Option<ClientSummary> {
+        let report = self.client_summary.as_ref().map(|client_summary| client_summary.report(&self.state));
+        let leaderless = self.state.counts.leaderless_us.saturating_sub(self.state.quorum_time.first_election_us);
+        report.map(|client_summary| ClientSummary {
+            without_quorum: Duration(leaderless),
+            duplicates: self.duplicate_records(),
+            ..client_summary
+        })
     }
 
     /// Returns the topic and client names that have appeared in events so far.
@@ -99,14 +103,14 @@ impl Checks {
 
     /// Returns the number of duplicates, which are records that were stored more often than their applications sent them.
     #[must_use]
-    pub fn stored_again(&self) -> u64 {
-        self.checks.no_duplicates.copies
+    pub fn duplicate_records(&self) -> u64 {
+        self.checks.no_duplicates.duplicates
     }
 
     /// Returns how long the partitions of each group had no owner. Call this method after the run has ended.
     #[must_use]
     pub fn idle_times(&self) -> Vec<IdleTime> {
-        self.state.idle_times.of_groups()
+        self.state.idle_times.by_group()
     }
 
     /// Evaluates an event. Events must be passed in step order.
@@ -116,12 +120,12 @@ impl Checks {
 
     /// Evaluates an event. If the event concerns a record, `sender` is the connection that the record was sent on.
     pub(super) fn observe_from(&mut self, event: &Event, sender: ConnectionNumber) {
-        // `MessageSent` and `MessageDelivered` make up two thirds of all events. This separate, inlined call to `judge` lets the
+        // `MessageSent` and `MessageDelivered` make up two thirds of all events. This separate, inlined call to `evaluate` lets the
         // compiler generate a much smaller version of the function for those two events.
         if let Fact::Network(fact @ (NetworkFact::MessageSent { .. } | NetworkFact::MessageDelivered { .. })) = &event.fact {
-            self.judge(event);
-            if let Some(account) = &mut self.account {
-                account.observe_message(event, fact);
+            self.evaluate(event);
+            if let Some(client_summary) = &mut self.client_summary {
+                client_summary.observe_message(event, fact);
             }
             return;
         }
@@ -130,19 +134,19 @@ impl Checks {
 
     #[inline(never)]
     fn observe_other(&mut self, event: &Event, sender: ConnectionNumber) {
-        if let Some(account) = &mut self.account {
-            account.prepare(event, &self.state.ledger);
+        if let Some(client_summary) = &mut self.client_summary {
+            client_summary.prepare(event, &self.state.ledger);
         }
-        self.judge(event);
-        if let Some(account) = &mut self.account {
-            account.observe(event, &self.state, sender);
+        self.evaluate(event);
+        if let Some(client_summary) = &mut self.client_summary {
+            client_summary.observe(event, &self.state, sender);
         }
     }
 
     #[inline(always)]
-    fn judge(&mut self, event: &Event) {
+    fn evaluate(&mut self, event: &Event) {
         let Self { state, checks, .. } = self;
-        state.wake(&mut Listeners { event, checks });
+        state.end_disk_stall(&mut Listeners { event, checks });
         checks.before(CheckContext { event, names: &state.names }, state);
         state.apply(&mut Listeners { event, checks });
         checks.observe(CheckContext { event, names: &state.names }, state);
@@ -152,14 +156,14 @@ impl Checks {
     /// Returns the results that [`Checks::finish`] would return now. The checks can continue afterward.
     #[must_use]
     pub fn results(&self) -> Vec<CheckResult> {
-        let SharedState { promises, ledger, live, names, .. } = &self.state;
-        self.checks.clone().finish(&RunEnd { promises, ledger, live, names })
+        let SharedState { guarantees, ledger, liveness: live, names, .. } = &self.state;
+        self.checks.clone().finish(&RunEnd { guarantees, ledger, liveness: live, names })
     }
 
     /// Returns the results of all checks, in the order of [`super::CLAIMS`].
     #[must_use]
     pub fn finish(self) -> Vec<CheckResult> {
-        let SharedState { promises, ledger, live, names, .. } = &self.state;
-        self.checks.finish(&RunEnd { promises, ledger, live, names })
+        let SharedState { guarantees, ledger, liveness: live, names, .. } = &self.state;
+        self.checks.finish(&RunEnd { guarantees, ledger, liveness: live, names })
     }
 }

@@ -9,11 +9,11 @@
 //! * The high watermark equals the log end offset, unless the ISR is smaller than `min.insync.replicas`, in which case nothing is
 //!   committed (KIP-966).
 //! * Every send has completed, and every live broker has applied the committed metadata.
-//! * No standalone consumer is stalled at a readable record (see `clients::standstill`).
+//! * No standalone consumer is stalled at a readable record (see `clients::stall`).
 //! * Every group with a live consumer and a coordinator is stable and remains stable until the next disruption.
 //!
 //! The check fails if a condition is false at the first event after a quiet period, or at the end of the run. The check also fails
-//! if a stable group receives a new assignment without a valid reason (see `group::rest`). The module `shared::quiet` decides when
+//! if a stable group receives a new assignment without a valid reason (see `group::rest`). The module `shared::quiet_period` decides when
 //! to evaluate the conditions and when to postpone the evaluation.
 //!
 //! A partition that has a live replica but no replica that the controller can elect fails the check at the end of the run. No
@@ -23,25 +23,25 @@
 //! is not exercised if the run ends before a quiet period has passed.
 
 use super::change::ObservedChange;
-use super::clients::standstill::Standstill;
-use super::finding::{CheckContext, ClaimPromise, Finding, Violation};
+use super::clients::stall::StallDetector;
+use super::finding::{CheckContext, CheckGuarantee, Finding, Violation};
 use super::list::{Check, RunEnd, Shared};
-use super::shared::unsettled::first_unelectable;
-use super::{CheckResult, Claim, ViolationKind};
+use super::shared::convergence::first_unelectable;
+use super::{CheckInfo, CheckResult, ViolationKind};
 use tribunal_model::event::{Fact, NetworkFact, WorldFact};
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Converges {
-    readers: Standstill,
+    stalls: StallDetector,
     finding: Finding,
     /// Whether an ACL, a password, a token or a certificate caused a rejection. Such errors are permanent and may have
     /// terminated a client.
-    has_refusals: bool,
+    has_rejections: bool,
     /// Whether a quiet period has passed since a process last started.
     is_quiet: bool,
 }
 
-fn is_refusal(fact: &Fact) -> bool {
+fn is_rejection(fact: &Fact) -> bool {
     use NetworkFact::{AccessDenied, CertificateRefused, LoginRefused, TokenRefused};
     matches!(fact, Fact::Network(AccessDenied { .. } | CertificateRefused { .. } | LoginRefused { .. } | TokenRefused { .. }))
 }
@@ -51,7 +51,7 @@ fn is_start(fact: &Fact) -> bool {
 }
 
 impl Check for Converges {
-    const CLAIM: Claim = Claim {
+    const INFO: CheckInfo = CheckInfo {
         name: "converges",
         sentence: "The cluster and its clients recover within `heal-time` after the last fault ends.",
         needs: "evaluations after a quiet period",
@@ -60,31 +60,31 @@ impl Check for Converges {
     };
 
     fn observes(fact: &Fact) -> bool {
-        Standstill::observes(fact) || is_refusal(fact) || is_start(fact)
+        StallDetector::observes(fact) || is_rejection(fact) || is_start(fact)
     }
 
     fn observe(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>) {
-        self.has_refusals |= is_refusal(&ctx.event.fact);
+        self.has_rejections |= is_rejection(&ctx.event.fact);
         self.is_quiet &= !is_start(&ctx.event.fact);
-        if shared.promises.steady_readers.contains(&ctx.event.process) {
-            self.readers.observe(ctx.event);
+        if shared.guarantees.steady_readers.contains(&ctx.event.process) {
+            self.stalls.observe(ctx.event);
         }
     }
 
     #[inline(always)]
-    fn follow(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>, change: ObservedChange<'_>) {
-        self.is_quiet |= matches!(change, ObservedChange::QuietTimeEnded { .. });
+    fn on_change(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>, change: ObservedChange<'_>) {
+        self.is_quiet |= matches!(change, ObservedChange::QuietPeriodEnded { .. });
         match change {
-            ObservedChange::QuietTimeEnded { unsettled: None, .. } => {
-                self.finding.judge();
-                if let Some((place, detail)) = self.readers.first(ctx, shared) {
-                    self.finding.violate(ctx, ViolationKind("stalled-consumer"), Some(place), detail);
+            ObservedChange::QuietPeriodEnded { unconverged: None, .. } => {
+                self.finding.count_case();
+                if let Some((location, detail)) = self.stalls.first_stalled(ctx, shared) {
+                    self.finding.violate(ctx, ViolationKind("stalled-consumer"), Some(location), detail);
                 }
             }
-            ObservedChange::QuietTimeEnded { unsettled: Some((kind, place, detail)), fault, group_step } => {
-                self.finding.judge();
-                let violation = Violation::at(ctx.event, *kind, *place, detail.clone()).after(group_step);
-                self.finding.add_unless(fault, violation);
+            ObservedChange::QuietPeriodEnded { unconverged: Some((kind, location, detail)), fault, group_step } => {
+                self.finding.count_case();
+                let violation = Violation::at(ctx.event, *kind, *location, detail.clone()).after(group_step);
+                self.finding.add_unless_known_bug(fault, violation);
             }
             ObservedChange::AssignmentChanged { group } => {
                 let detail =
@@ -98,12 +98,14 @@ impl Check for Converges {
 
     fn finish(mut self, end: &RunEnd<'_>) -> CheckResult {
         // With unclean leader election, the controller may be about to elect a replica that has only just restarted.
-        let may_recover = end.promises.skips_tail || (end.promises.unclean_leader_election && !self.is_quiet);
-        if let Some(((kind, place, detail), fault)) = first_unelectable(end.ledger, end.live, end.names).filter(|_| !may_recover) {
-            self.finding.add_unless(fault, Violation::at_end(kind, place, detail));
+        let may_recover = end.guarantees.skips_tail || (end.guarantees.unclean_leader_election && !self.is_quiet);
+        if let Some(((kind, location, detail), fault)) =
+            first_unelectable(end.ledger, end.liveness, end.names).filter(|_| !may_recover)
+        {
+            self.finding.add_unless_known_bug(fault, Violation::at_end(kind, location, detail));
         }
-        let why = if end.promises.never_healed { "a fault never ends" } else { "authentication or authorization failed" };
-        let promise = ClaimPromise::when(!end.promises.never_healed && !self.has_refusals, why);
-        self.finding.result(&Self::CLAIM, promise, end)
+        let reason = if end.guarantees.never_healed { "a fault never ends" } else { "authentication or authorization failed" };
+        let guarantee = CheckGuarantee::when(!end.guarantees.never_healed && !self.has_rejections, reason);
+        self.finding.result(&Self::INFO, guarantee, end)
     }
 }

@@ -76,7 +76,7 @@ impl Counts {
             LogFact::CleaningFailed { .. } => self.failed_cleanings += 1,
             LogFact::SegmentCleaned { cleaned } => {
                 self.records_cleaned += cleaned.dropped.len() as u64;
-                let is_tombstone = |(_, why): &&(Offset, CleaningReason)| *why == CleaningReason::Tombstone;
+                let is_tombstone = |(_, reason): &&(Offset, CleaningReason)| *reason == CleaningReason::Tombstone;
                 self.tombstones_cleaned += cleaned.dropped.iter().filter(is_tombstone).count() as u64;
             }
             LogFact::SwapRecovered { .. } => self.swaps_recovered += 1,
@@ -164,7 +164,7 @@ impl Counts {
 
     fn count_disk_fault(&mut self, fault: DiskFault) {
         self.disk_faults += 1;
-        let of_kind = match fault {
+        let counter = match fault {
             DiskFault::WriteFailed => &mut self.disk_write_fails,
             DiskFault::ReadFailed => &mut self.disk_read_fails,
             DiskFault::SyncFailed => &mut self.disk_sync_fails,
@@ -175,7 +175,7 @@ impl Counts {
             DiskFault::Full => &mut self.disk_full,
             DiskFault::Stalled => &mut self.disk_stalls,
         };
-        *of_kind += 1;
+        *counter += 1;
     }
 }
 

@@ -24,7 +24,7 @@ macro_rules! counts {
             /// Returns a counter by its name in expectations (`isr-changes`) or its key in `--json` output (`isr_changes`).
             #[must_use]
             pub fn by_name(&self, name: &str) -> Option<u64> {
-                let is_named = |key: &str| key.bytes().map(dashed).eq(name.bytes().map(dashed));
+                let is_named = |key: &str| key.bytes().map(underscore_to_dash).eq(name.bytes().map(underscore_to_dash));
                 self.iter().find(|(key, _)| is_named(key)).map(|(_, count)| count)
             }
 
@@ -45,7 +45,7 @@ macro_rules! counts {
 }
 
 /// Maps `_` to `-`, which is how expectations spell counter names.
-fn dashed(byte: u8) -> u8 {
+fn underscore_to_dash(byte: u8) -> u8 {
     if byte == b'_' { b'-' } else { byte }
 }
 

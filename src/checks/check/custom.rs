@@ -32,13 +32,13 @@ pub trait CustomCheck {
 }
 
 /// The state of a custom check during a run.
-pub struct Watched<'a> {
+pub struct CustomCheckRunner<'a> {
     check: &'a mut dyn CustomCheck,
     /// The first violation. The check receives no further events after a violation.
     violation: Option<(Option<Step>, String)>,
 }
 
-impl<'a> Watched<'a> {
+impl<'a> CustomCheckRunner<'a> {
     #[must_use]
     pub fn new(check: &'a mut dyn CustomCheck) -> Self {
         Self { check, violation: None }
@@ -54,10 +54,10 @@ impl<'a> Watched<'a> {
         if self.violation.is_some() {
             return checks.observe_from(event, sender);
         }
-        let early = self.check.before(event, checks.state());
+        let before_result = self.check.before(event, checks.state());
         checks.observe_from(event, sender);
-        let judged = early.and_then(|()| self.check.after(event, checks.state()));
-        self.violation = judged.err().map(|detail| (Some(event.step), detail));
+        let result = before_result.and_then(|()| self.check.after(event, checks.state()));
+        self.violation = result.err().map(|detail| (Some(event.step), detail));
     }
 
     /// Finishes the custom check and returns its result.

@@ -10,7 +10,7 @@ use tribunal_model::event::{
 };
 use tribunal_model::ids::{ProcessId, Step, TopicId, TopicPartition};
 use tribunal_model::sorted::SortedSet;
-use tribunal_trace::cause::why;
+use tribunal_trace::cause::causal_chain;
 use tribunal_trace::groups::is_replication;
 
 /// A violation that concerns a consumer group.
@@ -29,7 +29,7 @@ pub struct GroupFailure {
 impl GroupFailure {
     /// Explains the violation in `check`. Returns `None` if there is no violation or if it does not concern a consumer group.
     #[must_use]
-    pub fn of(events: &[Event], check: &CheckResult) -> Option<Self> {
+    pub fn from_events(events: &[Event], check: &CheckResult) -> Option<Self> {
         let step = check.step?;
         let group_at = |step: &Step| group_of(events, event_at(events, *step)?);
         let (group, chain) = match check.name {
@@ -39,18 +39,18 @@ impl GroupFailure {
             | "no-stale-commit"
             | "fetched-offset"
             | "processed-at-least-once"
-            | "processed-at-most-once" => (group_at(&step)?, why(events, step)),
+            | "processed-at-most-once" => (group_at(&step)?, causal_chain(events, step)),
             // This check fails when a broker appends a transaction marker, so only the causes of that event lead to a consumer.
             "exactly-once" => {
-                let chain = why(events, step);
+                let chain = causal_chain(events, step);
                 (chain.iter().find_map(group_at)?, chain)
             }
             _ => return None,
         };
         let is_replication = |step: &Step| event_at(events, *step).is_some_and(|event| is_replication(events, event));
         let causes = chain.into_iter().take_while(|cause| *cause == step || !is_replication(cause)).collect();
-        let until = events.get(..=usize::try_from(step.0).ok()?)?;
-        let history = history(until, &group, check.place.map(|place| place.partition));
+        let preceding = events.get(..=usize::try_from(step.0).ok()?)?;
+        let history = history(preceding, &group, check.place.map(|location| location.partition));
         Some(Self { group, causes, history })
     }
 }
@@ -60,8 +60,8 @@ fn group_of(events: &[Event], event: &Event) -> Option<GroupId> {
     if let Fact::Group(fact) = &event.fact {
         return fact.group().cloned();
     }
-    let until = events.get(..=usize::try_from(event.step.0).ok()?)?;
-    until.iter().rev().filter(|earlier| earlier.process == event.process).find_map(|earlier| used_group(earlier).cloned())
+    let preceding = events.get(..=usize::try_from(event.step.0).ok()?)?;
+    preceding.iter().rev().filter(|earlier| earlier.process == event.process).find_map(|earlier| used_group(earlier).cloned())
 }
 
 /// Returns the group that a consumer subscribes with or commits offsets for in this event.
@@ -75,11 +75,11 @@ fn used_group(event: &Event) -> Option<&GroupId> {
 
 /// Returns the steps of a group's events, latest first. Committed offsets are included only for `partition`.
 fn history(events: &[Event], group: &GroupId, partition: Option<TopicPartition>) -> Vec<Step> {
-    let mut parts = Parts::default();
+    let mut dependencies = GroupDependencies::default();
     let mut history: Vec<&Event> = Vec::new();
     for event in events {
-        parts.observe(event, group);
-        if !parts.is_affected_by(event, group, partition) {
+        dependencies.observe(event, group);
+        if !dependencies.is_affected_by(event, group, partition) {
             continue;
         }
         if history.last().is_some_and(|last| is_repetition(last, event)) {
@@ -103,7 +103,7 @@ fn is_repetition(last: &Event, next: &Event) -> bool {
 
 /// The processes and topics that a group depends on.
 #[derive(Default)]
-struct Parts {
+struct GroupDependencies {
     consumers: SortedSet<ProcessId>,
     coordinator: Option<ProcessId>,
     /// The partition of `__consumer_offsets` that stores the group.
@@ -112,7 +112,7 @@ struct Parts {
     topics: Vec<(TopicId, String)>,
 }
 
-impl Parts {
+impl GroupDependencies {
     fn observe(&mut self, event: &Event, group: &GroupId) {
         if used_group(event) == Some(group) {
             self.consumers.insert(event.process);
@@ -122,7 +122,7 @@ impl Parts {
                 self.log = Some(TopicPartition { topic: topic.id, partition: offsets_partition(group, topic.partitions) });
             }
             Fact::Controller(ControllerFact::TopicCreated { topic }) => self.topics.push((topic.id, topic.name.clone())),
-            Fact::Client(ClientFact::Subscribed { group: of, topics }) if of == group => {
+            Fact::Client(ClientFact::Subscribed { group: event_group, topics }) if event_group == group => {
                 self.subscribed.extend(topics.iter().cloned());
             }
             Fact::Group(GroupFact::CoordinatorLoaded { partition, .. }) if self.log == Some(*partition) => {
@@ -132,35 +132,35 @@ impl Parts {
         }
     }
 
-    fn is_affected_by(&self, event: &Event, group: &GroupId, read: Option<TopicPartition>) -> bool {
-        let takes_part = |process: ProcessId| self.consumers.contains(&process) || self.coordinator == Some(process);
+    fn is_affected_by(&self, event: &Event, group: &GroupId, consumed_partition: Option<TopicPartition>) -> bool {
+        let is_involved = |process: ProcessId| self.consumers.contains(&process) || self.coordinator == Some(process);
         match &event.fact {
             Fact::Group(GroupFact::CoordinatorLoaded { partition, .. } | GroupFact::CoordinatorUnloaded { partition }) => {
                 self.log == Some(*partition)
             }
             Fact::Group(
-                GroupFact::OffsetCommitted { group: of, partition, .. }
-                | GroupFact::OffsetExpired { group: of, partition, .. }
-                | GroupFact::OffsetDeleted { group: of, partition },
-            ) => of == group && read == Some(*partition),
+                GroupFact::OffsetCommitted { group: event_group, partition, .. }
+                | GroupFact::OffsetExpired { group: event_group, partition, .. }
+                | GroupFact::OffsetDeleted { group: event_group, partition },
+            ) => event_group == group && consumed_partition == Some(*partition),
             Fact::Group(fact) => fact.group() == Some(group),
             Fact::Client(
-                ClientFact::GroupJoined { group: of, .. }
-                | ClientFact::GroupLeft { group: of, .. }
-                | ClientFact::MembershipLost { group: of, .. }
-                | ClientFact::PartitionsAssigned { group: of, .. }
-                | ClientFact::PartitionsRevoked { group: of, .. }
-                | ClientFact::PartitionsLost { group: of, .. }
-                | ClientFact::PollOverdue { group: of },
-            ) => of == group,
+                ClientFact::GroupJoined { group: event_group, .. }
+                | ClientFact::GroupLeft { group: event_group, .. }
+                | ClientFact::MembershipLost { group: event_group, .. }
+                | ClientFact::PartitionsAssigned { group: event_group, .. }
+                | ClientFact::PartitionsRevoked { group: event_group, .. }
+                | ClientFact::PartitionsLost { group: event_group, .. }
+                | ClientFact::PollOverdue { group: event_group },
+            ) => event_group == group,
             Fact::Controller(ControllerFact::TopicDeleted { topic } | ControllerFact::PartitionsAdded { topic, .. }) => {
                 self.topics.iter().any(|(id, name)| id == topic && self.subscribed.contains(name))
             }
             Fact::World(fact) => {
                 let is_pause = matches!(fact, WorldFact::ProcessPaused {} | WorldFact::ProcessResumed {});
-                (is_pause || fact.is_end_of_process()) && takes_part(event.process)
+                (is_pause || fact.is_end_of_process()) && is_involved(event.process)
             }
-            Fact::Fault(FaultFact::LinkCut { from, to, .. }) => takes_part(*from) && takes_part(*to),
+            Fact::Fault(FaultFact::LinkCut { from, to, .. }) => is_involved(*from) && is_involved(*to),
             _ => false,
         }
     }

@@ -4,6 +4,8 @@
 //! `--json` output and scenario expectations all use that list.
 
 use super::assertions_hold::AssertionsHold;
+use super::authorization::no_unauthorized_read::NoUnauthorizedRead;
+use super::authorization::rejected_write_not_stored::RejectedWriteNotStored;
 use super::change::ObservedChange;
 use super::converges::Converges;
 use super::counts::Counts;
@@ -12,23 +14,21 @@ use super::group::fetched_offset::FetchedOffset;
 use super::group::no_stale_commit::NoStaleCommit;
 use super::group::one_owner_per_partition::OneOwnerPerPartition;
 use super::group::processed::{ProcessedAtLeastOnce, ProcessedAtMostOnce};
-use super::promises::Promises;
-use super::rights::no_read_without_right::NoReadWithoutRight;
-use super::rights::refused_write_not_stored::RefusedWriteNotStored;
+use super::guarantees::Guarantees;
 use super::share::completes::ShareCompletes;
 use super::share::no_redelivery::ShareNoRedelivery;
 use super::share::one_holder::ShareOneHolder;
 use super::share::start_offset::ShareStartOffset;
 use super::storage::compaction_contract::CompactionContract;
-use super::storage::reader_up_to_date::ReaderUpToDate;
+use super::storage::consumer_up_to_date::ConsumerUpToDate;
 use super::storage::retention_contract::RetentionContract;
 use super::storage::tombstone_horizon::TombstoneHorizon;
 use super::transactions::atomic::AtomicTransactions;
 use super::transactions::exactly_once::ExactlyOnce;
-use super::transactions::fencing::FencedForAReason;
+use super::transactions::fencing::JustifiedFencing;
 use super::transactions::progress::{StableOffsetAdvances, TransactionsComplete};
 use super::transactions::read_committed::ReadCommitted;
-use super::{CheckResult, Claim};
+use super::{CheckInfo, CheckResult};
 use crate::check::clients::healthy::Healthy;
 use crate::check::clients::latest_offset::LatestOffset;
 use crate::check::clients::no_duplicates::NoDuplicates;
@@ -66,21 +66,21 @@ use tribunal_trace::Names;
 
 /// A check that verifies one property.
 pub(super) trait Check: Default {
-    const CLAIM: Claim;
+    const INFO: CheckInfo;
 
     /// Creates the check for a run with the given guarantees.
-    fn new(_promises: &Promises) -> Self {
+    fn new(_guarantees: &Guarantees) -> Self {
         Self::default()
     }
 
     /// Called when the guarantees change because the scenario of a running simulation was extended.
-    fn adopt(&mut self, _promises: &Promises) {}
+    fn reconfigure(&mut self, _guarantees: &Guarantees) {}
 
     /// Called immediately after each change to the shared state.
     ///
     /// Most changes are relevant to only a few checks. Mark implementations `#[inline(always)]` so that an irrelevant change costs
     /// only a comparison. A call that is not inlined would also have to copy the `ObservedChange` argument.
-    fn follow(&mut self, _ctx: CheckContext<'_>, _shared: Shared<'_>, _change: ObservedChange<'_>) {}
+    fn on_change(&mut self, _ctx: CheckContext<'_>, _shared: Shared<'_>, _change: ObservedChange<'_>) {}
 
     /// Returns whether `observe` should be called for this event. Events that the check does not observe add no overhead.
     fn observes(_fact: &Fact) -> bool {
@@ -91,7 +91,7 @@ pub(super) trait Check: Default {
     fn observe(&mut self, _ctx: CheckContext<'_>, _shared: Shared<'_>) {}
 
     /// Returns whether `before` should be called for this event.
-    fn precedes(_fact: &Fact) -> bool {
+    fn observes_before(_fact: &Fact) -> bool {
         false
     }
 
@@ -110,9 +110,9 @@ pub(super) type Shared<'a> = &'a SharedState;
 
 /// The shared state at the end of a run.
 pub(super) struct RunEnd<'a> {
-    pub(super) promises: &'a Promises,
+    pub(super) guarantees: &'a Guarantees,
     pub(super) ledger: &'a Ledger,
-    pub(super) live: &'a Liveness,
+    pub(super) liveness: &'a Liveness,
     pub(super) names: &'a Names,
 }
 
@@ -122,12 +122,12 @@ macro_rules! checks {
         pub(super) struct CheckList { $(pub(super) $name: $check),* }
 
         /// The properties that the checks verify, in the order of the results table.
-        pub const CLAIMS: &[Claim] = &[$(<$check as Check>::CLAIM),*];
+        pub const CLAIMS: &[CheckInfo] = &[$(<$check as Check>::INFO),*];
 
         impl CheckList {
             /// Creates the checks for a run with the given guarantees.
-            pub(super) fn new(promises: &Promises) -> Self {
-                Self { $($name: <$check>::new(promises)),* }
+            pub(super) fn new(guarantees: &Guarantees) -> Self {
+                Self { $($name: <$check>::new(guarantees)),* }
             }
 
             /// Passes an event to every check that observes events of that kind.
@@ -154,18 +154,18 @@ macro_rules! checks {
             /// Passes an event to every check that needs to see the event before the shared state applies it.
             #[inline(always)]
             pub(super) fn before(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>) {
-                $(if <$check>::precedes(&ctx.event.fact) {
+                $(if <$check>::observes_before(&ctx.event.fact) {
                     self.$name.before(ctx, shared);
                 })*
             }
 
-            pub(super) fn adopt(&mut self, promises: &Promises) {
-                $(self.$name.adopt(promises);)*
+            pub(super) fn reconfigure(&mut self, guarantees: &Guarantees) {
+                $(self.$name.reconfigure(guarantees);)*
             }
 
             /// Notifies every check of a change.
-            pub(super) fn follow(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>, change: ObservedChange<'_>) {
-                $(self.$name.follow(ctx, shared, change);)*
+            pub(super) fn on_change(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>, change: ObservedChange<'_>) {
+                $(self.$name.on_change(ctx, shared, change);)*
             }
 
             /// Collects the counters that the checks maintain.
@@ -205,7 +205,7 @@ checks! {
     transactions_complete: TransactionsComplete,
     stable_offset_advances: StableOffsetAdvances,
     exactly_once: ExactlyOnce,
-    fenced_for_a_reason: FencedForAReason,
+    justified_fencing: JustifiedFencing,
     no_foreign_values: NoForeignValues,
     poll_order: PollOrder,
     no_poll_skip: NoPollSkip,
@@ -226,11 +226,11 @@ checks! {
     retention_contract: RetentionContract,
     compaction_contract: CompactionContract,
     tombstone_horizon: TombstoneHorizon,
-    reader_up_to_date: ReaderUpToDate,
+    consumer_up_to_date: ConsumerUpToDate,
     recovery_prefix: RecoveryPrefix,
     index_matches_scan: IndexMatchesScan,
-    no_read_without_right: NoReadWithoutRight,
-    refused_write_not_stored: RefusedWriteNotStored,
+    no_unauthorized_read: NoUnauthorizedRead,
+    rejected_write_not_stored: RejectedWriteNotStored,
     assertions_hold: AssertionsHold,
     healthy: Healthy,
     converges: Converges,

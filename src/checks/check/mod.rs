@@ -15,7 +15,7 @@
 //! | `transactions` | Transactions are atomic. |
 //! | `group` | Each partition has one owner in a consumer group. |
 //! | `share` | A share group delivers each record until it is acknowledged or archived. |
-//! | `rights` | No client reads or writes without an ACL that allows it. |
+//! | `authorization` | No client reads or writes without an ACL that allows it. |
 //! | `storage` | Retention and compaction delete only the records that they are allowed to delete. |
 //! | `quorum` | The metadata quorum follows the rules of its protocol. |
 //! | `shared` | This directory holds the shared state and contains no checks. |
@@ -24,10 +24,11 @@
 //! `shared/state` applies the events and notifies the checks of each [`change`]. [`loss`] explains a lost record in at most twelve
 //! lines.
 
-pub mod account;
 mod assertions_hold;
+mod authorization;
 mod change;
 mod checks;
+pub mod client_summary;
 mod clients;
 mod converges;
 mod counting;
@@ -39,13 +40,12 @@ mod finding;
 mod group;
 #[doc(hidden)]
 pub mod group_failure;
-mod kafka_fault;
+mod guarantees;
+mod known_kafka_bug;
 mod list;
 pub mod loss;
-mod promises;
 mod quorum;
 mod replicas;
-mod rights;
 mod share;
 mod shared;
 mod storage;
@@ -53,21 +53,21 @@ mod transactions;
 
 use tribunal_model::ids::{Offset, Step, TopicPartition};
 
-pub use account::Account;
 pub use checks::Checks;
+pub use client_summary::ClientSummary;
 pub use counts::Counts;
 
 #[doc(hidden)]
 pub use custom::CustomCheck as OwnCheck;
-pub use custom::{CustomCheck, Watched};
-pub use group::idle_time::{IdleTime, Rebalancing};
-pub use kafka_fault::KafkaFault;
+pub use custom::{CustomCheck, CustomCheckRunner};
+pub use group::idle_time::{IdleTime, RebalanceProtocol};
+pub use guarantees::{ClientStart, Guarantees, ProcessingGuarantees};
+pub use known_kafka_bug::KnownKafkaBug;
 pub use list::CLAIMS;
-pub use promises::{Begin, Processing, Promises};
 pub use shared::run_state::{CommittedRecord, RunState};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Claim {
+pub struct CheckInfo {
     /// The check's name, as used in scenarios, on the command line and in the book.
     pub name: &'static str,
     /// A one-sentence statement of the property, which is printed together with the name.
@@ -83,8 +83,8 @@ pub struct Claim {
 
 /// Returns the check with the given name.
 #[must_use]
-pub fn claim(name: &str) -> Option<&'static Claim> {
-    CLAIMS.iter().find(|claim| claim.name == name)
+pub fn check_info(name: &str) -> Option<&'static CheckInfo> {
+    CLAIMS.iter().find(|info| info.name == name)
 }
 
 /// The outcome of a check in a run.
@@ -117,7 +117,7 @@ impl Status {
 
     /// Returns the status as it appears in JSON.
     #[must_use]
-    pub fn word(self) -> &'static str {
+    pub fn as_str(self) -> &'static str {
         match self {
             Self::Ok => "ok",
             Self::AtRisk => "at-risk",
@@ -130,12 +130,12 @@ impl Status {
 
 /// An offset in a partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Place {
+pub struct LogPosition {
     pub partition: TopicPartition,
     pub offset: Offset,
 }
 
-impl Place {
+impl LogPosition {
     pub fn new(partition: TopicPartition, offset: Offset) -> Self {
         Self { partition, offset }
     }
@@ -162,11 +162,11 @@ pub struct CheckResult {
     /// The step of the first violation.
     pub step: Option<Step>,
     /// The partition and offset that the finding concerns.
-    pub place: Option<Place>,
+    pub place: Option<LogPosition>,
     /// A one-line description of the finding.
     pub detail: String,
     /// The known Apache Kafka bug that the check encountered, if any. A known bug does not fail the run.
-    pub known: Option<KafkaFault>,
+    pub known: Option<KnownKafkaBug>,
     /// The kind of violation that `detail` describes, if any. For a custom check, the kind is the check's name.
     pub kind: Option<ViolationKind>,
     /// An earlier step that the violation contradicts, such as the acknowledgment of a lost record. If a consumer group did not
@@ -189,3 +189,11 @@ impl CheckResult {
         Self { step: Some(step), ..self }
     }
 }
+
+// These former names remain available for existing programs.
+#[doc(hidden)]
+pub use self::{
+    CheckInfo as Claim, ClientStart as Begin, ClientSummary as Account, CustomCheckRunner as Watched, Guarantees as Promises,
+    KnownKafkaBug as KafkaFault, LogPosition as Place, ProcessingGuarantees as Processing, RebalanceProtocol as Rebalancing,
+    check_info as claim, client_summary as account,
+};

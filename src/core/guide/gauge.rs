@@ -4,28 +4,28 @@ use crate::check::{CheckResult, Status};
 use crate::event::{ClientFact, ControllerFact, Event, Fact, LogFact, Names, PartitionFacts, ShareFact};
 use crate::ids::{BrokerId, BrokerSet, Offset, ProcessId, Step, TopicPartition};
 use crate::protocol::NamedPartition;
-use crate::scenario::{Measure, QuestionSpec, Readers, Scenario};
+use crate::scenario::{ConsumerSelector, Measure, QuestionSpec, Scenario};
 use crate::trace::View;
 use crate::trace::view::{PartitionView, ReplicaView};
 
-use super::{Answer, Question, choices, words};
+use super::{Answer, Question, choices, text};
 
 /// The maximum number of simulation steps to cite when explaining an answer.
-const STEPS_NAMED: usize = 3;
+const CITED_STEPS_MAX: usize = 3;
 /// The maximum number of steps between a change in the tracked value and the event that is cited to explain that change.
-const BEAT_NEARBY: u32 = 12;
+const KEY_EVENT_DISTANCE: u32 = 12;
 
 /// The value of the quantity that a question asks about.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum GaugeValue {
-    Truth(bool),
+    Bool(bool),
     Number(u64),
     Process(ProcessId),
     Brokers(BrokerSet),
-    /// A set of group members, with one bit for each entry of [`Readers::consumers`].
+    /// A set of group members, with one bit for each entry of [`ConsumerSelector::consumers`].
     Members(u64),
     /// The quantity has no value, for example because there is no leader, owner or committed offset.
-    Nothing,
+    None,
 }
 
 /// A question and the history of the value that it asks about.
@@ -40,9 +40,9 @@ pub(super) struct Gauge<'a> {
     stopped: u64,
     value: GaugeValue,
     /// The tracked value at the time the question is asked.
-    value_then: GaugeValue,
+    initial_value: GaugeValue,
     /// The step at which the value last changed before the question was asked.
-    set_before: Option<Step>,
+    last_change_before: Option<Step>,
     changes: Vec<Step>,
     /// The latest event that explains why the value did not change after the question was asked.
     explained_by: Option<Step>,
@@ -51,7 +51,7 @@ pub(super) struct Gauge<'a> {
 }
 
 /// Replays the run's events to update the value of each [`Gauge`].
-pub(super) fn follow(mut gauges: Vec<&mut Gauge<'_>>, events: &[Event], checks: &[CheckResult]) {
+pub(super) fn replay(mut gauges: Vec<&mut Gauge<'_>>, events: &[Event], checks: &[CheckResult]) {
     let Some(end) = gauges.iter().map(|gauge| gauge.until).max() else { return };
     let mut view = View::new();
     let mut acknowledged = 0;
@@ -66,7 +66,7 @@ pub(super) fn follow(mut gauges: Vec<&mut Gauge<'_>>, events: &[Event], checks: 
                     gauge.other = Some(members(group, |member| owns_partitions(&view, group, member)));
                 }
                 Measure::Stopped(_) => {}
-                _ if event.step == gauge.until => gauge.other = gauge.mistaken_for(&view, acknowledged),
+                _ if event.step == gauge.until => gauge.other = gauge.distractor(&view, acknowledged),
                 _ => {}
             }
         }
@@ -81,20 +81,20 @@ impl<'a> Gauge<'a> {
             until,
             count: 0,
             stopped: 0,
-            value: GaugeValue::Nothing,
-            value_then: GaugeValue::Nothing,
-            set_before: None,
+            value: GaugeValue::None,
+            initial_value: GaugeValue::None,
+            last_change_before: None,
             changes: Vec::new(),
             explained_by: None,
             other: None,
         };
         gauge.value = gauge.measure(&View::new(), &[], Step(0));
-        gauge.value_then = gauge.value;
+        gauge.initial_value = gauge.value;
         gauge
     }
 
     fn observe(&mut self, event: &Event, view: &View, checks: &[CheckResult]) {
-        self.count += self.counted(event, view);
+        self.count += self.increment(event, view);
         if let Measure::Stopped(group) = &self.spec.measure
             && self.revoked(event, group) > 0
         {
@@ -108,7 +108,7 @@ impl<'a> Gauge<'a> {
             if value != self.value {
                 self.value = value;
                 if event.step <= self.asked_at {
-                    (self.set_before, self.value_then) = (Some(event.step), value);
+                    (self.last_change_before, self.initial_value) = (Some(event.step), value);
                 } else {
                     self.changes.push(event.step);
                 }
@@ -133,8 +133,8 @@ impl<'a> Gauge<'a> {
     }
 
     /// Returns the amount that an event adds to the running total.
-    fn counted(&self, event: &Event, view: &View) -> u64 {
-        let is_by = |readers: &Readers| readers.consumers.contains(&event.process);
+    fn increment(&self, event: &Event, view: &View) -> u64 {
+        let is_from_consumer = |consumers: &ConsumerSelector| consumers.consumers.contains(&event.process);
         let processed = match &event.fact {
             Fact::Client(ClientFact::RecordProcessed { partition, offset, .. })
             | Fact::Share(ShareFact::ShareRecordProcessed { partition, offset, .. }) => Some((*partition, *offset)),
@@ -144,24 +144,25 @@ impl<'a> Gauge<'a> {
             (Measure::Acknowledged(producer), Fact::Client(ClientFact::SendAcknowledged { .. })) => {
                 u64::from(event.process == *producer)
             }
-            (Measure::Read(readers), Fact::Client(ClientFact::PollReturned { poll })) if is_by(readers) => {
+            (Measure::Read(consumers), Fact::Client(ClientFact::PollReturned { poll })) if is_from_consumer(consumers) => {
                 u64::try_from(poll.records.len()).unwrap_or(u64::MAX)
             }
-            (Measure::Read(readers), Fact::Share(ShareFact::ShareRecordsPolled { records, .. })) if is_by(readers) => {
+            (Measure::Read(consumers), Fact::Share(ShareFact::ShareRecordsPolled { records, .. }))
+                if is_from_consumer(consumers) =>
+            {
                 u64::from(*records)
             }
-            (Measure::Processed(readers), _) => u64::from(processed.is_some() && is_by(readers)),
-            (Measure::TimesProcessed(readers, at, wanted), _) => u64::from(
-                processed
-                    .is_some_and(|(partition, offset)| offset == *wanted && is_by(readers) && named(view, at) == Some(partition)),
-            ),
+            (Measure::Processed(consumers), _) => u64::from(processed.is_some() && is_from_consumer(consumers)),
+            (Measure::TimesProcessed(consumers, target, expected), _) => u64::from(processed.is_some_and(|(partition, offset)| {
+                offset == *expected && is_from_consumer(consumers) && resolve_partition(view, target) == Some(partition)
+            })),
             (Measure::Revoked(group), Fact::Client(_)) => self.revoked(event, group),
             _ => 0,
         }
     }
 
     /// Returns the number of partitions that a member of `group` revokes or loses in an event that follows the question.
-    fn revoked(&self, event: &Event, group: &Readers) -> u64 {
+    fn revoked(&self, event: &Event, group: &ConsumerSelector) -> u64 {
         match &event.fact {
             Fact::Client(ClientFact::PartitionsRevoked { partitions, .. } | ClientFact::PartitionsLost { partitions, .. })
                 if event.step > self.asked_at && group.consumers.contains(&event.process) =>
@@ -175,22 +176,23 @@ impl<'a> Gauge<'a> {
     /// Returns a plausible wrong answer. If the question asks how many records were consumed, the wrong answer is the number of
     /// records available. If the question asks for an offset, the wrong answer is another of the leader's offsets that is easily
     /// confused with it.
-    fn mistaken_for(&self, view: &View, acknowledged: u64) -> Option<u64> {
-        let readable = |readers: &Readers| {
-            let is_read =
-                |partition: &&PartitionView| readers.consumers.iter().any(|consumer| partition.reader(*consumer).is_some());
+    fn distractor(&self, view: &View, acknowledged: u64) -> Option<u64> {
+        let readable = |consumers: &ConsumerSelector| {
+            let is_read = |partition: &&PartitionView| {
+                consumers.consumers.iter().any(|consumer| partition.consumer_view(*consumer).is_some())
+            };
             let records = view.partitions().filter(is_read).map(|partition| partition.acked.iter().count()).sum::<usize>();
             let records = u64::try_from(records).unwrap_or(u64::MAX);
             if self.value == GaugeValue::Number(records) { acknowledged } else { records }
         };
-        let leader = |at: &NamedPartition| view.partition(named(view, at)?)?.leader();
+        let leader = |target: &NamedPartition| view.partition(resolve_partition(view, target)?)?.leader();
         let offset = match &self.spec.measure {
             Measure::Acknowledged(_) => return Some(acknowledged),
             Measure::Revoked(group) => return Some(view.group(&group.name)?.owned.len() as u64),
-            Measure::Read(readers) | Measure::Processed(readers) => return Some(readable(readers)),
-            Measure::LogStart(at, Some(_)) => leader(at)?.start,
-            Measure::LogEnd(at, Some(_)) | Measure::HighWatermark(at, None) => leader(at)?.end,
-            Measure::LogEnd(at, None) | Measure::HighWatermark(at, Some(_)) => leader(at)?.high_watermark,
+            Measure::Read(consumers) | Measure::Processed(consumers) => return Some(readable(consumers)),
+            Measure::LogStart(target, Some(_)) => leader(target)?.start,
+            Measure::LogEnd(target, Some(_)) | Measure::HighWatermark(target, None) => leader(target)?.end,
+            Measure::LogEnd(target, None) | Measure::HighWatermark(target, Some(_)) => leader(target)?.high_watermark,
             _ => return None,
         };
         Some(offset.0)
@@ -201,14 +203,14 @@ impl<'a> Gauge<'a> {
     fn is_explained_by(&self, event: &Event, view: &View) -> bool {
         let fact = match (&event.fact, &self.spec.measure) {
             (Fact::Client(fact), _) => fact,
-            (Fact::Log(LogFact::LogTruncated { partition, .. }), Measure::Key(at, _) | Measure::Record(at, _)) => {
-                return named(view, at) == Some(*partition);
+            (Fact::Log(LogFact::LogTruncated { partition, .. }), Measure::Key(target, _) | Measure::Record(target, _)) => {
+                return resolve_partition(view, target) == Some(*partition);
             }
             _ => return false,
         };
         match &self.spec.measure {
             Measure::Acknowledged(producer) => {
-                let is_trouble = matches!(
+                let is_problem = matches!(
                     fact,
                     ClientFact::SendInvoked { .. }
                         | ClientFact::SendUnknown { .. }
@@ -216,48 +218,49 @@ impl<'a> Gauge<'a> {
                         | ClientFact::SendRefused { .. }
                         | ClientFact::SendRetried { .. }
                 );
-                is_trouble && event.process == *producer
+                is_problem && event.process == *producer
             }
-            Measure::Read(readers) | Measure::Processed(readers) | Measure::TimesProcessed(readers, ..) => {
-                matches!(fact, ClientFact::PositionSet { .. }) && readers.consumers.contains(&event.process)
+            Measure::Read(consumers) | Measure::Processed(consumers) | Measure::TimesProcessed(consumers, ..) => {
+                matches!(fact, ClientFact::PositionSet { .. }) && consumers.consumers.contains(&event.process)
             }
             _ => false,
         }
     }
 
     fn measure(&self, view: &View, checks: &[CheckResult], step: Step) -> GaugeValue {
-        let partition = |at: &NamedPartition| named(view, at).and_then(|id| view.partition(id));
-        let offset = |at: &NamedPartition, on: &Option<BrokerId>, of: fn(&ReplicaView) -> Offset| {
-            let replica = partition(at).and_then(|partition| on.map_or_else(|| partition.leader(), |on| partition.replica(on)));
-            replica.map_or(GaugeValue::Nothing, |replica| GaugeValue::Number(of(replica).0))
+        let partition = |target: &NamedPartition| resolve_partition(view, target).and_then(|id| view.partition(id));
+        let offset = |target: &NamedPartition, broker_id: &Option<BrokerId>, get_offset: fn(&ReplicaView) -> Offset| {
+            let replica = partition(target)
+                .and_then(|partition| broker_id.map_or_else(|| partition.leader(), |broker_id| partition.replica(broker_id)));
+            replica.map_or(GaugeValue::None, |replica| GaugeValue::Number(get_offset(replica).0))
         };
-        let number = |value: Option<u64>| value.map_or(GaugeValue::Nothing, GaugeValue::Number);
-        let process = |value: Option<ProcessId>| value.map_or(GaugeValue::Nothing, GaugeValue::Process);
+        let number = |value: Option<u64>| value.map_or(GaugeValue::None, GaugeValue::Number);
+        let process = |value: Option<ProcessId>| value.map_or(GaugeValue::None, GaugeValue::Process);
         match &self.spec.measure {
-            Measure::Leader(at) => process(partition(at).and_then(PartitionView::leader_id).map(ProcessId::Broker)),
-            Measure::Isr(at) => partition(at).map_or(GaugeValue::Nothing, |partition| GaugeValue::Brokers(partition.isr())),
-            Measure::LogStart(at, on) => offset(at, on, |replica| replica.start),
-            Measure::LogEnd(at, on) => offset(at, on, |replica| replica.end),
-            Measure::HighWatermark(at, on) => offset(at, on, |replica| replica.high_watermark),
-            Measure::Record(at, offset) => {
-                let leader = partition(at).and_then(PartitionView::leader);
-                GaugeValue::Truth(leader.is_some_and(|leader| leader.cell(*offset).is_some()))
+            Measure::Leader(target) => process(partition(target).and_then(PartitionView::leader_id).map(ProcessId::Broker)),
+            Measure::Isr(target) => partition(target).map_or(GaugeValue::None, |partition| GaugeValue::Brokers(partition.isr())),
+            Measure::LogStart(target, broker_id) => offset(target, broker_id, |replica| replica.start),
+            Measure::LogEnd(target, broker_id) => offset(target, broker_id, |replica| replica.end),
+            Measure::HighWatermark(target, broker_id) => offset(target, broker_id, |replica| replica.high_watermark),
+            Measure::Record(target, offset) => {
+                let leader = partition(target).and_then(PartitionView::leader);
+                GaugeValue::Bool(leader.is_some_and(|leader| leader.record(*offset).is_some()))
             }
-            Measure::Key(at, key) => {
-                GaugeValue::Truth(partition(at).and_then(|partition| first_with_key(partition, key)).is_some())
+            Measure::Key(target, key) => {
+                GaugeValue::Bool(partition(target).and_then(|partition| first_with_key(partition, key)).is_some())
             }
-            Measure::KeyOffset(at, key) => {
-                number(partition(at).and_then(|partition| first_with_key(partition, key)).map(|offset| offset.0))
+            Measure::KeyOffset(target, key) => {
+                number(partition(target).and_then(|partition| first_with_key(partition, key)).map(|offset| offset.0))
             }
-            Measure::Lost(at) => number(Some(partition(at).map_or(0, lost))),
+            Measure::Lost(target) => number(Some(partition(target).map_or(0, lost))),
             Measure::Acknowledged(_)
             | Measure::Read(_)
             | Measure::Processed(_)
             | Measure::TimesProcessed(..)
             | Measure::Revoked(_) => GaugeValue::Number(self.count),
             Measure::Stopped(_) => GaugeValue::Members(self.stopped),
-            Measure::Owner(at, group) => {
-                let owned = named(view, at).and_then(|id| {
+            Measure::Owner(target, group) => {
+                let owned = resolve_partition(view, target).and_then(|id| {
                     let mut owned = view.group(&group.name)?.owned.iter();
                     owned.find(|owned| owned.partition == id)
                 });
@@ -265,14 +268,16 @@ impl<'a> Gauge<'a> {
                 // assigned most recently.
                 process(owned.and_then(|owned| owned.owners().last()))
             }
-            Measure::Committed(group, at) => {
-                number(partition(at).and_then(|partition| partition.committed_by(group)).map(|offset| offset.0))
+            Measure::Committed(group, target) => {
+                number(partition(target).and_then(|partition| partition.committed_by(group)).map(|offset| offset.0))
             }
-            Measure::Position(consumer, at) => {
-                number(partition(at).and_then(|partition| partition.reader(*consumer)).map(|reader| reader.position.0))
-            }
+            Measure::Position(consumer, target) => number(
+                partition(target)
+                    .and_then(|partition| partition.consumer_view(*consumer))
+                    .map(|consumer_view| consumer_view.position.0),
+            ),
             Measure::Generation(group) => number(view.group(group).and_then(|group| u64::try_from(group.epoch).ok())),
-            Measure::Topic(name) => GaugeValue::Truth(view.topics().iter().any(|topic| topic.name == *name && !topic.is_deleted)),
+            Measure::Topic(name) => GaugeValue::Bool(view.topics().iter().any(|topic| topic.name == *name && !topic.is_deleted)),
             Measure::Controller => {
                 let active = view.processes().iter().filter(|process| !process.is_dead());
                 // A former active controller may not yet know that it has been replaced.
@@ -283,18 +288,18 @@ impl<'a> Gauge<'a> {
                 let violated = checks.iter().find(|check| check.name == *name && check.status == Status::Violated);
                 // If a violation is not tied to a specific step, it applies to the whole run.
                 let found = violated.and_then(|check| check.step.or(Some(self.until)));
-                GaugeValue::Truth(found.is_some_and(|found| found <= step))
+                GaugeValue::Bool(found.is_some_and(|found| found <= step))
             }
         }
     }
 
     pub(super) fn question(&self, scenario: &Scenario, events: &[Event], names: &Names, checks: &[CheckResult]) -> Question {
         let measure = &self.spec.measure;
-        let text = |value: &GaugeValue| words::value(*value, measure, names);
-        let choices = choices::choices(measure, scenario, self.value, self.value_then, self.other);
-        let when = words::when(self.spec.by);
+        let text = |value: &GaugeValue| text::value(*value, measure, names);
+        let choices = choices::choices(measure, scenario, self.value, self.initial_value, self.other);
+        let when = text::time_phrase(self.spec.by);
         Question {
-            text: words::question(self.spec.text.as_deref(), measure, names, &when),
+            text: text::question(self.spec.text.as_deref(), measure, names, &when),
             choices: choices.iter().map(text).collect(),
             takes_numbers: matches!(self.value, GaugeValue::Number(_))
                 || choices.iter().any(|value| matches!(value, GaugeValue::Number(_))),
@@ -303,7 +308,7 @@ impl<'a> Gauge<'a> {
                 right: text(&self.value),
                 statement: self.statement(events, names, &when),
                 reason: self.reason(checks),
-                because: self.because(events),
+                because: self.cited_steps(events),
             },
             // Do not suggest settings that this run already uses.
             settings_to_try: if self.spec.settings_to_try.iter().all(|setting| scenario.settings.contains(setting)) {
@@ -318,25 +323,30 @@ impl<'a> Gauge<'a> {
     fn statement(&self, events: &[Event], names: &Names, when: &str) -> String {
         let measure = &self.spec.measure;
         let facts = match measure {
-            Measure::Leader(at) => {
-                let known = events.iter().take_while(|event| event.step <= self.until);
-                known.filter_map(|event| facts_of(event, at, names)).last()
+            Measure::Leader(target) => {
+                let preceding = events.iter().take_while(|event| event.step <= self.until);
+                preceding.filter_map(|event| partition_facts(event, target, names)).last()
             }
             _ => None,
         };
-        let statement = words::statement(self.value, measure, names, when);
-        match words::rule(self.value, measure, names, facts) {
+        let statement = text::statement(self.value, measure, names, when);
+        match text::rule(self.value, measure, names, facts) {
             Some(rule) => format!("{statement} {rule}"),
             None => statement,
         }
     }
 
-    fn because(&self, events: &[Event]) -> Vec<Step> {
+    fn cited_steps(&self, events: &[Event]) -> Vec<Step> {
         if self.changes.is_empty() {
-            return self.set_before.into_iter().chain(self.explained_by).map(|step| told_by(events, step)).collect();
+            return self
+                .last_change_before
+                .into_iter()
+                .chain(self.explained_by)
+                .map(|step| explaining_step(events, step))
+                .collect();
         }
-        let last = self.changes.len().saturating_sub(STEPS_NAMED);
-        let mut steps: Vec<Step> = self.changes.iter().skip(last).map(|step| told_by(events, *step)).collect();
+        let last = self.changes.len().saturating_sub(CITED_STEPS_MAX);
+        let mut steps: Vec<Step> = self.changes.iter().skip(last).map(|step| explaining_step(events, *step)).collect();
         steps.dedup();
         steps
     }
@@ -347,14 +357,14 @@ impl<'a> Gauge<'a> {
         {
             return format!("No violation was found: {}.", check.detail.trim_end_matches('.'));
         }
-        match (self.changes.len(), self.set_before) {
+        match (self.changes.len(), self.last_change_before) {
             (0, None) if self.explained_by.is_some() => "The answer never changes. This step shows why:".to_owned(),
             (0, None) => "The answer stays the same up to the time given in the question.".to_owned(),
             (0, Some(_)) => {
                 "The answer does not change after the question is asked. This earlier step determined the answer:".to_owned()
             }
             (1, _) => "This step determines the answer:".to_owned(),
-            (..=STEPS_NAMED, _) => "These steps determine the answer:".to_owned(),
+            (..=CITED_STEPS_MAX, _) => "These steps determine the answer:".to_owned(),
             (count, _) => format!("The answer changes at {count} different steps. The latest steps are:"),
         }
     }
@@ -363,53 +373,59 @@ impl<'a> Gauge<'a> {
 /// Returns the step of the event that best explains a change in the tracked value. The result is either `step` itself or a nearby
 /// step from the same process at the same time. For example, a learner would recognize a leader election more easily than the
 /// metadata change just before or after it.
-fn told_by(events: &[Event], step: Step) -> Step {
-    let at = |step: Step| crate::event::event_at(events, step);
-    let Some(changed) = at(step) else { return step };
-    if changed.is_beat() {
+fn explaining_step(events: &[Event], step: Step) -> Step {
+    let lookup = |step: Step| crate::event::event_at(events, step);
+    let Some(changed) = lookup(step) else { return step };
+    if changed.is_key_event() {
         return step;
     }
     // Prefer later events, because the controller emits an election's metadata changes before it emits the election event.
-    let beside = (1..=BEAT_NEARBY).flat_map(|apart| [step.0.checked_add(apart), step.0.checked_sub(apart)]).flatten().map(Step);
-    let mut beats =
-        beside.filter_map(at).filter(|event| event.is_beat() && event.process == changed.process && event.at == changed.at);
-    beats.next().map_or(step, |event| event.step)
+    let nearby = (1..=KEY_EVENT_DISTANCE)
+        .flat_map(|distance| [step.0.checked_add(distance), step.0.checked_sub(distance)])
+        .flatten()
+        .map(Step);
+    let mut key_events = nearby
+        .filter_map(lookup)
+        .filter(|event| event.is_key_event() && event.process == changed.process && event.at == changed.at);
+    key_events.next().map_or(step, |event| event.step)
 }
 
 /// Returns the leader and replicas that an event reports for the given partition, if any.
-fn facts_of<'a>(event: &'a Event, at: &NamedPartition, names: &Names) -> Option<&'a PartitionFacts> {
+fn partition_facts<'a>(event: &'a Event, target: &NamedPartition, names: &Names) -> Option<&'a PartitionFacts> {
     match &event.fact {
-        Fact::Controller(ControllerFact::PartitionChanged { partition, now }) if names.partition(*partition) == at.to_string() => {
+        Fact::Controller(ControllerFact::PartitionChanged { partition, now })
+            if names.partition(*partition) == target.to_string() =>
+        {
             Some(now)
         }
         _ => None,
     }
 }
 
-/// Returns the members of a group that satisfy `is_meant`, as in [`GaugeValue::Members`].
-fn members(group: &Readers, is_meant: impl Fn(ProcessId) -> bool) -> u64 {
-    (0..u64::BITS).zip(&group.consumers).filter(|(_, member)| is_meant(**member)).map(|(bit, _)| 1 << bit).sum()
+/// Returns the members of a group that satisfy `predicate`, as in [`GaugeValue::Members`].
+fn members(group: &ConsumerSelector, predicate: impl Fn(ProcessId) -> bool) -> u64 {
+    (0..u64::BITS).zip(&group.consumers).filter(|(_, member)| predicate(**member)).map(|(bit, _)| 1 << bit).sum()
 }
 
-fn owns_partitions(view: &View, group: &Readers, member: ProcessId) -> bool {
+fn owns_partitions(view: &View, group: &ConsumerSelector, member: ProcessId) -> bool {
     view.group(&group.name).and_then(|group| group.consumer(member)).is_some_and(|consumer| !consumer.owns.is_empty())
 }
 
 /// Resolves a topic name and partition index to a partition id.
-fn named(view: &View, at: &NamedPartition) -> Option<TopicPartition> {
-    let topic = view.topics().iter().rfind(|topic| topic.name == at.topic && !topic.is_deleted)?;
-    Some(TopicPartition { topic: topic.id, partition: at.partition })
+fn resolve_partition(view: &View, target: &NamedPartition) -> Option<TopicPartition> {
+    let topic = view.topics().iter().rfind(|topic| topic.name == target.topic && !topic.is_deleted)?;
+    Some(TopicPartition { topic: topic.id, partition: target.partition })
 }
 
 /// Returns the offset of the first record with the given key in the leader's log.
 fn first_with_key(partition: &PartitionView, key: &str) -> Option<Offset> {
     let leader = partition.leader()?;
-    let mut cells = leader.cells(leader.start, leader.end);
-    cells.find(|cell| cell.key.is_some_and(|known| known == key.as_bytes())).map(|cell| cell.offset)
+    let mut records = leader.records(leader.start, leader.end);
+    records.find(|record| record.key.is_some_and(|record_key| record_key == key.as_bytes())).map(|record| record.offset)
 }
 
 /// Returns the number of acknowledged records that are missing but were not removed by retention or compaction.
 fn lost(partition: &PartitionView) -> u64 {
-    let lost = partition.acked.iter().filter(|(offset, acked)| !partition.is_kept(*offset, acked.digest)).count();
+    let lost = partition.acked.iter().filter(|(offset, acked)| !partition.is_accounted_for(*offset, acked.digest)).count();
     u64::try_from(lost + partition.overwritten.len()).unwrap_or(u64::MAX)
 }

@@ -17,20 +17,20 @@
 //! # Ok::<(), tribunal::ScenarioError>(())
 //! ```
 //!
-//! [`choices`] builds the multiple-choice options, [`gauge`] tracks the value that a question asks about, and `words` formats the
+//! [`choices`] builds the multiple-choice options, [`gauge`] tracks the value that a question asks about, and `text` formats the
 //! text.
 //!
 //! Invariant: scenario files contain no answers. The same run always produces the same questions and answers.
 
 mod choices;
 mod gauge;
-mod moments;
-mod words;
+mod steps;
+mod text;
 
 use crate::check::CheckResult;
 use crate::event::{Event, Names};
 use crate::ids::Step;
-use crate::scenario::{Scenario, time_text};
+use crate::scenario::{Scenario, format_time};
 use crate::time::{Duration, Instant};
 use gauge::Gauge;
 
@@ -38,14 +38,14 @@ use gauge::Gauge;
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Guide {
     /// The points at which the guide pauses the run, in step order.
-    pub moments: Vec<Moment>,
+    pub moments: Vec<GuideStep>,
     /// One warning for each guide entry or question that does not apply to this run.
     pub notes: Vec<String>,
 }
 
 /// A point in the run at which the guide shows some text and may ask a question.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Moment {
+pub struct GuideStep {
     /// The last event that the learner has seen when the guide pauses.
     pub step: Step,
     pub text: String,
@@ -93,14 +93,14 @@ impl Guide {
     /// Finds the points at which the scenario's guide pauses a run, and computes the answers to the guide's questions. `checks`
     /// holds the check results of the same run.
     #[must_use]
-    pub fn of(scenario: &Scenario, events: &[Event], checks: &[CheckResult]) -> Self {
+    pub fn from_run(scenario: &Scenario, events: &[Event], checks: &[CheckResult]) -> Self {
         if scenario.guide.is_empty() || events.is_empty() {
             return Self::default();
         }
-        let names = Names::of(events);
+        let names = Names::from_events(events);
         let mut notes = Vec::new();
         let mut found = Vec::new();
-        for (spec, step) in scenario.guide.iter().zip(moments::steps(&scenario.guide, events)) {
+        for (spec, step) in scenario.guide.iter().zip(steps::trigger_steps(&scenario.guide, events)) {
             match step {
                 Some(step) => found.push((step, spec)),
                 None => {
@@ -113,35 +113,35 @@ impl Guide {
         let mut gauges = Vec::new();
         for (index, (asked_at, spec)) in found.iter().enumerate() {
             let Some(question) = &spec.question else { continue };
-            let until = question.by.map_or(events.len(), |by| events.partition_point(|event| event.at <= by));
+            let until = question.by.map_or(events.len(), |deadline| events.partition_point(|event| event.at <= deadline));
             let until = events.get(until.saturating_sub(1)).map_or(Step(0), |event| event.step);
             if until <= *asked_at {
-                let by = question.by.map_or_else(String::new, |by| format!(" ({})", seconds(by)));
+                let deadline = question.by.map_or_else(String::new, |deadline| format!(" ({})", seconds(deadline)));
                 notes.push(format!(
-                    "line {}: in this run, the guide stop is reached after the time given in its question{by}",
+                    "line {}: in this run, the guide stop is reached after the time given in its question{deadline}",
                     spec.line
                 ));
                 continue;
             }
             gauges.push((index, Gauge::new(question, *asked_at, until)));
         }
-        gauge::follow(gauges.iter_mut().map(|(_, gauge)| gauge).collect(), events, checks);
-        let mut moments: Vec<Moment> =
-            found.iter().map(|(step, spec)| Moment { step: *step, text: spec.text.clone(), question: None }).collect();
+        gauge::replay(gauges.iter_mut().map(|(_, gauge)| gauge).collect(), events, checks);
+        let mut guide_steps: Vec<GuideStep> =
+            found.iter().map(|(step, spec)| GuideStep { step: *step, text: spec.text.clone(), question: None }).collect();
         let next = scenario.lesson().next;
-        if let Some(last) = moments.last_mut().filter(|_| !next.is_empty()) {
+        if let Some(last) = guide_steps.last_mut().filter(|_| !next.is_empty()) {
             last.text = format!("{} {next}", last.text);
         }
         for (index, gauge) in gauges {
-            if let Some(moment) = moments.get_mut(index) {
-                moment.question = Some(gauge.question(scenario, events, &names, checks));
+            if let Some(guide_step) = guide_steps.get_mut(index) {
+                guide_step.question = Some(gauge.question(scenario, events, &names, checks));
             }
         }
-        Self { moments, notes }
+        Self { moments: guide_steps, notes }
     }
 
     pub fn questions(&self) -> impl Iterator<Item = &Question> {
-        self.moments.iter().filter_map(|moment| moment.question.as_ref())
+        self.moments.iter().filter_map(|guide_step| guide_step.question.as_ref())
     }
 }
 
@@ -149,7 +149,7 @@ impl Question {
     /// Parses and grades a learner's reply. A valid reply is an option's letter, an option's text, or any number if the question
     /// accepts numbers. Returns `None` for any other reply.
     #[must_use]
-    pub fn judge(&self, reply: &str) -> Option<Reply> {
+    pub fn grade(&self, reply: &str) -> Option<Reply> {
         let reply = reply.trim().trim_end_matches([')', '.']).to_lowercase();
         let mut choices = self.choices.iter();
         // Match the option text before the letter, because a group member could be named `b`.
@@ -163,7 +163,7 @@ impl Question {
     }
 
     /// Returns the options paired with their letters.
-    pub fn lettered(&self) -> impl Iterator<Item = (char, &str)> {
+    pub fn lettered_choices(&self) -> impl Iterator<Item = (char, &str)> {
         letters().zip(self.choices.iter().map(String::as_str))
     }
 }
@@ -171,7 +171,7 @@ impl Question {
 /// Returns the step of each entry in [`Scenario::guide`], or `None` for a stop that waits for an event that does not occur.
 #[must_use]
 pub fn stop_steps(scenario: &Scenario, events: &[Event]) -> Vec<Option<Step>> {
-    moments::steps(&scenario.guide, events)
+    steps::trigger_steps(&scenario.guide, events)
 }
 
 fn letters() -> impl Iterator<Item = char> {
@@ -180,5 +180,9 @@ fn letters() -> impl Iterator<Item = char> {
 
 /// Formats a simulation time in scenario syntax, such as `1.284s`.
 fn seconds(at: Instant) -> String {
-    time_text(Duration(at.0))
+    format_time(Duration(at.0))
 }
+
+// These former names remain available for existing programs.
+#[doc(hidden)]
+pub use self::GuideStep as Moment;

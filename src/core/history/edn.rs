@@ -16,7 +16,7 @@ const DEPTH_MAX: usize = 256;
 const TOKEN_MAX: usize = 1 << 20;
 
 /// The size of the read buffer, in bytes.
-const BUFFER: usize = 1 << 18;
+const BUFFER_BYTES: usize = 1 << 18;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Bracket {
@@ -27,7 +27,7 @@ pub(super) enum Bracket {
 }
 
 impl Bracket {
-    fn end(self) -> char {
+    fn closing_char(self) -> char {
         match self {
             Self::Map | Self::Set => '}',
             Self::Vector => ']',
@@ -36,7 +36,7 @@ impl Bracket {
     }
 }
 
-/// An EDN token. The text of a name or string is available from [`Tokens::text`] until the next token is read.
+/// An EDN token. The text of a name or string is available from [`Tokenizer::text`] until the next token is read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Token {
     Open(Bracket),
@@ -52,37 +52,37 @@ pub(super) enum Token {
     End,
 }
 
-pub(super) struct Tokens<R> {
+pub(super) struct Tokenizer<R> {
     input: R,
     buffer: Vec<u8>,
     /// The position of the next byte in the buffer. The valid data stops at `end`.
     next: usize,
     end: usize,
     /// The I/O error that stopped the input from being read, if any.
-    failure: Option<String>,
+    io_error: Option<String>,
     /// The one-based number of the line being read.
     current_line: u64,
     /// The line on which the last token started.
     line: u64,
-    open: Vec<(Bracket, u64)>,
+    open_brackets: Vec<(Bracket, u64)>,
     text: Vec<u8>,
     /// The first tokenizer error, after which no more tokens can be read.
-    broken: Option<HistoryError>,
+    first_error: Option<HistoryError>,
 }
 
-impl<R: Read> Tokens<R> {
+impl<R: Read> Tokenizer<R> {
     pub(super) fn new(input: R) -> Self {
         Self {
             input,
-            buffer: vec![0; BUFFER],
+            buffer: vec![0; BUFFER_BYTES],
             next: 0,
             end: 0,
-            failure: None,
+            io_error: None,
             current_line: 1,
             line: 1,
-            open: Vec::new(),
+            open_brackets: Vec::new(),
             text: Vec::new(),
-            broken: None,
+            first_error: None,
         }
     }
 
@@ -97,7 +97,7 @@ impl<R: Read> Tokens<R> {
 
     /// Returns the number of open brackets.
     pub(super) fn depth(&self) -> usize {
-        self.open.len()
+        self.open_brackets.len()
     }
 
     pub(super) fn error(&self, message: impl Into<String>) -> HistoryError {
@@ -110,7 +110,7 @@ impl<R: Read> Tokens<R> {
         // `#_` markers could overflow the stack.
         let mut discarded = 0_u64;
         loop {
-            match (self.raw()?, discarded) {
+            match (self.next_raw()?, discarded) {
                 (None, _) => discarded += 1,
                 (Some(token), 0) => return Ok(token),
                 (Some(Token::Close | Token::End), _) => return Err(self.error("expected a form after `#_`")),
@@ -124,16 +124,16 @@ impl<R: Read> Tokens<R> {
     }
 
     /// Returns the next token, or `None` for the discard marker `#_`.
-    fn raw(&mut self) -> Result<Option<Token>, HistoryError> {
-        if let Some(error) = &self.broken {
+    fn next_raw(&mut self) -> Result<Option<Token>, HistoryError> {
+        if let Some(error) = &self.first_error {
             return Err(error.clone());
         }
-        self.scan().inspect_err(|error| self.broken = Some(error.clone()))
+        self.scan().inspect_err(|error| self.first_error = Some(error.clone()))
     }
 
     fn scan(&mut self) -> Result<Option<Token>, HistoryError> {
         loop {
-            let Some(byte) = self.skip_blanks() else {
+            let Some(byte) = self.skip_whitespace() else {
                 self.line = self.current_line;
                 return self.at_end().map(Some);
             };
@@ -146,13 +146,13 @@ impl<R: Read> Tokens<R> {
                 b'}' | b']' | b')' => self.close(char::from(byte))?,
                 b'"' => self.string()?,
                 b':' => {
-                    self.word(None)?;
+                    self.read_atom(None)?;
                     Token::Keyword
                 }
                 // The character after a backslash may be a bracket or a quotation mark.
                 b'\\' => {
-                    let letter = self.take();
-                    self.word(letter)?;
+                    let character = self.take();
+                    self.read_atom(character)?;
                     Token::Other
                 }
                 b'#' => match self.peek() {
@@ -166,17 +166,17 @@ impl<R: Read> Tokens<R> {
                     }
                     // A symbolic value such as `##NaN` or `##Inf`.
                     Some(b'#') => {
-                        self.word(None)?;
+                        self.read_atom(None)?;
                         Token::Other
                     }
                     // Ignore the tag, and read the tagged form as a plain value.
                     _ => {
-                        self.word(None)?;
+                        self.read_atom(None)?;
                         continue;
                     }
                 },
                 _ => {
-                    self.word(Some(byte))?;
+                    self.read_atom(Some(byte))?;
                     self.atom()
                 }
             };
@@ -186,10 +186,12 @@ impl<R: Read> Tokens<R> {
 
     /// Handles the end of the input, which is an error if a read failed or a bracket is still open.
     fn at_end(&self) -> Result<Token, HistoryError> {
-        match (&self.failure, self.open.last()) {
-            (Some(failure), _) => Err(self.error(format!("cannot read the rest of the file: {failure}"))),
-            (None, Some((bracket, line))) => Err(self
-                .error(format!("unexpected end of file: expected `{}` to close the bracket opened on line {line}", bracket.end()))),
+        match (&self.io_error, self.open_brackets.last()) {
+            (Some(io_error), _) => Err(self.error(format!("cannot read the rest of the file: {io_error}"))),
+            (None, Some((bracket, line))) => Err(self.error(format!(
+                "unexpected end of file: expected `{}` to close the bracket opened on line {line}",
+                bracket.closing_char()
+            ))),
             (None, None) => Ok(Token::End),
         }
     }
@@ -207,26 +209,28 @@ impl<R: Read> Tokens<R> {
     /// Skips tokens until only `depth` brackets remain open.
     pub(super) fn skip_to(&mut self, depth: usize) -> Result<(), HistoryError> {
         while self.depth() > depth {
-            self.raw()?;
+            self.next_raw()?;
         }
         Ok(())
     }
 
     fn open(&mut self, bracket: Bracket) -> Result<Token, HistoryError> {
-        if self.open.len() >= DEPTH_MAX {
+        if self.open_brackets.len() >= DEPTH_MAX {
             return Err(
                 self.error(format!("brackets are nested more than {DEPTH_MAX} levels deep, so this file is not a valid history"))
             );
         }
-        self.open.push((bracket, self.line));
+        self.open_brackets.push((bracket, self.line));
         Ok(Token::Open(bracket))
     }
 
     fn close(&mut self, found: char) -> Result<Token, HistoryError> {
-        match self.open.pop() {
-            Some((bracket, _)) if bracket.end() == found => Ok(Token::Close),
-            Some((bracket, line)) => Err(self
-                .error(format!("unexpected `{found}`: expected `{}` to close the bracket opened on line {line}", bracket.end()))),
+        match self.open_brackets.pop() {
+            Some((bracket, _)) if bracket.closing_char() == found => Ok(Token::Close),
+            Some((bracket, line)) => Err(self.error(format!(
+                "unexpected `{found}`: expected `{}` to close the bracket opened on line {line}",
+                bracket.closing_char()
+            ))),
             None => Err(self.error(format!("unexpected `{found}`: there is no open bracket to close"))),
         }
     }
@@ -241,7 +245,7 @@ impl<R: Read> Tokens<R> {
     }
 
     /// Reads the rest of a name, symbol or number.
-    fn word(&mut self, first: Option<u8>) -> Result<(), HistoryError> {
+    fn read_atom(&mut self, first: Option<u8>) -> Result<(), HistoryError> {
         self.text.clear();
         self.text.extend(first);
         let is_end =
@@ -271,7 +275,7 @@ impl<R: Read> Tokens<R> {
             };
             match byte {
                 Some(byte) => self.text.push(byte),
-                None if self.failure.is_some() => return self.at_end(),
+                None if self.io_error.is_some() => return self.at_end(),
                 None => return Err(self.error("unterminated string")),
             }
             if self.text.len() > TOKEN_MAX {
@@ -281,7 +285,7 @@ impl<R: Read> Tokens<R> {
     }
 
     /// Skips whitespace and comments, and returns the next byte without consuming it.
-    fn skip_blanks(&mut self) -> Option<u8> {
+    fn skip_whitespace(&mut self) -> Option<u8> {
         let mut is_comment = false;
         loop {
             let byte = self.peek()?;
@@ -314,14 +318,14 @@ impl<R: Read> Tokens<R> {
 
     #[cold]
     fn fill(&mut self) {
-        while self.failure.is_none() {
+        while self.io_error.is_none() {
             match self.input.read(&mut self.buffer) {
                 Ok(count) => {
                     (self.next, self.end) = (0, count);
                     return;
                 }
                 Err(error) if error.kind() == ErrorKind::Interrupted => {}
-                Err(error) => self.failure = Some(error.to_string()),
+                Err(error) => self.io_error = Some(error.to_string()),
             }
         }
     }

@@ -1,11 +1,11 @@
 //! Histories in the format of Jepsen's Kafka tests. A history lists the calls that clients made and the results that they received.
 //!
 //! [`record()`] builds the history of a run. [`History::write`] and [`History::read`] convert histories to and from Jepsen's EDN
-//! format, and [`judge()`] reports the same anomalies as Jepsen's checker. Jepsen can therefore check a simulated run, and Tribunal
+//! format, and [`evaluate()`] reports the same anomalies as Jepsen's checker. Jepsen can therefore check a simulated run, and Tribunal
 //! can check a history from a real Kafka cluster.
 //!
 //! ```
-//! use tribunal::history::{History, JudgeOptions, Validity, judge};
+//! use tribunal::history::{History, CheckerOptions, Validity, evaluate};
 //!
 //! // A record is acknowledged, and a consumer reads it at two offsets.
 //! let text = "{:process 0, :type :invoke, :f :send, :value [[:send 0 7]]}
@@ -14,16 +14,16 @@
 //!             {:process 1, :type :ok,     :f :poll, :value [[:poll {0 [[3 7] [4 7]]}]]}";
 //! let read = History::read(text.as_bytes());
 //! assert_eq!(read.error, None);
-//! let judgement = judge(&read.history, JudgeOptions::default());
-//! assert_eq!(judgement.validity, Validity::Invalid);
-//! assert!(judgement.anomalies.iter().any(|anomaly| anomaly.name == "duplicate"));
+//! let result = evaluate(&read.history, CheckerOptions::default());
+//! assert_eq!(result.validity, Validity::Invalid);
+//! assert!(result.anomalies.iter().any(|anomaly| anomaly.name == "duplicate"));
 //! ```
 //!
 //! | module | purpose |
 //! |---|---|
 //! | `record` | builds the operations of a run, plus a final read of every partition |
 //! | `edn`, `read`, `write` | tokenize, parse and serialize EDN |
-//! | `judge` | indexes values (`values`), detects anomalies (`order`, `cycles`) and decides which anomalies are allowed (`policy`) |
+//! | `checker` | indexes values (`values`), detects anomalies (`order`, `cycles`) and decides which anomalies are allowed (`policy`) |
 //!
 //! Invariant: time and memory use are O(n log n) in the length of the history, regardless of its contents.
 //!
@@ -31,8 +31,8 @@
 //!
 //! Jepsen's plots, its lag analysis and `:debug-topic-partitions` are not modeled.
 
+mod checker;
 mod edn;
-mod judge;
 mod read;
 mod record;
 mod write;
@@ -41,9 +41,9 @@ use std::collections::BTreeMap;
 
 use thiserror::Error;
 
-pub use judge::policy::{ANOMALIES, AnomalyKind, Standing};
-pub use judge::{Anomaly, HistoryCounts, JudgeOptions, Judgement, Validity, judge};
-pub use read::ReadHistory;
+pub use checker::policy::{ANOMALIES, AnomalyKind, Severity};
+pub use checker::{Anomaly, CheckerOptions, CheckerResult, HistoryCounts, Validity, evaluate};
+pub use read::ParsedHistory;
 pub use record::record;
 
 /// A list of operations in completion order, with metadata about the topics and the run.
@@ -60,9 +60,9 @@ pub struct History {
     /// contain this information.
     pub removed: Option<BTreeMap<Key, Vec<(u64, u64)>>>,
     /// The anomalies that are possible with the run's configuration.
-    pub unpromised: Vec<Unpromised>,
+    pub unpromised: Vec<AllowedAnomaly>,
     /// The injected faults. The checker ignores this list, which exists only for people who read the history file.
-    pub faults: Vec<(Moment, String)>,
+    pub faults: Vec<(HistoryPoint, String)>,
 }
 
 /// An index into [`History::keys`].
@@ -79,7 +79,7 @@ pub enum Scalar {
 
 /// An anomaly that is allowed by the run's configuration.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Unpromised {
+pub struct AllowedAnomaly {
     /// Jepsen's name for the anomaly, without the leading colon.
     pub anomaly: String,
     pub why: String,
@@ -94,8 +94,8 @@ pub struct Operation {
     pub process: i64,
     pub function: Function,
     pub outcome: OperationOutcome,
-    pub invoked: Moment,
-    pub completed: Moment,
+    pub invoked: HistoryPoint,
+    pub completed: HistoryPoint,
     /// The records that the operation sent and read, in order. If the operation never completed, these are the records that it
     /// tried to send.
     pub actions: Vec<Action>,
@@ -113,7 +113,13 @@ pub struct Operation {
 impl Operation {
     /// Creates an operation that has no records and no partitions. Set `actions` and `keys` to add them.
     #[must_use]
-    pub fn new(process: i64, function: Function, outcome: OperationOutcome, invoked: Moment, completed: Moment) -> Self {
+    pub fn new(
+        process: i64,
+        function: Function,
+        outcome: OperationOutcome,
+        invoked: HistoryPoint,
+        completed: HistoryPoint,
+    ) -> Self {
         let (actions, keys) = (Vec::new(), Vec::new());
         Self { process, function, outcome, invoked, completed, actions, keys, starts_anew: false, client: None, line: 0 }
     }
@@ -121,7 +127,7 @@ impl Operation {
 
 /// A position in a history.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Moment {
+pub struct HistoryPoint {
     /// A sequence number that strictly increases across the operations of each process.
     pub order: u64,
     /// The time in nanoseconds.
@@ -178,17 +184,17 @@ impl Function {
         (Self::Subscribe, "subscribe"),
     ];
 
-    fn of(name: &[u8]) -> Self {
-        Self::ALL.iter().find(|(_, known)| known.as_bytes() == name).map_or(Self::Other, |(function, _)| *function)
+    fn from_name(name: &[u8]) -> Self {
+        Self::ALL.iter().find(|(_, candidate)| candidate.as_bytes() == name).map_or(Self::Other, |(function, _)| *function)
     }
 
-    fn word(self) -> &'static str {
-        Self::ALL.iter().find(|(function, _)| *function == self).map_or("crash", |(_, word)| word)
+    fn as_str(self) -> &'static str {
+        Self::ALL.iter().find(|(function, _)| *function == self).map_or("crash", |(_, as_str)| as_str)
     }
 }
 
 impl OperationOutcome {
-    fn word(self) -> &'static str {
+    fn as_str(self) -> &'static str {
         match self {
             Self::Ok => "ok",
             Self::Fail => "fail",
@@ -203,8 +209,8 @@ impl History {
     #[must_use]
     pub fn key_name(&self, key: Key) -> String {
         self.names.get(&key).cloned().unwrap_or_else(|| {
-            let known = self.keys.get(key.0 as usize);
-            format!("key {}", known.map_or_else(|| key.0.to_string(), |scalar| self.scalar(*scalar)))
+            let key_scalar = self.keys.get(key.0 as usize);
+            format!("key {}", key_scalar.map_or_else(|| key.0.to_string(), |scalar| self.scalar(*scalar)))
         })
     }
 
@@ -219,14 +225,21 @@ impl History {
 }
 
 /// Sorts ranges and merges those that overlap or are adjacent.
-fn joined(ranges: &mut Vec<(u64, u64)>) {
+fn merged(ranges: &mut Vec<(u64, u64)>) {
     ranges.sort_unstable();
-    let mut joined: Vec<(u64, u64)> = Vec::new();
+    let mut merged: Vec<(u64, u64)> = Vec::new();
     for (from, end) in ranges.drain(..) {
-        match joined.last_mut() {
+        match merged.last_mut() {
             Some((_, last)) if from <= *last => *last = end.max(*last),
-            _ => joined.push((from, end)),
+            _ => merged.push((from, end)),
         }
     }
-    *ranges = joined;
+    *ranges = merged;
 }
+
+// These former names remain available for existing programs.
+#[doc(hidden)]
+pub use self::{
+    AllowedAnomaly as Unpromised, CheckerOptions as JudgeOptions, CheckerResult as Judgement, HistoryPoint as Moment,
+    ParsedHistory as ReadHistory, Severity as Standing, evaluate as judge,
+};

@@ -5,8 +5,10 @@
 use std::collections::BTreeMap;
 use std::io::Read;
 
-use super::edn::{Bracket, Token, Tokens};
-use super::{Action, Function, History, HistoryError, Key, Moment, Operation, OperationOutcome, Scalar, Unpromised, joined};
+use super::edn::{Bracket, Token, Tokenizer};
+use super::{
+    Action, AllowedAnomaly, Function, History, HistoryError, HistoryPoint, Key, Operation, OperationOutcome, Scalar, merged,
+};
 use crate::encoding::decode;
 
 /// The maximum combined number of operations and records. The limit exists because the checker uses 32-bit indexes.
@@ -14,7 +16,7 @@ const RECORDS_MAX: u64 = 2_000_000_000;
 
 /// The result of parsing a history, which may be incomplete.
 #[derive(Clone, Debug, Default)]
-pub struct ReadHistory {
+pub struct ParsedHistory {
     pub history: History,
     /// The error that stopped parsing before the end of the file, if any.
     pub error: Option<HistoryError>,
@@ -23,36 +25,36 @@ pub struct ReadHistory {
 impl History {
     /// Parses a history, which is either a sequence of EDN maps or a single vector of maps. Map keys that the checker does not use
     /// are ignored. The text may have any encoding that [`decode`] accepts.
-    pub fn read(input: impl Read) -> ReadHistory {
+    pub fn read(input: impl Read) -> ParsedHistory {
         let input = match decode(input) {
             Ok(input) => input,
             Err(error) => {
                 let error = HistoryError { line: 1, message: format!("cannot read the file: {error}") };
-                return ReadHistory { history: Self::default(), error: Some(error) };
+                return ParsedHistory { history: Self::default(), error: Some(error) };
             }
         };
-        let mut reader = EdnReader {
-            tokens: Tokens::new(input),
+        let mut parser = EdnParser {
+            tokens: Tokenizer::new(input),
             history: Self::default(),
             known_keys: BTreeMap::new(),
             known_texts: BTreeMap::new(),
-            invoked: BTreeMap::new(),
+            pending: BTreeMap::new(),
             count: 0,
             records: 0,
         };
-        let error = reader.read_all().err();
-        reader.end();
-        ReadHistory { history: reader.history, error }
+        let error = parser.read_all().err();
+        parser.end();
+        ParsedHistory { history: parser.history, error }
     }
 }
 
-struct EdnReader<R> {
-    tokens: Tokens<R>,
+struct EdnParser<R> {
+    tokens: Tokenizer<R>,
     history: History,
     known_keys: BTreeMap<Scalar, Key>,
     known_texts: BTreeMap<Vec<u8>, u32>,
     /// The pending operation of each process.
-    invoked: BTreeMap<i64, Operation>,
+    pending: BTreeMap<i64, Operation>,
     /// The number of EDN maps parsed so far, which is used to assign sequence numbers.
     count: u64,
     /// The combined number of operations and records parsed so far.
@@ -76,12 +78,12 @@ struct EdnEntry {
     entry_type: Option<EntryType>,
     function: Option<Function>,
     /// The kind of Tribunal annotation that this entry contains, if any.
-    note: Option<Annotation>,
+    annotation: Option<Annotation>,
     value: EntryValue,
     /// The error to report if this entry is a client operation with an invalid `:value`. Nemesis entries may have arbitrary values.
     value_error: Option<HistoryError>,
     rebalanced: Vec<Key>,
-    starts_anew: bool,
+    resets_position: bool,
     client: Option<u32>,
 }
 
@@ -97,7 +99,7 @@ struct EntryValue {
 enum Annotation {
     Names,
     Removed,
-    NotPromised,
+    NotGuaranteed,
 }
 
 /// An EDN value parsed as a tree. Only small values, such as annotations, are parsed this way.
@@ -109,7 +111,7 @@ enum Form {
     Map(Vec<(Form, Form)>),
 }
 
-impl<R: Read> EdnReader<R> {
+impl<R: Read> EdnParser<R> {
     fn read_all(&mut self) -> Result<(), HistoryError> {
         loop {
             match self.tokens.next()? {
@@ -152,11 +154,11 @@ impl<R: Read> EdnReader<R> {
                 b"type" => entry.entry_type = Some(self.entry_type()?),
                 b"f" => {
                     self.scalar_token()?;
-                    entry.function = Some(Function::of(self.tokens.text()));
-                    entry.note = match self.tokens.text() {
+                    entry.function = Some(Function::from_name(self.tokens.text()));
+                    entry.annotation = match self.tokens.text() {
                         b"tribunal/keys" => Some(Annotation::Names),
                         b"tribunal/removed" => Some(Annotation::Removed),
-                        b"tribunal/not-promised" => Some(Annotation::NotPromised),
+                        b"tribunal/not-promised" => Some(Annotation::NotGuaranteed),
                         _ => None,
                     };
                 }
@@ -167,7 +169,9 @@ impl<R: Read> EdnReader<R> {
                 }
                 b"value" => self.value(&mut entry)?,
                 b"rebalance-log" => entry.rebalanced = self.rebalance_log()?,
-                b"seek-to-beginning?" => entry.starts_anew = self.scalar_token()? == Token::Other && self.tokens.text() == b"true",
+                b"seek-to-beginning?" => {
+                    entry.resets_position = self.scalar_token()? == Token::Other && self.tokens.text() == b"true"
+                }
                 b"client" => entry.client = (self.scalar_token()? == Token::Text).then(|| self.text()),
                 _ => self.tokens.skip()?,
             }
@@ -200,8 +204,8 @@ impl<R: Read> EdnReader<R> {
         match self.tokens.next()? {
             Token::Open(Bracket::Vector | Bracket::List | Bracket::Set) => {}
             // An EDN map has no key order, so the `:f` that identifies an annotation may still follow.
-            token @ Token::Open(Bracket::Map) if entry.note.is_some() || entry.function.is_none() => {
-                entry.value.form = Some(self.form_of(token)?);
+            token @ Token::Open(Bracket::Map) if entry.annotation.is_some() || entry.function.is_none() => {
+                entry.value.form = Some(self.form_from_token(token)?);
                 return Ok(());
             }
             Token::Open(Bracket::Map) => return self.tokens.skip_to(depth),
@@ -223,7 +227,7 @@ impl<R: Read> EdnReader<R> {
                 Token::Open(Bracket::Vector | Bracket::List) => self.action(&mut value.actions)?,
                 token => {
                     let scalar = self.scalar(token)?;
-                    value.keys.push(self.key_of(scalar));
+                    value.keys.push(self.intern_key(scalar));
                 }
             }
         }
@@ -235,18 +239,18 @@ impl<R: Read> EdnReader<R> {
         let depth = self.tokens.depth() - 1;
         let is_keyword = self.tokens.next()? == Token::Keyword;
         match self.tokens.text() {
-            b"send" if is_keyword => self.sent(actions)?,
-            b"poll" if is_keyword => self.polled(actions)?,
+            b"send" if is_keyword => self.parse_send(actions)?,
+            b"poll" if is_keyword => self.parse_poll(actions)?,
             _ => return Err(self.tokens.error("expected [:send key value] or [:poll {key [[offset value] …]}]")),
         }
         self.tokens.skip_to(depth)
     }
 
     /// Parses the arguments of a send, which have the form `k v` or `k [offset v]`.
-    fn sent(&mut self, actions: &mut Vec<Action>) -> Result<(), HistoryError> {
+    fn parse_send(&mut self, actions: &mut Vec<Action>) -> Result<(), HistoryError> {
         let token = self.tokens.next()?;
         let key = self.scalar(token)?;
-        let key = self.key_of(key);
+        let key = self.intern_key(key);
         let (offset, value) = match self.tokens.next()? {
             Token::Open(Bracket::Vector | Bracket::List) => self.offset_and_value()?,
             token => (None, self.scalar(token)?),
@@ -256,7 +260,7 @@ impl<R: Read> EdnReader<R> {
     }
 
     /// Parses the result of a poll, which is either absent or has the form `{k [[offset v] …] …}`.
-    fn polled(&mut self, actions: &mut Vec<Action>) -> Result<(), HistoryError> {
+    fn parse_poll(&mut self, actions: &mut Vec<Action>) -> Result<(), HistoryError> {
         match self.tokens.next()? {
             Token::Open(Bracket::Map) => {}
             Token::Close | Token::Nil => return Ok(()),
@@ -267,7 +271,7 @@ impl<R: Read> EdnReader<R> {
                 Token::Close => return Ok(()),
                 token => self.scalar(token)?,
             };
-            let key = self.key_of(key);
+            let key = self.intern_key(key);
             if !matches!(self.tokens.next()?, Token::Open(Bracket::Vector | Bracket::List)) {
                 return Err(self.tokens.error("expected a vector of [offset value] pairs for the polled key"));
             }
@@ -308,7 +312,7 @@ impl<R: Read> EdnReader<R> {
             if let (Form::Scalar(Scalar::Text(name)), Form::Sequence(moved)) = entry
                 && self.history.texts.get(name as usize).is_some_and(|name| name == "keys")
             {
-                keys.extend(moved.iter().filter_map(Form::scalar).map(|scalar| self.key_of(scalar)));
+                keys.extend(moved.iter().filter_map(Form::scalar).map(|scalar| self.intern_key(scalar)));
             }
         }
         Ok(keys)
@@ -317,10 +321,10 @@ impl<R: Read> EdnReader<R> {
     /// Parses the next form as a tree. The tokenizer's nesting limit bounds the recursion.
     fn form(&mut self) -> Result<Form, HistoryError> {
         let token = self.tokens.next()?;
-        self.form_of(token)
+        self.form_from_token(token)
     }
 
-    fn form_of(&mut self, token: Token) -> Result<Form, HistoryError> {
+    fn form_from_token(&mut self, token: Token) -> Result<Form, HistoryError> {
         let Token::Open(bracket) = token else {
             return match token {
                 Token::Nil => Ok(Form::Nil),
@@ -332,7 +336,7 @@ impl<R: Read> EdnReader<R> {
             match self.tokens.next()? {
                 Token::Close if bracket != Bracket::Map => return Ok(Form::Sequence(forms)),
                 Token::Close => break,
-                token => forms.push(self.form_of(token)?),
+                token => forms.push(self.form_from_token(token)?),
             }
         }
         let mut forms = forms.into_iter();
@@ -351,8 +355,8 @@ impl<R: Read> EdnReader<R> {
 
     fn text(&mut self) -> u32 {
         let text = self.tokens.text();
-        if let Some(known) = self.known_texts.get(text) {
-            return *known;
+        if let Some(existing) = self.known_texts.get(text) {
+            return *existing;
         }
         let index = u32::try_from(self.history.texts.len()).unwrap_or(u32::MAX);
         self.history.texts.push(String::from_utf8_lossy(text).into_owned());
@@ -361,7 +365,7 @@ impl<R: Read> EdnReader<R> {
     }
 }
 
-impl<R> EdnReader<R> {
+impl<R> EdnParser<R> {
     /// Adds a parsed map to the history. An invocation stays pending until its completion is parsed.
     fn add(&mut self, entry: EdnEntry) -> Result<(), HistoryError> {
         let error = |message: String| Err(HistoryError { line: entry.line, message });
@@ -372,8 +376,8 @@ impl<R> EdnReader<R> {
         }
         let Some(process) = entry.process else { return error("this operation has no `:process`".to_owned()) };
         let Some(process) = process else {
-            if let (Some(note), Some(form)) = (entry.note, entry.value.form) {
-                self.annotate(note, form);
+            if let (Some(annotation), Some(form)) = (entry.annotation, entry.value.form) {
+                self.annotate(annotation, form);
             }
             return Ok(());
         };
@@ -382,24 +386,24 @@ impl<R> EdnReader<R> {
         }
         let Some(entry_type) = entry.entry_type else { return error("this operation has no `:type`".to_owned()) };
         let Some(function) = entry.function else { return error("this operation has no `:f`".to_owned()) };
-        let moment = Moment { order: self.count, time: entry.time };
+        let point = HistoryPoint { order: self.count, time: entry.time };
         let moves_keys = matches!(function, Function::Assign | Function::Subscribe);
         let mut operation = Operation {
             process,
             function,
             outcome: OperationOutcome::Info,
-            invoked: moment,
-            completed: moment,
+            invoked: point,
+            completed: point,
             actions: entry.value.actions,
             keys: if moves_keys { entry.value.keys } else { entry.rebalanced },
-            starts_anew: entry.starts_anew,
+            starts_anew: entry.resets_position,
             client: entry.client,
             line: entry.line,
         };
         // After an error, the pending invocation stays in place, so that `end` adds it to the valid prefix of the history.
-        let (outcome, waiting) = match (entry_type, self.invoked.get_mut(&process)) {
+        let (outcome, invocation) = match (entry_type, self.pending.get_mut(&process)) {
             (EntryType::Invocation, None) => {
-                self.invoked.insert(process, operation);
+                self.pending.insert(process, operation);
                 return Ok(());
             }
             (EntryType::Invocation, Some(Operation { line, .. })) => {
@@ -408,34 +412,36 @@ impl<R> EdnReader<R> {
             (EntryType::Completion(_), None) => {
                 return error(format!("process {process} completes an operation that it never invoked"));
             }
-            (EntryType::Completion(outcome), Some(waiting)) => (outcome, waiting),
+            (EntryType::Completion(outcome), Some(invocation)) => (outcome, invocation),
         };
-        let line = waiting.line;
-        if waiting.function != function {
-            let (begun, ended) = (waiting.function.word(), function.word());
-            return error(format!("process {process} completes :{ended}, but it invoked :{begun} on line {line}"));
+        let line = invocation.line;
+        if invocation.function != function {
+            let (invoked_name, completed_name) = (invocation.function.as_str(), function.as_str());
+            return error(format!("process {process} completes :{completed_name}, but it invoked :{invoked_name} on line {line}"));
         }
         // An acknowledged record that is missing from the completion would escape every check.
-        if outcome == OperationOutcome::Ok && sends(&operation) < sends(waiting).max(usize::from(function == Function::Send)) {
+        if outcome == OperationOutcome::Ok
+            && send_count(&operation) < send_count(invocation).max(usize::from(function == Function::Send))
+        {
             return error(format!(
                 "the `:value` of this :ok operation must list every record that was sent on line {line}, as in \
                  [[:send key [offset value]]]"
             ));
         }
-        (operation.invoked, operation.outcome) = (waiting.invoked, outcome);
+        (operation.invoked, operation.outcome) = (invocation.invoked, outcome);
         // If a client crashed, its completion entry may omit the records that it tried to send.
         if operation.actions.is_empty() && outcome != OperationOutcome::Ok {
-            operation.actions = std::mem::take(&mut waiting.actions);
+            operation.actions = std::mem::take(&mut invocation.actions);
         }
         operation.actions.shrink_to_fit();
         self.history.operations.push(operation);
-        self.invoked.remove(&process);
+        self.pending.remove(&process);
         Ok(())
     }
 
     /// Adds the operations that never completed, and marks their outcome as unknown.
     fn end(&mut self) {
-        for (_, mut operation) in std::mem::take(&mut self.invoked) {
+        for (_, mut operation) in std::mem::take(&mut self.pending) {
             // Such an operation may still take effect at any later time.
             operation.completed.order = u64::MAX;
             self.history.operations.push(operation);
@@ -444,33 +450,33 @@ impl<R> EdnReader<R> {
 
     /// Adds one of Tribunal's annotations to the history. Annotations are optional and other tools may write anything in a nemesis
     /// entry, so a part with an unexpected form is skipped rather than reported as an error.
-    fn annotate(&mut self, note: Annotation, form: Form) {
+    fn annotate(&mut self, annotation: Annotation, form: Form) {
         let Form::Map(pairs) = form else { return };
-        if note == Annotation::Removed {
+        if annotation == Annotation::Removed {
             // Even an empty list is significant, because it states that no record was removed.
             self.history.removed.get_or_insert_default();
         }
         for (subject, value) in pairs {
-            let _ = match note {
+            let _ = match annotation {
                 Annotation::Names => self.add_name(&subject, &value),
                 Annotation::Removed => self.add_removed(&subject, value),
-                Annotation::NotPromised => self.add_allowed_anomaly(&subject, value),
+                Annotation::NotGuaranteed => self.add_allowed_anomaly(&subject, value),
             };
         }
         // The checker looks up offsets by binary search, so the ranges must be sorted and must not overlap.
-        self.history.removed.iter_mut().flat_map(BTreeMap::values_mut).for_each(joined);
+        self.history.removed.iter_mut().flat_map(BTreeMap::values_mut).for_each(merged);
     }
 
     /// Parses the name of a partition, such as `0 "orders-0"`.
     fn add_name(&mut self, key: &Form, name: &Form) -> Option<()> {
-        let (key, Scalar::Text(name)) = (self.key_of(key.scalar()?), name.scalar()?) else { return None };
+        let (key, Scalar::Text(name)) = (self.intern_key(key.scalar()?), name.scalar()?) else { return None };
         self.history.names.insert(key, self.history.texts.get(name as usize)?.clone());
         Some(())
     }
 
     /// Parses the offset ranges that were removed from a partition, such as `0 [[0 40] [52 60]]`.
     fn add_removed(&mut self, key: &Form, ranges: Form) -> Option<()> {
-        let (key, Form::Sequence(ranges)) = (self.key_of(key.scalar()?), ranges) else { return None };
+        let (key, Form::Sequence(ranges)) = (self.intern_key(key.scalar()?), ranges) else { return None };
         self.history.removed.as_mut()?.entry(key).or_default().extend(ranges.iter().filter_map(Form::range));
         Some(())
     }
@@ -478,19 +484,19 @@ impl<R> EdnReader<R> {
     /// Parses an anomaly that is allowed in all partitions, such as `:duplicate "reason"`, or only in the listed partitions, such as
     /// `:duplicate ["reason" 0 2]`.
     fn add_allowed_anomaly(&mut self, anomaly: &Form, value: Form) -> Option<()> {
-        let (why, keys) = match value {
+        let (reason, keys) = match value {
             Form::Sequence(parts) => {
-                let (why, keys) = parts.split_first()?;
-                (why.scalar(), Some(keys.iter().filter_map(Form::scalar).map(|key| self.key_of(key)).collect()))
+                let (reason, keys) = parts.split_first()?;
+                (reason.scalar(), Some(keys.iter().filter_map(Form::scalar).map(|key| self.intern_key(key)).collect()))
             }
-            why => (why.scalar(), None),
+            reason => (reason.scalar(), None),
         };
-        let (anomaly, why) = (self.history.scalar(anomaly.scalar()?), self.history.scalar(why?));
-        self.history.unpromised.push(Unpromised { anomaly, why, keys });
+        let (anomaly, reason) = (self.history.scalar(anomaly.scalar()?), self.history.scalar(reason?));
+        self.history.unpromised.push(AllowedAnomaly { anomaly, why: reason, keys });
         Some(())
     }
 
-    fn key_of(&mut self, scalar: Scalar) -> Key {
+    fn intern_key(&mut self, scalar: Scalar) -> Key {
         let keys = &mut self.history.keys;
         *self.known_keys.entry(scalar).or_insert_with(|| {
             keys.push(scalar);
@@ -499,7 +505,7 @@ impl<R> EdnReader<R> {
     }
 }
 
-fn sends(operation: &Operation) -> usize {
+fn send_count(operation: &Operation) -> usize {
     operation.actions.iter().filter(|action| !action.is_read).count()
 }
 
@@ -514,8 +520,8 @@ impl Form {
 
     /// Parses a range of the form `[from end]`.
     fn range(&self) -> Option<(u64, u64)> {
-        let Self::Sequence(ends) = self else { return None };
-        let end = |index: usize| match ends.get(index)?.scalar()? {
+        let Self::Sequence(bounds) = self else { return None };
+        let end = |index: usize| match bounds.get(index)?.scalar()? {
             Scalar::Number(number) => u64::try_from(number).ok(),
             Scalar::Text(_) => None,
         };

@@ -5,12 +5,12 @@
 use std::fmt::Write as _;
 use std::io::{self, Write};
 
-use super::{Action, Function, History, Key, Moment, Operation, OperationOutcome, Scalar};
+use super::{Action, Function, History, HistoryPoint, Key, Operation, OperationOutcome, Scalar};
 
 impl History {
     /// Writes the history to `out` as EDN. Returns any I/O error from `out`.
     pub fn write(&self, out: &mut dyn Write) -> io::Result<()> {
-        let mut entries: Vec<(Moment, i64, EdnLine<'_>)> = Vec::with_capacity(self.operations.len() * 2 + self.faults.len());
+        let mut entries: Vec<(HistoryPoint, i64, EdnLine<'_>)> = Vec::with_capacity(self.operations.len() * 2 + self.faults.len());
         for operation in &self.operations {
             entries.push((operation.invoked, operation.process, EdnLine::Invocation(operation)));
             // An operation that never completed has no completion line.
@@ -19,10 +19,10 @@ impl History {
             }
         }
         entries.extend(self.faults.iter().map(|(at, text)| (*at, -1, EdnLine::Fault(text))));
-        entries.sort_by_key(|(moment, process, _)| (moment.order, *process));
+        entries.sort_by_key(|(point, process, _)| (point.order, *process));
 
         let (mut line, mut index) = (String::new(), 0);
-        let mut put = |time: u64, text: &dyn Fn(&mut String)| {
+        let mut write_entry = |time: u64, text: &dyn Fn(&mut String)| {
             line.clear();
             let _ = write!(line, "{{:index {index}, :time {time}, ");
             text(&mut line);
@@ -30,62 +30,62 @@ impl History {
             index += 1;
             out.write_all(line.as_bytes())
         };
-        for (function, value) in self.notes() {
-            put(0, &|line| {
+        for (function, value) in self.annotations() {
+            write_entry(0, &|line| {
                 let _ = write!(line, ":process :nemesis, :type :info, :f :tribunal/{function}, :value {value}");
             })?;
         }
-        for (moment, _, entry) in &entries {
-            put(moment.time, &|line| match entry {
-                EdnLine::Invocation(operation) => self.put_operation(line, operation, None),
-                EdnLine::Completion(operation) => self.put_operation(line, operation, Some(operation.outcome)),
+        for (point, _, entry) in &entries {
+            write_entry(point.time, &|line| match entry {
+                EdnLine::Invocation(operation) => self.write_operation(line, operation, None),
+                EdnLine::Completion(operation) => self.write_operation(line, operation, Some(operation.outcome)),
                 EdnLine::Fault(text) => {
                     line.push_str(":process :nemesis, :type :info, :f :fault, :value ");
-                    put_text(line, text);
+                    write_text(line, text);
                 }
             })?;
         }
         out.flush()
     }
 
-    fn notes(&self) -> Vec<(&'static str, String)> {
-        let mut notes = Vec::new();
+    fn annotations(&self) -> Vec<(&'static str, String)> {
+        let mut annotations = Vec::new();
         let map = |entries: Vec<String>| format!("{{{}}}", entries.join(", "));
         if !self.names.is_empty() {
-            let named = self.names.iter().map(|(key, name)| format!("{} {}", self.edn(self.scalar_of(*key)), text(name)));
-            notes.push(("keys", map(named.collect())));
+            let name_entries = self.names.iter().map(|(key, name)| format!("{} {}", self.edn(self.scalar_of(*key)), text(name)));
+            annotations.push(("keys", map(name_entries.collect())));
         }
         if let Some(removed) = &self.removed {
-            let of_key = removed.iter().map(|(key, ranges)| {
+            let per_key = removed.iter().map(|(key, ranges)| {
                 let ranges: Vec<String> = ranges.iter().map(|(from, end)| format!("[{from} {end}]")).collect();
                 format!("{} [{}]", self.edn(self.scalar_of(*key)), ranges.join(" "))
             });
-            notes.push(("removed", map(of_key.collect())));
+            annotations.push(("removed", map(per_key.collect())));
         }
-        for unpromised in &self.unpromised {
-            let why = match &unpromised.keys {
-                None => text(&unpromised.why),
+        for allowed in &self.unpromised {
+            let reason = match &allowed.keys {
+                None => text(&allowed.why),
                 Some(keys) => {
                     let keys: String = keys.iter().map(|key| format!(" {}", self.edn(self.scalar_of(*key)))).collect();
-                    format!("[{}{keys}]", text(&unpromised.why))
+                    format!("[{}{keys}]", text(&allowed.why))
                 }
             };
-            notes.push(("not-promised", format!("{{:{} {why}}}", unpromised.anomaly)));
+            annotations.push(("not-promised", format!("{{:{} {reason}}}", allowed.anomaly)));
         }
-        notes
+        annotations
     }
 
     /// Formats an operation's invocation if `outcome` is `None`. Otherwise, formats the completion, which includes the operation's
     /// results.
-    fn put_operation(&self, line: &mut String, operation: &Operation, outcome: Option<OperationOutcome>) {
-        let function = operation.function.word();
-        let entry_type = outcome.map_or("invoke", OperationOutcome::word);
+    fn write_operation(&self, line: &mut String, operation: &Operation, outcome: Option<OperationOutcome>) {
+        let function = operation.function.as_str();
+        let entry_type = outcome.map_or("invoke", OperationOutcome::as_str);
         let _ = write!(line, ":process {}, :type :{entry_type}, :f :{function}, :value ", operation.process);
         let keys = |keys: &[Key]| keys.iter().map(|key| self.edn(self.scalar_of(*key))).collect::<Vec<_>>().join(" ");
         if matches!(operation.function, Function::Assign | Function::Subscribe) {
             let _ = write!(line, "[{}]", keys(&operation.keys));
         } else {
-            self.put_actions(line, &operation.actions, outcome.is_some());
+            self.write_actions(line, &operation.actions, outcome.is_some());
             if outcome.is_some() && !operation.keys.is_empty() {
                 let _ = write!(line, ", :rebalance-log [{{:keys [{}]}}]", keys(&operation.keys));
             }
@@ -95,12 +95,12 @@ impl History {
         }
         if let Some(client) = operation.client.and_then(|client| self.texts.get(client as usize)) {
             line.push_str(", :client ");
-            put_text(line, client);
+            write_text(line, client);
         }
     }
 
     /// Formats a list of actions, combining consecutive reads into one poll.
-    fn put_actions(&self, line: &mut String, actions: &[Action], is_complete: bool) {
+    fn write_actions(&self, line: &mut String, actions: &[Action], is_complete: bool) {
         line.push('[');
         let mut space = "";
         for part in actions.chunk_by(|left, right| left.is_read && right.is_read) {
@@ -115,24 +115,24 @@ impl History {
                     };
                 }
                 _ if !is_complete => line.push_str("[:poll]"),
-                reads => self.put_reads(line, reads),
+                reads => self.write_reads(line, reads),
             }
         }
         line.push(']');
     }
 
-    fn put_reads(&self, line: &mut String, reads: &[Action]) {
+    fn write_reads(&self, line: &mut String, reads: &[Action]) {
         // Group the consumed records by partition, because an EDN map can contain each partition only once. The records of each
         // partition keep their order.
         let mut reads: Vec<&Action> = reads.iter().collect();
         reads.sort_by_key(|read| read.key);
         line.push_str("[:poll {");
         let mut comma = "";
-        for of_key in reads.chunk_by(|left, right| left.key == right.key) {
-            let key = of_key.first().map(|read| self.edn(self.scalar_of(read.key))).unwrap_or_default();
+        for per_key in reads.chunk_by(|left, right| left.key == right.key) {
+            let key = per_key.first().map(|read| self.edn(self.scalar_of(read.key))).unwrap_or_default();
             let _ = write!(line, "{}{key} [", std::mem::replace(&mut comma, ", "));
             let mut space = "";
-            for read in of_key {
+            for read in per_key {
                 let offset = read.offset.map_or_else(|| "nil".to_owned(), |offset| offset.to_string());
                 let _ = write!(line, "{}[{offset} {}]", std::mem::replace(&mut space, " "), self.edn(read.value));
             }
@@ -161,18 +161,18 @@ enum EdnLine<'h> {
 
 fn text(text: &str) -> String {
     let mut out = String::new();
-    put_text(&mut out, text);
+    write_text(&mut out, text);
     out
 }
 
-fn put_text(out: &mut String, text: &str) {
+fn write_text(out: &mut String, text: &str) {
     out.push('"');
-    for letter in text.chars() {
-        match letter {
-            '"' | '\\' => out.extend(['\\', letter]),
+    for character in text.chars() {
+        match character {
+            '"' | '\\' => out.extend(['\\', character]),
             '\n' => out.push_str("\\n"),
             '\r' => out.push_str("\\r"),
-            _ => out.push(letter),
+            _ => out.push(character),
         }
     }
     out.push('"');

@@ -6,11 +6,11 @@ use crate::time::{Duration, Instant};
 
 const FAULTS_MAX: usize = 30_000;
 /// A session stops accepting commands this long before it reaches the maximum duration of a run.
-const FINAL_PAUSE: Duration = Duration::from_millis(2);
+const END_MARGIN: Duration = Duration::from_millis(2);
 
 /// Returns the time after which the session accepts no more commands.
 pub(super) fn last_command_time() -> Instant {
-    Instant(DURATION_MAX.0 - FINAL_PAUSE.0)
+    Instant(DURATION_MAX.0 - END_MARGIN.0)
 }
 
 /// Returns an error if adding the entries would exceed the session's limit on duration, size or number of faults.
@@ -26,11 +26,11 @@ pub(super) fn check(script: &SessionScript, at: Instant, entries: &[ScriptEntry]
     } else {
         return Ok(());
     };
-    Err(mistake(message, Some("save the session and start a new one".to_owned())))
+    Err(session_error(message, Some("save the session and start a new one".to_owned())))
 }
 
 /// Creates an error for a problem that depends on the session's state and is therefore invisible to the scenario parser.
-pub(super) fn mistake(message: String, help: Option<String>) -> ScenarioError {
+pub(super) fn session_error(message: String, help: Option<String>) -> ScenarioError {
     let (file, source_text) = ("session".to_owned(), String::new());
     ScenarioError { file, line: 1, column: 1, span: (0, 0), message, help, source_text }
 }
@@ -40,10 +40,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_session_ends_before_the_longest_run_does() {
+    fn session_ends_before_max_duration() {
         let command = [ScriptEntry::Admin("list-topics".to_owned())];
         assert!(check(&SessionScript::new(1), Instant(last_command_time().0 - 1), &command).is_ok());
         let at_limit = check(&SessionScript::new(1), last_command_time(), &command);
-        assert!(at_limit.is_err_and(|mistake| mistake.message.contains("30 simulated days")));
+        assert!(at_limit.is_err_and(|session_error| session_error.message.contains("30 simulated days")));
     }
 }

@@ -10,18 +10,18 @@ use crate::record::{Record, RecordBatch};
 
 /// The maximum number of pending notifications. Further notifications are dropped, because thousands of lines after one command
 /// would not be useful.
-const NEWS_MAX: usize = 10_000;
+const NOTIFICATIONS_MAX: usize = 10_000;
 
 #[derive(Debug, Default)]
-pub(super) struct LiveMembers {
+pub(super) struct BackgroundConsumers {
     processes: Vec<ProcessId>,
-    news: Vec<Event>,
+    notifications: Vec<Event>,
     /// The records that brokers have sent to the background consumers. Keeping these records in memory is acceptable, because a
     /// session already retains every record that it produces.
     fetched: BTreeMap<(TopicPartition, Offset), Record>,
 }
 
-impl LiveMembers {
+impl BackgroundConsumers {
     pub(super) fn add(&mut self, process: ProcessId) {
         self.processes.push(process);
     }
@@ -31,12 +31,12 @@ impl LiveMembers {
     }
 
     /// Returns the record store for a process, or `None` if the process is not a background consumer.
-    pub(super) fn records_of(&mut self, process: ProcessId) -> Option<&mut BTreeMap<(TopicPartition, Offset), Record>> {
+    pub(super) fn records_mut(&mut self, process: ProcessId) -> Option<&mut BTreeMap<(TopicPartition, Offset), Record>> {
         self.processes.contains(&process).then_some(&mut self.fetched)
     }
 
     pub(super) fn observe(&mut self, event: &Event) {
-        let is_news = match &event.fact {
+        let is_notification = match &event.fact {
             Fact::Client(
                 ClientFact::PollReturned { .. }
                 | ClientFact::PartitionsAssigned { .. }
@@ -56,17 +56,17 @@ impl LiveMembers {
             | Fact::Group(GroupFact::MemberLeft { .. }) => true,
             _ => false,
         };
-        if is_news && self.news.len() < NEWS_MAX {
-            self.news.push(event.clone());
+        if is_notification && self.notifications.len() < NOTIFICATIONS_MAX {
+            self.notifications.push(event.clone());
         }
     }
 
-    pub(super) fn take_news(&mut self) -> Vec<Event> {
-        std::mem::take(&mut self.news)
+    pub(super) fn take_notifications(&mut self) -> Vec<Event> {
+        std::mem::take(&mut self.notifications)
     }
 }
 
-pub(super) fn keep_records(response: &Response, fetched: &mut BTreeMap<(TopicPartition, Offset), Record>) {
+pub(super) fn store_records(response: &Response, fetched: &mut BTreeMap<(TopicPartition, Offset), Record>) {
     let partitions: Vec<_> = match response {
         Response::Fetch(response) => response.partitions.iter().map(|it| (it.partition, it.batches.as_slice())).collect(),
         Response::ShareFetch(response) => response.partitions.iter().map(|it| (it.partition, it.batches.as_slice())).collect(),

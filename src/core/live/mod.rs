@@ -1,4 +1,4 @@
-//! A live session is a running cluster that accepts commands. Sessions power `tribunal shell` and, in real time, [`outside`].
+//! A live session is a running cluster that accepts commands. Sessions power `tribunal shell` and, in real time, [`external_clients`].
 //!
 //! Each command takes effect at the first whole simulated millisecond after the latest event. The simulation then runs
 //! until the command completes. No simulated time passes between commands, and two commands never share a timestamp.
@@ -7,18 +7,18 @@
 //! scenario text in `RunStarted`. To guarantee this, each command is added to the session's [`Document`] and validated by the
 //! scenario reader before it is executed. Each client also gets an explicit `number`, assigned in start order.
 
-mod client_text;
-mod cluster_text;
-mod fault_text;
+mod client_options;
+mod cluster_definition;
+pub mod external_clients;
+mod faults;
 mod limits;
 mod members;
 mod named_clients;
 mod observed;
-pub mod outside;
+mod producer_calls;
 #[doc(hidden)]
 pub mod replay;
 mod script;
-mod sent;
 mod session_file;
 mod startup;
 
@@ -38,15 +38,15 @@ use crate::sim::report::FaultEffect;
 use crate::sim::world::{LocatedEvent, World};
 use crate::time::{Duration, Instant, Timestamp};
 
-pub use client_text::{ReaderText, RecordText, ShareConsumerText};
-pub use cluster_text::ClusterText;
-use members::LiveMembers;
+pub use client_options::{ConsumerOptions, RecordOptions, ShareConsumerOptions};
+pub use cluster_definition::ClusterDefinition;
+use external_clients::Gateway;
+use members::BackgroundConsumers;
 pub use observed::Halt;
-use observed::Observed;
-use outside::Gate;
+use observed::ObservedState;
+pub use producer_calls::{SendOutcome, TransactionCallOutcome};
 use script::{ClientTable, ScriptEntry, SessionScript};
-pub use sent::{Sent, Transacted};
-pub use session_file::Recorded;
+pub use session_file::RecordingExtent;
 use session_file::SessionWriter;
 
 /// The maximum time that a command waits for its result. By default, all client timeouts are shorter than this limit. For example,
@@ -67,24 +67,24 @@ pub struct Live {
     /// A reusable buffer for new events.
     events: Vec<LocatedEvent>,
     /// The most recently started consumer.
-    reader: Option<ProcessId>,
-    /// The records that brokers have sent to `reader`.
+    consumer: Option<ProcessId>,
+    /// The records that brokers have sent to `consumer`.
     fetched: BTreeMap<(TopicPartition, Offset), Record>,
-    observed: Observed,
-    members: LiveMembers,
+    observed: ObservedState,
+    members: BackgroundConsumers,
     names: Names,
     /// The number of admin commands that are still waiting for a response.
-    unanswered: usize,
+    pending_commands: usize,
     /// The time at which the most recent command takes effect.
     last_command_at: Instant,
-    /// A flag that interrupts the current command when set. See [`Live::stop_by`].
+    /// A flag that interrupts the current command when set. See [`Live::set_interrupt_flag`].
     stop: Arc<AtomicBool>,
     /// The I/O layer that connects external clients and controls the session's clock, if the session has external clients.
-    gate: Option<Box<dyn Gate>>,
+    gateway: Option<Box<dyn Gateway>>,
     /// The external clients, indexed by `client.id`. Each client also has a scenario name, which cannot contain dots or spaces.
     applications: BTreeMap<String, (String, ProcessId)>,
     /// The startup events, which are buffered until [`Live::open`] is called, or `None` if no such call is expected.
-    early: Option<Vec<LocatedEvent>>,
+    startup_events: Option<Vec<LocatedEvent>>,
     /// The writer for the session file, if the session is being recorded.
     writer: Option<SessionWriter>,
 }
@@ -98,7 +98,7 @@ impl fmt::Debug for Live {
 /// The result of an admin command.
 #[derive(Clone, Debug)]
 #[doc(hidden)]
-pub struct Answer {
+pub struct AdminResult {
     /// The error, if any. A command that received no response reports REQUEST_TIMED_OUT.
     pub code: Option<ErrorCode>,
     /// All responses that the admin client received during the command, in order.
@@ -107,7 +107,7 @@ pub struct Answer {
 
 /// The result of [`Live::fault`].
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Struck {
+pub struct InjectionResult {
     /// The fault's number, for use with [`Live::end_fault`].
     pub number: usize,
     /// Whether the fault had no effect because its target matched no process.
@@ -124,29 +124,29 @@ impl Live {
     }
 
     /// Starts the cluster that `cluster` defines for external clients. Returns an error if the definition is invalid.
-    pub fn start_cluster(seed: u64, cluster: ClusterText) -> Result<Self, ScenarioError> {
-        Self::run(SessionScript::of_cluster(seed, cluster)?, Some(Vec::new()))
+    pub fn start_cluster(seed: u64, cluster: ClusterDefinition) -> Result<Self, ScenarioError> {
+        Self::run(SessionScript::for_cluster(seed, cluster)?, Some(Vec::new()))
     }
 
-    fn run(mut script: SessionScript, early: Option<Vec<LocatedEvent>>) -> Result<Self, ScenarioError> {
-        let applications = script.add_applications_of_faults();
+    fn run(mut script: SessionScript, startup_events: Option<Vec<LocatedEvent>>) -> Result<Self, ScenarioError> {
+        let applications = script.add_referenced_applications();
         let seed = script.seed();
-        let scenario = script.whole(DURATION_MAX).read_generated("session")?;
+        let scenario = script.full_document(DURATION_MAX).read_generated("session")?;
         let mut world = World::new(&scenario, seed, &[], true);
-        if early.is_some() {
-            world.keep_inputs(&scenario, seed);
+        if startup_events.is_some() {
+            world.record_inputs(&scenario, seed);
         }
         // The initial scenario contains faults only if the cluster serves external clients.
-        let ends = scenario.faults.iter().map(|fault| {
-            let begins = match fault.when {
+        let end_times = scenario.faults.iter().map(|fault| {
+            let start_time = match fault.when {
                 When::At(at) | When::Bounded(at) => at,
                 // For a fault with a trigger, the scenario parser checks only that the delay and duration fit within the run.
                 When::After(_, wait) => Instant::ZERO.plus(wait),
             };
-            begins.plus(fault.lasts.unwrap_or(Duration::ZERO))
+            start_time.plus(fault.lasts.unwrap_or(Duration::ZERO))
         });
-        let random = scenario.chaos.iter().map(|chaos| chaos.until);
-        let faults_end = ends.chain(random).max().unwrap_or(Instant::ZERO);
+        let chaos_ends = scenario.chaos.iter().map(|chaos| chaos.until);
+        let faults_end = end_times.chain(chaos_ends).max().unwrap_or(Instant::ZERO);
         let mut live = Self {
             world,
             script,
@@ -155,16 +155,16 @@ impl Live {
             records: BTreeMap::new(),
             faults_end,
             events: Vec::new(),
-            reader: None,
-            observed: Observed::default(),
-            members: LiveMembers::default(),
+            consumer: None,
+            observed: ObservedState::default(),
+            members: BackgroundConsumers::default(),
             names: Names::default(),
-            unanswered: 0,
+            pending_commands: 0,
             last_command_at: Instant::ZERO,
             stop: Arc::default(),
-            gate: None,
+            gateway: None,
             applications,
-            early,
+            startup_events,
             writer: None,
             fetched: BTreeMap::new(),
         };
@@ -173,7 +173,7 @@ impl Live {
     }
 
     /// Registers an interrupt flag. When `stop` is set, the current command returns early. The simulation can be resumed later.
-    pub fn stop_by(&mut self, stop: Arc<AtomicBool>) {
+    pub fn set_interrupt_flag(&mut self, stop: Arc<AtomicBool>) {
         self.stop = stop;
     }
 
@@ -185,8 +185,8 @@ impl Live {
 
     /// Returns the wall-clock time, ignoring any clock faults.
     #[must_use]
-    pub fn wall(&self) -> Timestamp {
-        let us = i64::try_from(self.now().0).unwrap_or(i64::MAX).saturating_add(self.script.ahead_us());
+    pub fn wall_time(&self) -> Timestamp {
+        let us = i64::try_from(self.now().0).unwrap_or(i64::MAX).saturating_add(self.script.clock_offset_us());
         Timestamp(Timestamp::RUN_START.0 + us.div_euclid(1_000))
     }
 
@@ -238,7 +238,7 @@ impl Live {
 
     #[must_use]
     pub fn isr_in_order(&self, partition: TopicPartition, replicas: &[BrokerId], isr: BrokerSet) -> Vec<BrokerId> {
-        self.observed.in_order(partition, replicas, isr)
+        self.observed.ordered_isr(partition, replicas, isr)
     }
 
     #[must_use]
@@ -310,48 +310,48 @@ impl Live {
         // The scenario reader rejects a fault that ends after the run.
         let end = self.now().max(self.faults_end).0;
         // End the run at the first whole millisecond after the last event.
-        self.script.whole(Duration((end / 1_000 + 1) * 1_000).min(DURATION_MAX))
+        self.script.full_document(Duration((end / 1_000 + 1) * 1_000).min(DURATION_MAX))
     }
 
     /// Runs an admin command in the syntax of `[[admin]]` and waits for the response. An invalid command fails and has no effect.
     #[doc(hidden)]
-    pub fn order(&mut self, command: &str) -> Result<Answer, ScenarioError> {
+    pub fn run_admin_command(&mut self, command: &str) -> Result<AdminResult, ScenarioError> {
         self.responses.clear();
         self.execute(vec![ScriptEntry::Admin(command.to_owned())])?;
         // Responses to earlier, interrupted commands arrive before the response to this command.
-        let mut before = self.unanswered;
-        self.unanswered += 1;
-        let mut answered = None;
+        let mut before = self.pending_commands;
+        self.pending_commands += 1;
+        let mut completion = None;
         self.run_for(COMMAND_TIMEOUT, |event| {
             if let Fact::Client(ClientFact::AdminAnswered { code, .. }) = &event.fact {
-                answered = (before == 0).then_some(*code);
+                completion = (before == 0).then_some(*code);
                 before = before.saturating_sub(1);
             }
-            answered.is_some()
+            completion.is_some()
         });
-        let code = answered.unwrap_or(Some(ErrorCode::RequestTimedOut));
-        Ok(Answer { code, responses: std::mem::take(&mut self.responses) })
+        let code = completion.unwrap_or(Some(ErrorCode::RequestTimedOut));
+        Ok(AdminResult { code, responses: std::mem::take(&mut self.responses) })
     }
 
-    /// Starts a consumer and returns its name and process id. Returns the same errors as [`Live::order`].
+    /// Starts a consumer and returns its name and process id. Returns the same errors as [`Live::run_admin_command`].
     #[doc(hidden)]
-    pub fn start_reader(&mut self, reader: &ReaderText) -> Result<(String, ProcessId), ScenarioError> {
+    pub fn start_consumer(&mut self, consumer: &ConsumerOptions) -> Result<(String, ProcessId), ScenarioError> {
         let (id, number) = self.script.next_client('c');
-        let keys = reader.keys()?;
+        let keys = consumer.to_document()?;
         self.execute(vec![ScriptEntry::Client { table: ClientTable::Consumers, id: id.clone(), number, keys }])?;
         let process = client(number);
-        self.reader = Some(process);
+        self.consumer = Some(process);
         self.fetched.clear();
         Ok((id, process))
     }
 
     /// Starts a background consumer that reads until it is stopped. If `name` is `None`, the consumer gets the next available name.
-    /// [`Live::take_news`] reports the consumer's activity.
+    /// [`Live::take_notifications`] reports the consumer's activity.
     ///
-    /// Returns an error if the name is taken, in addition to the errors of [`Live::order`].
+    /// Returns an error if the name is taken, in addition to the errors of [`Live::run_admin_command`].
     #[doc(hidden)]
-    pub fn start_member(&mut self, name: Option<&str>, reader: &ReaderText) -> Result<(String, ProcessId), ScenarioError> {
-        self.start_background(name, reader.keys()?)
+    pub fn start_member(&mut self, name: Option<&str>, consumer: &ConsumerOptions) -> Result<(String, ProcessId), ScenarioError> {
+        self.start_background(name, consumer.to_document()?)
     }
 
     /// Like [`Live::start_member`], but starts a member of a share group.
@@ -359,19 +359,19 @@ impl Live {
     pub fn start_share_member(
         &mut self,
         name: Option<&str>,
-        consumer: &ShareConsumerText,
+        consumer: &ShareConsumerOptions,
     ) -> Result<(String, ProcessId), ScenarioError> {
-        self.start_background(name, consumer.keys())
+        self.start_background(name, consumer.to_document())
     }
 
     fn start_background(&mut self, name: Option<&str>, keys: Document) -> Result<(String, ProcessId), ScenarioError> {
         let (next, number) = self.script.next_client('c');
         let id = name.map_or(next, str::to_owned);
         if self.script.has_client(&id) {
-            let free = self.script.next_client('c').0;
-            return Err(limits::mistake(
+            let default_name = self.script.next_client('c').0;
+            return Err(limits::session_error(
                 format!("the client name `{id}` has already been used in this session"),
-                Some(format!("choose another name, such as `{free}`")),
+                Some(format!("choose another name, such as `{default_name}`")),
             ));
         }
         self.execute(vec![ScriptEntry::Client { table: ClientTable::Consumers, id: id.clone(), number, keys }])?;
@@ -381,12 +381,12 @@ impl Live {
     }
 
     /// Returns the background consumers' records and notifications, and any cluster changes, since the previous call.
-    pub fn take_news(&mut self) -> Vec<Event> {
-        self.members.take_news()
+    pub fn take_notifications(&mut self) -> Vec<Event> {
+        self.members.take_notifications()
     }
 
-    /// Closes a consumer and waits until it has left its group, if it has one. Returns the same errors as [`Live::order`].
-    pub fn stop_reader(&mut self, id: &str, process: ProcessId, has_group: bool) -> Result<(), ScenarioError> {
+    /// Closes a consumer and waits until it has left its group, if it has one. Returns the same errors as [`Live::run_admin_command`].
+    pub fn stop_consumer(&mut self, id: &str, process: ProcessId, has_group: bool) -> Result<(), ScenarioError> {
         self.execute(vec![ScriptEntry::Close { id: id.to_owned() }])?;
         // A consumer without a group emits no event when it closes, so there is nothing to wait for.
         let limit = if has_group { Duration::from_secs(5) } else { Duration::from_millis(1) };
@@ -455,7 +455,7 @@ impl Live {
     /// Returns whether the cluster is being served to external clients.
     #[must_use]
     pub fn is_served(&self) -> bool {
-        self.gate.is_some()
+        self.gateway.is_some()
     }
 
     /// Advances simulated time.
@@ -472,8 +472,8 @@ impl Live {
 
     fn run_until(&mut self, until: Instant, mut is_done: impl FnMut(&Event) -> bool) -> bool {
         let until = until.min(limits::last_command_time());
-        if self.gate.is_some() {
-            return self.run_by_gate(until, &mut is_done, false);
+        if self.gateway.is_some() {
+            return self.run_in_real_time(until, &mut is_done, false);
         }
         let mut is_found = false;
         loop {
@@ -482,7 +482,7 @@ impl Live {
             if is_over && self.now() >= self.last_command_at {
                 break;
             }
-            let is_last = !self.take_turn(if is_over { self.last_command_at } else { until });
+            let is_last = !self.process_next_input(if is_over { self.last_command_at } else { until });
             is_found |= self.observe_events(&mut is_done);
             if is_last {
                 break;
@@ -496,15 +496,15 @@ impl Live {
     }
 
     /// Processes the next input that is due at or before `until`. Returns `false` if there is no such input.
-    fn take_turn(&mut self, until: Instant) -> bool {
+    fn process_next_input(&mut self, until: Instant) -> bool {
         let Some(mut turn) = self.world.begin_by(until) else { return false };
         // Capture responses from the inputs, because events do not contain the full responses.
         if turn.process() == self.admin {
             self.responses.extend(turn.response().cloned());
-        } else if Some(turn.process()) == self.reader {
-            turn.response().into_iter().for_each(|response| members::keep_records(response, &mut self.fetched));
-        } else if let Some(fetched) = self.members.records_of(turn.process()) {
-            turn.response().into_iter().for_each(|response| members::keep_records(response, fetched));
+        } else if Some(turn.process()) == self.consumer {
+            turn.response().into_iter().for_each(|response| members::store_records(response, &mut self.fetched));
+        } else if let Some(fetched) = self.members.records_mut(turn.process()) {
+            turn.response().into_iter().for_each(|response| members::store_records(response, fetched));
         }
         self.world.step(&mut turn);
         self.world.end(turn);
@@ -523,23 +523,23 @@ impl Live {
             if let Some(writer) = &mut self.writer {
                 writer.observe(&event);
             }
-            if let Some(gate) = &mut self.gate {
-                gate.observe(&event, source);
-            } else if let Some(early) = &mut self.early {
-                early.push((event.clone(), source));
+            if let Some(gateway) = &mut self.gateway {
+                gateway.observe(&event, source);
+            } else if let Some(startup_events) = &mut self.startup_events {
+                startup_events.push((event.clone(), source));
             }
             match &event.fact {
                 Fact::Client(ClientFact::SendInvoked { record, .. }) => {
                     self.records.insert(record.digest, Arc::clone(record));
                 }
-                Fact::Client(ClientFact::AdminAnswered { .. }) => self.unanswered = self.unanswered.saturating_sub(1),
+                Fact::Client(ClientFact::AdminAnswered { .. }) => self.pending_commands = self.pending_commands.saturating_sub(1),
                 _ => {}
             }
             is_found |= is_done(&event);
         }
         self.events = events;
         if let Some(writer) = &mut self.writer {
-            writer.take(&mut self.world);
+            writer.collect_inputs(&mut self.world);
         }
         is_found
     }
@@ -558,14 +558,14 @@ impl Live {
         if self.now() < self.last_command_at {
             self.run_until(self.last_command_at, |_| false);
         }
-        let at = self.time_for(&entries);
+        let at = self.effective_time(&entries);
         limits::check(&self.script, at, &entries)?;
         let size = self.script.size();
         entries.into_iter().for_each(|entry| self.script.add(at, entry));
-        self.note_topics();
-        let read = self.script.since(at, DURATION_MAX).read_generated("session");
+        self.record_external_topics();
+        let parsed = self.script.document_since(at, DURATION_MAX).read_generated("session");
         // Remove a rejected entry from the scenario text. Otherwise, the entry would cause every later command to fail.
-        let scenario = read.inspect_err(|_| self.script.remove_from(at, size))?;
+        let scenario = parsed.inspect_err(|_| self.script.remove_from(at, size))?;
         if !scenario.faults.is_empty() {
             // A role such as the leader is resolved when the fault fires, so first advance the simulation to that time.
             self.run_until(Instant(at.0 - 1), |_| false);
@@ -576,13 +576,13 @@ impl Live {
             return resolved;
         };
         for fault in &scenario.faults {
-            let begins = match fault.when {
+            let start_time = match fault.when {
                 When::At(at) | When::Bounded(at) => at,
                 When::After(_, wait) => at.plus(wait),
             };
-            self.faults_end = self.faults_end.max(begins.plus(fault.lasts.unwrap_or(Duration::ZERO)));
+            self.faults_end = self.faults_end.max(start_time.plus(fault.lasts.unwrap_or(Duration::ZERO)));
         }
-        self.world.grow(&scenario, at);
+        self.world.extend(&scenario, at);
         self.last_command_at = at;
         Ok(Some(matched))
     }
@@ -591,3 +591,11 @@ impl Live {
 fn client(number: usize) -> ProcessId {
     ProcessId::Client(u16::try_from(number).expect("the scenario parser limits the number of clients"))
 }
+
+// These former names remain available for existing programs.
+#[doc(hidden)]
+pub use self::{
+    AdminResult as Answer, ClusterDefinition as ClusterText, ConsumerOptions as ReaderText, InjectionResult as Struck,
+    RecordOptions as RecordText, RecordingExtent as Recorded, SendOutcome as Sent, ShareConsumerOptions as ShareConsumerText,
+    TransactionCallOutcome as Transacted, external_clients as outside,
+};

@@ -12,15 +12,15 @@ use crate::scenario::{Document, FaultAction, FaultSpec, Role, Scenario, Scenario
 /// the session does not contain the scenario's `[[consumers]]` tables.
 pub(super) fn resolve(faults: &mut [Document], scenario: &Scenario) -> BTreeSet<String> {
     let declared: BTreeSet<String> = names(scenario).collect();
-    let mut named = BTreeSet::new();
-    let mut expand = |written: &[&str]| {
+    let mut targeted = BTreeSet::new();
+    let mut expand = |original: &[&str]| {
         let mut targets: Vec<String> = Vec::new();
-        for target in written.iter().flat_map(|target| expanded(target, scenario)) {
+        for target in original.iter().flat_map(|target| expand_target(target, scenario)) {
             if !targets.contains(&target) {
                 targets.push(target);
             }
         }
-        named.extend(targets.iter().filter(|target| declared.contains(*target)).cloned());
+        targeted.extend(targets.iter().filter(|target| declared.contains(*target)).cloned());
         targets
     };
     for fault in faults {
@@ -28,7 +28,7 @@ pub(super) fn resolve(faults: &mut [Document], scenario: &Scenario) -> BTreeSet<
             change_sides(fault, &mut expand);
         }
     }
-    named
+    targeted
 }
 
 /// Returns the names of the scenario's producers, consumers and services.
@@ -42,10 +42,10 @@ fn is_application(process: ProcessId, scenario: &Scenario) -> bool {
 }
 
 /// Expands `members(GROUP)`, or the ID of a table with `count`, into consumer names. Any other target is returned unchanged.
-fn expanded(target: &str, scenario: &Scenario) -> Vec<String> {
+fn expand_target(target: &str, scenario: &Scenario) -> Vec<String> {
     let group = target.strip_prefix("members(").and_then(|rest| rest.strip_suffix(')'));
     let selected = scenario.consumers.iter().filter(|consumer| match group {
-        Some(group) => consumer.setup.config.group_id.as_deref().is_some_and(|own| own == group),
+        Some(group) => consumer.setup.config.group_id.as_deref().is_some_and(|group_id| group_id == group),
         None => consumer.crew.as_deref() == Some(target),
     });
     let names: Vec<String> = selected.map(|consumer| consumer.setup.name.clone()).collect();
@@ -54,15 +54,17 @@ fn expanded(target: &str, scenario: &Scenario) -> Vec<String> {
 
 /// Returns an error if a fault needs access to the inside of a client, which the cluster does not have for an external application.
 pub(super) fn check(scenario: &Scenario) -> Result<(), ScenarioError> {
-    let Some((fault, (problem, help))) = scenario.faults.iter().find_map(|fault| Some((fault, obstacle(fault, scenario)?))) else {
+    let Some((fault, (problem, help))) =
+        scenario.faults.iter().find_map(|fault| Some((fault, unsupported_reason(fault, scenario)?)))
+    else {
         return Ok(());
     };
     let message = format!("the fault on line {} ({}) {problem}", fault.line, fault.text);
-    Err(ScenarioError { file: scenario.file.clone(), ..super::limits::mistake(message, Some(help.to_owned())) })
+    Err(ScenarioError { file: scenario.file.clone(), ..super::limits::session_error(message, Some(help.to_owned())) })
 }
 
 /// Returns the reason why a fault cannot work with external applications, and an alternative.
-fn obstacle(fault: &FaultSpec, scenario: &Scenario) -> Option<(&'static str, &'static str)> {
+fn unsupported_reason(fault: &FaultSpec, scenario: &Scenario) -> Option<(&'static str, &'static str)> {
     let is_client = |target: &Target| match target {
         Target::Process(process) => is_application(*process, scenario),
         Target::Role(role) => matches!(role, Role::Clients(clients) if !clients.is_empty()),

@@ -17,7 +17,7 @@ pub struct Halt {
 }
 
 #[derive(Debug, Default)]
-pub(super) struct Observed {
+pub(super) struct ObservedState {
     running: BTreeMap<ProcessId, Incarnation>,
     paused: BTreeSet<ProcessId>,
     /// The brokers whose current incarnation has registered.
@@ -26,12 +26,12 @@ pub(super) struct Observed {
     /// The consumer groups that a coordinator has handled.
     pub(super) groups: BTreeSet<GroupId>,
     /// The most recent ISR proposed by each partition's leader.
-    proposed: BTreeMap<TopicPartition, BrokerSet>,
+    proposed_isr: BTreeMap<TopicPartition, BrokerSet>,
     /// The partitions whose leader has changed the ISR at least once.
-    by_leader: BTreeSet<TopicPartition>,
+    changed_by_leader: BTreeSet<TopicPartition>,
 }
 
-impl Observed {
+impl ObservedState {
     pub(super) fn is_paused(&self, process: ProcessId) -> bool {
         self.paused.contains(&process)
     }
@@ -43,8 +43,8 @@ impl Observed {
     /// Returns the members of an ISR in the order that Kafka's controller stores them. The controller starts with the replica order
     /// and preserves it when removing members. An ISR proposed by a leader is instead ordered by broker ID, because Kafka 4.3.0
     /// builds the proposal from a `HashSet` of small integers.
-    pub(super) fn in_order(&self, partition: TopicPartition, replicas: &[BrokerId], isr: BrokerSet) -> Vec<BrokerId> {
-        if self.by_leader.contains(&partition) {
+    pub(super) fn ordered_isr(&self, partition: TopicPartition, replicas: &[BrokerId], isr: BrokerSet) -> Vec<BrokerId> {
+        if self.changed_by_leader.contains(&partition) {
             return isr.iter().collect();
         }
         replicas.iter().copied().filter(|broker| isr.contains(*broker)).collect()
@@ -62,17 +62,17 @@ impl Observed {
             Fact::World(WorldFact::ProcessResumed {}) => {
                 self.paused.remove(&process);
             }
-            Fact::World(WorldFact::ProcessCrashed { .. } | WorldFact::ProcessStopped { .. }) => self.end(process),
-            Fact::World(WorldFact::ProcessHalted { why, .. }) => {
-                self.end(process);
-                self.halts.push(Halt { at: event.at, process, reason: Arc::clone(why) });
+            Fact::World(WorldFact::ProcessCrashed { .. } | WorldFact::ProcessStopped { .. }) => self.on_exit(process),
+            Fact::World(WorldFact::ProcessHalted { why: error, .. }) => {
+                self.on_exit(process);
+                self.halts.push(Halt { at: event.at, process, reason: Arc::clone(error) });
             }
             Fact::Group(fact) => self.groups.extend(fact.group().cloned()),
             Fact::Replica(ReplicaFact::IsrProposed { partition, isr, .. }) => {
-                self.proposed.insert(*partition, *isr);
+                self.proposed_isr.insert(*partition, *isr);
             }
-            Fact::Replica(ReplicaFact::IsrAdopted { partition, isr, .. }) if self.proposed.get(partition) == Some(isr) => {
-                self.by_leader.insert(*partition);
+            Fact::Replica(ReplicaFact::IsrAdopted { partition, isr, .. }) if self.proposed_isr.get(partition) == Some(isr) => {
+                self.changed_by_leader.insert(*partition);
             }
             // Check the incarnation, because a registration sent before a broker restarted may be committed after the restart.
             Fact::Controller(ControllerFact::BrokerRegistered { broker, incarnation, .. })
@@ -84,7 +84,7 @@ impl Observed {
         }
     }
 
-    fn end(&mut self, process: ProcessId) {
+    fn on_exit(&mut self, process: ProcessId) {
         self.running.remove(&process);
         self.paused.remove(&process);
         if let ProcessId::Broker(broker) = process {

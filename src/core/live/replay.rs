@@ -9,18 +9,18 @@ use std::path::Path;
 use bytes::Bytes;
 use thiserror::Error;
 
-use super::outside::run_facts;
-use super::session_file::{BYTES_MAX, FORMAT_1, KIND, SessionPart, check_value};
+use super::external_clients::run_facts;
+use super::session_file::{BYTES_MAX, FORMAT_1, KIND, SessionEntry, event_hash};
 use crate::event::canonical::Field as _;
 use crate::event::{Event, Fact, LogFact, ReplicaFact, RunFacts, WorldFact};
 use crate::ids::Step;
 use crate::scenario::{self, Scenario, ScenarioError};
-use crate::sim::assertion::guarded;
+use crate::sim::assertion::catch_assertion;
 use crate::sim::inputs::WorldInput;
 use crate::sim::world::{LocatedEvent, World};
 use crate::time::Instant;
-use crate::trace::sealed::{self, CHECKSUM_BYTES, Kind, Unsealed};
-use crate::trace::stream::ends;
+use crate::trace::container::{self, CHECKSUM_BYTES, ContainerError, Kind};
+use crate::trace::stream::boundary_events;
 use crate::trace::{PROGRAM, Recorder, Trace};
 
 /// An error from reading or replaying a session file.
@@ -71,33 +71,35 @@ pub fn is_session_file(path: &Path) -> bool {
 impl SessionFile {
     /// Reads a session file. Returns an error if the file is unreadable or is not a complete session file.
     pub fn read(path: &Path) -> Result<Self, SessionError> {
-        let unreadable = |why: io::Error| SessionError::Unreadable(why.to_string());
-        let mut file = File::open(path).map_err(unreadable)?;
+        let read_error = |io_error: io::Error| SessionError::Unreadable(io_error.to_string());
+        let mut file = File::open(path).map_err(read_error)?;
         let mut bytes = Vec::new();
         // Check the magic bytes first, because the path may be an endless device file.
-        file.by_ref().take(KIND.magic.len() as u64).read_to_end(&mut bytes).map_err(unreadable)?;
+        file.by_ref().take(KIND.magic.len() as u64).read_to_end(&mut bytes).map_err(read_error)?;
         if bytes != KIND.magic {
             return Err(SessionError::OtherKind);
         }
         // The size limit includes the scenario text, which is stored after the last input.
         let bytes_max = BYTES_MAX + scenario::BYTES_MAX + 1_024;
-        file.take(bytes_max).read_to_end(&mut bytes).map_err(unreadable)?;
+        file.take(bytes_max).read_to_end(&mut bytes).map_err(read_error)?;
         if bytes.len() as u64 > bytes_max {
             return Err(SessionError::TooLarge);
         }
-        let (kind, unsealed) = match sealed::body(&bytes, KIND) {
-            Err(Unsealed::OtherFormat { format: 1, .. }) => (FORMAT_1, sealed::body(&bytes, FORMAT_1)),
-            unsealed => (KIND, unsealed),
+        let (kind, decoded) = match container::body(&bytes, KIND) {
+            Err(ContainerError::OtherFormat { format: 1, .. }) => (FORMAT_1, container::body(&bytes, FORMAT_1)),
+            decoded => (KIND, decoded),
         };
-        let (written_by, body) = unsealed.map_err(|error| match error {
-            Unsealed::OtherKind => SessionError::OtherKind,
-            Unsealed::OtherFormat { format, written_by } => SessionError::OtherFormat { format, written_by },
-            Unsealed::Truncated { has, wants } => SessionError::Truncated { has, wants },
-            Unsealed::Damaged(why) => SessionError::Damaged(why),
+        let (writer_version, body) = decoded.map_err(|error| match error {
+            ContainerError::OtherKind => SessionError::OtherKind,
+            ContainerError::OtherFormat { format, written_by: writer_version } => {
+                SessionError::OtherFormat { format, written_by: writer_version }
+            }
+            ContainerError::Truncated { has, wants } => SessionError::Truncated { has, wants },
+            ContainerError::Damaged(io_error) => SessionError::Damaged(io_error),
         })?;
-        let head = bytes.len() - CHECKSUM_BYTES - body.len();
-        let body = head..head + body.len();
-        Ok(Self { written_by, kind, body: Bytes::from(bytes).slice(body) })
+        let header_length = bytes.len() - CHECKSUM_BYTES - body.len();
+        let body = header_length..header_length + body.len();
+        Ok(Self { written_by: writer_version, kind, body: Bytes::from(bytes).slice(body) })
     }
 
     /// Replays the session. Returns [`SessionError::Damaged`] if the recorded inputs are invalid.
@@ -105,7 +107,7 @@ impl SessionFile {
         let mut outcome = Err(String::new());
         // The simulator assumes that its inputs are valid. Inputs recorded by another version may violate the simulator's
         // assertions, so catch any panic.
-        let guard = guarded(|| outcome = self.run());
+        let guard = catch_assertion(|| outcome = self.run());
         guard.and(outcome).map_err(SessionError::Damaged)
     }
 
@@ -113,40 +115,40 @@ impl SessionFile {
     #[must_use]
     pub fn recorded_events(&self) -> u64 {
         let mut body = &self.body[..];
-        let parts = std::iter::from_fn(|| SessionPart::take(&mut body).ok());
+        let parts = std::iter::from_fn(|| SessionEntry::take(&mut body).ok());
         // A trace has one more event than its recording, which marks the end of the run.
-        parts.map(|part| if let SessionPart::Checks(values) = part { values.len() as u64 } else { 0 }).sum::<u64>() + 1
+        parts.map(|part| if let SessionEntry::Checks(values) = part { values.len() as u64 } else { 0 }).sum::<u64>() + 1
     }
 
     fn run(&self) -> Result<Replay, String> {
         let mut body = &self.body[..];
-        let Ok(SessionPart::Input(WorldInput::New { text, seed })) = SessionPart::take(&mut body) else {
+        let Ok(SessionEntry::Input(WorldInput::New { text, seed })) = SessionEntry::take(&mut body) else {
             return Err("the recording does not start with a scenario".to_owned());
         };
-        let scenario = read(&text)?;
+        let scenario = parse_scenario(&text)?;
         let mut world = World::new(&scenario, seed, &[], true);
         if self.kind == FORMAT_1 {
-            world.start_as_in_format_1(&scenario);
+            world.use_format_1_startup(&scenario);
         }
-        let mut replayed =
-            Replayed { world, text, events: Vec::new(), unchecked: VecDeque::new(), checked: Vec::new(), buffer: Vec::new() };
+        let mut replayer =
+            Replayer { world, text, events: Vec::new(), unchecked: VecDeque::new(), checked: Vec::new(), buffer: Vec::new() };
         let mut difference = None;
         // The error of the first input that could not be applied. No further input is applied after such an error.
         let mut invalid = None;
         loop {
-            match SessionPart::take(&mut body).map_err(|error| error.to_string())? {
+            match SessionEntry::take(&mut body).map_err(|error| error.to_string())? {
                 // A Tribunal release that fixes a bug in the simulated cluster produces different events. Even after the replay has
                 // diverged, keep applying the recorded inputs until one of them is no longer valid.
-                SessionPart::Input(input) if invalid.is_none() => {
+                SessionEntry::Input(input) if invalid.is_none() => {
                     // The file stores a four-byte hash for every event. The remaining file size therefore limits the number of
                     // events, even if an input's count is corrupt.
-                    let (mut given, events_max) = (Ok(()), body.len() / 4 + EVENTS_MORE);
-                    invalid = guarded(|| given = replayed.give(input, events_max)).and(given).err();
+                    let (mut applied, events_max) = (Ok(()), body.len() / 4 + EXTRA_EVENTS);
+                    invalid = catch_assertion(|| applied = replayer.apply_input(input, events_max)).and(applied).err();
                 }
-                SessionPart::Checks(values) if difference.is_none() => {
+                SessionEntry::Checks(values) if difference.is_none() => {
                     let first = values.into_iter().find_map(|value| {
-                        let has_event = !replayed.unchecked.is_empty();
-                        replayed.check(value).err().map(|step| (step, has_event))
+                        let has_event = !replayer.unchecked.is_empty();
+                        replayer.check(value).err().map(|step| (step, has_event))
                     });
                     // The hashes follow their inputs, so an input can fail before the divergence that made it invalid is found. If
                     // every event up to that input matches the recording, the input itself is corrupt.
@@ -155,28 +157,28 @@ impl SessionFile {
                     }
                     difference = first.map(|(step, _)| step);
                 }
-                SessionPart::Input(_) | SessionPart::Checks(_) => {}
-                SessionPart::End { text } => {
+                SessionEntry::Input(_) | SessionEntry::Checks(_) => {}
+                SessionEntry::End { text } => {
                     if let Some(error) = invalid.filter(|_| difference.is_none()) {
                         return Err(error);
                     }
-                    difference = difference.or(replayed.unchecked.front().map(|(event, _)| event.step));
-                    replayed.checked.extend(replayed.unchecked);
-                    return Ok(Replay { trace: trace_of(&replayed.checked, &text, seed)?, difference });
+                    difference = difference.or(replayer.unchecked.front().map(|(event, _)| event.step));
+                    replayer.checked.extend(replayer.unchecked);
+                    return Ok(Replay { trace: build_trace(&replayer.checked, &text, seed)?, difference });
                 }
             }
             if difference.is_some() {
-                replayed.checked.extend(replayed.unchecked.drain(..));
+                replayer.checked.extend(replayer.unchecked.drain(..));
             }
         }
     }
 }
 
 /// The number of extra events that the remaining inputs may produce after a replay has diverged from the recording.
-const EVENTS_MORE: usize = 100_000;
+const EXTRA_EVENTS: usize = 100_000;
 
 /// A replay in progress.
-struct Replayed {
+struct Replayer {
     world: World,
     /// The scenario text at the start of the recording.
     text: String,
@@ -185,14 +187,14 @@ struct Replayed {
     /// The replayed events that have not yet been compared with their recorded hashes.
     unchecked: VecDeque<LocatedEvent>,
     checked: Vec<LocatedEvent>,
-    /// A scratch buffer for [`check_value`].
+    /// A scratch buffer for [`event_hash`].
     buffer: Vec<u8>,
 }
 
-impl Replayed {
+impl Replayer {
     /// Applies a recorded input to the simulator. Fails if more than `events_max` events are waiting to be compared with the
     /// recording.
-    fn give(&mut self, input: WorldInput, events_max: usize) -> Result<(), String> {
+    fn apply_input(&mut self, input: WorldInput, events_max: usize) -> Result<(), String> {
         match input {
             WorldInput::Entries { count } => {
                 for _ in 0..count {
@@ -210,13 +212,13 @@ impl Replayed {
             }
             WorldInput::Connect { client, server } => drop(self.world.connect(client, server)),
             WorldInput::Send { connection, correlation, request } => self.world.send_on(connection, correlation, request),
-            WorldInput::Tell { client, fact: Fact::Client(fact) } => self.world.tell(client, fact),
-            WorldInput::LogIn { connection, identity, login } => self.world.log_in(connection, identity, login),
+            WorldInput::Tell { client, fact: Fact::Client(fact) } => self.world.emit_client_event(client, fact),
+            WorldInput::LogIn { connection, identity, login } => self.world.authenticate(connection, identity, login),
             WorldInput::ClientId { connection, id } => self.world.set_client_id(connection, &id),
-            WorldInput::HangUp { connection } => self.world.hang_up(connection),
+            WorldInput::HangUp { connection } => self.world.disconnect(connection),
             WorldInput::Call { connection, api: Some(api) } => self.world.begin_call(connection, api),
             WorldInput::Call { connection, api: None } => drop(self.world.end_call(connection)),
-            WorldInput::Grow { text, from } => self.world.grow(&read(&text)?, from),
+            WorldInput::Grow { text, from } => self.world.extend(&parse_scenario(&text)?, from),
             WorldInput::EndFault { fault, at } => self.world.end_fault(usize::from(fault.0), at),
             WorldInput::Tell { .. } | WorldInput::New { .. } => {
                 return Err("the recording contains an input at an invalid position".to_owned());
@@ -251,9 +253,9 @@ impl Replayed {
         let (event, source) = self.unchecked.pop_front().ok_or(self.world.next_step())?;
         // Ignore a hash mismatch for an event with an error message, because the wording may differ between releases. If the replay
         // hit a different error than the recording, later events will reveal the divergence.
-        let is_same = check_value(&event, &mut self.buffer) == value
+        let is_same = event_hash(&event, &mut self.buffer) == value
             || has_error_message(&event.fact)
-            || self.with_recorded_text(&event).is_some_and(|event| check_value(&event, &mut self.buffer) == value);
+            || self.with_recorded_text(&event).is_some_and(|event| event_hash(&event, &mut self.buffer) == value);
         let step = event.step;
         self.checked.push((event, source));
         if is_same { Ok(()) } else { Err(step) }
@@ -283,17 +285,17 @@ fn has_error_message(fact: &Fact) -> bool {
     )
 }
 
-fn read(text: &str) -> Result<Scenario, String> {
-    Scenario::read(text, "session").map_err(|mistake: ScenarioError| mistake.message)
+fn parse_scenario(text: &str) -> Result<Scenario, String> {
+    Scenario::read(text, "session").map_err(|error: ScenarioError| error.message)
 }
 
 /// Builds a session's trace from its events and its final scenario text.
-fn trace_of(events: &[LocatedEvent], text: &str, seed: u64) -> Result<Trace, String> {
-    let run = run_facts(&read(text)?, seed);
+fn build_trace(events: &[LocatedEvent], text: &str, seed: u64) -> Result<Trace, String> {
+    let run = run_facts(&parse_scenario(text)?, seed);
     let (Some((first, source)), Some((last, _))) = (events.first(), events.last()) else {
         return Err("the recording contains no events".to_owned());
     };
-    let (started, ended) = ends(first, events.len() as u64, last.at, run);
+    let (started, ended) = boundary_events(first, events.len() as u64, last.at, run);
     let mut recorder = Recorder::new(true);
     recorder.observe(&started, source);
     events.iter().skip(1).for_each(|(event, source)| recorder.observe(event, source));

@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::cluster_text::ClusterText;
-use super::outside::{client_of_response, with_client};
+use super::cluster_definition::ClusterDefinition;
+use super::external_clients::{response_fault_client, with_client};
 use crate::event::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 use crate::ids::ProcessId;
 use crate::scenario::fault_kinds::response_client;
@@ -22,9 +22,9 @@ pub(super) enum ScriptEntry {
     Transact { id: String, call: Document },
     /// A command that closes a client.
     Close { id: String },
-    /// A fault's keys, excluding its start time and duration. If the fault can be ended, `ends_by` names the key that sets its
+    /// A fault's keys, excluding its start time and duration. If the fault can be ended, `duration_key` names the key that sets its
     /// duration.
-    Fault { action: Document, ends_by: Option<&'static str> },
+    Fault { action: Document, duration_key: Option<&'static str> },
 }
 
 /// An upper bound on the size in bytes of an entry's table header, times and key names.
@@ -33,14 +33,14 @@ const ENTRY_OVERHEAD: usize = 200;
 impl ScriptEntry {
     /// Returns the placeholder for an external client, which is a consumer that does nothing.
     pub(super) fn application(id: String, number: usize) -> Self {
-        Self::Client { table: ClientTable::Consumers, id, number, keys: Document::of("do", Vec::<Document>::new()) }
+        Self::Client { table: ClientTable::Consumers, id, number, keys: Document::from_entry("do", Vec::<Document>::new()) }
     }
 
     /// Returns an upper bound on the bytes that the entry adds to the scenario text.
     pub(super) fn size(&self) -> usize {
         ENTRY_OVERHEAD
             + match self {
-                Self::Admin(command) => Document::of("do", command).text().len(),
+                Self::Admin(command) => Document::from_entry("do", command).text().len(),
                 Self::Client { id, keys, .. } => id.len() + keys.text().len(),
                 Self::Call { call, .. } | Self::Transact { call, .. } => call.text().len(),
                 Self::Fault { action, .. } => action.text().len(),
@@ -60,14 +60,14 @@ pub(super) enum ClientTable {
 }
 
 impl ClientTable {
-    fn word(self) -> &'static str {
+    fn name(self) -> &'static str {
         match self {
             Self::Producers => "producers",
             Self::Consumers => "consumers",
         }
     }
 
-    fn calls(self) -> &'static str {
+    fn calls_key(self) -> &'static str {
         match self {
             Self::Producers => "send",
             Self::Consumers => "do",
@@ -92,7 +92,7 @@ struct Client {
 struct Fault {
     at: Instant,
     action: Document,
-    ends_by: Option<&'static str>,
+    duration_key: Option<&'static str>,
     end: Option<Instant>,
 }
 
@@ -100,7 +100,7 @@ struct Fault {
 #[derive(Clone, Debug, Default)]
 pub(super) struct SessionScript {
     seed: u64,
-    cluster: ClusterText,
+    cluster: ClusterDefinition,
     /// The keys that define the cluster, and the faults that it has from the start.
     cluster_keys: Document,
     cluster_faults: Document,
@@ -115,10 +115,10 @@ pub(super) struct SessionScript {
 
 impl SessionScript {
     pub(super) fn new(seed: u64) -> Self {
-        Self::of_cluster(seed, ClusterText::default()).expect("the default cluster is valid")
+        Self::for_cluster(seed, ClusterDefinition::default()).expect("the default cluster is valid")
     }
 
-    pub(super) fn of_cluster(seed: u64, cluster: ClusterText) -> Result<Self, ScenarioError> {
+    pub(super) fn for_cluster(seed: u64, cluster: ClusterDefinition) -> Result<Self, ScenarioError> {
         let (cluster_keys, cluster_faults) = cluster.documents()?;
         Ok(Self { seed, cluster, cluster_keys, cluster_faults, ..Self::default() })
     }
@@ -128,20 +128,20 @@ impl SessionScript {
     }
 
     /// Returns the difference between the session's wall-clock time and that of an ordinary simulated run, in microseconds.
-    pub(super) fn ahead_us(&self) -> i64 {
-        self.cluster.ahead_us
+    pub(super) fn clock_offset_us(&self) -> i64 {
+        self.cluster.clock_offset_us
     }
 
     /// Returns the name and client number to assign to the next client. Client number 1 is reserved for the admin client.
-    pub(super) fn next_client(&self, letter: char) -> (String, usize) {
-        let of_its_kind = self.clients.iter().filter(|client| client.id.starts_with(letter)).count();
+    pub(super) fn next_client(&self, prefix: char) -> (String, usize) {
+        let same_kind = self.clients.iter().filter(|client| client.id.starts_with(prefix)).count();
         // Skip any generated name that the user has already given to another client.
-        let names = (of_its_kind + 1..).map(|number| format!("{letter}{number}"));
-        let free = names.into_iter().find(|name| !self.has_client(name)).unwrap_or_default();
-        (free, self.clients.len() + 2)
+        let names = (same_kind + 1..).map(|number| format!("{prefix}{number}"));
+        let unused_name = names.into_iter().find(|name| !self.has_client(name)).unwrap_or_default();
+        (unused_name, self.clients.len() + 2)
     }
 
-    pub(super) fn cluster(&self) -> &ClusterText {
+    pub(super) fn cluster(&self) -> &ClusterDefinition {
         &self.cluster
     }
 
@@ -151,16 +151,16 @@ impl SessionScript {
 
     /// Returns the name and client number to assign to an external client. The requested name is sanitized if it is not a valid
     /// client name, and gets a numeric suffix if it is taken.
-    pub(super) fn next_named(&self, wanted: &str) -> (String, usize) {
-        let is_legal = |letter: char| letter.is_ascii_alphanumeric() || matches!(letter, '_' | '-');
-        let name: String = wanted.chars().take(NAME_MAX).map(|letter| if is_legal(letter) { letter } else { '-' }).collect();
+    pub(super) fn next_external_client(&self, client_id: &str) -> (String, usize) {
+        let is_legal = |ch: char| ch.is_ascii_alphanumeric() || matches!(ch, '_' | '-');
+        let name: String = client_id.chars().take(NAME_MAX).map(|ch| if is_legal(ch) { ch } else { '-' }).collect();
         let is_server = name.strip_prefix(['b', 'k']).is_some_and(|rest| rest.bytes().all(|digit| digit.is_ascii_digit()));
-        let is_usable = name.starts_with(|letter: char| letter.is_ascii_alphabetic()) && !is_server && !is_reserved(&name);
+        let is_usable = name.starts_with(|ch: char| ch.is_ascii_alphabetic()) && !is_server && !is_reserved(&name);
         let name = if is_usable { name } else { format!("app-{name}") };
-        let is_taken = |name: &str| self.has_client(name) || self.cluster.places.iter().any(|place| place == name);
-        let others = (2..).map(|number: u32| format!("{name}-{number}"));
-        let free = std::iter::once(name.clone()).chain(others).find(|name| !is_taken(name));
-        (free.unwrap_or_default(), self.clients.len() + 2)
+        let is_taken = |name: &str| self.has_client(name) || self.cluster.locations.iter().any(|location| location == name);
+        let alternatives = (2..).map(|number: u32| format!("{name}-{number}"));
+        let unused_name = std::iter::once(name.clone()).chain(alternatives).find(|name| !is_taken(name));
+        (unused_name.unwrap_or_default(), self.clients.len() + 2)
     }
 
     /// Creates processes for the external clients that the cluster's regions or faults refer to. Returns a map from each
@@ -168,17 +168,17 @@ impl SessionScript {
     ///
     /// The simulated process for an external client is normally created when the client connects. Creating the process at startup
     /// allows a fault to affect the client's first request.
-    pub(super) fn add_applications_of_faults(&mut self) -> BTreeMap<String, (String, ProcessId)> {
+    pub(super) fn add_referenced_applications(&mut self) -> BTreeMap<String, (String, ProcessId)> {
         let mut applications = BTreeMap::new();
         let mut clients: BTreeSet<String> = self.cluster.expected.iter().cloned().collect();
         clients.extend(self.cluster.faults.iter().filter_map(response_client).map(str::to_owned));
         for client in clients {
-            let (id, number) = self.next_named(&client);
+            let (id, number) = self.next_external_client(&client);
             applications.insert(client, (id.clone(), super::client(number)));
             self.add(Instant::ZERO, ScriptEntry::application(id, number));
         }
         self.cluster_faults.change_strings(|key, text| {
-            let client = client_of_response(key, text)?;
+            let client = response_fault_client(key, text)?;
             applications.get(client).filter(|(name, _)| name != client).map(|(name, _)| with_client(text, client, name))
         });
         applications
@@ -190,7 +190,7 @@ impl SessionScript {
     }
 
     /// Returns the name and client number of the producer with exactly these keys, if one exists.
-    pub(super) fn producer_of(&self, keys: &Document) -> Option<(String, usize)> {
+    pub(super) fn find_producer(&self, keys: &Document) -> Option<(String, usize)> {
         let found = self.clients.iter().find(|client| client.table == ClientTable::Producers && client.keys.text() == keys.text());
         found.map(|client| (client.id.clone(), client.number))
     }
@@ -199,11 +199,11 @@ impl SessionScript {
     pub(super) fn has_topic(&self, name: &str) -> bool {
         let creates =
             |command: &str| command.strip_prefix("create-topic ").is_some_and(|rest| rest.split(' ').next() == Some(name));
-        let is_written = |client: &Client| client.keys.string("topic") == Some(name);
+        let is_declared = |client: &Client| client.keys.string("topic") == Some(name);
         [OFFSETS_TOPIC, TRANSACTIONS_TOPIC].contains(&name)
             || self.cluster.topics.iter().any(|known| known == name)
             || self.admin_commands.iter().any(|(_, command)| creates(command))
-            || self.clients.iter().any(is_written)
+            || self.clients.iter().any(is_declared)
     }
 
     pub(super) fn set_topics(&mut self, topics: Vec<(String, u32, usize)>) {
@@ -251,7 +251,7 @@ impl SessionScript {
                     client.stop = Some(at);
                 }
             }
-            ScriptEntry::Fault { action, ends_by } => self.faults.push(Fault { at, action, ends_by, end: None }),
+            ScriptEntry::Fault { action, duration_key } => self.faults.push(Fault { at, action, duration_key, end: None }),
         }
     }
 
@@ -270,44 +270,50 @@ impl SessionScript {
     }
 
     pub(super) fn end_fault(&mut self, number: usize, at: Instant) {
-        let own = number.checked_sub(self.cluster.faults.len());
-        if let Some(fault) = own.and_then(|number| self.faults.get_mut(number)) {
+        let local_index = number.checked_sub(self.cluster.faults.len());
+        if let Some(fault) = local_index.and_then(|number| self.faults.get_mut(number)) {
             fault.end = Some(at);
         }
     }
 
     /// Returns the scenario for the whole session.
-    pub(super) fn whole(&self, duration: Duration) -> Document {
-        self.since(Instant::ZERO, duration)
+    pub(super) fn full_document(&self, duration: Duration) -> Document {
+        self.document_since(Instant::ZERO, duration)
     }
 
     /// Returns a scenario that declares all clients and topics but includes only the commands at or after `from`.
-    pub(super) fn since(&self, from: Instant, duration: Duration) -> Document {
-        let mut all = Document::of("name", "session")
+    pub(super) fn document_since(&self, from: Instant, duration: Duration) -> Document {
+        let mut document = Document::from_entry("name", "session")
             .with("edition", 2)
-            .with("story", &self.cluster.story)
+            .with("story", &self.cluster.description)
             .with("seed", Literal::number(format_args!("{:#x}", self.seed)))
             .with("duration", duration)
-            .and(self.cluster_keys.clone());
+            .concat(self.cluster_keys.clone());
         let clients = std::iter::once("admin").chain(self.clients.iter().map(|client| client.id.as_str()));
-        self.cluster.clocks(clients).for_each(|clock| all.push("clocks", clock));
+        self.cluster.clocks(clients).for_each(|clock| document.push("clocks", clock));
         // Include the faults from the cluster definition only if `from` is zero, so that each fault is scheduled only once.
         if from == Instant::ZERO {
-            all = all.and(self.cluster_faults.clone());
+            document = document.concat(self.cluster_faults.clone());
         }
         for (name, partitions, replicas) in &self.topics {
-            all.push("topics", Document::of("name", name).with("partitions", *partitions).with("replication-factor", *replicas));
+            document.push(
+                "topics",
+                Document::from_entry("name", name).with("partitions", *partitions).with("replication-factor", *replicas),
+            );
         }
         // Omit commands earlier than `from`, so that reading does not slow down as the session grows. Keep the commands that create
         // partitions, because the scenario reader rejects references to unknown topics and partitions.
-        for (at, command) in self.admin_commands.iter().filter(|(at, command)| *at >= from || makes_partitions(command)) {
-            all.push("admin", timed(*at).with("do", command));
+        for (at, command) in self.admin_commands.iter().filter(|(at, command)| *at >= from || creates_partitions(command)) {
+            document.push("admin", time_entry(*at).with("do", command));
         }
         for table in [ClientTable::Producers, ClientTable::Consumers] {
-            self.clients.iter().filter(|client| client.table == table).for_each(|client| all.push(table.word(), client.keys(from)));
+            self.clients
+                .iter()
+                .filter(|client| client.table == table)
+                .for_each(|client| document.push(table.name(), client.keys(from)));
         }
-        self.faults.iter().filter(|fault| fault.at >= from).for_each(|fault| all.push("faults", fault.keys()));
-        all
+        self.faults.iter().filter(|fault| fault.at >= from).for_each(|fault| document.push("faults", fault.keys()));
+        document
     }
 
     fn client_mut(&mut self, id: &str) -> Option<&mut Client> {
@@ -320,25 +326,25 @@ impl Client {
         // Always keep the first call, because a transactional producer with no explicit calls would begin and end transactions
         // automatically.
         let transactions = self.transactions.iter().enumerate().filter(|(index, (at, _))| *index == 0 || *at >= from);
-        Document::of("id", &self.id)
+        Document::from_entry("id", &self.id)
             .with("number", self.number)
             .with("start", self.start.since(Instant::ZERO))
-            .and(self.keys.clone())
+            .concat(self.keys.clone())
             .with_some("stop", self.stop.filter(|stop| *stop >= from).map(|stop| stop.since(Instant::ZERO)))
-            .with_some(self.table.calls(), call_list(self.calls.iter().filter(|(at, _)| *at >= from)))
+            .with_some(self.table.calls_key(), call_list(self.calls.iter().filter(|(at, _)| *at >= from)))
             .with_some("do", call_list(transactions.map(|(_, call)| call)))
     }
 }
 
 fn call_list<'c>(calls: impl Iterator<Item = &'c (Instant, Document)>) -> Option<Literal> {
-    let calls: Vec<Literal> = calls.map(|(at, call)| timed(*at).and(call.clone()).into()).collect();
+    let calls: Vec<Literal> = calls.map(|(at, call)| time_entry(*at).concat(call.clone()).into()).collect();
     (!calls.is_empty()).then(|| Literal::lines(calls))
 }
 
 impl Fault {
     fn keys(&self) -> Document {
-        let keys = if self.action.has("after") { self.action.clone() } else { timed(self.at).and(self.action.clone()) };
-        match (self.ends_by, self.end) {
+        let keys = if self.action.has("after") { self.action.clone() } else { time_entry(self.at).concat(self.action.clone()) };
+        match (self.duration_key, self.end) {
             (Some(key), Some(end)) => keys.with(key, end.since(self.at)),
             // The fault lasts until `end_fault` is called, but the scenario reader requires every fault to state when it ends.
             (Some(_), None) => keys.with("heal", "never"),
@@ -348,12 +354,12 @@ impl Fault {
 }
 
 /// Returns whether the command creates partitions that later commands may refer to.
-fn makes_partitions(command: &str) -> bool {
+fn creates_partitions(command: &str) -> bool {
     command.starts_with("create-topic ") || command.starts_with("create-partitions ")
 }
 
-fn timed(at: Instant) -> Document {
-    Document::of("at", at.since(Instant::ZERO))
+fn time_entry(at: Instant) -> Document {
+    Document::from_entry("at", at.since(Instant::ZERO))
 }
 
 #[cfg(test)]
@@ -361,30 +367,30 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_application_that_a_fault_names_is_there_from_the_beginning() {
-        let fault = |response: &str| Document::of("at", "1s").with("answer", response);
-        let mut cluster = ClusterText::default();
+    fn fault_target_application_exists_from_start() {
+        let fault = |response: &str| Document::from_entry("at", "1s").with("answer", response);
+        let mut cluster = ClusterDefinition::default();
         cluster.faults = ["Produce=drop,client=my.shop", "Fetch=1s,client=my.shop.2,times=2"].map(fault).into();
-        let mut script = SessionScript::of_cluster(1, cluster).expect("the cluster is valid");
-        let applications = script.add_applications_of_faults();
+        let mut script = SessionScript::for_cluster(1, cluster).expect("the cluster is valid");
+        let applications = script.add_referenced_applications();
         let names: Vec<(&str, &str)> = applications.iter().map(|(client, (name, _))| (client.as_str(), name.as_str())).collect();
         assert_eq!(names, [("my.shop", "my-shop"), ("my.shop.2", "my-shop-2")]);
-        let text = script.whole(Duration::from_secs(9)).text().to_owned();
+        let text = script.full_document(Duration::from_secs(9)).text().to_owned();
         assert!(text.contains("client=my-shop\"") && text.contains("client=my-shop-2,times=2\""), "{text}");
         crate::scenario::Scenario::read(&text, "session").expect("it has no mistake");
     }
 
     #[test]
-    fn removed_entries_are_not_in_the_text() {
+    fn text_omits_removed_entries() {
         let mut script = SessionScript::new(7);
         script.add(Instant(1_000), ScriptEntry::Admin("create-topic orders".to_owned()));
-        let (before, size) = (script.whole(Duration::from_secs(1)).text().to_owned(), script.size());
-        let (id, keys) = ("c1".to_owned(), Document::of("assign", vec!["orders-0"]));
+        let (before, size) = (script.full_document(Duration::from_secs(1)).text().to_owned(), script.size());
+        let (id, keys) = ("c1".to_owned(), Document::from_entry("assign", vec!["orders-0"]));
         script.add(Instant(2_000), ScriptEntry::Client { table: ClientTable::Consumers, id: id.clone(), number: 2, keys });
         script.add(Instant(2_000), ScriptEntry::Close { id });
-        script.add(Instant(2_000), ScriptEntry::Fault { action: Document::of("crash", "b1"), ends_by: None });
-        assert_ne!(script.whole(Duration::from_secs(1)).text().to_owned(), before);
+        script.add(Instant(2_000), ScriptEntry::Fault { action: Document::from_entry("crash", "b1"), duration_key: None });
+        assert_ne!(script.full_document(Duration::from_secs(1)).text().to_owned(), before);
         script.remove_from(Instant(2_000), size);
-        assert_eq!(script.whole(Duration::from_secs(1)).text().to_owned(), before);
+        assert_eq!(script.full_document(Duration::from_secs(1)).text().to_owned(), before);
     }
 }

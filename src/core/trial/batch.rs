@@ -7,8 +7,8 @@ use std::ops::Range;
 
 use super::verdict::{Allowance, FailureReason};
 use super::{Outcome, Trial};
-use crate::check::{Account, Counts, KafkaFault, Status};
-use crate::marks::{MARKS, Mark};
+use crate::check::{ClientSummary, Counts, KnownKafkaBug, Status};
+use crate::coverage::{CoveragePoint, MARKS};
 use crate::scenario::Scenario;
 use crate::time::Duration;
 
@@ -52,7 +52,7 @@ pub struct Loss {
 
 /// A run in which records were stored or consumed more than once.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Repeats {
+pub struct Duplicates {
     pub seed: u64,
     /// The number of duplicate records in the logs, excluding records that an application itself sent more than once.
     pub stored: u64,
@@ -71,7 +71,7 @@ pub struct Wait {
 
 /// A summary of all failures of one check.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Distinct<'a> {
+pub struct CheckFailures<'a> {
     /// The failure with the lowest seed.
     pub first: &'a Failure,
     /// The number of seeds for which the check failed.
@@ -93,7 +93,7 @@ pub struct Kind<'a> {
 
 /// Counts the disks that were protected from data loss during random faults.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Spared {
+pub struct ProtectedDisks {
     pub disks: u64,
     pub runs: u64,
     /// The lowest seed for which a disk was protected from data loss.
@@ -129,17 +129,17 @@ pub struct Batch {
     /// The seeds for which a send or another client call failed or never received a response.
     pub refusing: Vec<u64>,
     /// The runs in which records were stored or consumed more than once, sorted by seed.
-    pub repeats: Vec<Repeats>,
+    pub repeats: Vec<Duplicates>,
     /// The longest client wait of each run, sorted by seed. A run is omitted if its longest wait was shorter than one second.
     pub waits: Vec<Wait>,
     /// The known Apache Kafka bugs that the runs triggered. Each bug maps to the lowest seed that triggered it and the number of
     /// affected runs.
-    pub known: BTreeMap<KafkaFault, (u64, u64)>,
+    pub known: BTreeMap<KnownKafkaBug, (u64, u64)>,
     /// The disks that were protected from random faults because each held the last in-sync replica of a partition.
-    pub spared: Spared,
+    pub spared: ProtectedDisks,
     /// The coverage points that were reached. Each coverage point maps to the lowest seed that reached it and the number of runs
     /// that reached it. Any entry of [`MARKS`] that is missing from this map was not tested.
-    pub marks: BTreeMap<&'static Mark, (u64, u64)>,
+    pub marks: BTreeMap<&'static CoveragePoint, (u64, u64)>,
     /// The total number of events in all runs.
     pub events: u64,
     /// The total number of inputs that the simulator processed in all runs.
@@ -180,13 +180,13 @@ impl RunCounts {
 /// reproduce a single run.
 #[must_use]
 pub fn run_seeds(scenario: &Scenario, seeds: Range<u64>) -> Batch {
-    Trial::of(scenario).run_seeds(seeds)
+    Trial::new(scenario).run_seeds(seeds)
 }
 
 impl Batch {
     /// Creates a batch that contains the results of one run.
     #[doc(hidden)]
-    pub fn of(outcome: &Outcome) -> Self {
+    pub fn from_outcome(outcome: &Outcome) -> Self {
         let Outcome { seed, verdict, .. } = outcome;
         let seed = *seed;
         let (untested, failures): (Vec<_>, Vec<_>) = verdict.failures.iter().partition(|failure| failure.depends_on_seed);
@@ -195,12 +195,12 @@ impl Batch {
         let losses =
             has_loss.then(|| Loss { seed, records: verdict.lost_records, detail: describe_loss(outcome) }).into_iter().collect();
         let disks = outcome.summary.faults.iter().filter(|fault| fault.effect.was_spared).count() as u64;
-        let is_spared = disks > 0;
-        let known: BTreeSet<_> = outcome.checks.iter().filter_map(|check| check.known).collect();
+        let is_protected = disks > 0;
+        let known_bugs: BTreeSet<_> = outcome.checks.iter().filter_map(|check| check.known).collect();
         let Counts { failed, unknown, failed_calls, dropped_by_aborts, .. } = outcome.counts;
-        let is_refusing = failed - dropped_by_aborts + unknown + failed_calls > 0;
-        let (stored, read) = (verdict.duplicate_records, outcome.account.as_ref().map_or(0, Account::read_again));
-        let longest = outcome.account.as_ref().and_then(Account::longest_wait);
+        let is_rejecting = failed - dropped_by_aborts + unknown + failed_calls > 0;
+        let (stored, read) = (verdict.duplicate_records, outcome.account.as_ref().map_or(0, ClientSummary::reread_records));
+        let longest = outcome.account.as_ref().and_then(ClientSummary::longest_wait);
         let mut batch = Self {
             seeds: 1,
             done: [seed].into(),
@@ -212,12 +212,12 @@ impl Batch {
             not_tested: verdict.not_tested.iter().map(|text| (text.clone(), 1)).collect(),
             doubts: verdict.doubts.first().map(|doubt| (seed, doubt.clone())).into_iter().collect(),
             losses,
-            refusing: is_refusing.then_some(seed).into_iter().collect(),
-            repeats: (stored + read > 0).then_some(Repeats { seed, stored, read }).into_iter().collect(),
+            refusing: is_rejecting.then_some(seed).into_iter().collect(),
+            repeats: (stored + read > 0).then_some(Duplicates { seed, stored, read }).into_iter().collect(),
             waits: longest.map(|(length, detail)| Wait { seed, length, detail }).into_iter().collect(),
-            known: known.into_iter().map(|fault| (fault, (seed, 1))).collect(),
-            spared: Spared { disks, runs: u64::from(is_spared), first: is_spared.then_some(seed) },
-            marks: outcome.marks.iter().map(|mark| (*mark, (seed, 1))).collect(),
+            known: known_bugs.into_iter().map(|fault| (fault, (seed, 1))).collect(),
+            spared: ProtectedDisks { disks, runs: u64::from(is_protected), first: is_protected.then_some(seed) },
+            marks: outcome.marks.iter().map(|coverage_point| (*coverage_point, (seed, 1))).collect(),
             events: outcome.summary.events,
             turns: outcome.summary.turns,
             counts: outcome.counts,
@@ -258,10 +258,10 @@ impl Batch {
             not_tested,
             doubts,
             losses,
-            refusing,
-            repeats,
+            refusing: rejecting,
+            repeats: duplicates,
             waits,
-            known,
+            known: known_bugs,
             spared,
             marks,
             events,
@@ -282,11 +282,11 @@ impl Batch {
         other.not_tested.iter().for_each(|(part, runs)| *not_tested.entry(part.clone()).or_default() += runs);
         doubts.extend(other.doubts.iter().cloned());
         losses.extend(other.losses.iter().cloned());
-        refusing.extend(&other.refusing);
-        repeats.extend(&other.repeats);
+        rejecting.extend(&other.refusing);
+        duplicates.extend(&other.repeats);
         waits.extend(other.waits.iter().cloned());
-        other.known.iter().for_each(|(fault, runs)| add_runs(known.entry(*fault), *runs));
-        other.marks.iter().for_each(|(mark, runs)| add_runs(marks.entry(*mark), *runs));
+        other.known.iter().for_each(|(fault, runs)| add_runs(known_bugs.entry(*fault), *runs));
+        other.marks.iter().for_each(|(coverage_point, runs)| add_runs(marks.entry(*coverage_point), *runs));
         spared.disks += other.spared.disks;
         spared.runs += other.spared.runs;
         spared.first = spared.first.into_iter().chain(other.spared.first).min();
@@ -301,26 +301,26 @@ impl Batch {
     #[must_use]
     pub fn run_counts(&self) -> RunCounts {
         let lengths = [self.doubts.len(), self.losses.len(), self.refusing.len(), self.repeats.len(), self.waits.len()];
-        let [doubts, losses, refusing, repeats, waits] = lengths.map(|length| length as u64);
-        self.omitted.plus(RunCounts { doubts, losses, refusing, repeats, waits })
+        let [doubts, losses, rejecting, duplicates, waits] = lengths.map(|length| length as u64);
+        self.omitted.plus(RunCounts { doubts, losses, refusing: rejecting, repeats: duplicates, waits })
     }
 
     /// Reduces each list of runs that did not fail to its worst run, and [`Batch::done`] to its lowest seed. The size of the batch
     /// then depends only on its failures. Among equally bad runs, the one with the lowest seed is kept.
     pub fn condense(&mut self) {
         /// Keeps the entry with the lowest key, and returns the number of removed entries.
-        fn keep<T, K: Ord>(list: &mut Vec<T>, key: impl Fn(&T) -> K) -> u64 {
+        fn keep_min<T, K: Ord>(list: &mut Vec<T>, key: impl Fn(&T) -> K) -> u64 {
             let removed = list.len().saturating_sub(1);
             list.sort_by_key(key);
             list.truncate(1);
             removed as u64
         }
         self.omitted = self.omitted.plus(RunCounts {
-            doubts: keep(&mut self.doubts, |(seed, _)| *seed),
-            losses: keep(&mut self.losses, |loss| (Reverse(loss.records), loss.seed)),
-            refusing: keep(&mut self.refusing, |seed| *seed),
-            repeats: keep(&mut self.repeats, |repeats| (Reverse(repeats.stored + repeats.read), repeats.seed)),
-            waits: keep(&mut self.waits, |wait| (Reverse(wait.length), wait.seed)),
+            doubts: keep_min(&mut self.doubts, |(seed, _)| *seed),
+            losses: keep_min(&mut self.losses, |loss| (Reverse(loss.records), loss.seed)),
+            refusing: keep_min(&mut self.refusing, |seed| *seed),
+            repeats: keep_min(&mut self.repeats, |duplicates| (Reverse(duplicates.stored + duplicates.read), duplicates.seed)),
+            waits: keep_min(&mut self.waits, |wait| (Reverse(wait.length), wait.seed)),
         });
         self.done = self.done.first().copied().into_iter().collect();
     }
@@ -331,13 +331,13 @@ impl Batch {
         self.losses.sort_by_key(|loss| loss.seed);
         self.doubts.sort_unstable();
         self.refusing.sort_unstable();
-        self.repeats.sort_by_key(|repeats| repeats.seed);
+        self.repeats.sort_by_key(|duplicates| duplicates.seed);
         self.waits.sort_by_key(|wait| wait.seed);
     }
 
     /// Returns the coverage points that no run reached.
-    pub fn unreached(&self) -> impl Iterator<Item = &'static Mark> {
-        MARKS.iter().filter(|mark| !self.marks.contains_key(mark))
+    pub fn unreached(&self) -> impl Iterator<Item = &'static CoveragePoint> {
+        MARKS.iter().filter(|coverage_point| !self.marks.contains_key(coverage_point))
     }
 
     /// Groups the failures by check and [`FailureKind`]. Failures without a recorded kind are grouped by check alone.
@@ -381,14 +381,14 @@ impl Batch {
 
     /// Groups the failures by check.
     #[must_use]
-    pub fn distinct(&self) -> Vec<Distinct<'_>> {
-        let mut by_check: BTreeMap<&str, Distinct<'_>> = BTreeMap::new();
+    pub fn failures_by_check(&self) -> Vec<CheckFailures<'_>> {
+        let mut by_check: BTreeMap<&str, CheckFailures<'_>> = BTreeMap::new();
         // One seed can fail the same check several times, once for each unexpected counter value. Failures are sorted by seed, so
         // comparing with the previous seed avoids counting a seed twice.
         let mut last_seeds: BTreeMap<&str, u64> = BTreeMap::new();
         for failure in &self.failures {
             let is_new = last_seeds.insert(failure.check, failure.seed) != Some(failure.seed);
-            by_check.entry(failure.check).or_insert(Distinct { first: failure, count: 0 }).count += usize::from(is_new);
+            by_check.entry(failure.check).or_insert(CheckFailures { first: failure, count: 0 }).count += usize::from(is_new);
         }
         by_check.into_values().collect()
     }
@@ -404,7 +404,7 @@ impl Batch {
 /// Describes how a run lost its first acknowledged record.
 fn describe_loss(outcome: &Outcome) -> String {
     let violation = outcome.check(ANY_LOSS).filter(|check| check.status == Status::Violated).map(|check| &check.detail);
-    let mut lost = outcome.account.iter().flat_map(|account| &account.producers).flat_map(|producer| &producer.lost);
+    let mut lost = outcome.account.iter().flat_map(|client_summary| &client_summary.producers).flat_map(|producer| &producer.lost);
     violation.or_else(|| lost.next().map(|lost| &lost.why)).cloned().unwrap_or_default()
 }
 
@@ -412,3 +412,7 @@ fn describe_loss(outcome: &Outcome) -> String {
 fn add_runs<K: Ord>(entry: Entry<'_, K, (u64, u64)>, (first, runs): (u64, u64)) {
     entry.and_modify(|sum| *sum = (sum.0.min(first), sum.1 + runs)).or_insert((first, runs));
 }
+
+// These former names remain available for existing programs.
+#[doc(hidden)]
+pub use self::{CheckFailures as Distinct, Duplicates as Repeats, ProtectedDisks as Spared};

@@ -41,7 +41,7 @@ impl Shard {
 impl Plan {
     /// Creates a plan that runs every seed in `seeds`, with one thread per core.
     #[must_use]
-    pub fn of(seeds: Range<u64>) -> Self {
+    pub fn from_seeds(seeds: Range<u64>) -> Self {
         let jobs = std::thread::available_parallelism().map_or(1, usize::from);
         Self { seeds, jobs, shard: Shard::WHOLE }
     }
@@ -49,8 +49,8 @@ impl Plan {
     /// Returns the number of seeds in this plan's shard.
     #[must_use]
     pub fn count(&self) -> u64 {
-        let all = self.seeds.end.saturating_sub(self.seeds.start);
-        all.saturating_sub(self.shard.index).div_ceil(self.shard.of.max(1))
+        let total = self.seeds.end.saturating_sub(self.seeds.start);
+        total.saturating_sub(self.shard.index).div_ceil(self.shard.of.max(1))
     }
 
     fn seed(&self, number: u64) -> u64 {
@@ -58,23 +58,23 @@ impl Plan {
     }
 }
 
-/// Calls `run` in parallel for every seed in `plan`, and passes each result to `take` on the calling thread in order of completion.
+/// Calls `run` in parallel for every seed in `plan`, and passes each result to `on_result` on the calling thread in order of completion.
 ///
-/// If `take` returns `ControlFlow::Break`, no new runs start, but the runs in progress still deliver their results.
-pub fn explore<R: Send>(plan: &Plan, run: impl Fn(u64) -> R + Sync, mut take: impl FnMut(u64, R) -> ControlFlow<()>) {
+/// If `on_result` returns `ControlFlow::Break`, no new runs start, but the runs in progress still deliver their results.
+pub fn explore<R: Send>(plan: &Plan, run: impl Fn(u64) -> R + Sync, mut on_result: impl FnMut(u64, R) -> ControlFlow<()>) {
     let (next, is_stopped) = (AtomicU64::new(0), AtomicBool::new(false));
     let jobs = plan.jobs.clamp(1, JOBS_MAX).min(usize::try_from(plan.count()).unwrap_or(JOBS_MAX).max(1));
     if jobs == 1 {
         // Avoid spawning a thread, because threads are not available in a browser.
         for number in 0..plan.count() {
             let seed = plan.seed(number);
-            if take(seed, run(seed)).is_break() {
+            if on_result(seed, run(seed)).is_break() {
                 return;
             }
         }
         return;
     }
-    let (results, done) = sync_channel(jobs * 4);
+    let (results, receiver) = sync_channel(jobs * 4);
     std::thread::scope(|scope| {
         let workers = (0..jobs).map(|_| {
             let results = results.clone();
@@ -88,7 +88,7 @@ pub fn explore<R: Send>(plan: &Plan, run: impl Fn(u64) -> R + Sync, mut take: im
                         break;
                     }
                     let seed = plan.seed(number);
-                    // The receiver is dropped only if `take` has panicked.
+                    // The receiver is dropped only if `on_result` has panicked.
                     if results.send((seed, run(seed))).is_err() {
                         break;
                     }
@@ -98,8 +98,8 @@ pub fn explore<R: Send>(plan: &Plan, run: impl Fn(u64) -> R + Sync, mut take: im
         let workers = workers.collect::<Vec<_>>();
         // The loop below ends when all senders have been dropped, and this is the only sender outside the workers.
         drop(results);
-        for (seed, result) in done {
-            if take(seed, result).is_break() {
+        for (seed, result) in receiver {
+            if on_result(seed, result).is_break() {
                 is_stopped.store(true, Ordering::SeqCst);
             }
         }

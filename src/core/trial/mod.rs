@@ -7,16 +7,16 @@
 //! | [`batch`] | aggregates the results of many runs |
 //! | [`explore`] | distributes seeds across all cores |
 //! | [`verdict`] | decides whether a run passed |
-//! | [`remedy`] | finds settings that would have prevented a loss |
+//! | [`fixes`] | finds settings that would have prevented a loss |
 //! | [`shrink`] | reduces a failing scenario to a minimal example |
-//! | [`doom`] | finds the point at which a failure became inevitable |
+//! | [`point_of_no_return`] | finds the point at which a failure became inevitable |
 //! | [`what_if`] | lists the faults that can be injected at a step |
 
 pub mod batch;
-pub mod doom;
 pub mod explore;
+pub mod fixes;
 mod options;
-pub mod remedy;
+pub mod point_of_no_return;
 pub mod shrink;
 #[doc(hidden)]
 pub mod test_output;
@@ -25,9 +25,9 @@ pub mod what_if;
 
 use std::panic::Location;
 
-use crate::check::{Account, CheckResult, Checks, Counts, CustomCheck, IdleTime, Status, Watched};
+use crate::check::{CheckResult, Checks, ClientSummary, Counts, CustomCheck, CustomCheckRunner, IdleTime, Status};
+use crate::coverage::CoveragePoint;
 use crate::event::Event;
-use crate::marks::Mark;
 use crate::scenario::{Expectation, Scenario};
 use crate::sim::host::{self, RunOptions, RunSummary};
 use crate::trace::Trace;
@@ -56,7 +56,7 @@ pub struct Outcome {
     /// The time that partitions spent without a consumer, for each consumer group.
     pub idle_times: Vec<IdleTime>,
     /// The client summary, if it was enabled with [`Trial::with_client_summary`].
-    pub account: Option<Account>,
+    pub account: Option<ClientSummary>,
     /// The recorded events, unless recording was disabled with [`Trial::keep_trace`].
     pub trace: Option<Trace>,
     /// The scenario, if the trace was kept and the scenario alone reproduces the run. [`Outcome::explain`] reruns this scenario
@@ -67,7 +67,7 @@ pub struct Outcome {
     /// Whether the run met its expectation, or `None` if no expectation applies. See [`Verdict::met`].
     pub met: Option<bool>,
     /// The coverage points that the run reached. Coverage is collected only for runs that are part of a [`batch`].
-    pub marks: Vec<&'static Mark>,
+    pub marks: Vec<&'static CoveragePoint>,
     /// One message for each counter that does not meet the expectation.
     pub miscounts: Vec<String>,
     /// The verdict's warnings, followed by one warning for each failure that is not binding.
@@ -121,56 +121,57 @@ impl Outcome {
 /// on every machine.
 #[must_use]
 pub fn run(scenario: &Scenario, seed: u64) -> Outcome {
-    Trial::of(scenario).run(seed)
+    Trial::new(scenario).run(seed)
 }
 
 /// Runs a scenario, passes every event to `record` and evaluates the checks. The caller fills in the outcome's hash and trace, so
 /// that batch runs can avoid computing them.
-fn judged(
+fn run_and_evaluate(
     scenario: &Scenario,
     run: &RunOptions,
-    own: Option<&mut dyn CustomCheck>,
+    custom_check: Option<&mut dyn CustomCheck>,
     record: &mut dyn FnMut(&Event, &'static Location<'static>),
 ) -> Outcome {
-    let drawn = scenario.drawn(run.seed);
-    let mut checks = Checks::new(drawn.promises());
-    checks.keep_account();
-    let mut own = own.map(Watched::new);
+    let sampled = scenario.for_seed(run.seed);
+    let mut checks = Checks::new(sampled.guarantees());
+    checks.enable_client_summary();
+    let mut custom_check = custom_check.map(CustomCheckRunner::new);
     let mut observe = |event: &Event, source: &'static Location<'static>| {
         record(event, source);
-        match &mut own {
-            Some(own) => own.observe(event, &mut checks),
+        match &mut custom_check {
+            Some(custom_check) => custom_check.observe(event, &mut checks),
             None => checks.observe(event),
         }
     };
     let summary = host::run(scenario, run, &mut observe);
-    let (own, account) = (own.map(|own| own.finish(&checks)), checks.account().unwrap_or_default());
-    Outcome::of_checks(&drawn, (run.seed, summary), (checks, own, account), ServiceCode::Provided(&[]))
+    let (custom_check, client_summary) =
+        (custom_check.map(|custom_check| custom_check.finish(&checks)), checks.client_summary().unwrap_or_default());
+    Outcome::from_checks(&sampled, (run.seed, summary), (checks, custom_check, client_summary), ServiceCode::Provided(&[]))
 }
 
 impl Outcome {
     /// Finishes the checks of a run and evaluates its verdict. The outcome has neither a hash nor a trace.
     #[doc(hidden)]
-    pub fn of_checks(
+    pub fn from_checks(
         scenario: &Scenario,
         (seed, summary): (u64, RunSummary),
-        (checks, own, account): (Checks, Option<CheckResult>, Account),
+        (checks, custom_check, client_summary): (Checks, Option<CheckResult>, ClientSummary),
         services: ServiceCode<'_>,
     ) -> Self {
         let (counts, idle_times, names) = (*checks.counts(), checks.idle_times(), checks.names().clone());
-        let (lost_records, stored_again) = (checks.lost_records(), checks.stored_again());
+        let (lost_records, duplicates) = (checks.lost_records(), checks.duplicate_records());
         let mut checks = checks.finish();
-        checks.extend(own);
+        checks.extend(custom_check);
         let evidence = RunEvidence {
             scenario,
             checks: &checks,
             counts: &counts,
-            account: &account,
+            account: &client_summary,
             names: &names,
             summary: Some(&summary),
             services,
         };
-        let verdict = Verdict::of_run(&evidence);
+        let verdict = Verdict::from_run(&evidence);
         let outcome = Self {
             seed,
             summary,
@@ -178,15 +179,15 @@ impl Outcome {
             checks,
             counts,
             lost_records,
-            stored_again,
+            stored_again: duplicates,
             idle_times,
-            account: Some(account),
+            account: Some(client_summary),
             trace: None,
             scenario: None,
             verdict: Verdict::default(),
             met: None,
             marks: Vec::new(),
-            miscounts: miscounts(scenario, &counts),
+            miscounts: count_mismatches(scenario, &counts),
             warnings: Vec::new(),
         };
         outcome.with_verdict(verdict)
@@ -207,32 +208,36 @@ impl Outcome {
 }
 
 /// Returns whether the check results and counters meet the scenario's expectation, or `None` if the scenario has no expectation for
-/// its current settings. This function compares only the checks and counters. Use [`Verdict::of_run`] to apply all rules.
+/// its current settings. This function compares only the checks and counters. Use [`Verdict::from_run`] to apply all rules.
 #[must_use]
-pub fn judge(scenario: &Scenario, checks: &[CheckResult], counts: &Counts) -> Option<bool> {
-    scenario.expectation().map(|expectation| is_met(expectation, checks) && miscounts(scenario, counts).is_empty())
+pub fn evaluate(scenario: &Scenario, checks: &[CheckResult], counts: &Counts) -> Option<bool> {
+    scenario.expectation().map(|expectation| is_met(expectation, checks) && count_mismatches(scenario, counts).is_empty())
 }
 
 /// Returns a message such as `elections is 3, expected <= 2` for each counter that does not meet the expectation.
 #[must_use]
-pub fn miscounts(scenario: &Scenario, counts: &Counts) -> Vec<String> {
+pub fn count_mismatches(scenario: &Scenario, counts: &Counts) -> Vec<String> {
     verdict::unmet_counts(scenario, counts).map(|(_, detail)| detail).collect()
 }
 
 /// Returns the violations that the scenario does not expect. `tribunal explore` counts any run with such a violation as failed.
 pub fn failures<'a>(scenario: &Scenario, checks: &'a [CheckResult]) -> impl Iterator<Item = &'a CheckResult> {
-    let named = scenario.expectation().map(Expectation::named).unwrap_or_default();
-    checks.iter().filter(move |check| check.decides && is_violated(check) && !named.contains(check.name))
+    let allowed = scenario.expectation().map(Expectation::allowed_violations).unwrap_or_default();
+    checks.iter().filter(move |check| check.decides && is_violated(check) && !allowed.contains(check.name))
 }
 
 /// Returns whether every expected violation occurred and no unexpected violation affects the verdict.
 fn is_met(expectation: &Expectation, checks: &[CheckResult]) -> bool {
-    let shown = |name: &String| checks.iter().any(|check| check.name == name && is_violated(check));
-    let named = expectation.named();
-    let holds = |check: &CheckResult| !check.decides || !is_violated(check) || named.contains(check.name);
-    expectation.violated.iter().all(shown) && checks.iter().all(holds)
+    let occurred = |name: &String| checks.iter().any(|check| check.name == name && is_violated(check));
+    let allowed = expectation.allowed_violations();
+    let holds = |check: &CheckResult| !check.decides || !is_violated(check) || allowed.contains(check.name);
+    expectation.violated.iter().all(occurred) && checks.iter().all(holds)
 }
 
 fn is_violated(check: &CheckResult) -> bool {
     check.status == Status::Violated
 }
+
+// These former names remain available for existing programs.
+#[doc(hidden)]
+pub use self::{count_mismatches as miscounts, evaluate as judge, fixes as remedy, point_of_no_return as doom};

@@ -5,15 +5,15 @@ use std::ops::{ControlFlow, Range};
 
 use super::batch::Batch;
 use super::explore::{Plan, Shard, explore};
-use super::{Outcome, judged};
+use super::{Outcome, run_and_evaluate};
 use crate::check::CustomCheck;
-use crate::marks::Marks;
+use crate::coverage::Coverage;
 use crate::scenario::Scenario;
 use crate::sim::host::{HostKind, RunOptions};
 use crate::trace::Recorder;
 
 /// A factory that creates a custom check for each run.
-type NewCheck<'a> = Box<dyn Fn() -> Box<dyn CustomCheck + 'a> + Sync + 'a>;
+type CheckFactory<'a> = Box<dyn Fn() -> Box<dyn CustomCheck + 'a> + Sync + 'a>;
 
 /// A builder for running a scenario with options. With the default options, a trial behaves like [`run`](super::run) and
 /// [`run_seeds`](super::batch::run_seeds).
@@ -22,7 +22,7 @@ type NewCheck<'a> = Box<dyn Fn() -> Box<dyn CustomCheck + 'a> + Sync + 'a>;
 /// use tribunal::{Duration, Scenario, Trial};
 ///
 /// let scenario = Scenario::builder("calm").duration(Duration::from_secs(1)).build()?;
-/// let outcome = Trial::of(&scenario).keep_trace(false).with_client_summary().run(7);
+/// let outcome = Trial::new(&scenario).keep_trace(false).with_client_summary().run(7);
 /// assert!(outcome.trace.is_none() && outcome.account.is_some());
 /// assert_eq!(outcome.hash, tribunal::run(&scenario, 7).hash);
 /// # Ok::<(), tribunal::ScenarioError>(())
@@ -32,14 +32,21 @@ pub struct Trial<'a> {
     scenario: &'a Scenario,
     host: HostKind,
     keeps_trace: bool,
-    keeps_account: bool,
+    keeps_client_summary: bool,
     is_condensed: bool,
-    new_check: Option<NewCheck<'a>>,
+    new_check: Option<CheckFactory<'a>>,
 }
 
 impl<'a> Trial<'a> {
-    pub fn of(scenario: &'a Scenario) -> Self {
-        Self { scenario, host: HostKind::Plain, keeps_trace: true, keeps_account: false, is_condensed: false, new_check: None }
+    pub fn new(scenario: &'a Scenario) -> Self {
+        Self {
+            scenario,
+            host: HostKind::Plain,
+            keeps_trace: true,
+            keeps_client_summary: false,
+            is_condensed: false,
+            new_check: None,
+        }
     }
 
     /// Selects the host that executes the run. All hosts produce the same events. The default is [`HostKind::Plain`].
@@ -54,7 +61,7 @@ impl<'a> Trial<'a> {
 
     /// Adds a [client summary](crate::check::Account) to the outcome.
     pub fn with_client_summary(self) -> Self {
-        Self { keeps_account: true, ..self }
+        Self { keeps_client_summary: true, ..self }
     }
 
     /// The former name of [`Trial::with_client_summary`].
@@ -107,7 +114,7 @@ impl<'a> Trial<'a> {
     ///     .consumer("c1", |consumer| consumer.group("billing").subscribe(["orders"]).config("auto.offset.reset", "earliest"))
     ///     .fault(|fault| fault.at(Duration::from_secs(2)).crash("leader(orders-0)").restart_after(Duration::from_secs(1)))
     ///     .build()?;
-    /// let batch = Trial::of(&scenario).with_check(ReadsAreSafe::default).run_seeds(0..20);
+    /// let batch = Trial::new(&scenario).with_check(ReadsAreSafe::default).run_seeds(0..20);
     /// assert_eq!(batch.failures, []);
     /// # Ok::<(), tribunal::ScenarioError>(())
     /// ```
@@ -120,18 +127,20 @@ impl<'a> Trial<'a> {
     /// Runs the scenario with one seed and evaluates the checks.
     #[must_use]
     pub fn run(&self, seed: u64) -> Outcome {
-        let mut own = self.new_check.as_ref().map(|new_check| new_check());
-        self.run_checked(seed, own.as_deref_mut().map(|own| own as &mut dyn CustomCheck))
+        let mut custom_check = self.new_check.as_ref().map(|new_check| new_check());
+        self.run_checked(seed, custom_check.as_deref_mut().map(|custom_check| custom_check as &mut dyn CustomCheck))
     }
 
     /// Like [`Trial::run`], but uses a custom check instance that the caller provides.
     #[doc(hidden)]
-    pub fn run_checked(&self, seed: u64, own: Option<&mut dyn CustomCheck>) -> Outcome {
+    pub fn run_checked(&self, seed: u64, custom_check: Option<&mut dyn CustomCheck>) -> Outcome {
         let mut recorder = Recorder::new(self.keeps_trace);
-        let outcome = judged(self.scenario, &self.options(seed), own, &mut |event, source| recorder.observe(event, source));
+        let outcome = run_and_evaluate(self.scenario, &self.options(seed), custom_check, &mut |event, source| {
+            recorder.observe(event, source)
+        });
         Outcome {
             hash: recorder.hash(),
-            account: outcome.account.filter(|_| self.keeps_account),
+            account: outcome.account.filter(|_| self.keeps_client_summary),
             trace: self.keeps_trace.then(|| recorder.into_trace()),
             scenario: self.keeps_trace.then(|| Box::new(self.scenario.clone())),
             ..outcome
@@ -141,7 +150,7 @@ impl<'a> Trial<'a> {
     /// Runs the scenario with every seed in `seeds`, using all cores, and returns the combined results.
     #[must_use]
     pub fn run_seeds(&self, seeds: Range<u64>) -> Batch {
-        self.run_plan(&Plan::of(seeds), &BTreeSet::new(), &mut |_, _| ControlFlow::Continue(()))
+        self.run_plan(&Plan::from_seeds(seeds), &BTreeSet::new(), &mut |_, _| ControlFlow::Continue(()))
     }
 
     /// Runs every seed in `plan` that is not already in `done`.
@@ -155,10 +164,10 @@ impl<'a> Trial<'a> {
         after_each: &mut dyn FnMut(&Batch, &Batch) -> ControlFlow<()>,
     ) -> Batch {
         let mut batch = Batch::default();
-        let one = |seed| (!done.contains(&seed)).then(|| self.run_one_of_many(seed));
-        explore(plan, one, |_, outcome| {
+        let run_seed = |seed| (!done.contains(&seed)).then(|| self.run_in_batch(seed));
+        explore(plan, run_seed, |_, outcome| {
             let Some(outcome) = outcome else { return ControlFlow::Continue(()) };
-            let last = Batch::of(&outcome);
+            let last = Batch::from_outcome(&outcome);
             batch.add(&last);
             if self.is_condensed {
                 batch.condense();
@@ -177,15 +186,15 @@ impl<'a> Trial<'a> {
 
     /// Runs one seed of a batch with a client summary and coverage tracking. Batches do not use the event hash, so it is not
     /// computed.
-    fn run_one_of_many(&self, seed: u64) -> Outcome {
-        let mut own = self.new_check.as_ref().map(|new_check| new_check());
-        let own = own.as_deref_mut().map(|own| own as &mut dyn CustomCheck);
-        let mut marks = Marks::default();
-        let outcome = judged(self.scenario, &self.options(seed), own, &mut |event, _| marks.observe(event));
-        Outcome { marks: marks.reached().collect(), ..outcome }
+    fn run_in_batch(&self, seed: u64) -> Outcome {
+        let mut custom_check = self.new_check.as_ref().map(|new_check| new_check());
+        let custom_check = custom_check.as_deref_mut().map(|custom_check| custom_check as &mut dyn CustomCheck);
+        let mut coverage = Coverage::default();
+        let outcome = run_and_evaluate(self.scenario, &self.options(seed), custom_check, &mut |event, _| coverage.observe(event));
+        Outcome { marks: coverage.reached().collect(), ..outcome }
     }
 
     fn options(&self, seed: u64) -> RunOptions {
-        RunOptions { host: self.host, ..RunOptions::of(seed) }
+        RunOptions { host: self.host, ..RunOptions::from_seed(seed) }
     }
 }

@@ -16,27 +16,31 @@ const PART_MAX: usize = 100;
 #[doc(hidden)]
 pub fn file(caller: &Location<'_>, name: &str, extension: &str) -> Option<PathBuf> {
     let program = std::env::current_exe().unwrap_or_default();
-    let target = program.ancestors().find(|folder| folder.join("CACHEDIR.TAG").exists());
-    let folder = target.map_or_else(std::env::temp_dir, Into::into).join("tribunal");
-    std::fs::create_dir_all(&folder).ok()?;
+    let target = program.ancestors().find(|directory| directory.join("CACHEDIR.TAG").exists());
+    let directory = target.map_or_else(std::env::temp_dir, Into::into).join("tribunal");
+    std::fs::create_dir_all(&directory).ok()?;
     let source = Path::new(caller.file()).file_stem().unwrap_or_default().to_string_lossy();
     // The test harness names each thread after its test. The line alone is ambiguous if several tests call the same function.
     let thread = std::thread::current();
     let test = thread.name().filter(|name| *name != "main").map(|name| format!("-{name}")).unwrap_or_default();
     let test = format!("{source}-{}{test}", caller.line());
-    Some(folder.join(format!("{}-{}.{extension}", portable(&test), portable(name))))
+    Some(directory.join(format!("{}-{}.{extension}", sanitize(&test), sanitize(name))))
 }
 
 /// Replaces the characters that are not safe in a file name. If the text is too long, its end is kept.
-fn portable(text: &str) -> String {
-    let letters = text.chars().skip(text.chars().count().saturating_sub(PART_MAX));
-    letters.map(|letter| if letter.is_ascii_alphanumeric() || letter == '_' { letter } else { '-' }).collect()
+fn sanitize(text: &str) -> String {
+    let chars = text.chars().skip(text.chars().count().saturating_sub(PART_MAX));
+    chars.map(|ch| if ch.is_ascii_alphanumeric() || ch == '_' { ch } else { '-' }).collect()
 }
 
 /// Returns the command that opens a file in the terminal UI, at `step` if it is given.
 #[doc(hidden)]
 pub fn watch_command(file: &Path, step: Option<Step>) -> String {
-    let (file, at) = (file.display().to_string(), step.map(|step| format!(" --at {}", step.0)).unwrap_or_default());
-    let is_plain = file.chars().all(|letter| letter.is_alphanumeric() || "/\\:._-+@".contains(letter));
-    if is_plain { format!("tribunal watch {file}{at}") } else { format!("tribunal watch '{}'{at}", file.replace('\'', "'\\''")) }
+    let (file, step_option) = (file.display().to_string(), step.map(|step| format!(" --at {}", step.0)).unwrap_or_default());
+    let is_plain = file.chars().all(|ch| ch.is_alphanumeric() || "/\\:._-+@".contains(ch));
+    if is_plain {
+        format!("tribunal watch {file}{step_option}")
+    } else {
+        format!("tribunal watch '{}'{step_option}", file.replace('\'', "'\\''"))
+    }
 }

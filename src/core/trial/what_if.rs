@@ -8,13 +8,13 @@ use crate::choice::{ChoiceKind, Pin, Subject};
 use crate::config::Profile;
 use crate::event::{ApiKey, Event, Fact, Names, NetworkFact, event_at};
 use crate::ids::{ProcessId, Step};
-use crate::scenario::{ANSWERED_APIS, Document, Literal, Scenario, ScenarioError, time_text};
+use crate::scenario::{Document, Literal, RESPONSE_FAULT_APIS, Scenario, ScenarioError, format_time};
 use crate::time::Duration;
 use crate::trace::View;
 use crate::trace::view::ProcessState;
 
 /// The number of later events to search for a message caused by the selected step.
-const AHEAD: usize = 300;
+const LOOKAHEAD: usize = 300;
 
 /// A process or message that a fault can target.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -66,7 +66,7 @@ pub fn targets(events: &[Event], step: Step) -> Vec<Target> {
         }
     };
     let index = usize::try_from(step.0).unwrap_or(usize::MAX);
-    let later = events.get(index..).unwrap_or(&[]).iter().take(AHEAD);
+    let later = events.get(index..).unwrap_or(&[]).iter().take(LOOKAHEAD);
     let sends = |event: &&Event| matches!(event.fact, Fact::Network(NetworkFact::MessageSent { .. }));
     // For a network event, the target is the affected message. For any other event, the targets are the first
     // message that the event caused and the message that caused the event.
@@ -115,10 +115,10 @@ pub fn targets(events: &[Event], step: Step) -> Vec<Target> {
 #[must_use]
 pub fn changes(scenario: &Scenario, events: &[Event], names: &Names, view: &View, target: Target) -> Vec<Change> {
     let candidates = match target {
-        Target::Process(process) => of_process(scenario, names, view, process),
+        Target::Process(process) => process_changes(scenario, names, view, process),
         Target::Message(sent) => {
-            let mut changes = of_message(scenario, events, sent);
-            changes.extend(of_answer(events, names, sent));
+            let mut changes = message_changes(scenario, events, sent);
+            changes.extend(response_changes(events, names, sent));
             changes
         }
     };
@@ -126,18 +126,18 @@ pub fn changes(scenario: &Scenario, events: &[Event], names: &Names, view: &View
     candidates.into_iter().filter(|change| change.argument.apply(scenario).is_ok()).collect()
 }
 
-fn of_process(scenario: &Scenario, names: &Names, view: &View, process: ProcessId) -> Vec<Change> {
+fn process_changes(scenario: &Scenario, names: &Names, view: &View, process: ProcessId) -> Vec<Change> {
     let name = names.process(process);
-    let state = view.process(process).map(|known| known.state).unwrap_or_default();
+    let state = view.process(process).map(|process_view| process_view.state).unwrap_or_default();
     // Inject the fault after all events at this instant, so that the forked run matches the original run up to this point.
     let at = Duration(view.at().plus(Duration(1)).0);
     // A fault must end before the run does.
     let left = Duration::from_millis((scenario.duration.0.saturating_sub(view.at().0) / 2_000).max(1));
     let factor = if scenario.profile == Profile::Kafka { 10 } else { 1 };
-    let [short, long] = [1, 3].map(|seconds| time_text(Duration::from_secs(seconds * factor).min(left)));
+    let [short, long] = [1, 3].map(|seconds| format_time(Duration::from_secs(seconds * factor).min(left)));
     let name: &str = &name;
     if matches!(state, ProcessState::Down(_) | ProcessState::Halted | ProcessState::Stopped) {
-        return vec![fault("restarts", at, Document::of("restart", name))];
+        return vec![fault("restarts", at, Document::from_entry("restart", name))];
     }
     if state == ProcessState::NotStarted {
         return Vec::new();
@@ -149,51 +149,51 @@ fn of_process(scenario: &Scenario, names: &Names, view: &View, process: ProcessI
         .filter(|other| *other != process && *other != ProcessId::World)
         .map(|other| names.process(other).to_string())
         .collect();
-    let delay = Document::of("from", name).with("to", others.clone()).with("by", "300ms");
-    let disk = |fault: &str| Document::of("of", name).with("fault", fault);
+    let delay = Document::from_entry("from", name).with("to", others.clone()).with("by", "300ms");
+    let disk = |fault: &str| Document::from_entry("of", name).with("fault", fault);
     let changes: [(&str, Document); 10] = [
-        (&format!("crashes and restarts after {short}"), Document::of("crash", name).with("restart-after", &short)),
-        ("crashes and stays down", Document::of("crash", name)),
+        (&format!("crashes and restarts after {short}"), Document::from_entry("crash", name).with("restart-after", &short)),
+        ("crashes and stays down", Document::from_entry("crash", name)),
         (
             &format!("loses power and unsynced data, restarts after {short}"),
-            Document::of("power-off", name).with("restart-after", &short),
+            Document::from_entry("power-off", name).with("restart-after", &short),
         ),
-        (&format!("pauses for {long}"), Document::of("pause", name).with("resume-after", &long)),
+        (&format!("pauses for {long}"), Document::from_entry("pause", name).with("resume-after", &long)),
         (
             &format!("is isolated from the network for {long}"),
-            Document::of("cut", vec![Literal::from(name), others.into()]).with("heal-after", &long),
+            Document::from_entry("cut", vec![Literal::from(name), others.into()]).with("heal-after", &long),
         ),
-        (&format!("has its messages delayed by 300ms for {long}"), Document::of("delay", delay).with("heal-after", &long)),
-        ("has its clock jump 1h ahead", Document::of("clock-jump", Document::of("process", name).with("by", "1h"))),
-        ("fails its next disk sync", Document::of("disk", disk("sync-fails").with("times", 1))),
+        (&format!("has its messages delayed by 300ms for {long}"), Document::from_entry("delay", delay).with("heal-after", &long)),
+        ("has its clock jump 1h ahead", Document::from_entry("clock-jump", Document::from_entry("process", name).with("by", "1h"))),
+        ("fails its next disk sync", Document::from_entry("disk", disk("sync-fails").with("times", 1))),
         (
             &format!("has disk stalls for {short}"),
-            Document::of("disk", disk("stalls").with("stall", "300ms")).with("heal-after", &short),
+            Document::from_entry("disk", disk("stalls").with("stall", "300ms")).with("heal-after", &short),
         ),
-        ("shuts down gracefully", Document::of("shutdown", name)),
+        ("shuts down gracefully", Document::from_entry("shutdown", name)),
     ];
     changes.map(|(text, keys)| fault(text, at, keys)).into()
 }
 
 /// Returns the change that injects a fault at the time `at`.
 fn fault(text: &str, at: Duration, keys: Document) -> Change {
-    Change { text: text.to_owned(), argument: Argument::Fault(Document::of("at", at).and(keys).one_line()) }
+    Change { text: text.to_owned(), argument: Argument::Fault(Document::from_entry("at", at).concat(keys).one_line()) }
 }
 
-fn of_message(scenario: &Scenario, events: &[Event], sent: Step) -> Vec<Change> {
+fn message_changes(scenario: &Scenario, events: &[Event], sent: Step) -> Vec<Change> {
     let Some(event) = event_at(events, sent) else { return Vec::new() };
     let Fact::Network(NetworkFact::MessageSent { to, message }) = &event.fact else { return Vec::new() };
     // A pinned choice identifies a message by its index among the messages of the same type on the same link.
-    let is_alike = |other: &&Event| {
+    let is_same_kind = |other: &&Event| {
         other.process == event.process
             && matches!(&other.fact, Fact::Network(NetworkFact::MessageSent { to: receiver, message: another })
                 if receiver == to && (another.api, another.is_response) == (message.api, message.is_response))
     };
     let earlier = events.get(..usize::try_from(sent.0).unwrap_or(0)).unwrap_or(&[]);
-    let nth = earlier.iter().filter(is_alike).count();
+    let nth = earlier.iter().filter(is_same_kind).count();
     let subject = Subject::message(event.process, *to, message.api as u8, message.is_response);
-    let choice = |text: &str, kind, answer| {
-        let pin = Pin { kind, subject, nth: u32::try_from(nth).unwrap_or(u32::MAX), answer };
+    let choice = |text: &str, kind, outcome| {
+        let pin = Pin { kind, subject, nth: u32::try_from(nth).unwrap_or(u32::MAX), answer: outcome };
         Change { text: text.to_owned(), argument: Argument::Choice(scenario.pin_text(&pin)) }
     };
     let mut changes = vec![
@@ -209,11 +209,11 @@ fn of_message(scenario: &Scenario, events: &[Event], sent: Step) -> Vec<Change> 
 
 /// Returns the response faults that a broker can inject for a client request. `sent` is the step at which the request or its
 /// response was sent.
-fn of_answer(events: &[Event], names: &Names, sent: Step) -> Vec<Change> {
+fn response_changes(events: &[Event], names: &Names, sent: Step) -> Vec<Change> {
     let Some(event) = event_at(events, sent) else { return Vec::new() };
     let Fact::Network(NetworkFact::MessageSent { to, message }) = &event.fact else { return Vec::new() };
     let client = if message.is_response { *to } else { event.process };
-    let api = ANSWERED_APIS.iter().find(|(_, number)| *number == message.api as u8);
+    let api = RESPONSE_FAULT_APIS.iter().find(|(_, number)| *number == message.api as u8);
     let (Some((api, _)), ProcessId::Client(_)) = (api, client) else { return Vec::new() };
     // The `origin` field of a response's event holds the step at which the request was sent.
     let Some(request) = event_at(events, if message.is_response { event.trail.origin } else { sent }) else { return Vec::new() };
@@ -226,14 +226,15 @@ fn of_answer(events: &[Event], names: &Names, sent: Step) -> Vec<Change> {
     // order in which brokers receive them.
     let at = request.at.plus(Duration(1));
     let later = events.get(usize::try_from(request.step.0).unwrap_or(usize::MAX)..).unwrap_or(&[]).iter();
-    let mut read = later.filter(|event| event.at >= at).filter_map(|event| match event.fact {
+    let mut received = later.filter(|event| event.at >= at).filter_map(|event| match event.fact {
         Fact::Network(NetworkFact::MessageDelivered { sent, .. }) if is_same_api(sent) => Some(sent),
         _ => None,
     });
-    let Some(earlier) = read.position(|other| other == request.step) else { return Vec::new() };
+    let Some(earlier) = received.position(|other| other == request.step) else { return Vec::new() };
     let (at, from, client) = (Duration(at.0), earlier + 1, names.process(client));
-    let change =
-        |text: &str, harm: &str| fault(text, at, Document::of("response", format!("{api}={harm},from={from},client={client}")));
+    let change = |text: &str, effect: &str| {
+        fault(text, at, Document::from_entry("response", format!("{api}={effect},from={from},client={client}")))
+    };
     let mut changes = if message.is_response {
         // Do not offer a delay here, because the network faults for this response already include one.
         vec![change("is dropped, and the broker closes the connection", "drop")]
@@ -250,7 +251,7 @@ fn of_answer(events: &[Event], names: &Names, sent: Step) -> Vec<Change> {
         ApiKey::EndTxn | ApiKey::AddPartitionsToTxn | ApiKey::AddOffsetsToTxn | ApiKey::TxnOffsetCommit => "NOT_COORDINATOR",
         _ => return changes,
     };
-    let refused = if message.is_response { "reports that the request was rejected" } else { "is rejected" };
-    changes.push(change(&format!("{refused}: {error}"), error));
+    let rejection_text = if message.is_response { "reports that the request was rejected" } else { "is rejected" };
+    changes.push(change(&format!("{rejection_text}: {error}"), error));
     changes
 }

@@ -17,34 +17,34 @@ use tribunal_model::error::ErrorCode;
 use tribunal_model::event::Purpose;
 use tribunal_model::ids::{CorrelationId, ProcessId, TopicPartition};
 use tribunal_model::protocol::{AlterPartitionRequest, AlterPartitionResponse, Response};
-use tribunal_model::time::{Duration, Instant, Trail};
+use tribunal_model::time::{CausalContext, Duration, Instant};
 
 /// The backoff after a failed request. Kafka also hard-codes this value.
-const RETRY_AFTER: Duration = Duration::from_millis(50);
+const RETRY_BACKOFF: Duration = Duration::from_millis(50);
 
 /// The ISR proposals that are waiting for a response from the controller.
 #[derive(Clone, Debug, Default)]
 pub struct AlterPartitions {
     unsent: SortedMap<TopicPartition, Proposal>,
     in_flight: Option<InFlightProposals>,
-    retry: Option<(Instant, Trail)>,
+    retry: Option<(Instant, CausalContext)>,
 }
 
 #[derive(Clone, Debug)]
 struct InFlightProposals {
-    to: ProcessId,
+    controller: ProcessId,
     correlation: CorrelationId,
     proposals: Vec<Proposal>,
     deadline: Instant,
-    trail: Trail,
+    causal_context: CausalContext,
 }
 
 impl AlterPartitions {
     /// Returns the time of the next retry or request timeout.
     #[must_use]
     pub fn next_deadline(&self) -> Option<Instant> {
-        let give_up = self.in_flight.as_ref().map(|sent| sent.deadline);
-        give_up.or(self.retry.map(|(at, _)| at))
+        let timeout_at = self.in_flight.as_ref().map(|sent| sent.deadline);
+        timeout_at.or(self.retry.map(|(at, _)| at))
     }
 
     /// Requeues the proposals of a lost request, because their outcome is unknown.
@@ -69,15 +69,15 @@ impl Broker {
     pub(super) fn handle_alter_partition_deadline(&mut self, cx: &mut Context<'_>) {
         let now = cx.mono();
         if let Some(sent) = self.alter_partitions.in_flight.as_ref().filter(|sent| sent.deadline <= now) {
-            let (to, trail) = (sent.to, sent.trail);
-            cx.resume(trail);
+            let (controller, causal_context) = (sent.controller, sent.causal_context);
+            cx.resume(causal_context);
             // A timeout closes the connection, which fails all requests on that connection
             // (`NetworkClient.handleTimedOutRequests`).
-            cx.close(to, Purpose::ToController);
+            cx.close(controller, Purpose::ToController);
             self.handle_controller_disconnect(cx);
         }
-        if let Some((_, trail)) = self.alter_partitions.retry.filter(|(at, _)| *at <= now) {
-            cx.resume(trail);
+        if let Some((_, causal_context)) = self.alter_partitions.retry.filter(|(at, _)| *at <= now) {
+            cx.resume(causal_context);
             self.alter_partitions.retry = None;
             self.send_proposals(cx);
         }
@@ -87,16 +87,16 @@ impl Broker {
     /// request.
     pub(super) fn handle_controller_response(&mut self, correlation: CorrelationId, response: Response, cx: &mut Context<'_>) {
         match response {
-            Response::AlterPartition(answer) => {
+            Response::AlterPartition(body) => {
                 // Ignore the response to a request that has timed out, because its proposals have been resent.
-                let is_ours = self.alter_partitions.in_flight.as_ref().is_some_and(|sent| sent.correlation == correlation);
-                if is_ours {
-                    self.handle_alter_partition_answer(&answer, cx);
+                let is_expected = self.alter_partitions.in_flight.as_ref().is_some_and(|sent| sent.correlation == correlation);
+                if is_expected {
+                    self.handle_alter_partition_response(&body, cx);
                 }
             }
-            Response::AllocateProducerIds(answer) => self.handle_producer_ids_answer(correlation, answer),
-            answer if self.is_topic_creation_answer(correlation) => drop(answer),
-            forwarded => self.forwarding.handle_answer(&self.core, correlation, forwarded, cx),
+            Response::AllocateProducerIds(body) => self.handle_producer_ids_response(correlation, body),
+            body if self.complete_topic_request(correlation) => drop(body),
+            forwarded => self.forwarding.handle_response(&self.core, correlation, forwarded, cx),
         }
     }
 
@@ -105,23 +105,24 @@ impl Broker {
             self.alter_partitions.requeue_in_flight();
             self.retry_proposals_later(cx);
         }
-        self.forget_topic_requests();
-        self.forget_producer_ids_request();
+        self.clear_topic_requests();
+        self.clear_producer_ids_request();
         self.forwarding.handle_disconnect(&self.core, cx);
     }
 
-    fn handle_alter_partition_answer(&mut self, answer: &AlterPartitionResponse, cx: &mut Context<'_>) {
+    fn handle_alter_partition_response(&mut self, response: &AlterPartitionResponse, cx: &mut Context<'_>) {
         // A top-level error (NOT_CONTROLLER, STALE_BROKER_EPOCH) means that the controller did not process any proposal.
-        if answer.error.is_some() {
+        if response.error.is_some() {
             self.alter_partitions.requeue_in_flight();
             self.retry_proposals_later(cx);
             return;
         }
         let sent = self.alter_partitions.in_flight.take().expect("the response belongs to the in-flight request");
         for proposal in sent.proposals {
-            let answered = answer.partitions.iter().find(|answered| answered.partition == proposal.partition);
-            match answered {
-                Some(answered) => self.handle_proposal_answer(proposal, answered.result, cx),
+            let partition_response =
+                response.partitions.iter().find(|partition_response| partition_response.partition == proposal.partition);
+            match partition_response {
+                Some(partition_response) => self.handle_proposal_response(proposal, partition_response.result, cx),
                 // The response omits this partition, so the outcome is unknown.
                 None => {
                     self.alter_partitions.unsent.entry(proposal.partition).or_insert(proposal);
@@ -131,7 +132,7 @@ impl Broker {
         self.send_proposals(cx);
     }
 
-    fn handle_proposal_answer(
+    fn handle_proposal_response(
         &mut self,
         proposal: Proposal,
         result: Result<tribunal_model::protocol::AlteredState, ErrorCode>,
@@ -139,12 +140,12 @@ impl Broker {
     ) {
         let partition = proposal.partition;
         let Some(replica) = self.core.partitions.get_mut(partition) else { return };
-        let answered = replica.handle_proposal_answer(&proposal, result, &self.core.members, cx);
-        if answered.retry {
+        let outcome = replica.handle_proposal_response(&proposal, result, &self.core.members, cx);
+        if outcome.retry {
             self.alter_partitions.unsent.entry(partition).or_insert(proposal);
         }
-        if let Some(moved) = answered.high_watermark {
-            self.release_committed(partition, moved, cx);
+        if let Some(hw_advanced) = outcome.high_watermark {
+            self.complete_after_commit(partition, hw_advanced, cx);
         }
     }
 
@@ -162,7 +163,7 @@ impl Broker {
         if self.alter_partitions.unsent.is_empty() {
             return;
         }
-        let (Some(to), Some(broker_epoch)) = (self.core.metadata.leader(), self.lifecycle.epoch()) else {
+        let (Some(controller), Some(broker_epoch)) = (self.core.metadata.leader(), self.lifecycle.epoch()) else {
             self.retry_proposals_later(cx);
             return;
         };
@@ -170,12 +171,13 @@ impl Broker {
         let items = proposals.iter().map(Proposal::item).collect();
         let request = AlterPartitionRequest { broker: self.core.setup.me, broker_epoch, partitions: items };
         let correlation = self.forwarding.next_correlation();
-        cx.request(to, Purpose::ToController, correlation, request.into());
+        cx.request(controller, Purpose::ToController, correlation, request.into());
         let deadline = cx.mono().plus(self.core.setup.config.controller_socket_timeout);
-        self.alter_partitions.in_flight = Some(InFlightProposals { to, correlation, proposals, deadline, trail: cx.trail() });
+        self.alter_partitions.in_flight =
+            Some(InFlightProposals { controller, correlation, proposals, deadline, causal_context: cx.causal_context() });
     }
 
     fn retry_proposals_later(&mut self, cx: &Context<'_>) {
-        self.alter_partitions.retry = Some((cx.mono().plus(RETRY_AFTER), cx.trail()));
+        self.alter_partitions.retry = Some((cx.mono().plus(RETRY_BACKOFF), cx.causal_context()));
     }
 }

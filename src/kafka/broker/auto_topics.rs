@@ -36,11 +36,11 @@ struct TopicRequest {
     topics: Vec<String>,
     correlation: CorrelationId,
     /// The time at which the request times out.
-    until: Instant,
+    deadline: Instant,
 }
 
 impl AutoTopics {
-    fn has(&self, topic: &str) -> bool {
+    fn is_in_flight(&self, topic: &str) -> bool {
         self.in_flight.iter().any(|request| request.topics.iter().any(|name| name == topic))
     }
 }
@@ -51,7 +51,7 @@ impl Broker {
     pub(super) fn create_topics_on_demand<'n>(&mut self, names: impl Iterator<Item = &'n str>, cx: &mut Context<'_>) {
         let now = cx.mono();
         // Expire old requests, so that a lost response does not block their topics forever.
-        self.auto_topics.in_flight.retain(|request| now < request.until);
+        self.auto_topics.in_flight.retain(|request| now < request.deadline);
         // Until the broker has caught up with the metadata log, an existing topic may appear to be missing.
         if !self.lifecycle.is_caught_up() {
             return;
@@ -59,7 +59,7 @@ impl Broker {
         let Some(controller) = self.core.metadata.leader() else { return };
         let mut topics: Vec<String> = Vec::new();
         for name in names {
-            let is_requested = self.auto_topics.has(name) || topics.iter().any(|other| other == name);
+            let is_requested = self.auto_topics.is_in_flight(name) || topics.iter().any(|other| other == name);
             if !is_requested {
                 topics.push(name.to_owned());
             }
@@ -68,18 +68,18 @@ impl Broker {
             return;
         }
         let timeout = self.core.setup.config.controller_socket_timeout;
-        let request = CreateTopicsRequest { topics: topics.iter().map(|name| self.topic_by_default(name)).collect(), timeout };
+        let request = CreateTopicsRequest { topics: topics.iter().map(|name| self.topic_with_defaults(name)).collect(), timeout };
         let correlation = self.forwarding.next_correlation();
-        self.auto_topics.in_flight.push(TopicRequest { topics, correlation, until: now.plus(timeout) });
+        self.auto_topics.in_flight.push(TopicRequest { topics, correlation, deadline: now.plus(timeout) });
         cx.request(controller, Purpose::ToController, correlation, request.into());
     }
 
     /// Returns the definition of a new topic that uses this broker's defaults.
     #[must_use]
-    pub fn topic_by_default(&self, name: &str) -> NewTopic {
+    pub fn topic_with_defaults(&self, name: &str) -> NewTopic {
         let config = &self.core.setup.config;
         let pair = |key: &str, value: String| (key.to_owned(), value);
-        let (partitions, replicas, own) = match name {
+        let (partitions, replicas, overrides) = match name {
             // Internal topics are compacted because only the latest record for each key matters. Time-based retention would lose
             // the offsets of an idle group and the epoch of an idle producer.
             OFFSETS_TOPIC => (
@@ -118,12 +118,12 @@ impl Broker {
             partitions,
             replication_factor: u16::try_from(replicas).unwrap_or(u16::MAX),
             assignment: Vec::new(),
-            config: own,
+            config: overrides,
         }
     }
 
     /// Completes the topic creation request with the given correlation ID. Returns `false` if there is no such request.
-    pub(super) fn is_topic_creation_answer(&mut self, correlation: CorrelationId) -> bool {
+    pub(super) fn complete_topic_request(&mut self, correlation: CorrelationId) -> bool {
         let before = self.auto_topics.in_flight.len();
         self.auto_topics.in_flight.retain(|request| request.correlation != correlation);
         self.auto_topics.in_flight.len() < before
@@ -131,7 +131,7 @@ impl Broker {
 
     /// Discards the in-flight requests after the connection to the controller is lost. Clients that still need the topics will
     /// retry.
-    pub(super) fn forget_topic_requests(&mut self) {
+    pub(super) fn clear_topic_requests(&mut self) {
         self.auto_topics.in_flight.clear();
     }
 }

@@ -33,92 +33,92 @@ use tribunal_model::context::Context;
 use tribunal_model::ids::TopicPartition;
 
 /// The size of one entry in Kafka's offset map, which consists of a hash and an offset.
-const BYTES_A_KEY: u64 = 24;
+const BYTES_PER_KEY: u64 = 24;
 
 #[derive(Clone, Debug, Default)]
 pub struct Cleaner {
-    at_work: Option<Cleaning>,
+    in_progress: Option<Cleaning>,
     uncleanable: SortedSet<TopicPartition>,
     is_dead: bool,
 }
 
 /// The outcome of one cleaner step.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum CleanerTurn {
+pub(super) enum CleanerOutcome {
     /// The cleaner is disabled or has stopped.
     Off,
     /// The cleaner found no log to clean and applied retention to the compacted logs.
     Idle,
     /// The cleaner found a log to clean, and the first step is due immediately.
-    Began,
+    Started,
     /// The cleaner performed a step, which may have removed segments. The next cleaner step is due immediately.
     Cleaned,
 }
 
 impl Cleaner {
     /// Performs one cleaner step.
-    pub(super) fn clean(&mut self, core: &mut BrokerCore, cx: &mut Context<'_>) -> CleanerTurn {
-        match self.at_work.take() {
-            Some(cleaning) => self.clean_on(core, cleaning, cx),
+    pub(super) fn clean(&mut self, core: &mut BrokerCore, cx: &mut Context<'_>) -> CleanerOutcome {
+        match self.in_progress.take() {
+            Some(cleaning) => self.continue_cleaning(core, cleaning, cx),
             None => self.begin(core, cx),
         }
     }
 
-    fn clean_on(&mut self, core: &mut BrokerCore, mut cleaning: Cleaning, cx: &mut Context<'_>) -> CleanerTurn {
+    fn continue_cleaning(&mut self, core: &mut BrokerCore, mut cleaning: Cleaning, cx: &mut Context<'_>) -> CleanerOutcome {
         let partition = cleaning.partition();
         let replica = core.partitions.get_mut(partition);
         match replica.map_or(Progress::Aborted, |replica| replica.clean_step(&mut cleaning, cx)) {
-            Progress::Continues => self.at_work = Some(cleaning),
+            Progress::Continues => self.in_progress = Some(cleaning),
             Progress::Aborted => {}
             Progress::Finished => {
                 // Write the checkpoint immediately. Otherwise the cleaned range would count as dirty after a crash and be cleaned
                 // again.
                 core.write_checkpoint(CheckpointFile::Cleaner, cx);
-                self.delete_due_compacted(core, cx);
+                self.apply_retention_to_compacted(core, cx);
             }
             Progress::Failed => {
                 self.uncleanable.insert(partition);
                 self.is_dead |= core.setup.variants.cleaner_partial_map == Switch::Off;
             }
         }
-        CleanerTurn::Cleaned
+        CleanerOutcome::Cleaned
     }
 
-    fn begin(&mut self, core: &mut BrokerCore, cx: &mut Context<'_>) -> CleanerTurn {
+    fn begin(&mut self, core: &mut BrokerCore, cx: &mut Context<'_>) -> CleanerOutcome {
         if self.is_dead || !core.setup.config.cleaner_enable {
-            return CleanerTurn::Off;
+            return CleanerOutcome::Off;
         }
-        let Some(plan) = self.dirtiest(core, cx) else {
-            self.delete_due_compacted(core, cx);
-            return CleanerTurn::Idle;
+        let Some(candidate) = self.dirtiest(core, cx) else {
+            self.apply_retention_to_compacted(core, cx);
+            return CleanerOutcome::Idle;
         };
-        let rules = rules_of(&core.setup);
-        let Some(replica) = core.partitions.get(plan.partition) else { return CleanerTurn::Off };
-        self.at_work = Some(Cleaning::begin(plan, rules, replica.log(), cx));
-        CleanerTurn::Began
+        let rules = cleaner_rules(&core.setup);
+        let Some(replica) = core.partitions.get(candidate.partition) else { return CleanerOutcome::Off };
+        self.in_progress = Some(Cleaning::begin(candidate, rules, replica.log(), cx));
+        CleanerOutcome::Started
     }
 
     fn dirtiest(&self, core: &BrokerCore, cx: &mut Context<'_>) -> Option<Candidate> {
         let mut dirtiest: Option<Candidate> = None;
         for replica in core.partitions.iter().filter(|replica| !self.uncleanable.contains(&replica.partition())) {
             let Some(found) = replica.cleaning_candidate(cx) else { continue };
-            if dirtiest.is_none_or(|best| found.compare_dirt(&best).is_gt()) {
+            if dirtiest.is_none_or(|best| found.compare_dirty_ratio(&best).is_gt()) {
                 dirtiest = Some(found);
             }
         }
         dirtiest
     }
 
-    fn delete_due_compacted(&self, core: &mut BrokerCore, cx: &mut Context<'_>) {
-        let is_kept_up = |replica: &Partition| !self.uncleanable.contains(&replica.partition());
-        core.delete_due_where(|replica| replica.log().config().cleanup_policy.compact && is_kept_up(replica), cx);
+    fn apply_retention_to_compacted(&self, core: &mut BrokerCore, cx: &mut Context<'_>) {
+        let is_eligible = |replica: &Partition| !self.uncleanable.contains(&replica.partition());
+        core.delete_expired_where(|replica| replica.log().config().cleanup_policy.compact && is_eligible(replica), cx);
     }
 }
 
-fn rules_of(setup: &BrokerSetup) -> CleanerRules {
+fn cleaner_rules(setup: &BrokerSetup) -> CleanerRules {
     let (config, variants) = (&setup.config, &setup.variants);
     CleanerRules {
-        map_keys: config.cleaner_load_factor.of(config.cleaner_dedupe_buffer / BYTES_A_KEY),
+        map_keys: config.cleaner_load_factor.scale(config.cleaner_dedupe_buffer / BYTES_PER_KEY),
         buffer_bytes: config.cleaner_io_buffer,
         partial_map: variants.cleaner_partial_map,
         keeps_horizons: variants.cleaner_keeps_horizons,

@@ -11,7 +11,7 @@
 use std::sync::Arc;
 
 use super::Broker;
-use super::share::Shares;
+use super::share::ShareManager;
 use crate::controller::image::MetadataImage;
 use crate::coordinator::GroupCoordinator;
 use crate::coordinator::context::CoordinatorContext;
@@ -33,57 +33,67 @@ impl Handler<FindCoordinatorRequest> for Broker {
 
 impl Broker {
     /// Returns the broker that coordinates a consumer group or a transactional ID.
-    pub(super) fn find_coordinator(&mut self, of: CoordinatorType, id: &str, cx: &mut Context<'_>) -> Result<BrokerId, ErrorCode> {
-        let (name, unnamed) = match of {
+    pub(super) fn find_coordinator(
+        &mut self,
+        key_type: CoordinatorType,
+        id: &str,
+        cx: &mut Context<'_>,
+    ) -> Result<BrokerId, ErrorCode> {
+        let (name, empty_id_error) = match key_type {
             CoordinatorType::Group => (OFFSETS_TOPIC, ErrorCode::InvalidGroupId),
             CoordinatorType::Transaction => (TRANSACTIONS_TOPIC, ErrorCode::InvalidRequest),
         };
         // Kafka differs: Kafka returns a coordinator even for an empty group ID, and that coordinator then rejects every request.
         if id.is_empty() {
-            return Err(unnamed);
+            return Err(empty_id_error);
         }
         if internal_topic(name, &self.core.image).is_none() {
             // The first FindCoordinator request triggers the creation of the internal topic. The client retries until the topic's
             // partitions have leaders.
             self.create_topics_on_demand([name].into_iter(), cx);
         }
-        coordinator_in(name, id, &self.core.image).ok_or(ErrorCode::CoordinatorNotAvailable)
+        coordinator_for_key(name, id, &self.core.image).ok_or(ErrorCode::CoordinatorNotAvailable)
     }
 
-    pub(super) fn coordinate_groups(
+    pub(super) fn with_group_coordinator(
         &mut self,
         cx: &mut Context<'_>,
-        work: impl FnOnce(&mut GroupCoordinator, &mut CoordinatorContext<'_, '_>),
+        action: impl FnOnce(&mut GroupCoordinator, &mut CoordinatorContext<'_, '_>),
     ) {
-        self.coordinate(cx, |groups, _, _, ctx| work(groups, ctx));
+        self.with_coordinator_context(cx, |groups, _, _, ctx| action(groups, ctx));
         let tasks = self.groups.coordinator.take_share_tasks();
         if !tasks.is_empty() {
             self.start_share_tasks(tasks, cx);
         }
     }
 
-    pub(super) fn coordinate_transactions(
+    pub(super) fn with_txn_coordinator(
         &mut self,
         cx: &mut Context<'_>,
-        work: impl FnOnce(&mut TransactionCoordinator, &mut CoordinatorContext<'_, '_>),
+        action: impl FnOnce(&mut TransactionCoordinator, &mut CoordinatorContext<'_, '_>),
     ) {
-        self.coordinate(cx, |_, transactions, _, ctx| work(transactions, ctx));
+        self.with_coordinator_context(cx, |_, transactions, _, ctx| action(transactions, ctx));
     }
 
-    pub(super) fn coordinate_shares(
+    pub(super) fn with_share_coordinator(
         &mut self,
         cx: &mut Context<'_>,
-        work: impl FnOnce(&mut ShareCoordinator, &mut CoordinatorContext<'_, '_>),
+        action: impl FnOnce(&mut ShareCoordinator, &mut CoordinatorContext<'_, '_>),
     ) {
-        self.coordinate(cx, |_, _, shares, ctx| work(&mut shares.get_or_insert_default().coordinator, ctx));
+        self.with_coordinator_context(cx, |_, _, shares, ctx| action(&mut shares.get_or_insert_default().coordinator, ctx));
     }
 
     /// Gives a coordinator access to this broker for the duration of one call. If the coordinator appends records, this method then
     /// completes any delayed requests that were waiting for them.
-    fn coordinate(
+    fn with_coordinator_context(
         &mut self,
         cx: &mut Context<'_>,
-        work: impl FnOnce(&mut GroupCoordinator, &mut TransactionCoordinator, &mut Option<Box<Shares>>, &mut CoordinatorContext<'_, '_>),
+        action: impl FnOnce(
+            &mut GroupCoordinator,
+            &mut TransactionCoordinator,
+            &mut Option<Box<ShareManager>>,
+            &mut CoordinatorContext<'_, '_>,
+        ),
     ) {
         let setup = Arc::clone(&self.core.setup);
         let mut ctx = CoordinatorContext {
@@ -100,14 +110,14 @@ impl Broker {
             appended: Vec::new(),
             markers: Vec::new(),
         };
-        work(&mut self.groups.coordinator, &mut self.transactions.coordinator, &mut self.shares, &mut ctx);
+        action(&mut self.groups.coordinator, &mut self.transactions.coordinator, &mut self.shares, &mut ctx);
         let (appended, markers) = (std::mem::take(&mut ctx.appended), std::mem::take(&mut ctx.markers));
         // Complete the delayed requests only after the coordinator has released its borrow, because they need the whole broker.
         for (partition, appended) in appended {
-            self.upkeep.flush_rolled_soon(partition, &self.core, cx);
-            self.release_appended(partition, appended.event, cx);
-            if let Some(moved) = appended.high_watermark {
-                self.release_committed(partition, moved, cx);
+            self.periodic_tasks.flush_rolled_soon(partition, &self.core, cx);
+            self.complete_after_append(partition, appended.event, cx);
+            if let Some(hw_advanced) = appended.high_watermark {
+                self.complete_after_commit(partition, hw_advanced, cx);
             }
         }
         for (leader, marker) in markers {
@@ -117,7 +127,7 @@ impl Broker {
 }
 
 /// Returns the leader of the partition of an internal topic to which `key` hashes.
-pub(super) fn coordinator_in(topic: &str, key: &str, image: &MetadataImage) -> Option<BrokerId> {
+pub(super) fn coordinator_for_key(topic: &str, key: &str, image: &MetadataImage) -> Option<BrokerId> {
     let (topic, partitions) = internal_topic(topic, image)?;
     let leader = image.partition(TopicPartition::new(topic, offsets_partition(key, partitions)))?.leader;
     // The metadata may still list a fenced leader, which the client would not be able to reach.

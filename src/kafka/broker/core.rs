@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use super::BrokerSetup;
 use super::logs::Logs;
-use super::source::MetadataSource;
+use super::metadata_source::MetadataSource;
 use crate::controller::image::MetadataImage;
 use crate::replica::{Membership, Partitions, ReplicaSetup};
 
@@ -32,7 +32,7 @@ impl BrokerCore {
         let setup = Arc::new(setup);
         Self {
             file: Arc::clone(&setup),
-            replica_setup: Arc::new(setup.of_replicas()),
+            replica_setup: Arc::new(setup.replica_setup()),
             setup,
             metadata,
             image: Arc::default(),

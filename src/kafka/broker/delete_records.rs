@@ -8,10 +8,10 @@
 //! Source: KIP-107; Kafka's `ReplicaManager.deleteRecords`, `DelayedDeleteRecords`.
 
 use super::Broker;
-use super::refusal::{absence, emit_refusal};
+use super::partition_errors::{emit_rejection, missing_replica_error};
 use crate::controller::image::MetadataImage;
 use crate::handler::Handler;
-use crate::replica::{Membership, OpenDelete, ParkedDelete, Partitions};
+use crate::replica::{DelayedDelete, Membership, Partitions, PendingDelete};
 use tribunal_model::context::{Context, ReplyTo};
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{ApiKey, is_internal};
@@ -21,33 +21,38 @@ use tribunal_model::protocol::{DeleteRecordsRequest, DeleteRecordsResponse, Name
 impl Handler<DeleteRecordsRequest> for Broker {
     /// Deletes the records on the leader and then waits for the followers.
     fn handle(&mut self, request: DeleteRecordsRequest, reply_to: ReplyTo, cx: &mut Context<'_>) {
-        let mut parked = ParkedDelete { reply_to, answer: Vec::new(), open: Vec::new(), waited: Vec::new() };
-        for (index, (named, to)) in request.partitions.iter().enumerate() {
-            let deleted = resolve(&self.core.image, named);
-            let deleted = deleted.and_then(|partition| Ok((partition, self.delete_below(partition, *to, cx)?)));
-            let entry = deleted.map(|(partition, until)| {
-                parked.open.push(OpenDelete { place: index, partition, until });
-                parked.waited.push(partition);
-                until
+        let mut delayed = DelayedDelete { reply_to, answer: Vec::new(), open: Vec::new(), waited: Vec::new() };
+        for (index, (named_partition, target_offset)) in request.partitions.iter().enumerate() {
+            let deleted = resolve(&self.core.image, named_partition);
+            let deleted = deleted.and_then(|partition| Ok((partition, self.delete_below(partition, *target_offset, cx)?)));
+            let entry = deleted.map(|(partition, required_offset)| {
+                delayed.open.push(PendingDelete { place: index, partition, until: required_offset });
+                delayed.waited.push(partition);
+                required_offset
             });
-            parked.answer.push((named.clone(), entry));
+            delayed.answer.push((named_partition.clone(), entry));
         }
         // The followers may have deleted these records already.
-        if try_complete(&mut parked, &self.core.partitions, &self.core.members, &self.core.image, cx) {
-            cx.reply(parked.reply_to, DeleteRecordsResponse { partitions: parked.answer }.into());
+        if try_complete(&mut delayed, &self.core.partitions, &self.core.members, &self.core.image, cx) {
+            cx.reply(delayed.reply_to, DeleteRecordsResponse { partitions: delayed.answer }.into());
         } else {
-            self.purgatory.park_delete(parked, request.timeout, &mut self.core.partitions, cx);
+            self.purgatory.delay_delete(delayed, request.timeout, &mut self.core.partitions, cx);
         }
     }
 }
 
 impl Broker {
-    fn delete_below(&mut self, partition: TopicPartition, to: Option<Offset>, cx: &mut Context<'_>) -> Result<Offset, ErrorCode> {
-        let absence = self.absence(partition);
-        let replica = self.core.partitions.get_mut(partition).ok_or(absence);
-        let deleted = replica.and_then(|replica| replica.delete_records(to, cx));
+    fn delete_below(
+        &mut self,
+        partition: TopicPartition,
+        target_offset: Option<Offset>,
+        cx: &mut Context<'_>,
+    ) -> Result<Offset, ErrorCode> {
+        let missing_replica_error = self.missing_replica_error(partition);
+        let replica = self.core.partitions.get_mut(partition).ok_or(missing_replica_error);
+        let deleted = replica.and_then(|replica| replica.delete_records(target_offset, cx));
         if let Err(code) = deleted {
-            emit_refusal(ApiKey::DeleteRecords, partition, code, cx);
+            emit_rejection(ApiKey::DeleteRecords, partition, code, cx);
         }
         deleted
     }
@@ -56,24 +61,24 @@ impl Broker {
 /// Marks a partition as complete if its deletion has finished or this broker is no longer its leader.
 /// Returns `true` if no partition is still pending.
 pub(super) fn try_complete(
-    parked: &mut ParkedDelete,
+    delayed: &mut DelayedDelete,
     partitions: &Partitions,
     members: &Membership,
     image: &MetadataImage,
     cx: &mut Context<'_>,
 ) -> bool {
-    let ParkedDelete { answer, open, .. } = parked;
+    let DelayedDelete { answer: response, open, .. } = delayed;
     open.retain(|item| {
-        let replica = partitions.get(item.partition).ok_or_else(|| absence(image, item.partition));
+        let replica = partitions.get(item.partition).ok_or_else(|| missing_replica_error(image, item.partition));
         let outcome = replica.and_then(|replica| replica.low_watermark(members));
         // A follower deletes the records when it learns the leader's log start offset from its next fetch response (KIP-107).
-        if outcome.is_ok_and(|lowest| lowest < item.until) {
+        if outcome.is_ok_and(|low_watermark| low_watermark < item.until) {
             return true;
         }
         if let Err(code) = outcome {
-            emit_refusal(ApiKey::DeleteRecords, item.partition, code, cx);
+            emit_rejection(ApiKey::DeleteRecords, item.partition, code, cx);
         }
-        let (_, entry) = answer.get_mut(item.place).expect("a pending partition has an entry in the response");
+        let (_, entry) = response.get_mut(item.place).expect("a pending partition has an entry in the response");
         *entry = outcome;
         false
     });
@@ -82,12 +87,12 @@ pub(super) fn try_complete(
 
 /// Looks up a partition by topic name. Returns INVALID_TOPIC_EXCEPTION for an internal topic, and UNKNOWN_TOPIC_OR_PARTITION for an
 /// unknown topic.
-fn resolve(image: &MetadataImage, named: &NamedPartition) -> Result<TopicPartition, ErrorCode> {
+fn resolve(image: &MetadataImage, named_partition: &NamedPartition) -> Result<TopicPartition, ErrorCode> {
     // Brokers rebuild their state from the records in internal topics, so clients must not delete any of those records
     // (`ReplicaManager.deleteRecordsOnLocalLog`).
-    if is_internal(&named.topic) {
+    if is_internal(&named_partition.topic) {
         return Err(ErrorCode::InvalidTopicException);
     }
-    let topic = image.topic_by_name(&named.topic).ok_or(ErrorCode::UnknownTopicOrPartition)?;
-    Ok(TopicPartition::new(topic.id, named.partition))
+    let topic = image.topic_by_name(&named_partition.topic).ok_or(ErrorCode::UnknownTopicOrPartition)?;
+    Ok(TopicPartition::new(topic.id, named_partition.partition))
 }

@@ -18,7 +18,7 @@ use tribunal_model::error::ErrorCode;
 use tribunal_model::protocol::{ConfigResource, ConfigSource, DescribeConfigsRequest, DescribeConfigsResponse, DescribedConfig};
 
 /// The dynamic configuration, which maps each key to its effective value and source.
-type Dynamic<'a> = SortedMap<&'a str, (&'a str, ConfigSource)>;
+type DynamicConfig<'a> = SortedMap<&'a str, (&'a str, ConfigSource)>;
 
 impl Handler<DescribeConfigsRequest> for Broker {
     /// Builds the response from the metadata image and this broker's static configuration.
@@ -28,9 +28,9 @@ impl Handler<DescribeConfigsRequest> for Broker {
             ConfigResource::Broker(broker) if *broker == self.core.setup.me => Ok(self.describe_broker_config()),
             // A broker does not know the static configuration of other brokers.
             ConfigResource::Broker(_) => Err(ErrorCode::InvalidRequest),
-            ConfigResource::Cluster => Ok(self.describe_set(&request.resource, ConfigSource::DynamicDefault)),
-            ConfigResource::Quota(_) => Ok(self.describe_set(&request.resource, ConfigSource::DynamicDefault)),
-            ConfigResource::Group(_) => Ok(self.describe_set(&request.resource, ConfigSource::Group)),
+            ConfigResource::Cluster => Ok(self.describe_overrides(&request.resource, ConfigSource::DynamicDefault)),
+            ConfigResource::Quota(_) => Ok(self.describe_overrides(&request.resource, ConfigSource::DynamicDefault)),
+            ConfigResource::Group(_) => Ok(self.describe_overrides(&request.resource, ConfigSource::Group)),
         };
         cx.reply(reply_to, DescribeConfigsResponse { result }.into());
     }
@@ -42,48 +42,52 @@ impl Broker {
         let dynamic = self.core.image.dynamic_config(self.core.setup.me);
         let values = topic.effective_config(&self.core.setup.topic_defaults);
         let described = TopicConfig::KEYS.iter().map(|key| {
-            let is_own = topic.config.iter().any(|(own, _)| own == key.name);
+            let is_overridden = topic.config.iter().any(|(config_name, _)| config_name == key.name);
             let value = values.get(key.name).unwrap_or_default();
-            let server_names = SYNONYMS.iter().filter(|synonym| synonym.topic == key.name).map(|synonym| synonym.server);
-            let source = if is_own { ConfigSource::Topic } else { source_of(&value, key, server_names, &dynamic) };
+            let broker_synonyms = SYNONYMS.iter().filter(|synonym| synonym.topic == key.name).map(|synonym| synonym.server);
+            let source = if is_overridden { ConfigSource::Topic } else { config_source(&value, key, broker_synonyms, &dynamic) };
             DescribedConfig { key: key.name.to_owned(), value, source }
         });
         // Configuration keys that have no effect in the simulator are stored and returned unchanged.
-        let others = topic.config.iter().filter(|(own, _)| TopicConfig::KEYS.iter().all(|key| key.name != own));
-        let others =
-            others.map(|(key, value)| DescribedConfig { key: key.clone(), value: value.clone(), source: ConfigSource::Topic });
-        Ok(described.chain(others).collect())
+        let unknown_keys =
+            topic.config.iter().filter(|(config_name, _)| TopicConfig::KEYS.iter().all(|key| key.name != config_name));
+        let unknown_keys = unknown_keys.map(|(key, value)| DescribedConfig {
+            key: key.clone(),
+            value: value.clone(),
+            source: ConfigSource::Topic,
+        });
+        Ok(described.chain(unknown_keys).collect())
     }
 
     fn describe_broker_config(&self) -> Vec<DescribedConfig> {
         let dynamic = self.core.image.dynamic_config(self.core.setup.me);
         let described = BrokerConfig::KEYS.iter().map(|key| {
             let value = self.core.setup.config.get(key.name).unwrap_or_default();
-            let source = source_of(&value, key, [key.name].into_iter(), &dynamic);
+            let source = config_source(&value, key, [key.name].into_iter(), &dynamic);
             DescribedConfig { key: key.name.to_owned(), value, source }
         });
         // Also return the topic defaults and the keys that have no effect in the simulator.
-        let others = dynamic.iter().filter(|(own, _)| BrokerConfig::KEYS.iter().all(|key| key.name != **own));
-        let others = others.map(|(key, (value, source))| DescribedConfig {
+        let unknown_keys = dynamic.iter().filter(|(config_name, _)| BrokerConfig::KEYS.iter().all(|key| key.name != **config_name));
+        let unknown_keys = unknown_keys.map(|(key, (value, source))| DescribedConfig {
             key: (*key).to_owned(),
             value: (*value).to_owned(),
             source: *source,
         });
-        described.chain(others).collect()
+        described.chain(unknown_keys).collect()
     }
 
     /// Describes only the keys that have been set explicitly, as Kafka does for the cluster defaults and for groups.
-    fn describe_set(&self, resource: &ConfigResource, source: ConfigSource) -> Vec<DescribedConfig> {
-        let set = self.core.image.config_of(resource);
-        set.map(|(key, value)| DescribedConfig { key: key.to_owned(), value: value.to_owned(), source }).collect()
+    fn describe_overrides(&self, resource: &ConfigResource, source: ConfigSource) -> Vec<DescribedConfig> {
+        let overrides = self.core.image.config_of(resource);
+        overrides.map(|(key, value)| DescribedConfig { key: key.to_owned(), value: value.to_owned(), source }).collect()
     }
 }
 
 /// Returns the highest-priority source that sets the configuration key. If no dynamic source sets the key, the value is compared
 /// with the defaults of the `kafka` and `fast` profiles. A value that differs from both defaults is reported as coming from the
 /// static broker configuration.
-fn source_of(value: &str, key: &Key, names: impl Iterator<Item = &'static str>, dynamic: &Dynamic<'_>) -> ConfigSource {
-    let set = names.filter_map(|name| dynamic.get(name)).map(|(_, source)| *source).min();
+fn config_source(value: &str, key: &Key, names: impl Iterator<Item = &'static str>, dynamic: &DynamicConfig<'_>) -> ConfigSource {
+    let overrides = names.filter_map(|name| dynamic.get(name)).map(|(_, source)| *source).min();
     let is_default = value == key.kafka || value == key.fast;
-    set.unwrap_or(if is_default { ConfigSource::Default } else { ConfigSource::Static })
+    overrides.unwrap_or(if is_default { ConfigSource::Default } else { ConfigSource::Static })
 }

@@ -16,14 +16,14 @@ use tribunal_model::error::ErrorCode;
 use tribunal_model::event::Purpose;
 use tribunal_model::ids::{CorrelationId, ProcessId};
 use tribunal_model::protocol::{EnvelopeRequest, Request, Response};
-use tribunal_model::time::{Instant, Trail};
+use tribunal_model::time::{CausalContext, Instant};
 
 /// The forwarded requests that are waiting for a response, in arrival order.
 #[derive(Clone, Debug, Default)]
 pub struct Forwarding {
     correlation: u32,
-    open: Vec<Forwarded>,
-    retry: Option<(Instant, Trail)>,
+    pending: Vec<Forwarded>,
+    retry: Option<(Instant, CausalContext)>,
 }
 
 #[derive(Clone, Debug)]
@@ -31,7 +31,7 @@ struct Forwarded {
     reply_to: ReplyTo,
     request: Request,
     deadline: Instant,
-    trail: Trail,
+    causal_context: CausalContext,
     /// The controller that the request was sent to, and the request's correlation ID.
     sent: Option<(ProcessId, CorrelationId)>,
 }
@@ -41,7 +41,7 @@ impl Forwarding {
     #[must_use]
     pub fn next_deadline(&self) -> Option<Instant> {
         let retry = self.retry.map(|(at, _)| at);
-        self.open.iter().map(|item| item.deadline).chain(retry).min()
+        self.pending.iter().map(|item| item.deadline).chain(retry).min()
     }
 
     /// Returns the next correlation ID for the connection to the controller.
@@ -60,59 +60,65 @@ impl Forwarding {
             Some(peer) => EnvelopeRequest { client: Arc::clone(&peer.identity), request: Box::new(request) }.into(),
             None => request,
         };
-        self.open.push(Forwarded { reply_to, request, deadline, trail: cx.trail(), sent: None });
+        self.pending.push(Forwarded { reply_to, request, deadline, causal_context: cx.causal_context(), sent: None });
         self.send(core, cx);
     }
 
-    pub(super) fn handle_answer(&mut self, core: &BrokerCore, correlation: CorrelationId, answer: Response, cx: &mut Context<'_>) {
-        let is_answered = |item: &Forwarded| item.sent.is_some_and(|(_, sent)| sent == correlation);
-        let Some(index) = self.open.iter().position(is_answered) else { return };
+    pub(super) fn handle_response(
+        &mut self,
+        core: &BrokerCore,
+        correlation: CorrelationId,
+        response: Response,
+        cx: &mut Context<'_>,
+    ) {
+        let matches_correlation = |item: &Forwarded| item.sent.is_some_and(|(_, sent)| sent == correlation);
+        let Some(index) = self.pending.iter().position(matches_correlation) else { return };
         // This server is no longer the active controller, so the other requests on this connection would also fail.
-        if answer.facts().error == Some(ErrorCode::NotController) {
+        if response.facts().error == Some(ErrorCode::NotController) {
             self.handle_disconnect(core, cx);
             return;
         }
-        let item = self.open.remove(index);
-        cx.reply(item.reply_to, answer);
+        let item = self.pending.remove(index);
+        cx.reply(item.reply_to, response);
     }
 
     pub(super) fn handle_disconnect(&mut self, core: &BrokerCore, cx: &Context<'_>) {
-        for item in &mut self.open {
+        for item in &mut self.pending {
             item.sent = None;
         }
-        if !self.open.is_empty() {
+        if !self.pending.is_empty() {
             self.retry_later(core, cx);
         }
     }
 
     pub(super) fn handle_deadline(&mut self, core: &BrokerCore, cx: &mut Context<'_>) {
         let now = cx.mono();
-        while let Some(index) = self.open.iter().position(|item| item.deadline <= now) {
-            let item = self.open.remove(index);
-            cx.resume(item.trail);
+        while let Some(index) = self.pending.iter().position(|item| item.deadline <= now) {
+            let item = self.pending.remove(index);
+            cx.resume(item.causal_context);
             cx.reply(item.reply_to, item.request.refused(ErrorCode::RequestTimedOut));
         }
-        if let Some((_, trail)) = self.retry.filter(|(at, _)| *at <= now) {
-            cx.resume(trail);
+        if let Some((_, causal_context)) = self.retry.filter(|(at, _)| *at <= now) {
+            cx.resume(causal_context);
             self.retry = None;
             self.send(core, cx);
         }
     }
 
     fn send(&mut self, core: &BrokerCore, cx: &mut Context<'_>) {
-        let Some(to) = core.metadata.leader() else {
+        let Some(controller) = core.metadata.leader() else {
             self.retry_later(core, cx);
             return;
         };
-        let Forwarding { correlation, open, .. } = self;
-        for item in open.iter_mut().filter(|item| item.sent.is_none()) {
+        let Forwarding { correlation, pending, .. } = self;
+        for item in pending.iter_mut().filter(|item| item.sent.is_none()) {
             *correlation += 1;
-            item.sent = Some((to, CorrelationId(*correlation)));
-            cx.request(to, Purpose::ToController, CorrelationId(*correlation), item.request.clone());
+            item.sent = Some((controller, CorrelationId(*correlation)));
+            cx.request(controller, Purpose::ToController, CorrelationId(*correlation), item.request.clone());
         }
     }
 
     fn retry_later(&mut self, core: &BrokerCore, cx: &Context<'_>) {
-        self.retry = Some((cx.mono().plus(core.setup.config.quorum_retry_backoff), cx.trail()));
+        self.retry = Some((cx.mono().plus(core.setup.config.quorum_retry_backoff), cx.causal_context()));
     }
 }

@@ -10,7 +10,7 @@
 
 use super::Broker;
 use super::coordination::is_partition_of;
-use super::verification::Unverified;
+use super::verification::VerificationErrors;
 use crate::controller::image::Change;
 use crate::coordinator::GroupCoordinator;
 use crate::coordinator::topics::TopicsView;
@@ -37,7 +37,7 @@ impl Groups {
 
 impl Broker {
     pub(super) fn handle_group_request(&mut self, reply_to: ReplyTo, request: &Request, cx: &mut Context<'_>) {
-        self.coordinate_groups(cx, |coordinator, ctx| coordinator.handle(request, reply_to, ctx));
+        self.with_group_coordinator(cx, |coordinator, ctx| coordinator.handle(request, reply_to, ctx));
     }
 
     /// Commits a group's offsets as part of a transaction. Rejects the request if the transaction could not be verified (see
@@ -46,20 +46,20 @@ impl Broker {
         &mut self,
         reply_to: ReplyTo,
         request: &Request,
-        unverified: &Unverified,
+        unverified: &VerificationErrors,
         cx: &mut Context<'_>,
     ) {
         let Request::TxnOffsetCommit(commit) = request else { unreachable!("the request must be a TxnOffsetCommit") };
-        let refused = unverified.first().map(|(_, code)| match code {
+        let verification_error = unverified.first().map(|(_, code)| match code {
             // Translate the error into one that makes the producer retry.
             ErrorCode::NotEnoughReplicas => ErrorCode::CoordinatorLoadInProgress,
             code => *code,
         });
-        if let Some(code) = refused {
+        if let Some(code) = verification_error {
             cx.reply(reply_to, request.refused(code));
             return;
         }
-        self.coordinate_groups(cx, |coordinator, ctx| {
+        self.with_group_coordinator(cx, |coordinator, ctx| {
             if let Err(code) = coordinator.commit_in_transaction(commit, reply_to, ctx) {
                 ctx.reply(reply_to, request.refused(code));
             }
@@ -68,19 +68,19 @@ impl Broker {
 
     pub(super) fn handle_group_deadline(&mut self, cx: &mut Context<'_>) {
         if self.groups.next_deadline().is_some_and(|at| at <= cx.mono()) {
-            self.coordinate_groups(cx, GroupCoordinator::handle_deadline);
+            self.with_group_coordinator(cx, GroupCoordinator::handle_deadline);
         }
     }
 
     /// Completes the group coordinator's pending writes after the high watermark of a partition has advanced.
     pub(super) fn complete_group_writes(&mut self, partition: TopicPartition, cx: &mut Context<'_>) {
         if is_partition_of(OFFSETS_TOPIC, &self.core.image, partition) {
-            self.coordinate_groups(cx, |coordinator, ctx| coordinator.complete_committed_writes(partition, ctx));
+            self.with_group_coordinator(cx, |coordinator, ctx| coordinator.complete_committed_writes(partition, ctx));
         }
     }
 
     /// Notifies the group coordinator that the broker's role for a partition may have changed.
-    pub(super) fn follow_group_role(&mut self, partition: TopicPartition, cx: &mut Context<'_>) {
+    pub(super) fn update_group_role(&mut self, partition: TopicPartition, cx: &mut Context<'_>) {
         if !is_partition_of(OFFSETS_TOPIC, &self.core.image, partition) {
             return;
         }
@@ -88,14 +88,14 @@ impl Broker {
         // The leader epoch distinguishes two separate periods in which the same broker was the leader. If another broker has been
         // the leader in the meantime, the coordinator must reload the consumer groups.
         let epoch = replica.filter(|replica| replica.is_leader()).and_then(crate::replica::Partition::epoch);
-        self.coordinate_groups(cx, |coordinator, ctx| match epoch {
+        self.with_group_coordinator(cx, |coordinator, ctx| match epoch {
             Some(epoch) => coordinator.become_leader(partition, epoch, ctx),
             None => coordinator.resign(partition, ctx),
         });
     }
 
     /// Keeps the coordinator's list of topics up to date.
-    pub(super) fn follow_group_topics(&mut self, change: &Change, cx: &mut Context<'_>) {
+    pub(super) fn update_group_topics(&mut self, change: &Change, cx: &mut Context<'_>) {
         match change {
             Change::TopicCreated(id) => self.update_topic(*id),
             Change::PartitionCreated(partition, _) => self.update_topic(partition.topic),
@@ -106,7 +106,7 @@ impl Broker {
                     let deleted: Vec<_> =
                         (0..*partitions).map(|index| TopicPartition::new(*topic, PartitionIndex(index))).collect();
                     // A recreated topic starts at offset 0, so the old committed offsets would make its consumers skip records.
-                    self.coordinate_groups(cx, |coordinator, ctx| coordinator.delete_topic_offsets(&name, &deleted, ctx));
+                    self.with_group_coordinator(cx, |coordinator, ctx| coordinator.delete_topic_offsets(&name, &deleted, ctx));
                 }
             }
             _ => {}

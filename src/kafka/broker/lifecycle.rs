@@ -25,7 +25,7 @@ use tribunal_model::error::ErrorCode;
 use tribunal_model::event::Purpose;
 use tribunal_model::ids::{BrokerEpoch, CorrelationId, ProcessId};
 use tribunal_model::protocol::{BrokerHeartbeatRequest, BrokerHeartbeatResponse, BrokerRegistrationRequest, Request, Response};
-use tribunal_model::time::{Duration, Instant, Trail};
+use tribunal_model::time::{CausalContext, Duration, Instant};
 
 /// The heartbeat interval while the broker is catching up. Kafka also hard-codes this value.
 const CATCH_UP_INTERVAL: Duration = Duration::from_millis(10);
@@ -58,13 +58,13 @@ pub struct Lifecycle {
     /// The broker epoch of the previous incarnation, if that incarnation shut down cleanly.
     previous_epoch: Option<BrokerEpoch>,
     /// The time at which the controlled shutdown times out.
-    shutdown_deadline: Option<(Instant, Trail)>,
+    shutdown_deadline: Option<(Instant, CausalContext)>,
     /// Whether the last heartbeat requested a controlled shutdown.
     has_requested_shutdown: bool,
     /// Whether the broker has reached the end of the metadata log and started replicating from leaders.
-    follows: bool,
+    is_following: bool,
     /// The time at which the registration times out.
-    registration_deadline: Option<(Instant, Trail)>,
+    registration_deadline: Option<(Instant, CausalContext)>,
     correlation: u32,
     next: NextRequest,
 }
@@ -72,11 +72,11 @@ pub struct Lifecycle {
 /// The action that the rest of the broker must take after a lifecycle transition.
 #[must_use]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum LifecycleStep {
+pub(super) enum LifecycleAction {
     None,
     /// The broker has caught up with the metadata log, so it must become the leader or a follower of each assigned partition and
     /// then ask to be unfenced.
-    TakeRoles,
+    ApplyRoles,
     /// The broker must close its logs and exit.
     ShutDown,
 }
@@ -84,16 +84,16 @@ pub(super) enum LifecycleStep {
 #[derive(Clone, Copy, Debug, Default)]
 enum NextRequest {
     #[default]
-    Nothing,
+    Idle,
     /// The broker will send a request at the given time.
-    Send(Instant, Trail),
-    SeekController,
+    Send(Instant, CausalContext),
+    FindController,
     /// The broker is waiting for a response.
     Await {
         server: ProcessId,
         correlation: CorrelationId,
-        until: Instant,
-        trail: Trail,
+        deadline: Instant,
+        causal_context: CausalContext,
     },
 }
 
@@ -114,15 +114,15 @@ impl Lifecycle {
     }
 
     pub(super) fn may_follow(&self) -> bool {
-        self.follows || self.is_caught_up()
+        self.is_following || self.is_caught_up()
     }
 
     /// Allows the broker to start replicating from partition leaders once it has reached the end of the metadata log. Returns
     /// `true` only the first time that replication is allowed.
     pub(super) fn begin_following(&mut self, is_up_to_date: bool) -> bool {
-        let begins = is_up_to_date && !self.may_follow();
-        self.follows |= is_up_to_date;
-        begins
+        let should_start = is_up_to_date && !self.may_follow();
+        self.is_following |= is_up_to_date;
+        should_start
     }
 
     /// Returns the next heartbeat deadline if the broker is running. In all other states, heartbeats depend on the disk.
@@ -134,31 +134,31 @@ impl Lifecycle {
     #[must_use]
     pub fn next_deadline(&self) -> Option<Instant> {
         let next = match self.next {
-            NextRequest::Nothing | NextRequest::SeekController => None,
+            NextRequest::Idle | NextRequest::FindController => None,
             NextRequest::Send(at, _) => Some(at),
-            NextRequest::Await { until, .. } => Some(until),
+            NextRequest::Await { deadline, .. } => Some(deadline),
         };
-        let limits = [self.shutdown_deadline, self.registration_deadline];
-        next.into_iter().chain(limits.into_iter().flatten().map(|(at, _)| at)).min()
+        let deadlines = [self.shutdown_deadline, self.registration_deadline];
+        next.into_iter().chain(deadlines.into_iter().flatten().map(|(at, _)| at)).min()
     }
 
     /// Starts the registration after the logs have been loaded.
     pub(super) fn begin(&mut self, core: &BrokerCore, cx: &mut Context<'_>) {
         self.previous_epoch = core.logs.previous_epoch();
-        self.registration_deadline = Some((cx.mono().plus(core.setup.config.initial_registration_timeout), cx.trail()));
+        self.registration_deadline = Some((cx.mono().plus(core.setup.config.initial_registration_timeout), cx.causal_context()));
         self.send(core, cx);
     }
 
     /// Starts a shutdown. A running broker first asks the controller to move the leadership of its partitions to other brokers.
-    pub(super) fn begin_shutdown(&mut self, core: &BrokerCore, cx: &mut Context<'_>) -> LifecycleStep {
+    pub(super) fn begin_shutdown(&mut self, core: &BrokerCore, cx: &mut Context<'_>) -> LifecycleAction {
         match self.state {
             // A broker that has never been unfenced leads no partitions, so there is no leadership to transfer.
-            LifecycleState::Starting | LifecycleState::CatchingUp | LifecycleState::Recovered => return LifecycleStep::ShutDown,
+            LifecycleState::Starting | LifecycleState::CatchingUp | LifecycleState::Recovered => return LifecycleAction::ShutDown,
             LifecycleState::ShuttingDown => {}
             LifecycleState::Running => {
                 self.state = LifecycleState::ShuttingDown;
                 let timeout = Duration(core.setup.config.broker_heartbeat_interval.0.saturating_mul(SHUTDOWN_INTERVALS));
-                self.shutdown_deadline = Some((cx.mono().plus(timeout), cx.trail()));
+                self.shutdown_deadline = Some((cx.mono().plus(timeout), cx.causal_context()));
                 // If a request is in flight, the next heartbeat will request the shutdown.
                 let is_waiting = matches!(self.next, NextRequest::Await { .. });
                 if !is_waiting {
@@ -166,45 +166,45 @@ impl Lifecycle {
                 }
             }
         }
-        LifecycleStep::None
+        LifecycleAction::None
     }
 
     /// Sends the next request if the broker was waiting to discover the active controller.
-    pub(super) fn seek_controller(&mut self, core: &BrokerCore, cx: &mut Context<'_>) {
-        if let NextRequest::SeekController = self.next {
+    pub(super) fn resume_after_discovery(&mut self, core: &BrokerCore, cx: &mut Context<'_>) {
+        if let NextRequest::FindController = self.next {
             self.send(core, cx);
         }
     }
 
-    pub(super) fn handle_deadline(&mut self, core: &BrokerCore, cx: &mut Context<'_>) -> LifecycleStep {
+    pub(super) fn handle_deadline(&mut self, core: &BrokerCore, cx: &mut Context<'_>) -> LifecycleAction {
         let now = cx.mono();
         // Exit even though the broker may still lead partitions. Clients will notice the closed connections, and the controller
         // will notice the missing heartbeats.
-        if let Some((_, trail)) = self.shutdown_deadline.take_if(|(at, _)| *at <= now) {
-            cx.resume(trail);
-            return LifecycleStep::ShutDown;
+        if let Some((_, causal_context)) = self.shutdown_deadline.take_if(|(at, _)| *at <= now) {
+            cx.resume(causal_context);
+            return LifecycleAction::ShutDown;
         }
-        if let Some((_, trail)) = self.registration_deadline.take_if(|(at, _)| *at <= now) {
-            cx.resume(trail);
+        if let Some((_, causal_context)) = self.registration_deadline.take_if(|(at, _)| *at <= now) {
+            cx.resume(causal_context);
             cx.halt(
                 "the broker could not register with the controller quorum in time (initial.broker.registration.timeout.ms)"
                     .to_owned(),
             );
-            return LifecycleStep::None;
+            return LifecycleAction::None;
         }
         match self.next {
-            NextRequest::Send(at, trail) if at <= now => {
-                cx.resume(trail);
+            NextRequest::Send(at, causal_context) if at <= now => {
+                cx.resume(causal_context);
                 self.send(core, cx);
             }
-            NextRequest::Await { server, until, trail, .. } if until <= now => {
-                cx.resume(trail);
+            NextRequest::Await { server, deadline, causal_context, .. } if deadline <= now => {
+                cx.resume(causal_context);
                 cx.close(server, Purpose::Heartbeat);
                 self.send_after_interval(core, cx);
             }
-            NextRequest::Nothing | NextRequest::SeekController | NextRequest::Send(..) | NextRequest::Await { .. } => {}
+            NextRequest::Idle | NextRequest::FindController | NextRequest::Send(..) | NextRequest::Await { .. } => {}
         }
-        LifecycleStep::None
+        LifecycleAction::None
     }
 
     pub(super) fn handle_disconnect(&mut self, core: &BrokerCore, cx: &Context<'_>) {
@@ -219,18 +219,18 @@ impl Lifecycle {
         correlation: CorrelationId,
         response: &Response,
         cx: &mut Context<'_>,
-    ) -> LifecycleStep {
+    ) -> LifecycleAction {
         // Ignore a response that arrives after its timeout, because the request has been resent.
         let is_awaited = matches!(self.next, NextRequest::Await { correlation: awaited, .. } if awaited == correlation);
         if !is_awaited {
-            return LifecycleStep::None;
+            return LifecycleAction::None;
         }
         match response {
-            Response::BrokerRegistration(answer) => {
-                self.handle_registration(core, answer.result, cx);
-                LifecycleStep::None
+            Response::BrokerRegistration(body) => {
+                self.handle_registration(core, body.result, cx);
+                LifecycleAction::None
             }
-            Response::BrokerHeartbeat(answer) => self.handle_heartbeat(core, *answer, cx),
+            Response::BrokerHeartbeat(body) => self.handle_heartbeat(core, *body, cx),
             other => panic!("unexpected {:?} response on the heartbeat connection", other.api()),
         }
     }
@@ -249,27 +249,27 @@ impl Lifecycle {
         }
     }
 
-    fn handle_heartbeat(&mut self, core: &BrokerCore, answer: BrokerHeartbeatResponse, cx: &mut Context<'_>) -> LifecycleStep {
-        if answer.error.is_some() {
+    fn handle_heartbeat(&mut self, core: &BrokerCore, response: BrokerHeartbeatResponse, cx: &mut Context<'_>) -> LifecycleAction {
+        if response.error.is_some() {
             self.send_after_interval(core, cx);
-            return LifecycleStep::None;
+            return LifecycleAction::None;
         }
         match self.state {
-            LifecycleState::CatchingUp if answer.is_caught_up => {
+            LifecycleState::CatchingUp if response.is_caught_up => {
                 self.state = LifecycleState::Recovered;
                 // Apply the leader and follower roles before asking to be unfenced, because an unfenced broker can be elected
                 // immediately and must be ready to serve requests.
-                return LifecycleStep::TakeRoles;
+                return LifecycleAction::ApplyRoles;
             }
             LifecycleState::CatchingUp => self.send_after(CATCH_UP_INTERVAL, cx),
-            LifecycleState::Recovered if !answer.is_fenced => {
+            LifecycleState::Recovered if !response.is_fenced => {
                 self.state = LifecycleState::Running;
                 self.send_after_interval(core, cx);
             }
             LifecycleState::Recovered | LifecycleState::Running => self.send_after_interval(core, cx),
-            LifecycleState::ShuttingDown if answer.should_shut_down => {
+            LifecycleState::ShuttingDown if response.should_shut_down => {
                 self.shutdown_deadline = None;
-                return LifecycleStep::ShutDown;
+                return LifecycleAction::ShutDown;
             }
             // This response is for a heartbeat that was sent before the shutdown began.
             LifecycleState::ShuttingDown if !self.has_requested_shutdown => self.send(core, cx),
@@ -278,14 +278,14 @@ impl Lifecycle {
             LifecycleState::ShuttingDown => self.send_after_interval(core, cx),
             LifecycleState::Starting => panic!("an unregistered broker must not send heartbeats"),
         }
-        LifecycleStep::None
+        LifecycleAction::None
     }
 
     /// Sends a registration or a heartbeat, depending on the state. Defers the request until the broker knows which controller is
     /// active.
     pub(super) fn send(&mut self, core: &BrokerCore, cx: &mut Context<'_>) {
         let Some(server) = core.metadata.leader() else {
-            self.next = NextRequest::SeekController;
+            self.next = NextRequest::FindController;
             return;
         };
         self.correlation += 1;
@@ -295,7 +295,8 @@ impl Lifecycle {
         let config = &core.setup.config;
         // The timeout must leave time to retry a lost heartbeat before the session expires.
         let timeout = config.controller_socket_timeout.min(Duration(config.broker_session_timeout.0 / 2));
-        self.next = NextRequest::Await { server, correlation, until: cx.mono().plus(timeout), trail: cx.trail() };
+        self.next =
+            NextRequest::Await { server, correlation, deadline: cx.mono().plus(timeout), causal_context: cx.causal_context() };
     }
 
     fn request(&self, core: &BrokerCore, cx: &Context<'_>) -> Request {
@@ -335,6 +336,6 @@ impl Lifecycle {
     }
 
     fn send_after(&mut self, wait: Duration, cx: &Context<'_>) {
-        self.next = NextRequest::Send(cx.mono().plus(wait), cx.trail());
+        self.next = NextRequest::Send(cx.mono().plus(wait), cx.causal_context());
     }
 }

@@ -6,7 +6,7 @@
 //! Source: KIP-207, KIP-320; Kafka's `KafkaApis.handleListOffsetRequest`.
 
 use super::Broker;
-use super::refusal::emit_refusal;
+use super::partition_errors::emit_rejection;
 use crate::handler::Handler;
 use tribunal_model::context::{Context, ReplyTo};
 use tribunal_model::event::ApiKey;
@@ -22,7 +22,7 @@ impl Handler<ListOffsetsRequest> for Broker {
 impl Broker {
     fn list_offset(&self, item: &ListOffsetsPartition, cx: &mut Context<'_>) -> ListedOffset {
         let partition = item.partition;
-        let replica = self.core.partitions.get(partition).ok_or_else(|| self.absence(partition));
+        let replica = self.core.partitions.get(partition).ok_or_else(|| self.missing_replica_error(partition));
         match replica.and_then(|replica| replica.list_offset(item.current_leader_epoch, item.spec, cx)) {
             Ok(listed) => ListedOffset {
                 partition,
@@ -32,7 +32,7 @@ impl Broker {
                 leader_epoch: listed.epoch,
             },
             Err(code) => {
-                emit_refusal(ApiKey::ListOffsets, partition, code, cx);
+                emit_rejection(ApiKey::ListOffsets, partition, code, cx);
                 ListedOffset { partition, error: Some(code), offset: None, timestamp: None, leader_epoch: None }
             }
         }

@@ -27,12 +27,12 @@ use bytes::Bytes;
 use super::Broker;
 use super::core::BrokerCore;
 use crate::controller::image::MetadataImage;
-use crate::log::{Known, LoadError, LogLocation, PartitionLog, checkpoint, finish_deletion};
+use crate::log::{LoadError, LoadState, LogLocation, PartitionLog, checkpoint, finish_deletion};
 use crate::replica::{Partition, RoleChange};
 use tribunal_model::context::{Context, Disk};
 use tribunal_model::error::StorageError;
 use tribunal_model::event::{Fact, LogFact, ReplicaFact};
-use tribunal_model::files::{FileName, Folder};
+use tribunal_model::files::{DirectoryPath, FileName};
 use tribunal_model::ids::{BrokerEpoch, LogDirectory, Offset, TopicPartition};
 
 /// The entries of a checkpoint file, with one offset per partition.
@@ -43,7 +43,7 @@ type CheckpointEntries = Vec<(TopicPartition, Offset)>;
 pub struct Logs {
     directories: Vec<Directory>,
     /// The replicas that are offline because their log could not be loaded or created, each with the reason.
-    without_log: SortedMap<TopicPartition, Arc<String>>,
+    offline_logs: SortedMap<TopicPartition, Arc<String>>,
     previous_epoch: Option<BrokerEpoch>,
 }
 
@@ -74,7 +74,7 @@ impl CheckpointFile {
         }
     }
 
-    fn of(self, replica: &Partition) -> Option<Offset> {
+    fn offset_for(self, replica: &Partition) -> Option<Offset> {
         match self {
             Self::HighWatermarks => Some(replica.high_watermark()),
             Self::RecoveryPoints => Some(replica.log().flushed_offset()),
@@ -83,7 +83,7 @@ impl CheckpointFile {
         }
     }
 
-    fn written(self, partitions: u32) -> LogFact {
+    fn written_fact(self, partitions: u32) -> LogFact {
         match self {
             Self::HighWatermarks => LogFact::HighWatermarksCheckpointed { partitions },
             Self::RecoveryPoints => LogFact::RecoveryPointsCheckpointed { partitions },
@@ -103,20 +103,21 @@ impl Logs {
 
     #[must_use]
     pub fn is_offline(&self, partition: TopicPartition) -> bool {
-        self.without_log.contains_key(&partition)
+        self.offline_logs.contains_key(&partition)
     }
 
     /// Clears the offline status of a partition that is no longer assigned to this broker.
-    pub(super) fn forget(&mut self, partition: TopicPartition) {
-        self.without_log.remove(&partition);
+    pub(super) fn clear_offline(&mut self, partition: TopicPartition) {
+        self.offline_logs.remove(&partition);
     }
 
     fn is_live(&self, directory: LogDirectory) -> bool {
-        self.directories.get(usize::from(directory.0)).is_some_and(|known| !known.has_failed)
+        self.directories.get(usize::from(directory.0)).is_some_and(|dir_state| !dir_state.has_failed)
     }
 
     fn live(&self) -> impl Iterator<Item = LogDirectory> + use<> {
-        let live: Vec<_> = (0..).zip(&self.directories).filter(|(_, known)| !known.has_failed).map(|(number, _)| number).collect();
+        let live: Vec<_> =
+            (0..).zip(&self.directories).filter(|(_, dir_state)| !dir_state.has_failed).map(|(number, _)| number).collect();
         live.into_iter().map(LogDirectory)
     }
 }
@@ -132,12 +133,12 @@ struct DirectoryFiles {
 }
 
 impl DirectoryFiles {
-    fn of(&self, partition: TopicPartition) -> Known {
+    fn load_state(&self, partition: TopicPartition) -> LoadState {
         let entry = |entries: &CheckpointEntries| {
             entries.iter().find(|(checkpointed, _)| *checkpointed == partition).map(|(_, offset)| *offset)
         };
         let offset = |entries: &CheckpointEntries| entry(entries).unwrap_or(Offset::ZERO);
-        Known {
+        LoadState {
             high_watermark: offset(&self.high_watermarks),
             recovery_point: offset(&self.recovery_points),
             log_start: offset(&self.log_starts),
@@ -152,22 +153,23 @@ impl BrokerCore {
     pub(super) fn open_logs(&mut self, cx: &mut Context<'_>) {
         let count = self.setup.config.log_dirs.0;
         self.logs.directories = vec![Directory::default(); usize::from(count)];
-        let folders = cx.folders();
-        let mut marks = Vec::new();
+        let log_dirs = cx.folders();
+        let mut markers = Vec::new();
         for directory in (0..count).map(LogDirectory) {
-            let inside: Vec<Folder> = folders.iter().copied().filter(|folder| folder.directory() == directory).collect();
-            match self.open_directory(directory, &inside, cx) {
-                Ok(mark) => marks.push(mark),
-                Err(fault) => self.take_unread_offline(&inside, &fault, cx),
+            let partition_dirs: Vec<DirectoryPath> =
+                log_dirs.iter().copied().filter(|log_dir| log_dir.directory() == directory).collect();
+            match self.open_directory(directory, &partition_dirs, cx) {
+                Ok(marker) => markers.push(marker),
+                Err(fault) => self.take_unloaded_offline(&partition_dirs, &fault, cx),
             }
         }
         // If a log now ends before its checkpointed recovery point, the old checkpoint would wrongly mark new records as flushed.
         self.write_checkpoint(CheckpointFile::RecoveryPoints, cx);
-        let epoch = |mark: &Option<Bytes>| mark.as_deref().and_then(|mark| std::str::from_utf8(mark).ok()?.parse().ok());
-        let first = marks.first().and_then(epoch);
+        let epoch = |marker: &Option<Bytes>| marker.as_deref().and_then(|marker| std::str::from_utf8(marker).ok()?.parse().ok());
+        let first = markers.first().and_then(epoch);
         // Any log directory without a clean shutdown marker may have lost records, so the broker must report an unclean shutdown to
         // the controller (`LogManager.readBrokerEpochFromCleanShutdownFiles`).
-        let all_agree = marks.len() == usize::from(count) && marks.iter().all(|mark| epoch(mark) == first);
+        let all_agree = markers.len() == usize::from(count) && markers.iter().all(|marker| epoch(marker) == first);
         self.logs.previous_epoch = first.filter(|_| all_agree).map(BrokerEpoch);
     }
 
@@ -175,10 +177,10 @@ impl BrokerCore {
     fn open_directory(
         &mut self,
         directory: LogDirectory,
-        inside: &[Folder],
+        partition_dirs: &[DirectoryPath],
         cx: &mut Context<'_>,
     ) -> Result<Option<Bytes>, StorageError> {
-        let root = Folder::Root(directory);
+        let root = DirectoryPath::Root(directory);
         let files = DirectoryFiles {
             high_watermarks: read_checkpoint(root, CheckpointFile::HighWatermarks, cx)?,
             recovery_points: read_checkpoint(root, CheckpointFile::RecoveryPoints, cx)?,
@@ -188,32 +190,32 @@ impl BrokerCore {
             // (KAFKA-10471).
             clean_marker: self.remove_clean_marker(root, cx)?,
         };
-        for folder in inside {
-            match *folder {
-                Folder::Deleted(_, partition) => finish_deletion(self.location(directory, partition), cx)?,
-                Folder::Log(_, partition) if partition != TopicPartition::METADATA => {
-                    self.open_log(self.location(directory, partition), files.of(partition), cx)?;
+        for log_dir in partition_dirs {
+            match *log_dir {
+                DirectoryPath::Deleted(_, partition) => finish_deletion(self.location(directory, partition), cx)?,
+                DirectoryPath::Log(_, partition) if partition != TopicPartition::METADATA => {
+                    self.open_log(self.location(directory, partition), files.load_state(partition), cx)?;
                 }
-                Folder::Log(..) | Folder::Root(_) => {}
+                DirectoryPath::Log(..) | DirectoryPath::Root(_) => {}
             }
         }
-        if let Some(known) = self.logs.directories.get_mut(usize::from(directory.0)) {
-            known.written = [files.high_watermarks, files.recovery_points, files.log_starts, files.cleaned];
+        if let Some(dir_state) = self.logs.directories.get_mut(usize::from(directory.0)) {
+            dir_state.written = [files.high_watermarks, files.recovery_points, files.log_starts, files.cleaned];
         }
         Ok(files.clean_marker)
     }
 
     /// Loads one log with the default topic configuration, because the actual configuration only arrives with the metadata.
-    fn open_log(&mut self, location: LogLocation, known: Known, cx: &mut Context<'_>) -> Result<(), StorageError> {
+    fn open_log(&mut self, location: LogLocation, load_state: LoadState, cx: &mut Context<'_>) -> Result<(), StorageError> {
         // Kafka differs: Kafka fails to start if it finds two logs for the same partition.
         if self.partitions.get(location.partition).is_some() {
-            let why = format!("{} is a second log of {}", location.folder(), location.partition);
-            cx.emit(LogFact::LogRefused { partition: location.partition, why: Arc::new(why) });
+            let reason = format!("{} is a second log of {}", location.partition_dir(), location.partition);
+            cx.emit(LogFact::LogRefused { partition: location.partition, why: Arc::new(reason) });
             return Ok(());
         }
-        match PartitionLog::load(location, self.setup.topic_defaults.clone(), known, cx) {
-            Ok(log) => self.partitions.insert(Partition::new(Arc::clone(&self.replica_setup), log, known.high_watermark)),
-            Err(LoadError::Refused(why)) => self.take_offline(location.partition, &why, cx),
+        match PartitionLog::load(location, self.setup.topic_defaults.clone(), load_state, cx) {
+            Ok(log) => self.partitions.insert(Partition::new(Arc::clone(&self.replica_setup), log, load_state.high_watermark)),
+            Err(LoadError::Refused(reason)) => self.take_offline(location.partition, &reason, cx),
             Err(LoadError::Failed(fault)) => return Err(fault),
         }
         Ok(())
@@ -221,34 +223,34 @@ impl BrokerCore {
 
     /// Reads and deletes the clean shutdown marker. The marker is valid for only one startup, because the broker may crash before
     /// its next clean shutdown.
-    fn remove_clean_marker(&self, root: Folder, cx: &mut Context<'_>) -> Result<Option<Bytes>, StorageError> {
+    fn remove_clean_marker(&self, root: DirectoryPath, cx: &mut Context<'_>) -> Result<Option<Bytes>, StorageError> {
         let file = root.file(FileName::CleanShutdown);
         let Some(length) = cx.len(file) else { return Ok(None) };
-        let mark = cx.read(file, 0, length)?;
+        let marker = cx.read(file, 0, length)?;
         cx.delete(file)?;
         if self.setup.variants.folder_sync.is_on() {
             cx.sync_folder(root)?;
         }
-        Ok(Some(mark))
+        Ok(Some(marker))
     }
 
     /// Marks a replica as offline because its log cannot be loaded or created.
-    fn take_offline(&mut self, partition: TopicPartition, why: &Arc<String>, cx: &mut Context<'_>) {
-        if self.logs.without_log.insert(partition, Arc::clone(why)).is_none() {
-            cx.emit(ReplicaFact::ReplicaOffline { partition, why: Arc::clone(why) });
+    fn take_offline(&mut self, partition: TopicPartition, reason: &Arc<String>, cx: &mut Context<'_>) {
+        if self.logs.offline_logs.insert(partition, Arc::clone(reason)).is_none() {
+            cx.emit(ReplicaFact::ReplicaOffline { partition, why: Arc::clone(reason) });
         }
     }
 
-    fn take_unread_offline(&mut self, inside: &[Folder], fault: &StorageError, cx: &mut Context<'_>) {
-        let why = Arc::new(fault.to_string());
-        for folder in inside {
-            match *folder {
-                Folder::Log(_, partition) if partition != TopicPartition::METADATA => {
+    fn take_unloaded_offline(&mut self, partition_dirs: &[DirectoryPath], fault: &StorageError, cx: &mut Context<'_>) {
+        let reason = Arc::new(fault.to_string());
+        for log_dir in partition_dirs {
+            match *log_dir {
+                DirectoryPath::Log(_, partition) if partition != TopicPartition::METADATA => {
                     if self.partitions.get(partition).is_none() {
-                        self.take_offline(partition, &why, cx);
+                        self.take_offline(partition, &reason, cx);
                     }
                 }
-                Folder::Log(..) | Folder::Root(_) | Folder::Deleted(..) => {}
+                DirectoryPath::Log(..) | DirectoryPath::Root(_) | DirectoryPath::Deleted(..) => {}
             }
         }
     }
@@ -287,8 +289,8 @@ impl BrokerCore {
         let mut live = self.logs.live();
         let first = live.next()?;
         let Some(second) = live.next() else { return Some(first) };
-        let logs_in = |directory| self.partitions.iter().filter(|replica| replica.log().directory() == directory).count();
-        [first, second].into_iter().chain(live).min_by_key(|directory| logs_in(*directory))
+        let log_count = |directory| self.partitions.iter().filter(|replica| replica.log().directory() == directory).count();
+        [first, second].into_iter().chain(live).min_by_key(|directory| log_count(*directory))
     }
 
     fn location(&self, directory: LogDirectory, partition: TopicPartition) -> LogLocation {
@@ -299,37 +301,38 @@ impl BrokerCore {
     pub(super) fn offline_replicas(&self) -> Vec<TopicPartition> {
         let has_failed = self.logs.directories.iter().any(|directory| directory.has_failed);
         let failed = self.partitions.iter().filter(|replica| has_failed && replica.is_offline()).map(Partition::partition);
-        let mut offline: Vec<_> = self.logs.without_log.keys().copied().chain(failed).collect();
+        let mut offline: Vec<_> = self.logs.offline_logs.keys().copied().chain(failed).collect();
         offline.stable_sort();
         offline
     }
 
     /// Writes the given checkpoint file to each live log directory, skipping files whose content has not changed. A failed write
     /// takes the directory offline.
-    pub(super) fn write_checkpoint(&mut self, which: CheckpointFile, cx: &mut Context<'_>) {
+    pub(super) fn write_checkpoint(&mut self, kind: CheckpointFile, cx: &mut Context<'_>) {
         for directory in self.logs.live() {
-            let inside = self.partitions.iter().filter(|replica| replica.log().directory() == directory);
-            let now: CheckpointEntries = inside.filter_map(|replica| Some((replica.partition(), which.of(replica)?))).collect();
-            let Some(known) = self.logs.directories.get_mut(usize::from(directory.0)) else { continue };
-            let [high_watermarks, recovery_points, log_starts, cleaned] = &mut known.written;
-            let written = match which {
+            let replicas_in_dir = self.partitions.iter().filter(|replica| replica.log().directory() == directory);
+            let now: CheckpointEntries =
+                replicas_in_dir.filter_map(|replica| Some((replica.partition(), kind.offset_for(replica)?))).collect();
+            let Some(dir_state) = self.logs.directories.get_mut(usize::from(directory.0)) else { continue };
+            let [high_watermarks, recovery_points, log_starts, cleaned] = &mut dir_state.written;
+            let written = match kind {
                 CheckpointFile::HighWatermarks => high_watermarks,
                 CheckpointFile::RecoveryPoints => recovery_points,
                 CheckpointFile::LogStarts => log_starts,
                 CheckpointFile::Cleaner => cleaned,
             };
-            let file = Folder::Root(directory).file(which.name());
+            let file = DirectoryPath::Root(directory).file(kind.name());
             // Each write replaces the whole file, so skip the write if nothing has changed.
             if *written == now || checkpoint::write(file, &now, self.setup.variants.folder_sync, cx).is_err() {
                 continue;
             }
-            cx.emit(which.written(u32::try_from(now.len()).expect("a broker holds fewer than 2^32 partitions")));
+            cx.emit(kind.written_fact(u32::try_from(now.len()).expect("a broker holds fewer than 2^32 partitions")));
             *written = now;
         }
     }
 
     /// Flushes the logs that have not been flushed for `flush.ms`.
-    pub(super) fn flush_old(&mut self, cx: &mut Context<'_>) {
+    pub(super) fn flush_overdue_logs(&mut self, cx: &mut Context<'_>) {
         let is_due = |replica: &&Partition| replica.log().is_flush_due(cx.mono()) && !replica.is_offline();
         let due: Vec<_> = self.partitions.iter().filter(is_due).map(Partition::partition).collect();
         for partition in due {
@@ -345,9 +348,9 @@ impl Broker {
     ///
     /// A truncation lowers a log's recovery point, and the old checkpoint would wrongly mark new records as flushed. A disk failure
     /// takes the affected log directory offline.
-    pub(super) fn settle_disks(&mut self, cx: &mut Context<'_>) {
-        let is_cut = |fact: &Fact| matches!(fact, Fact::Log(LogFact::LogTruncated { .. } | LogFact::LogStartAdvanced { .. }));
-        if cx.has_emitted(is_cut) {
+    pub(super) fn update_disk_state(&mut self, cx: &mut Context<'_>) {
+        let is_truncated = |fact: &Fact| matches!(fact, Fact::Log(LogFact::LogTruncated { .. } | LogFact::LogStartAdvanced { .. }));
+        if cx.has_emitted(is_truncated) {
             self.core.write_checkpoint(CheckpointFile::RecoveryPoints, cx);
             self.core.write_checkpoint(CheckpointFile::Cleaner, cx);
         }
@@ -369,18 +372,18 @@ impl Broker {
     }
 
     fn fail_directory(&mut self, directory: LogDirectory, fault: &StorageError, cx: &mut Context<'_>) {
-        if let Some(known) = self.core.logs.directories.get_mut(usize::from(directory.0)) {
-            known.has_failed = true;
+        if let Some(dir_state) = self.core.logs.directories.get_mut(usize::from(directory.0)) {
+            dir_state.has_failed = true;
         }
         cx.emit(LogFact::LogDirectoryFailed { directory: directory.0, why: Arc::new(fault.to_string()) });
-        let inside = self.core.partitions.iter().filter(|replica| replica.log().directory() == directory);
-        for partition in inside.map(Partition::partition).collect::<Vec<_>>() {
+        let replicas_in_dir = self.core.partitions.iter().filter(|replica| replica.log().directory() == directory);
+        for partition in replicas_in_dir.map(Partition::partition).collect::<Vec<_>>() {
             let Some(replica) = self.core.partitions.get_mut(partition) else { continue };
             replica.become_offline(fault, cx);
-            self.replicator.forget(partition, cx);
+            self.replicator.remove_partition(partition, cx);
             // Complete delayed requests immediately with KAFKA_STORAGE_ERROR.
             let change = RoleChange { announced: Some(cx.latest()), stopped_leading: true, high_watermark: None };
-            self.release_changed(partition, change, cx);
+            self.complete_after_role_change(partition, change, cx);
         }
         if directory == LogDirectory::FIRST {
             cx.halt(format!("the log directory of the metadata log failed: {fault}"));
@@ -395,22 +398,23 @@ impl Broker {
     /// log directory that fails during the shutdown.
     pub(super) fn close_logs(&mut self, cx: &mut Context<'_>) {
         let epoch = self.lifecycle.epoch();
-        let all: Vec<_> = self.core.partitions.iter().filter(|replica| !replica.is_offline()).map(Partition::partition).collect();
-        for partition in all {
+        let live_partitions: Vec<_> =
+            self.core.partitions.iter().filter(|replica| !replica.is_offline()).map(Partition::partition).collect();
+        for partition in live_partitions {
             if let Some(replica) = self.core.partitions.get_mut(partition) {
                 replica.flush(cx);
             }
         }
         // Write the checkpoints after the flush. If a recovery point were ahead of the flushed data, the next recovery would skip
         // records that may be corrupt.
-        for which in [CheckpointFile::RecoveryPoints, CheckpointFile::LogStarts, CheckpointFile::HighWatermarks] {
-            self.core.write_checkpoint(which, cx);
+        for kind in [CheckpointFile::RecoveryPoints, CheckpointFile::LogStarts, CheckpointFile::HighWatermarks] {
+            self.core.write_checkpoint(kind, cx);
         }
         // Handle disk failures first, because a log directory that failed during the flush must not get a clean shutdown marker.
         self.handle_disk_failures(cx);
         let content = Bytes::from(epoch.map_or(String::new(), |epoch| epoch.0.to_string()));
         for directory in self.core.logs.live() {
-            let file = Folder::Root(directory).file(FileName::CleanShutdown);
+            let file = DirectoryPath::Root(directory).file(FileName::CleanShutdown);
             let written = checkpoint::replace(file, content.clone(), self.core.setup.variants.folder_sync, cx);
             if written.is_err() {
                 continue; // Without a marker, the next startup will verify this directory.
@@ -421,8 +425,8 @@ impl Broker {
 
 /// Reads a checkpoint. A corrupt checkpoint is treated as empty, so that recovery verifies the logs completely. Returns an error if
 /// the disk fails.
-fn read_checkpoint(root: Folder, which: CheckpointFile, cx: &mut Context<'_>) -> Result<CheckpointEntries, StorageError> {
-    match checkpoint::read(root.file(which.name()), cx) {
+fn read_checkpoint(root: DirectoryPath, kind: CheckpointFile, cx: &mut Context<'_>) -> Result<CheckpointEntries, StorageError> {
+    match checkpoint::read(root.file(kind.name()), cx) {
         Err(StorageError::Corrupt { .. }) => Ok(Vec::new()),
         other => other,
     }

@@ -19,13 +19,13 @@ use tribunal_model::event::Purpose;
 use tribunal_model::ids::{BrokerId, CorrelationId, ProcessId};
 use tribunal_model::protocol::{Response, WriteTxnMarkersRequest};
 use tribunal_model::sorted::{SortedMap, StableSort};
-use tribunal_model::time::{Duration, Instant, Trail};
+use tribunal_model::time::{CausalContext, Duration, Instant};
 
 /// The simulated wake-up latency of the sender thread. Markers that are queued during this delay are sent in the same request.
-const WAKE_UP: Duration = Duration(100);
+const WAKE_UP_LATENCY: Duration = Duration(100);
 
-/// The transaction markers of one request, together with the `Trail` that records the cause of the request.
-type MarkerBatch = (Trail, Vec<MarkerToSend>);
+/// The transaction markers of one request, together with the `CausalContext` that records the cause of the request.
+type MarkerBatch = (CausalContext, Vec<MarkerToSend>);
 
 #[derive(Clone, Debug, Default)]
 struct MarkerChannel {
@@ -40,50 +40,50 @@ pub struct MarkerChannels {
     correlation: u32,
     by_leader: SortedMap<BrokerId, MarkerChannel>,
     /// The time at which the sender thread wakes up, and the cause of the wake-up.
-    wake_up: Option<(Instant, Trail)>,
+    wake_up: Option<(Instant, CausalContext)>,
 }
 
 impl MarkerChannels {
     #[must_use]
     pub fn next_deadline(&self) -> Option<Instant> {
-        let given_up = self.by_leader.values().filter_map(|channel| channel.in_flight.as_ref().map(|(until, _)| *until));
-        given_up.chain(self.wake_up.map(|(at, _)| at)).min()
+        let timeouts = self.by_leader.values().filter_map(|channel| channel.in_flight.as_ref().map(|(deadline, _)| *deadline));
+        timeouts.chain(self.wake_up.map(|(at, _)| at)).min()
     }
 
     pub(super) fn add(&mut self, leader: BrokerId, marker: MarkerToSend, cx: &Context<'_>) {
         self.by_leader.entry(leader).or_default().queued.push(marker);
-        self.wake_up.get_or_insert_with(|| (cx.mono().plus(WAKE_UP), cx.trail()));
+        self.wake_up.get_or_insert_with(|| (cx.mono().plus(WAKE_UP_LATENCY), cx.causal_context()));
     }
 
     /// Combines the queued markers for each broker into one request.
-    fn generate_requests(&mut self, trail: Trail) {
+    fn generate_requests(&mut self, causal_context: CausalContext) {
         for channel in self.by_leader.values_mut().filter(|channel| !channel.queued.is_empty()) {
             let mut markers = std::mem::take(&mut channel.queued);
             // Sort by `__transaction_state` partition, because Kafka has one queue for each of those partitions. This sort order
             // determines which transaction marker comes last in the WriteTxnMarkers request.
             markers.stable_sort_by_key(|marker| marker.shard);
-            channel.unsent.push_back((trail, markers));
+            channel.unsent.push_back((causal_context, markers));
         }
     }
 
     /// Sends the next request to each broker that has no request in flight.
-    fn send(&mut self, until: Instant, cx: &mut Context<'_>) {
+    fn send(&mut self, deadline: Instant, cx: &mut Context<'_>) {
         for (leader, channel) in self.by_leader.iter_mut().filter(|(_, channel)| channel.in_flight.is_none()) {
-            let Some((trail, batch)) = channel.unsent.pop_front() else { continue };
+            let Some((causal_context, batch)) = channel.unsent.pop_front() else { continue };
             self.correlation += 1;
             let markers = batch.iter().map(|to_send| to_send.marker.clone()).collect();
-            cx.resume(trail);
+            cx.resume(causal_context);
             let request = WriteTxnMarkersRequest { markers }.into();
             cx.request(ProcessId::Broker(*leader), Purpose::Markers, CorrelationId(self.correlation), request);
-            channel.in_flight = Some((until, (trail, batch)));
+            channel.in_flight = Some((deadline, (causal_context, batch)));
         }
     }
 }
 
 impl Broker {
     fn send_markers(&mut self, cx: &mut Context<'_>) {
-        let until = cx.mono().plus(self.core.setup.config.request_timeout);
-        self.transactions.markers.send(until, cx);
+        let deadline = cx.mono().plus(self.core.setup.config.request_timeout);
+        self.transactions.markers.send(deadline, cx);
     }
 
     pub(super) fn handle_markers_response(&mut self, from: ProcessId, response: &Response, cx: &mut Context<'_>) {
@@ -93,9 +93,9 @@ impl Broker {
         let mut channels = self.transactions.markers.by_leader.iter_mut();
         let channel = channels.find(|(leader, _)| ProcessId::Broker(**leader) == from).map(|(_, channel)| channel);
         let Some((_, (_, batch))) = channel.and_then(|channel| channel.in_flight.take()) else { return };
-        self.coordinate_transactions(cx, |coordinator, ctx| {
+        self.with_txn_coordinator(cx, |coordinator, ctx| {
             for (sent, results) in batch.iter().zip(response.by_marker(batch.iter().map(|sent| &sent.marker))) {
-                coordinator.handle_marker_answer(sent, results, ctx);
+                coordinator.handle_marker_response(sent, results, ctx);
             }
         });
         self.send_markers(cx);
@@ -108,13 +108,13 @@ impl Broker {
         let Some(channel) = self.transactions.markers.by_leader.get_mut(&leader) else { return };
         let in_flight = channel.in_flight.take().map(|(_, batch)| batch);
         let lost: Vec<_> = in_flight.into_iter().chain(std::mem::take(&mut channel.unsent)).collect();
-        for (trail, batch) in lost {
-            cx.resume(trail);
-            self.coordinate_transactions(cx, |coordinator, ctx| {
+        for (causal_context, batch) in lost {
+            cx.resume(causal_context);
+            self.with_txn_coordinator(cx, |coordinator, ctx| {
                 for sent in batch {
                     let partitions = sent.marker.partitions.iter();
                     let results: Vec<_> = partitions.map(|partition| (*partition, Some(ErrorCode::NetworkException))).collect();
-                    coordinator.handle_marker_answer(&sent, &results, ctx);
+                    coordinator.handle_marker_response(&sent, &results, ctx);
                 }
             });
         }
@@ -125,14 +125,14 @@ impl Broker {
         let overdue = |channels: &MarkerChannels| {
             let mut in_flight =
                 channels.by_leader.iter().filter_map(|(leader, channel)| Some((*leader, channel.in_flight.as_ref()?.0)));
-            in_flight.find(|(_, until)| *until <= now).map(|(leader, _)| ProcessId::Broker(leader))
+            in_flight.find(|(_, deadline)| *deadline <= now).map(|(leader, _)| ProcessId::Broker(leader))
         };
         while let Some(leader) = overdue(&self.transactions.markers) {
             cx.close(leader, Purpose::Markers);
             self.handle_markers_disconnect(leader, cx);
         }
-        if let Some((_, trail)) = self.transactions.markers.wake_up.take_if(|(at, _)| *at <= now) {
-            self.transactions.markers.generate_requests(trail);
+        if let Some((_, causal_context)) = self.transactions.markers.wake_up.take_if(|(at, _)| *at <= now) {
+            self.transactions.markers.generate_requests(causal_context);
             self.send_markers(cx);
         }
     }

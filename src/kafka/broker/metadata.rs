@@ -32,8 +32,8 @@ impl Handler<MetadataRequest> for Broker {
         let brokers = if is_ready { self.core.image.alive() } else { BrokerSet::EMPTY };
         let mut topics: Vec<_> = request.topics.iter().map(|name| self.describe_topic(name, is_ready)).collect();
         if request.all && is_ready {
-            let others = self.core.image.topics().filter(|topic| !request.topics.contains(&topic.name));
-            topics.extend(others.map(|topic| self.describe_topic(&topic.name, is_ready)));
+            let unrequested = self.core.image.topics().filter(|topic| !request.topics.contains(&topic.name));
+            topics.extend(unrequested.map(|topic| self.describe_topic(&topic.name, is_ready)));
         }
         cx.reply(reply_to, MetadataResponse { brokers, topics }.into());
     }
@@ -47,22 +47,24 @@ impl Broker {
             return MetadataTopic { name: name.to_owned(), error: Some(error), id: TopicId::default(), partitions: Vec::new() };
         };
         let partitions = self.core.image.partitions_of(topic.id);
-        let partitions = partitions.map(|(index, facts)| describe_partition(index, facts, self.core.image.alive())).collect();
+        let partitions = partitions
+            .map(|(index, partition_state)| describe_partition(index, partition_state, self.core.image.alive()))
+            .collect();
         MetadataTopic { name: name.to_owned(), error: None, id: topic.id, partitions }
     }
 }
 
-fn describe_partition(partition: PartitionIndex, facts: &PartitionFacts, alive: BrokerSet) -> MetadataPartition {
+fn describe_partition(partition: PartitionIndex, partition_state: &PartitionFacts, alive: BrokerSet) -> MetadataPartition {
     // Omit a fenced leader, because clients cannot reach it. Return the epoch anyway, so that clients can detect stale metadata.
-    let leader = facts.leader.filter(|leader| alive.contains(*leader));
+    let leader = partition_state.leader.filter(|leader| alive.contains(*leader));
     MetadataPartition {
         partition,
         error: leader.is_none().then_some(ErrorCode::LeaderNotAvailable),
         leader,
-        leader_epoch: facts.epoch,
-        replicas: facts.replicas.clone(),
-        isr: facts.isr,
-        elr: facts.elr,
-        last_known_elr: facts.last_known_elr,
+        leader_epoch: partition_state.epoch,
+        replicas: partition_state.replicas.clone(),
+        isr: partition_state.isr,
+        elr: partition_state.elr,
+        last_known_elr: partition_state.last_known_elr,
     }
 }

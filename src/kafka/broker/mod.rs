@@ -26,19 +26,19 @@
 //! * `quotas` throttles the clients that exceed their produce or fetch quotas.
 //! * [`produce`], [`fetch`], [`list_offsets`], [`offset_for_leader_epoch`], [`metadata`], `delete_records` and `describe_configs`
 //!   each handle one API.
-//! * [`forwarding`] forwards requests to the controller, and [`release`] completes delayed requests.
+//! * [`forwarding`] forwards requests to the controller, and [`delayed_operations`] completes delayed requests.
 //! * `coordination` handles FindCoordinator requests. [`groups`] and `transactions` host the two coordinators.
 //! * `share` serves share groups and hosts the share coordinator.
 //! * `verification` checks whether a batch may start a transaction, and `peers` sends those checks to other brokers.
 //! * `auto_topics` creates topics automatically, and `producer_ids` assigns IDs to idempotent producers.
 //! * [`lifecycle`] handles registration and heartbeats, and the `shutdown` module performs the final step of a clean shutdown.
-//! * `source` receives and applies metadata. [`roles`] updates the local replicas, and `dynamic` updates the configuration.
+//! * `metadata_source` receives and applies metadata. [`roles`] updates the local replicas, and `dynamic_config` updates the configuration.
 //! * [`logs`] manages the log directories and their checkpoints.
 //! * [`replicator`] fetches from leaders, and [`alter_partition`] sends ISR proposals to the controller.
-//! * [`upkeep`] schedules the periodic tasks, including `retention` and the log `cleaner`.
+//! * [`periodic_tasks`] schedules the periodic tasks, including `retention` and the log `cleaner`.
 //!
 //! Tests: golden scripts in `tests/machines/golden/replica-cluster`, `tests/machines/golden/recovery_broker`,
-//! `tests/machines/cluster.rs`, `tests/machines/broker_keeping.rs`; property tests in `tests/machines/properties/metadata_log.rs`,
+//! `tests/machines/cluster.rs`, `tests/machines/broker_cleanup.rs`; property tests in `tests/machines/properties/metadata_log.rs`,
 //! `tests/machines/properties/view.rs`.
 
 pub mod alter_partition;
@@ -46,9 +46,10 @@ mod auto_topics;
 mod cleaner;
 mod coordination;
 mod core;
+pub mod delayed_operations;
 mod delete_records;
 mod describe_configs;
-mod dynamic;
+mod dynamic_config;
 pub mod fetch;
 pub mod forwarding;
 pub mod groups;
@@ -57,13 +58,14 @@ pub mod list_offsets;
 pub mod logs;
 mod marker_channels;
 pub mod metadata;
+mod metadata_source;
 pub mod offset_for_leader_epoch;
+mod partition_errors;
 mod peers;
+pub mod periodic_tasks;
 pub mod produce;
 mod producer_ids;
 mod quotas;
-mod refusal;
-pub mod release;
 pub mod replicator;
 mod retention;
 pub mod roles;
@@ -71,12 +73,10 @@ pub mod router;
 mod security;
 mod share;
 mod shutdown;
-mod source;
 mod transactions;
-pub mod upkeep;
 mod verification;
 
-use crate::controller::guard::Guard;
+use crate::controller::authorization::Authorizer;
 use crate::controller::image::MetadataImage;
 use crate::raft::{Observer, ObserverSetup};
 use crate::replica::{Partitions, Purgatory, Rules};
@@ -93,15 +93,15 @@ use auto_topics::AutoTopics;
 use cleaner::Cleaner;
 use forwarding::Forwarding;
 use groups::Groups;
-use lifecycle::{Lifecycle, LifecycleStep};
+use lifecycle::{Lifecycle, LifecycleAction};
+use metadata_source::MetadataSource;
+use periodic_tasks::PeriodicTasks;
 use producer_ids::ProducerIdSource;
 use quotas::Quotas;
 use replicator::Replicator;
 use roles::NewPartitions;
-use share::Shares;
-use source::MetadataSource;
+use share::ShareManager;
 use transactions::Transactions;
-use upkeep::Upkeep;
 
 #[derive(Clone, Debug)]
 pub struct BrokerSetup {
@@ -124,16 +124,16 @@ pub struct Broker {
     replicator: Replicator,
     alter_partitions: AlterPartitions,
     forwarding: Forwarding,
-    upkeep: Upkeep,
+    periodic_tasks: PeriodicTasks,
     cleaner: Cleaner,
     groups: Groups,
     auto_topics: AutoTopics,
     producer_ids: ProducerIdSource,
     transactions: Transactions,
     new_partitions: NewPartitions,
-    guard: Guard,
+    authorizer: Authorizer,
     quotas: Quotas,
-    shares: Option<Box<Shares>>,
+    shares: Option<Box<ShareManager>>,
 }
 
 impl Broker {
@@ -144,10 +144,10 @@ impl Broker {
         Self::with_source(setup, MetadataSource::Fetched(Box::new(Observer::new(observer))))
     }
 
-    /// Creates a broker that shares a process with a controller and receives its metadata through [`Broker::take_metadata`].
+    /// Creates a broker that shares a process with a controller and receives its metadata through [`Broker::apply_local_metadata`].
     #[must_use]
     pub fn combined(setup: BrokerSetup) -> Self {
-        Self::with_source(setup, MetadataSource::HandedIn { end: Offset::ZERO, leader: None })
+        Self::with_source(setup, MetadataSource::Local { end: Offset::ZERO, leader: None })
     }
 
     fn with_source(setup: BrokerSetup, metadata: MetadataSource) -> Self {
@@ -158,14 +158,14 @@ impl Broker {
             replicator: Replicator::default(),
             alter_partitions: AlterPartitions::default(),
             forwarding: Forwarding::default(),
-            upkeep: Upkeep::default(),
+            periodic_tasks: PeriodicTasks::default(),
             cleaner: Cleaner::default(),
             groups: Groups::default(),
             auto_topics: AutoTopics::default(),
             producer_ids: ProducerIdSource::default(),
             transactions: Transactions::default(),
             new_partitions: NewPartitions::default(),
-            guard: Guard::default(),
+            authorizer: Authorizer::default(),
             quotas: Quotas::default(),
             shares: None,
         }
@@ -192,7 +192,7 @@ impl Broker {
         match message {
             // A Kafka broker refuses connections until it has been unfenced for the first time.
             Message::Request { reply_to, .. } if !self.lifecycle.is_port_open() => cx.disconnect(reply_to),
-            Message::Request { reply_to, request, .. } if cx.peer().is_some() => self.route_guarded(reply_to, request, cx),
+            Message::Request { reply_to, request, .. } if cx.peer().is_some() => self.authorize_and_route(reply_to, request, cx),
             Message::Request { from: _, reply_to, request } => self.route(reply_to, request, cx),
             Message::Response { from, purpose, correlation, response } => {
                 self.handle_response(from, purpose, correlation, response, cx);
@@ -217,11 +217,11 @@ impl Broker {
                 if let Some(observer) = self.core.metadata.observer() {
                     observer.handle_response(from, correlation, response, cx);
                 }
-                self.follow_metadata(cx);
+                self.apply_fetched_metadata(cx);
             }
             Purpose::Heartbeat => {
                 let step = self.lifecycle.handle_response(&self.core, correlation, &response, cx);
-                self.live_on(step, cx);
+                self.apply_lifecycle_action(step, cx);
             }
             Purpose::ToController => self.handle_controller_response(correlation, response, cx),
             Purpose::Transactions => self.handle_peer_response(correlation, &response, cx),
@@ -264,18 +264,18 @@ impl Broker {
 
     fn handle_heartbeat_deadline(&mut self, cx: &mut Context<'_>) {
         let step = self.lifecycle.handle_deadline(&self.core, cx);
-        self.live_on(step, cx);
+        self.apply_lifecycle_action(step, cx);
     }
 
     /// Performs the broker-wide action that a lifecycle transition requires.
-    fn live_on(&mut self, step: LifecycleStep, cx: &mut Context<'_>) {
+    fn apply_lifecycle_action(&mut self, step: LifecycleAction, cx: &mut Context<'_>) {
         match step {
-            LifecycleStep::None => {}
-            LifecycleStep::TakeRoles => {
-                self.take_all_roles(cx);
+            LifecycleAction::None => {}
+            LifecycleAction::ApplyRoles => {
+                self.apply_all_roles(cx);
                 self.lifecycle.send(&self.core, cx);
             }
-            LifecycleStep::ShutDown => self.finish_shutdown(cx),
+            LifecycleAction::ShutDown => self.finish_shutdown(cx),
         }
     }
 
@@ -286,16 +286,16 @@ impl Broker {
             if let Some(observer) = self.core.metadata.observer() {
                 observer.handle_deadline(cx);
             }
-            self.follow_metadata(cx);
+            self.apply_fetched_metadata(cx);
         }
         self.create_waiting_logs(cx);
         // New metadata has already been applied, so the remaining timers see each replica's current leader or follower role.
-        self.release_expired(cx);
+        self.complete_expired(cx);
         self.handle_heartbeat_deadline(cx);
         self.handle_replication_deadline(cx);
         self.handle_alter_partition_deadline(cx);
         self.forwarding.handle_deadline(&self.core, cx);
-        self.handle_upkeep_deadline(cx);
+        self.run_periodic_tasks(cx);
         self.handle_group_deadline(cx);
         self.handle_transaction_deadline(cx);
         self.handle_share_deadline(cx);
@@ -312,17 +312,17 @@ impl Machine for Broker {
             Input::Heartbeat(Some(message)) => self.handle_message(message, cx),
             Input::Command(Command::ShutDown) => {
                 let step = self.lifecycle.begin_shutdown(&self.core, cx);
-                self.live_on(step, cx);
+                self.apply_lifecycle_action(step, cx);
             }
             Input::Command(Command::RemoveMember(group, member)) => {
-                self.coordinate_groups(cx, |coordinator, ctx| coordinator.remove_member(&group, &member, ctx));
+                self.with_group_coordinator(cx, |coordinator, ctx| coordinator.remove_member(&group, &member, ctx));
             }
             Input::Command(Command::ConnectionClosed(connection)) => self.handle_closed_connection(connection, cx),
             Input::Command(_) => panic!("scenarios send this command only to clients"),
         }
-        self.settle_disks(cx);
-        self.guard.amend_replies(cx);
-        self.quotas.charge_replies(cx);
+        self.update_disk_state(cx);
+        self.authorizer.filter_responses(cx);
+        self.quotas.charge_responses(cx);
     }
 
     /// Returns the next heartbeat deadline. In Kafka, heartbeats use a dedicated thread and connection and do not touch the disk. A
@@ -339,7 +339,7 @@ impl Machine for Broker {
             self.replicator.next_deadline(),
             self.alter_partitions.next_deadline(),
             self.forwarding.next_deadline(),
-            self.upkeep.next_deadline(),
+            self.periodic_tasks.next_deadline(),
             self.groups.next_deadline(),
             self.transactions.next_deadline(),
             self.new_partitions.next_deadline(),
@@ -351,3 +351,7 @@ impl Machine for Broker {
         Some(deadlines.into_iter().fold(never, |first, at| first.min(at.unwrap_or(never)))).filter(|first| *first != never)
     }
 }
+
+// These former names remain available for existing programs.
+#[doc(hidden)]
+pub use self::{delayed_operations as release, periodic_tasks as upkeep};

@@ -6,7 +6,7 @@
 //! Source: KIP-101, KIP-279, KIP-320; Kafka's `ReplicaManager.lastOffsetForLeaderEpoch`.
 
 use super::Broker;
-use super::refusal::emit_refusal;
+use super::partition_errors::emit_rejection;
 use crate::handler::Handler;
 use tribunal_model::context::{Context, ReplyTo};
 use tribunal_model::error::ErrorCode;
@@ -17,33 +17,33 @@ use tribunal_model::protocol::{
 
 impl Handler<OffsetForLeaderEpochRequest> for Broker {
     fn handle(&mut self, request: OffsetForLeaderEpochRequest, reply_to: ReplyTo, cx: &mut Context<'_>) {
-        let partitions = request.partitions.iter().map(|item| self.end_of_epoch(item, cx)).collect();
+        let partitions = request.partitions.iter().map(|item| self.end_offset_for_epoch(item, cx)).collect();
         cx.reply(reply_to, OffsetForLeaderEpochResponse { partitions }.into());
     }
 }
 
 impl Broker {
-    fn end_of_epoch(&self, item: &OffsetForLeaderPartition, cx: &mut Context<'_>) -> EndOffset {
+    fn end_offset_for_epoch(&self, item: &OffsetForLeaderPartition, cx: &mut Context<'_>) -> EndOffset {
         let partition = item.partition;
         match self.look_up_epoch(item) {
             Ok(found) => EndOffset {
                 partition,
                 error: None,
-                leader_epoch: found.map(|shared| shared.epoch),
-                end_offset: found.map(|shared| shared.end_offset),
+                leader_epoch: found.map(|epoch_end| epoch_end.epoch),
+                end_offset: found.map(|epoch_end| epoch_end.end_offset),
             },
             Err(code) => {
-                emit_refusal(ApiKey::OffsetForLeaderEpoch, partition, code, cx);
+                emit_rejection(ApiKey::OffsetForLeaderEpoch, partition, code, cx);
                 EndOffset { partition, error: Some(code), leader_epoch: None, end_offset: None }
             }
         }
     }
 
     fn look_up_epoch(&self, item: &OffsetForLeaderPartition) -> Result<Option<DivergingEpoch>, ErrorCode> {
-        let replica = self.core.partitions.get(item.partition).ok_or_else(|| self.absence(item.partition))?;
+        let replica = self.core.partitions.get(item.partition).ok_or_else(|| self.missing_replica_error(item.partition))?;
         // Respond only if this replica is the leader in the epoch that the client expects, because another replica's log may
         // contain different epochs (KIP-320).
-        replica.leading(item.current_leader_epoch)?;
+        replica.leader_state(item.current_leader_epoch)?;
         Ok(replica.end_of_epoch(item.leader_epoch))
     }
 }

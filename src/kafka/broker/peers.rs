@@ -14,13 +14,13 @@ use tribunal_model::context::{Context, ReplyTo};
 use tribunal_model::event::Purpose;
 use tribunal_model::ids::{BrokerId, CorrelationId, ProcessId};
 use tribunal_model::protocol::{Request, Response};
-use tribunal_model::time::{Instant, Trail};
+use tribunal_model::time::{CausalContext, Instant};
 
 #[derive(Clone, Debug)]
 struct InFlightPeerRequest {
     to: BrokerId,
-    until: Instant,
-    trail: Trail,
+    deadline: Instant,
+    causal_context: CausalContext,
     /// The producer request that is waiting for the verification result.
     waiting: ReplyTo,
 }
@@ -34,17 +34,17 @@ pub struct Peers {
 impl Peers {
     #[must_use]
     pub fn next_deadline(&self) -> Option<Instant> {
-        self.in_flight.values().map(|sent| sent.until).min()
+        self.in_flight.values().map(|sent| sent.deadline).min()
     }
 }
 
 impl Broker {
-    pub(super) fn ask_peer(&mut self, to: BrokerId, request: Request, waiting: ReplyTo, cx: &mut Context<'_>) {
+    pub(super) fn send_to_peer(&mut self, to: BrokerId, request: Request, waiting: ReplyTo, cx: &mut Context<'_>) {
         let peers = &mut self.transactions.peers;
         peers.correlation += 1;
         let correlation = CorrelationId(peers.correlation);
-        let until = cx.mono().plus(self.core.setup.config.request_timeout);
-        peers.in_flight.insert(correlation, InFlightPeerRequest { to, until, trail: cx.trail(), waiting });
+        let deadline = cx.mono().plus(self.core.setup.config.request_timeout);
+        peers.in_flight.insert(correlation, InFlightPeerRequest { to, deadline, causal_context: cx.causal_context(), waiting });
         cx.request(ProcessId::Broker(to), Purpose::Transactions, correlation, request);
     }
 
@@ -59,18 +59,18 @@ impl Broker {
     /// Fails the verification requests that were in flight on a closed connection.
     pub(super) fn handle_peer_disconnect(&mut self, from: ProcessId, cx: &mut Context<'_>) {
         let in_flight = std::mem::take(&mut self.transactions.peers.in_flight);
-        let (lost, kept): (SortedMap<_, _>, SortedMap<_, _>) =
+        let (lost, remaining): (SortedMap<_, _>, SortedMap<_, _>) =
             in_flight.into_iter().partition(|(_, sent)| ProcessId::Broker(sent.to) == from);
-        self.transactions.peers.in_flight = kept;
+        self.transactions.peers.in_flight = remaining;
         for sent in lost.into_values() {
-            cx.resume(sent.trail);
+            cx.resume(sent.causal_context);
             self.finish_verification(sent.waiting, None, cx);
         }
     }
 
     pub(super) fn handle_peer_deadline(&mut self, cx: &mut Context<'_>) {
         let now = cx.mono();
-        let overdue = |peers: &Peers| peers.in_flight.values().find(|sent| sent.until <= now).map(|sent| sent.to);
+        let overdue = |peers: &Peers| peers.in_flight.values().find(|sent| sent.deadline <= now).map(|sent| sent.to);
         while let Some(to) = overdue(&self.transactions.peers) {
             cx.close(ProcessId::Broker(to), Purpose::Transactions);
             self.handle_peer_disconnect(ProcessId::Broker(to), cx);

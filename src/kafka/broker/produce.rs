@@ -9,12 +9,12 @@
 //! Source: Kafka's `KafkaApis.handleProduceRequest`, `ReplicaManager.appendRecords`.
 
 use super::Broker;
-use super::refusal::{absence, emit_refusal, leader_hint};
-use super::verification::Unverified;
+use super::partition_errors::{emit_rejection, leader_hint, missing_replica_error};
+use super::verification::VerificationErrors;
 use crate::controller::image::MetadataImage;
 use crate::handler::Handler;
-use crate::replica::purgatory::OpenProduce;
-use crate::replica::{Appended, ParkedProduce, Partition, Partitions};
+use crate::replica::purgatory::PendingProduce;
+use crate::replica::{Appended, DelayedProduce, Partition, Partitions};
 use tribunal_model::context::{Context, ReplyTo};
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{Acks, ApiKey, ReplicaFact};
@@ -28,7 +28,7 @@ impl Handler<ProduceRequest> for Broker {
         if request.transactional_id.is_some() {
             self.verify(reply_to, request.into(), cx);
         } else {
-            self.append_produced(reply_to, &request, &Vec::new(), cx);
+            self.append_batches(reply_to, &request, &Vec::new(), cx);
         }
     }
 }
@@ -42,35 +42,39 @@ impl Broker {
     /// find the new leader.
     ///
     /// Nothing is appended to the partitions in `unverified` (see `verification`).
-    pub(super) fn append_produced(
+    pub(super) fn append_batches(
         &mut self,
         reply_to: ReplyTo,
         request: &ProduceRequest,
-        unverified: &Unverified,
+        unverified: &VerificationErrors,
         cx: &mut Context<'_>,
     ) {
-        let mut answer = Vec::with_capacity(request.partitions.len());
-        let mut open = Vec::new();
-        for (place, item) in request.partitions.iter().enumerate() {
+        let mut response = Vec::with_capacity(request.partitions.len());
+        let mut pending = Vec::new();
+        for (index, item) in request.partitions.iter().enumerate() {
             let partition = item.partition;
-            let refused = unverified.iter().find(|(refused, _)| *refused == partition).map(|(_, code)| *code);
-            match refused.map_or_else(|| self.append(item, request.acks, cx), Err) {
+            let rejected = unverified.iter().find(|(rejected, _)| *rejected == partition).map(|(_, code)| *code);
+            match rejected.map_or_else(|| self.append(item, request.acks, cx), Err) {
                 Ok(appended) => {
-                    answer.push(self.produced(partition, &appended));
-                    open.push(OpenProduce { place, partition, last: appended.last });
+                    response.push(self.success_response(partition, &appended));
+                    pending.push(PendingProduce { place: index, partition, last: appended.last });
                 }
                 Err(code) => {
-                    emit_refusal(ApiKey::Produce, partition, code, cx);
-                    answer.push(not_produced(partition, code, &self.core.partitions, &self.core.image));
+                    emit_rejection(ApiKey::Produce, partition, code, cx);
+                    response.push(error_response(partition, code, &self.core.partitions, &self.core.image));
                 }
             }
         }
         match request.acks {
-            Acks::None if answer.iter().any(|produced| produced.result.is_err()) => cx.disconnect(reply_to),
+            Acks::None if response.iter().any(|produced| produced.result.is_err()) => cx.disconnect(reply_to),
             Acks::None => {}
-            Acks::Leader => cx.reply(reply_to, ProduceResponse { partitions: answer }.into()),
+            Acks::Leader => cx.reply(reply_to, ProduceResponse { partitions: response }.into()),
             Acks::All => {
-                self.answer_or_park(ParkedProduce { reply_to, is_markers: false, answer, open }, request.timeout, cx);
+                self.respond_or_delay(
+                    DelayedProduce { reply_to, is_markers: false, answer: response, open: pending },
+                    request.timeout,
+                    cx,
+                );
             }
         }
     }
@@ -78,8 +82,8 @@ impl Broker {
 
     /// Appends one batch and completes the fetches that were waiting for new records.
     fn append(&mut self, item: &ProducePartition, acks: Acks, cx: &mut Context<'_>) -> Result<Appended, ErrorCode> {
-        let absence = self.absence(item.partition);
-        let replica = self.core.partitions.get_mut(item.partition).ok_or(absence)?;
+        let missing_replica_error = self.missing_replica_error(item.partition);
+        let replica = self.core.partitions.get_mut(item.partition).ok_or(missing_replica_error)?;
         let appended = replica.append(&item.batch, acks, &self.core.members, cx)?;
         self.after_append(item.partition, &appended, cx);
         Ok(appended)
@@ -87,23 +91,23 @@ impl Broker {
 
     /// Completes the requests that were waiting for an append.
     pub(super) fn after_append(&mut self, partition: TopicPartition, appended: &Appended, cx: &mut Context<'_>) {
-        self.upkeep.flush_rolled_soon(partition, &self.core, cx);
-        self.release_appended(partition, appended.event, cx);
-        if let Some(moved) = appended.high_watermark {
-            self.release_committed(partition, moved, cx);
+        self.periodic_tasks.flush_rolled_soon(partition, &self.core, cx);
+        self.complete_after_append(partition, appended.event, cx);
+        if let Some(hw_advanced) = appended.high_watermark {
+            self.complete_after_commit(partition, hw_advanced, cx);
         }
     }
 
-    pub(super) fn answer_or_park(&mut self, mut produce: ParkedProduce, timeout: Duration, cx: &mut Context<'_>) {
+    pub(super) fn respond_or_delay(&mut self, mut produce: DelayedProduce, timeout: Duration, cx: &mut Context<'_>) {
         // There is no need to wait if the leader is the only ISR member or the ISR already has the records.
         if try_complete(&mut produce, &self.core.partitions, &self.core.image, cx) {
             cx.reply(produce.reply_to, produce.into_response());
         } else {
-            self.purgatory.park_produce(produce, timeout, &mut self.core.partitions, cx);
+            self.purgatory.delay_produce(produce, timeout, &mut self.core.partitions, cx);
         }
     }
 
-    fn produced(&self, partition: TopicPartition, appended: &Appended) -> ProducedPartition {
+    fn success_response(&self, partition: TopicPartition, appended: &Appended) -> ProducedPartition {
         let replica = self.core.partitions.get(partition).expect("the replica was just appended to");
         ProducedPartition {
             partition,
@@ -118,35 +122,35 @@ impl Broker {
 /// Marks a partition as complete if its records are committed or this broker is no longer its leader.
 /// Returns `true` if no partition is still pending.
 pub(super) fn try_complete(
-    parked: &mut ParkedProduce,
+    delayed: &mut DelayedProduce,
     partitions: &Partitions,
     image: &MetadataImage,
     cx: &mut Context<'_>,
 ) -> bool {
-    let ParkedProduce { answer, open, .. } = parked;
-    open.retain(|item| {
+    let DelayedProduce { answer: response, open: pending, .. } = delayed;
+    pending.retain(|item| {
         let replica = partitions.get(item.partition);
         let outcome = replica.map_or_else(
-            || Some(Err(absence(image, item.partition))),
-            |replica| replica.commitment(item.last.next()).map(|outcome| outcome.map(|isr| (isr, replica))),
+            || Some(Err(missing_replica_error(image, item.partition))),
+            |replica| replica.check_enough_replicas(item.last.next()).map(|outcome| outcome.map(|isr| (isr, replica))),
         );
         let Some(outcome) = outcome else { return true };
-        let entry = answer.get_mut(item.place).expect("a pending partition has an entry in the response");
+        let entry = response.get_mut(item.place).expect("a pending partition has an entry in the response");
         match outcome {
             Ok((isr, replica)) => emit_committed(entry, item.last, isr, replica, cx),
             // The records are in the log and may still be committed, so the producer cannot know the outcome.
             Err(code) => {
-                emit_refusal(ApiKey::Produce, item.partition, code, cx);
-                *entry = not_produced(item.partition, code, partitions, image);
+                emit_rejection(ApiKey::Produce, item.partition, code, cx);
+                *entry = error_response(item.partition, code, partitions, image);
             }
         }
         false
     });
-    open.is_empty()
+    pending.is_empty()
 }
 
 /// Builds the error response for a partition whose append was rejected or has an unknown outcome.
-pub(super) fn not_produced(
+pub(super) fn error_response(
     partition: TopicPartition,
     code: ErrorCode,
     partitions: &Partitions,

@@ -34,36 +34,36 @@ impl Broker {
 
     /// Requests the next block of producer IDs if the current block is exhausted.
     pub(super) fn refill_producer_ids(&mut self, cx: &mut Context<'_>) {
-        if self.producer_ids.free.is_used_up() {
+        if self.producer_ids.free.is_exhausted() {
             self.request_producer_ids(cx);
         }
     }
 
     fn request_producer_ids(&mut self, cx: &mut Context<'_>) {
         let now = cx.mono();
-        if self.producer_ids.in_flight.is_some_and(|(_, until)| now < until) {
+        if self.producer_ids.in_flight.is_some_and(|(_, deadline)| now < deadline) {
             return;
         }
         // If the controller is unknown or the broker is not registered, the next InitProducerId request triggers another attempt.
-        let (Some(to), Some(broker_epoch)) = (self.core.metadata.leader(), self.lifecycle.epoch()) else { return };
+        let (Some(controller), Some(broker_epoch)) = (self.core.metadata.leader(), self.lifecycle.epoch()) else { return };
         let correlation = self.forwarding.next_correlation();
         let request = AllocateProducerIdsRequest { broker: self.core.setup.me, broker_epoch };
-        cx.request(to, Purpose::ToController, correlation, request.into());
+        cx.request(controller, Purpose::ToController, correlation, request.into());
         self.producer_ids.in_flight = Some((correlation, now.plus(self.core.setup.config.controller_socket_timeout)));
     }
 
-    pub(super) fn handle_producer_ids_answer(&mut self, correlation: CorrelationId, answer: AllocateProducerIdsResponse) {
+    pub(super) fn handle_producer_ids_response(&mut self, correlation: CorrelationId, response: AllocateProducerIdsResponse) {
         // Ignore the response to an older request, because `free` may already hold a newer block.
         if self.producer_ids.in_flight.take_if(|(sent, _)| *sent == correlation).is_none() {
             return;
         }
-        if let Ok((first, count)) = answer.result {
+        if let Ok((first, count)) = response.result {
             self.producer_ids.free.refill(first, count);
         }
     }
 
     /// Discards the in-flight request after the connection to the controller is lost.
-    pub(super) fn forget_producer_ids_request(&mut self) {
+    pub(super) fn clear_producer_ids_request(&mut self) {
         self.producer_ids.in_flight = None;
     }
 }

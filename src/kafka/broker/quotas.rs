@@ -42,7 +42,7 @@ type RateKey = (ApiKey, String, String);
 pub(super) struct Quotas {
     rates: SortedMap<RateKey, Rate>,
     /// The request that the broker is serving on each connection of a client with a quota.
-    serving: SortedMap<ConnectionNumber, MeteredRequest>,
+    in_progress: SortedMap<ConnectionNumber, MeteredRequest>,
 }
 
 #[derive(Clone, Debug)]
@@ -89,14 +89,14 @@ impl Rate {
 
 impl Quotas {
     /// Starts metering a client's request if a quota applies to it.
-    pub(super) fn admit(&mut self, reply_to: ReplyTo, request: &mut Request, image: &MetadataImage, cx: &mut Context<'_>) {
+    pub(super) fn start_metering(&mut self, reply_to: ReplyTo, request: &mut Request, image: &MetadataImage, cx: &mut Context<'_>) {
         let api = request.api();
         let is_metered = matches!(api, ApiKey::Produce | ApiKey::Fetch) && matches!(reply_to.client, ProcessId::Client(_));
         if !is_metered || image.quota_entities().next().is_none() {
             return;
         }
         let user = cx.peer().map_or(ANONYMOUS, |peer| peer.identity.user());
-        let Some((key, bytes_per_second)) = quota_of(api, user, cx.client_id(), image) else { return };
+        let Some((key, bytes_per_second)) = find_quota(api, user, cx.client_id(), image) else { return };
         let mut metered = MeteredRequest { key, bytes_per_second, bytes: 0 };
         match request {
             Request::Produce(produce) => {
@@ -112,24 +112,24 @@ impl Quotas {
             }
             _ => {}
         }
-        self.serving.insert(reply_to.connection, metered);
+        self.in_progress.insert(reply_to.connection, metered);
     }
 
     /// Charges the responses of the current input, and throttles the clients that have exceeded their quotas.
     #[inline]
-    pub(super) fn charge_replies(&mut self, cx: &mut Context<'_>) {
-        if self.serving.is_empty() {
+    pub(super) fn charge_responses(&mut self, cx: &mut Context<'_>) {
+        if self.in_progress.is_empty() {
             return;
         }
-        let mut answered = Vec::new();
+        let mut completed = Vec::new();
         for (reply_to, response) in cx.replies() {
-            let Some(mut metered) = self.serving.remove(&reply_to.connection) else { continue };
+            let Some(mut metered) = self.in_progress.remove(&reply_to.connection) else { continue };
             if let Response::Fetch(fetched) = response {
                 metered.bytes = size(fetched.partitions.iter().map(|item| item.batches.iter().map(Bytes::len).sum()));
             }
-            answered.push((reply_to, metered));
+            completed.push((reply_to, metered));
         }
-        answered.iter().for_each(|(reply_to, metered)| self.charge(*reply_to, metered, cx));
+        completed.iter().for_each(|(reply_to, metered)| self.charge(*reply_to, metered, cx));
     }
 
     fn charge(&mut self, reply_to: ReplyTo, metered: &MeteredRequest, cx: &mut Context<'_>) {
@@ -155,14 +155,14 @@ fn size(record_bytes: impl Iterator<Item = usize>) -> u64 {
 }
 
 /// Returns the rate that a request counts toward, and the quota for that rate in bytes per second.
-fn quota_of(api: ApiKey, user: &str, client: &str, image: &MetadataImage) -> Option<(RateKey, u64)> {
+fn find_quota(api: ApiKey, user: &str, client: &str, image: &MetadataImage) -> Option<(RateKey, u64)> {
     let key = if api == ApiKey::Produce { QuotaEntity::PRODUCER_BYTE_RATE } else { QuotaEntity::CONSUMER_BYTE_RATE };
     let by_precedence = |name: &str| [QuotaName::Named(name.to_owned()), QuotaName::Default, QuotaName::Absent];
     let mut entities = by_precedence(user).into_iter().flat_map(|user| by_precedence(client).map(|client| (user.clone(), client)));
-    entities.find_map(|(of_user, of_client)| {
-        let shared = |part: &QuotaName, name: &str| if *part == QuotaName::Absent { String::new() } else { name.to_owned() };
-        let rate = (api, shared(&of_user, user), shared(&of_client, client));
-        let resource = ConfigResource::Quota(Box::new(QuotaEntity::new(of_user, of_client)));
+    entities.find_map(|(user_entity, client_entity)| {
+        let rate_tag = |entity: &QuotaName, name: &str| if *entity == QuotaName::Absent { String::new() } else { name.to_owned() };
+        let rate = (api, rate_tag(&user_entity, user), rate_tag(&client_entity, client));
+        let resource = ConfigResource::Quota(Box::new(QuotaEntity::new(user_entity, client_entity)));
         let (_, value) = image.config_of(&resource).find(|(other, _)| *other == key)?;
         #[allow(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "the controller accepts only positive integers")]
         let bytes_per_second = value.parse::<f64>().ok()? as u64;

@@ -24,30 +24,30 @@ impl BrokerCore {
     }
 
     /// Deletes the expired segments of every log that is not compacted.
-    pub(super) fn delete_due_segments(&mut self, cx: &mut Context<'_>) {
-        self.delete_due_where(|replica| !replica.log().config().cleanup_policy.compact, cx);
+    pub(super) fn delete_expired_segments(&mut self, cx: &mut Context<'_>) {
+        self.delete_expired_where(|replica| !replica.log().config().cleanup_policy.compact, cx);
     }
 
     /// Deletes the expired segments of the logs that match the predicate.
-    pub(super) fn delete_due_where(&mut self, is_looked_at: impl Fn(&Partition) -> bool, cx: &mut Context<'_>) {
+    pub(super) fn delete_expired_where(&mut self, predicate: impl Fn(&Partition) -> bool, cx: &mut Context<'_>) {
         let by_record_time = self.setup.variants.retention_by_record_time;
-        let looked_at = self.partitions.iter().filter(|replica| !replica.is_offline() && is_looked_at(replica));
-        let looked_at: Vec<TopicPartition> = looked_at.map(Partition::partition).collect();
-        for partition in looked_at {
+        let selected = self.partitions.iter().filter(|replica| !replica.is_offline() && predicate(replica));
+        let selected: Vec<TopicPartition> = selected.map(Partition::partition).collect();
+        for partition in selected {
             if let Some(replica) = self.partitions.get_mut(partition) {
-                replica.delete_due_segments(by_record_time, cx);
+                replica.delete_expired_segments(by_record_time, cx);
             }
         }
     }
 
     /// Deletes the files of removed segments once the deletion delay has elapsed.
-    pub(super) fn remove_set_aside(&mut self, cx: &mut Context<'_>) {
+    pub(super) fn delete_removed_segments(&mut self, cx: &mut Context<'_>) {
         let now = cx.mono();
         let due = self.partitions.iter().filter(|replica| replica.log().next_removal().is_some_and(|at| at <= now));
         let due: Vec<TopicPartition> = due.map(Partition::partition).collect();
         for partition in due {
             if let Some(replica) = self.partitions.get_mut(partition) {
-                replica.remove_set_aside(cx);
+                replica.delete_removed_segments(cx);
             }
         }
     }

@@ -11,7 +11,7 @@ use tribunal_model::protocol::{Request, Responder};
 impl Broker {
     /// Passes a request to a broker handler or a coordinator, or forwards it to the controller (KIP-590).
     pub(super) fn route(&mut self, reply_to: ReplyTo, mut request: Request, cx: &mut Context<'_>) {
-        self.quotas.admit(reply_to, &mut request, &self.core.image, cx);
+        self.quotas.start_metering(reply_to, &mut request, &self.core.image, cx);
         match request.responder() {
             Responder::Broker => dispatch!(Broker: request => self.handle(request, reply_to, cx)),
             Responder::GroupCoordinator => self.handle_group_request(reply_to, &request, cx),

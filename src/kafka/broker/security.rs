@@ -16,16 +16,16 @@ use tribunal_model::error::ErrorCode;
 use tribunal_model::protocol::{DescribeAclsRequest, DescribeAclsResponse, Request, Responder};
 
 impl Broker {
-    pub(super) fn route_guarded(&mut self, reply_to: ReplyTo, request: Request, cx: &mut Context<'_>) {
+    pub(super) fn authorize_and_route(&mut self, reply_to: ReplyTo, request: Request, cx: &mut Context<'_>) {
         let Some(peer) = cx.peer().cloned() else { return };
-        let known = (&self.core.image, &self.core.setup.config);
-        if !self.guard.authenticate(&peer, reply_to, known, cx) {
+        let auth_state = (&self.core.image, &self.core.setup.config);
+        if !self.authorizer.authenticate(&peer, reply_to, auth_state, cx) {
             return;
         }
         let allowed = match request.responder() {
             // The controller authorizes forwarded requests.
             Responder::Controller | Responder::Quorum => Some(request),
-            _ => self.guard.authorize(&peer.identity, request, reply_to, known, cx),
+            _ => self.authorizer.authorize(&peer.identity, request, reply_to, auth_state, cx),
         };
         if let Some(request) = allowed {
             self.route(reply_to, request, cx);
@@ -35,7 +35,7 @@ impl Broker {
 
 impl Handler<DescribeAclsRequest> for Broker {
     fn handle(&mut self, request: DescribeAclsRequest, reply_to: ReplyTo, cx: &mut Context<'_>) {
-        let selected = self.core.image.acls().iter().filter(|acl| request.filter.selects(acl)).cloned();
+        let selected = self.core.image.acls().iter().filter(|acl| request.filter.matches(acl)).cloned();
         let result =
             if self.core.setup.config.has_authorizer() { Ok(selected.collect()) } else { Err(ErrorCode::SecurityDisabled) };
         cx.reply(reply_to, DescribeAclsResponse { result }.into());

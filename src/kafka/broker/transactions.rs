@@ -12,15 +12,15 @@
 use super::Broker;
 use super::coordination::is_partition_of;
 use super::marker_channels::MarkerChannels;
+use super::partition_errors::emit_rejection;
 use super::peers::Peers;
-use super::produce::{not_produced, try_complete};
-use super::refusal::emit_refusal;
+use super::produce::{error_response, try_complete};
 use super::verification::Verifications;
 use crate::coordinator::transaction::TransactionCoordinator;
 use crate::handler::Handler;
 use crate::log::TransactionEnd;
-use crate::replica::purgatory::OpenProduce;
-use crate::replica::{Appended, ParkedProduce, Partition};
+use crate::replica::purgatory::PendingProduce;
+use crate::replica::{Appended, DelayedProduce, Partition};
 use tribunal_model::context::{Context, ReplyTo};
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{ApiKey, OFFSETS_TOPIC, ReplicaFact, TRANSACTIONS_TOPIC};
@@ -50,7 +50,7 @@ impl Transactions {
 impl Handler<WriteTxnMarkersRequest> for Broker {
     /// Appends the markers and responds once they are committed.
     fn handle(&mut self, request: WriteTxnMarkersRequest, reply_to: ReplyTo, cx: &mut Context<'_>) {
-        let (mut answer, mut open) = (Vec::new(), Vec::new());
+        let (mut response, mut pending) = (Vec::new(), Vec::new());
         for marker in &request.markers {
             let end = TransactionEnd {
                 producer: marker.producer,
@@ -61,8 +61,8 @@ impl Handler<WriteTxnMarkersRequest> for Broker {
             for partition in marker.partitions.iter().copied() {
                 match self.append_marker(partition, end, cx) {
                     Ok(appended) => {
-                        open.push(OpenProduce { place: answer.len(), partition, last: appended.last });
-                        answer.push(ProducedPartition {
+                        pending.push(PendingProduce { place: response.len(), partition, last: appended.last });
+                        response.push(ProducedPartition {
                             partition,
                             result: Ok(appended.base),
                             log_append_time: None,
@@ -71,30 +71,34 @@ impl Handler<WriteTxnMarkersRequest> for Broker {
                         });
                     }
                     Err(code) => {
-                        emit_refusal(ApiKey::WriteTxnMarkers, partition, code, cx);
-                        answer.push(not_produced(partition, code, &self.core.partitions, &self.core.image));
+                        emit_rejection(ApiKey::WriteTxnMarkers, partition, code, cx);
+                        response.push(error_response(partition, code, &self.core.partitions, &self.core.image));
                     }
                 }
             }
         }
-        let mut markers = ParkedProduce { reply_to, is_markers: true, answer, open };
+        let mut markers = DelayedProduce { reply_to, is_markers: true, answer: response, open: pending };
         let is_written = try_complete(&mut markers, &self.core.partitions, &self.core.image, cx);
-        if is_written && self.is_answer_forgotten(&request.markers) {
+        if is_written && self.is_response_omitted(&request.markers) {
             let markers = u32::try_from(request.markers.len()).unwrap_or(u32::MAX);
             cx.emit(ReplicaFact::MarkersUnanswered { coordinator: reply_to.client, markers });
             return;
         }
-        self.answer_or_park(markers, self.core.setup.config.request_timeout, cx);
+        self.respond_or_delay(markers, self.core.setup.config.request_timeout, cx);
     }
 }
 
 impl Handler<DescribeProducersRequest> for Broker {
     fn handle(&mut self, request: DescribeProducersRequest, reply_to: ReplyTo, cx: &mut Context<'_>) {
-        let described = |partition: &TopicPartition| {
+        let describe = |partition: &TopicPartition| {
             // Followers serve DescribeProducers requests too, so that an operator can inspect each replica.
-            self.core.partitions.get(*partition).map(|replica| replica.log().describe_producers()).ok_or(self.absence(*partition))
+            self.core
+                .partitions
+                .get(*partition)
+                .map(|replica| replica.log().describe_producers())
+                .ok_or(self.missing_replica_error(*partition))
         };
-        let partitions = request.partitions.iter().map(|partition| (*partition, described(partition))).collect();
+        let partitions = request.partitions.iter().map(|partition| (*partition, describe(partition))).collect();
         cx.reply(reply_to, DescribeProducersResponse { partitions }.into());
     }
 }
@@ -107,13 +111,13 @@ impl Broker {
         if matches!(request, Request::AddOffsetsToTxn(_)) && self.core.image.topic_by_name(OFFSETS_TOPIC).is_none() {
             self.create_topics_on_demand(std::iter::once(OFFSETS_TOPIC), cx);
         }
-        self.coordinate_transactions(cx, |coordinator, ctx| coordinator.handle(request, reply_to, ctx));
+        self.with_txn_coordinator(cx, |coordinator, ctx| coordinator.handle(request, reply_to, ctx));
         self.refill_producer_ids(cx);
     }
 
     pub(super) fn handle_transaction_deadline(&mut self, cx: &mut Context<'_>) {
         if self.transactions.coordinator.next_deadline().is_some_and(|at| at <= cx.mono()) {
-            self.coordinate_transactions(cx, TransactionCoordinator::handle_deadline);
+            self.with_txn_coordinator(cx, TransactionCoordinator::handle_deadline);
         }
         self.handle_markers_deadline(cx);
         self.handle_peer_deadline(cx);
@@ -122,17 +126,17 @@ impl Broker {
     /// Completes the transaction coordinator's pending writes after the high watermark of a partition has advanced.
     pub(super) fn complete_transaction_writes(&mut self, partition: TopicPartition, cx: &mut Context<'_>) {
         if is_partition_of(TRANSACTIONS_TOPIC, &self.core.image, partition) {
-            self.coordinate_transactions(cx, |coordinator, ctx| coordinator.complete_committed_writes(partition, ctx));
+            self.with_txn_coordinator(cx, |coordinator, ctx| coordinator.complete_committed_writes(partition, ctx));
         }
     }
 
     /// Notifies the transaction coordinator that the broker's role for a partition may have changed.
-    pub(super) fn follow_transaction_role(&mut self, partition: TopicPartition, cx: &mut Context<'_>) {
+    pub(super) fn update_transaction_role(&mut self, partition: TopicPartition, cx: &mut Context<'_>) {
         if !is_partition_of(TRANSACTIONS_TOPIC, &self.core.image, partition) {
             return;
         }
         let epoch = self.core.partitions.get(partition).filter(|replica| replica.is_leader()).and_then(Partition::epoch);
-        self.coordinate_transactions(cx, |coordinator, ctx| match epoch {
+        self.with_txn_coordinator(cx, |coordinator, ctx| match epoch {
             Some(epoch) => coordinator.become_leader(partition, epoch, ctx),
             None => coordinator.resign(partition, ctx),
         });
@@ -144,14 +148,14 @@ impl Broker {
     /// `handleWriteTxnMarkersRequest` counts the completed markers and responds when a written marker brings the count to the
     /// total. If the broker hosts none of a marker's partitions, Kafka skips the marker but still counts it as completed. However,
     /// Kafka does not send the response when it skips a marker, unless it has skipped every marker in the request.
-    fn is_answer_forgotten(&self, markers: &[TransactionMarker]) -> bool {
-        let is_here = |partition: &TopicPartition| self.core.partitions.get(*partition).is_some();
-        let is_skipped = |marker: &TransactionMarker| !marker.partitions.iter().any(is_here);
+    fn is_response_omitted(&self, markers: &[TransactionMarker]) -> bool {
+        let is_local = |partition: &TopicPartition| self.core.partitions.get(*partition).is_some();
+        let is_skipped = |marker: &TransactionMarker| !marker.partitions.iter().any(is_local);
         // Kafka's group coordinator writes its markers on a separate thread, so those writes complete after the loop over the
         // markers.
         let has_offsets = |partition: &TopicPartition| is_partition_of(OFFSETS_TOPIC, &self.core.image, *partition);
         let is_late =
-            |marker: &TransactionMarker| marker.partitions.iter().any(|partition| is_here(partition) && has_offsets(partition));
+            |marker: &TransactionMarker| marker.partitions.iter().any(|partition| is_local(partition) && has_offsets(partition));
         markers.last().is_some_and(is_skipped) && !markers.iter().all(is_skipped) && !markers.iter().any(is_late)
     }
 
@@ -161,8 +165,8 @@ impl Broker {
         end: TransactionEnd,
         cx: &mut Context<'_>,
     ) -> Result<Appended, ErrorCode> {
-        let absence = self.absence(partition);
-        let replica = self.core.partitions.get_mut(partition).ok_or(absence)?;
+        let missing_replica_error = self.missing_replica_error(partition);
+        let replica = self.core.partitions.get_mut(partition).ok_or(missing_replica_error)?;
         let has_offsets = is_partition_of(OFFSETS_TOPIC, &self.core.image, partition);
         // A group coordinator that is still loading its log would miss the marker and never apply the offsets. Reject the marker,
         // so that the transaction coordinator resends it.
@@ -173,7 +177,7 @@ impl Broker {
         // Notify the group coordinator before handling the new high watermark, because the offsets take effect when the marker is
         // committed.
         if has_offsets {
-            self.coordinate_groups(cx, |coordinator, ctx| {
+            self.with_group_coordinator(cx, |coordinator, ctx| {
                 coordinator.end_transaction(partition, end.producer.id, end.is_commit, appended.last.next(), ctx);
             });
         }

@@ -34,7 +34,7 @@ use tribunal_model::protocol::{
     AddPartitionsToTxnRequest, CoordinatorType, Request, TransactionalProducer, TxnOffsetCommitRequest,
 };
 use tribunal_model::record::BatchHeader;
-use tribunal_model::time::Trail;
+use tribunal_model::time::CausalContext;
 
 /// The queue of waiting requests for each connection. The first request in each queue is being verified.
 #[derive(Clone, Debug, Default)]
@@ -42,14 +42,14 @@ pub struct Verifications {
     waiting: SortedMap<ConnectionNumber, VecDeque<WaitingRequest>>,
     /// The lowest sequence number seen from each producer that is trying to start a transaction in a partition. The entry is
     /// removed once a batch passes verification (`VerificationStateEntry.lowestSequence`).
-    lowest: SortedMap<(TopicPartition, ProducerIdentity), Sequence>,
+    lowest_sequences: SortedMap<(TopicPartition, ProducerIdentity), Sequence>,
 }
 
 #[derive(Clone, Debug)]
 struct WaitingRequest {
     reply_to: ReplyTo,
     request: Request,
-    trail: Trail,
+    causal_context: CausalContext,
     /// The partitions being verified. Each entry holds the offset of the producer's latest marker when verification began.
     partitions: Vec<(TopicPartition, Option<Offset>)>,
     producer: ProducerIdentity,
@@ -59,13 +59,13 @@ struct WaitingRequest {
 ///
 /// If a client explicitly adds partitions to its transactions, the broker uses the protocol that predates KIP-890 part 2. Otherwise
 /// a delayed batch could open a transaction that the client does not know about (`TransactionSupportedOperation`).
-fn rules_of(request: &Request, rules: TransactionRules) -> TransactionRules {
-    let adds_own_partitions = match request {
+fn transaction_rules(request: &Request, rules: TransactionRules) -> TransactionRules {
+    let client_adds_partitions = match request {
         Request::Produce(produce) => produce.adds_own_partitions,
         Request::TxnOffsetCommit(commit) => commit.adds_own_partitions,
         _ => false,
     };
-    if adds_own_partitions && rules == TransactionRules::Version2 { TransactionRules::Verification } else { rules }
+    if client_adds_partitions && rules == TransactionRules::Version2 { TransactionRules::Verification } else { rules }
 }
 
 impl WaitingRequest {
@@ -78,14 +78,14 @@ impl WaitingRequest {
 }
 
 /// The partitions that failed verification, each with its error code.
-pub(super) type Unverified = Vec<(TopicPartition, ErrorCode)>;
+pub(super) type VerificationErrors = Vec<(TopicPartition, ErrorCode)>;
 
 /// The verification status of a request.
 enum Verification {
     /// The request is waiting for the coordinator's response.
-    Asked,
+    Pending,
     /// The request can be served immediately.
-    Decided(Unverified),
+    Complete(VerificationErrors),
 }
 
 impl Handler<TxnOffsetCommitRequest> for Broker {
@@ -97,23 +97,28 @@ impl Handler<TxnOffsetCommitRequest> for Broker {
 impl Broker {
     /// Handles a request that may start a transaction on this broker, and delays the request if it needs verification.
     pub(super) fn verify(&mut self, reply_to: ReplyTo, request: Request, cx: &mut Context<'_>) {
-        let waiting =
-            WaitingRequest { reply_to, request, trail: cx.trail(), partitions: Vec::new(), producer: ProducerIdentity::default() };
+        let waiting = WaitingRequest {
+            reply_to,
+            request,
+            causal_context: cx.causal_context(),
+            partitions: Vec::new(),
+            producer: ProducerIdentity::default(),
+        };
         let queue = self.transactions.verifications.waiting.entry(reply_to.connection).or_default();
         queue.push_back(waiting);
         if queue.len() == 1 {
-            self.serve_until_one_waits(reply_to.connection, cx);
+            self.serve_until_blocked(reply_to.connection, cx);
         }
     }
 
     /// Serves a connection's requests in order until one of them has to wait for its coordinator. `finish_verification` resumes
     /// from that request.
-    fn serve_until_one_waits(&mut self, connection: ConnectionNumber, cx: &mut Context<'_>) {
+    fn serve_until_blocked(&mut self, connection: ConnectionNumber, cx: &mut Context<'_>) {
         while let Some(first) = self.transactions.verifications.waiting.get(&connection).and_then(VecDeque::front) {
-            cx.resume(first.trail);
+            cx.resume(first.causal_context);
             match self.begin_verification(connection, cx) {
-                Verification::Asked => return,
-                Verification::Decided(unverified) => self.serve_first(connection, &unverified, cx),
+                Verification::Pending => return,
+                Verification::Complete(unverified) => self.serve_first(connection, &unverified, cx),
             }
         }
         self.transactions.verifications.waiting.remove(&connection);
@@ -123,12 +128,12 @@ impl Broker {
     fn begin_verification(&mut self, connection: ConnectionNumber, cx: &mut Context<'_>) -> Verification {
         let queue = self.transactions.verifications.waiting.get(&connection);
         let first = queue.and_then(VecDeque::front).expect("the caller has checked that a request is waiting");
-        let (reply_to, rules) = (first.reply_to, rules_of(&first.request, self.core.setup.variants.transactions));
-        let Some((transaction, partitions)) = self.unknown_partitions(&first.request) else {
-            return Verification::Decided(Vec::new());
+        let (reply_to, rules) = (first.reply_to, transaction_rules(&first.request, self.core.setup.variants.transactions));
+        let Some((transaction, partitions)) = self.partitions_to_verify(&first.request) else {
+            return Verification::Complete(Vec::new());
         };
         let Ok(coordinator) = self.find_coordinator(CoordinatorType::Transaction, &transaction.id, cx) else {
-            return Verification::Decided(partitions.iter().map(|partition| (*partition, ErrorCode::NotEnoughReplicas)).collect());
+            return Verification::Complete(partitions.iter().map(|partition| (*partition, ErrorCode::NotEnoughReplicas)).collect());
         };
         let producer = transaction.producer;
         let marker = |partition: &TopicPartition| self.core.partitions.get(*partition)?.log().last_marker(producer.id);
@@ -138,29 +143,29 @@ impl Broker {
             (first.partitions, first.producer) = (with_markers, producer);
         }
         let is_verification = rules == TransactionRules::Verification;
-        self.note_lowest(connection);
+        self.record_lowest_sequence(connection);
         let request = AddPartitionsToTxnRequest { transaction, partitions, is_verification };
-        self.ask_peer(coordinator, request.into(), reply_to, cx);
-        Verification::Asked
+        self.send_to_peer(coordinator, request.into(), reply_to, cx);
+        Verification::Pending
     }
 
-    fn note_lowest(&mut self, connection: ConnectionNumber) {
-        let Verifications { waiting, lowest } = &mut self.transactions.verifications;
+    fn record_lowest_sequence(&mut self, connection: ConnectionNumber) {
+        let Verifications { waiting, lowest_sequences } = &mut self.transactions.verifications;
         let Some(first) = waiting.get(&connection).and_then(VecDeque::front) else { return };
         for (partition, _) in &first.partitions {
             if let Some(sequence) = first.first_sequence(*partition) {
-                let known = lowest.entry((*partition, first.producer)).or_insert(sequence);
-                *known = (*known).min(sequence);
+                let lowest_sequence = lowest_sequences.entry((*partition, first.producer)).or_insert(sequence);
+                *lowest_sequence = (*lowest_sequence).min(sequence);
             }
         }
     }
 
     /// Returns the partitions in which a request would start a transaction, or `None` if there are no such partitions.
-    fn unknown_partitions(&self, request: &Request) -> Option<(TransactionalProducer, Vec<TopicPartition>)> {
+    fn partitions_to_verify(&self, request: &Request) -> Option<(TransactionalProducer, Vec<TopicPartition>)> {
         if self.core.setup.variants.transactions == TransactionRules::Kip98 {
             return None;
         }
-        let begins = |partition: &TopicPartition, producer| {
+        let starts_transaction = |partition: &TopicPartition, producer| {
             let replica = self.core.partitions.get(*partition).filter(|replica| replica.is_leader());
             replica.is_some_and(|replica| replica.log().open_transaction(producer).is_none())
         };
@@ -169,13 +174,17 @@ impl Broker {
                 let header = |batch| BatchHeader::parse(batch).ok().filter(|header| header.attributes.is_transactional());
                 let first = produce.partitions.iter().find_map(|item| header(&item.batch))?;
                 let producer = ProducerIdentity { id: first.producer_id?, epoch: first.producer_epoch? };
-                let partitions =
-                    produce.partitions.iter().map(|item| item.partition).filter(|partition| begins(partition, producer));
+                let partitions = produce
+                    .partitions
+                    .iter()
+                    .map(|item| item.partition)
+                    .filter(|partition| starts_transaction(partition, producer));
                 (TransactionalProducer { id: produce.transactional_id.clone()?, producer }, partitions.collect())
             }
             Request::TxnOffsetCommit(commit) => {
-                let partition = self.offsets_partition_of(&commit.group);
-                let partitions = partition.into_iter().filter(|partition| begins(partition, commit.transaction.producer));
+                let partition = self.offsets_partition_for(&commit.group);
+                let partitions =
+                    partition.into_iter().filter(|partition| starts_transaction(partition, commit.transaction.producer));
                 (commit.transaction.clone(), partitions.collect())
             }
             other => unreachable!("API {} does not write to partitions", other.api() as u8),
@@ -183,7 +192,7 @@ impl Broker {
         (!partitions.is_empty()).then_some((transaction, partitions))
     }
 
-    fn offsets_partition_of(&self, group: &str) -> Option<TopicPartition> {
+    fn offsets_partition_for(&self, group: &str) -> Option<TopicPartition> {
         let (topic, partitions) = super::coordination::internal_topic(OFFSETS_TOPIC, &self.core.image)?;
         Some(TopicPartition::new(topic, tribunal_model::event::offsets_partition(group, partitions)))
     }
@@ -199,7 +208,7 @@ impl Broker {
         let queue = self.transactions.verifications.waiting.get(&waiting.connection);
         let Some(first) = queue.and_then(VecDeque::front).filter(|first| first.reply_to == waiting) else { return };
         let (producer, mut unverified) = (first.producer, Vec::new());
-        let rules = rules_of(&first.request, self.core.setup.variants.transactions);
+        let rules = transaction_rules(&first.request, self.core.setup.variants.transactions);
         for (partition, marker) in &first.partitions {
             let code = match results {
                 // NOT_ENOUGH_REPLICAS makes the producer retry after a backoff without looking for another leader.
@@ -215,11 +224,13 @@ impl Broker {
         }
         // The request may include partitions that were not verified because this broker did not lead them at the time. Reject those
         // partitions even if the broker leads them now.
-        let others = self.unknown_partitions(&first.request).map_or_else(Vec::new, |(_, partitions)| partitions);
-        let is_asked = |partition: &TopicPartition| first.partitions.iter().any(|(other, _)| other == partition);
-        unverified.extend(others.into_iter().filter(|other| !is_asked(other)).map(|other| (other, ErrorCode::NotLeaderOrFollower)));
+        let remaining = self.partitions_to_verify(&first.request).map_or_else(Vec::new, |(_, partitions)| partitions);
+        let was_requested = |partition: &TopicPartition| first.partitions.iter().any(|(other, _)| other == partition);
+        unverified.extend(
+            remaining.into_iter().filter(|other| !was_requested(other)).map(|other| (other, ErrorCode::NotLeaderOrFollower)),
+        );
         self.serve_first(waiting.connection, &unverified, cx);
-        self.serve_until_one_waits(waiting.connection, cx);
+        self.serve_until_blocked(waiting.connection, cx);
     }
 
     /// Returns whether a marker has been appended since `marker`, which means that the verified transaction has already ended.
@@ -234,8 +245,8 @@ impl Broker {
         rules: TransactionRules,
     ) -> bool {
         let Some(log) = self.core.partitions.get(partition).map(Partition::log) else { return marker.is_some() };
-        let is_of_the_one_before = rules == TransactionRules::Version2 && log.epoch_of(producer.id) == Some(producer.epoch);
-        log.last_marker(producer.id) != marker && !is_of_the_one_before
+        let ends_previous_transaction = rules == TransactionRules::Version2 && log.epoch_of(producer.id) == Some(producer.epoch);
+        log.last_marker(producer.id) != marker && !ends_previous_transaction
     }
 
     /// Returns whether a producer's first batch in a partition has overtaken earlier batches that will be resent.
@@ -245,27 +256,28 @@ impl Broker {
     /// accept the second batch and then reject every retry of the first batch.
     fn is_out_of_sequence(&self, partition: TopicPartition, waiting: &WaitingRequest) -> bool {
         let Some(sequence) = waiting.first_sequence(partition) else { return false };
-        let highest = match rules_of(&waiting.request, self.core.setup.variants.transactions) {
+        let highest = match transaction_rules(&waiting.request, self.core.setup.variants.transactions) {
             // Sequence numbers restart from 0 in each transaction.
             TransactionRules::Version2 => Some(Sequence::FIRST),
-            _ => self.transactions.verifications.lowest.get(&(partition, waiting.producer)).copied(),
+            _ => self.transactions.verifications.lowest_sequences.get(&(partition, waiting.producer)).copied(),
         };
         let has_state =
             self.core.partitions.get(partition).is_some_and(|replica| replica.log().has_sequence_of(waiting.producer.id));
         !has_state && highest.is_some_and(|highest| sequence > highest)
     }
 
-    fn serve_first(&mut self, connection: ConnectionNumber, unverified: &Unverified, cx: &mut Context<'_>) {
+    fn serve_first(&mut self, connection: ConnectionNumber, unverified: &VerificationErrors, cx: &mut Context<'_>) {
         let queue = self.transactions.verifications.waiting.get_mut(&connection);
         let Some(WaitingRequest { reply_to, request, partitions, producer, .. }) = queue.and_then(VecDeque::pop_front) else {
             return;
         };
-        for (partition, _) in partitions.iter().filter(|(partition, _)| unverified.iter().all(|(refused, _)| refused != partition))
+        for (partition, _) in
+            partitions.iter().filter(|(partition, _)| unverified.iter().all(|(rejected, _)| rejected != partition))
         {
-            self.transactions.verifications.lowest.remove(&(*partition, producer));
+            self.transactions.verifications.lowest_sequences.remove(&(*partition, producer));
         }
         match request {
-            Request::Produce(request) => self.append_produced(reply_to, &request, unverified, cx),
+            Request::Produce(request) => self.append_batches(reply_to, &request, unverified, cx),
             request => self.commit_txn_offsets(reply_to, &request, unverified, cx),
         }
     }

@@ -22,7 +22,7 @@ use super::queue_id::QueueId;
 use tribunal_model::config::{BatchSplit, ProducerConfig};
 use tribunal_model::context::NewRecord;
 use tribunal_model::ids::LeaderEpoch;
-use tribunal_model::time::{Duration, Instant, Timestamp, Trail};
+use tribunal_model::time::{CausalContext, Duration, Instant, Timestamp};
 
 /// The size of a batch header, in bytes.
 const BATCH_OVERHEAD: u64 = 61;
@@ -40,7 +40,7 @@ pub(super) enum Readiness {
     /// The partition is muted or its queue is empty.
     Idle,
     /// The partition becomes ready at the given time.
-    At(Instant, Trail),
+    At(Instant, CausalContext),
     Ready,
 }
 
@@ -69,7 +69,7 @@ pub(super) struct Accumulator {
     is_exhausted: bool,
     batch_size: u64,
     linger: Duration,
-    keeps_order: bool,
+    guarantees_order: bool,
 }
 
 impl Accumulator {
@@ -82,7 +82,7 @@ impl Accumulator {
             is_exhausted: false,
             batch_size: u64::from(config.batch_size),
             linger: config.linger,
-            keeps_order: config.max_in_flight == 1,
+            guarantees_order: config.max_in_flight == 1,
         }
     }
 
@@ -126,9 +126,9 @@ impl Accumulator {
         if let Some(retry_at) = batch.retry_at {
             // The backoff applies only to the leader of the failed attempt, so a retry to a new leader is sent immediately
             // (KIP-951).
-            let is_same_leader = leader_epoch <= batch.tried_epoch;
+            let is_same_leader = leader_epoch <= batch.last_attempt_epoch;
             if now < retry_at && is_same_leader {
-                return Readiness::At(retry_at, batch.trail);
+                return Readiness::At(retry_at, batch.causal_context);
             }
         }
         // Records are only appended to the last batch in the queue, so every earlier batch counts as full.
@@ -139,7 +139,7 @@ impl Accumulator {
         if is_full || self.is_exhausted || now >= lingers_until {
             return Readiness::Ready;
         }
-        Readiness::At(lingers_until, batch.trail)
+        Readiness::At(lingers_until, batch.causal_context)
     }
 
     /// Removes the first batch from a partition's queue and marks it as in flight. Returns `None` if the partition is muted, or if
@@ -151,19 +151,19 @@ impl Accumulator {
         now: Instant,
         max_bytes: Option<u64>,
     ) -> Option<BatchKey> {
-        let keeps_order = self.keeps_order;
+        let guarantees_order = self.guarantees_order;
         let queue = self.queues.get_mut(&queue).filter(|queue| !queue.is_muted)?;
         let key = *queue.waiting.front()?;
         let batch = self.batches.get_mut(&key).expect("a queued batch is unfinished");
-        let backs_off = batch.retry_at.is_some_and(|retry_at| now < retry_at) && leader_epoch <= batch.tried_epoch;
+        let is_backing_off = batch.retry_at.is_some_and(|retry_at| now < retry_at) && leader_epoch <= batch.last_attempt_epoch;
         let is_too_large = max_bytes.is_some_and(|max| batch.size() > max);
-        if backs_off || is_too_large {
+        if is_backing_off || is_too_large {
             return None;
         }
         queue.waiting.pop_front();
         // With only one request allowed in flight, the next batch waits for the response so that it cannot overtake a retry
         // (Kafka's `guaranteeMessageOrder`; KAFKA-3197).
-        queue.is_muted = keeps_order;
+        queue.is_muted = guarantees_order;
         batch.is_in_flight = true;
         Some(key)
     }
@@ -190,16 +190,16 @@ impl Accumulator {
     }
     // ANCHOR_END: reenqueue
 
-    /// Sorts an idempotent producer's queued batches by sequence number. `open` lists the batch keys in sequence order. Batches
+    /// Sorts an idempotent producer's queued batches by sequence number. `unfinished` lists the batch keys in sequence order. Batches
     /// that have no sequence number yet stay at the end of the queue.
-    pub(super) fn order_queue(&mut self, queue: QueueId, open: &[BatchKey]) {
-        let index_of = |key: &BatchKey| open.iter().position(|open| open == key).unwrap_or(usize::MAX);
+    pub(super) fn sort_queue(&mut self, queue: QueueId, unfinished: &[BatchKey]) {
+        let index_of = |key: &BatchKey| unfinished.iter().position(|unfinished| unfinished == key).unwrap_or(usize::MAX);
         self.queue(queue).waiting.make_contiguous().stable_sort_by_key(index_of);
     }
 
     /// Replaces an in-flight batch with the smaller batches that it was split into, preserving their order. Returns the keys of the
     /// new batches.
-    pub(super) fn reenqueue_split(&mut self, of: BatchKey, reserved: u64, parts: Vec<ProducerBatch>) -> Vec<BatchKey> {
+    pub(super) fn reenqueue_split(&mut self, original: BatchKey, reserved: u64, parts: Vec<ProducerBatch>) -> Vec<BatchKey> {
         // Split batches do not reserve memory, because Kafka allocates them outside the buffer pool
         // (`RecordAccumulator.deallocate`).
         self.available += reserved;
@@ -207,7 +207,7 @@ impl Accumulator {
         for part in parts.into_iter().rev() {
             // Split batches keep the original creation time, so that splitting does not extend `delivery.timeout.ms`
             // (`ProducerBatch.split`).
-            let key = self.next_key(of.created);
+            let key = self.next_key(original.created);
             self.batches.insert(key, part);
             self.reenqueue(key);
             keys.push(key);
@@ -231,8 +231,8 @@ impl Accumulator {
         // the free memory counter.
         self.available += batch.reserved;
         let waiting = &mut self.queue(batch.queue).waiting;
-        if let Some(at) = waiting.iter().position(|other| *other == key) {
-            waiting.remove(at);
+        if let Some(index) = waiting.iter().position(|other| *other == key) {
+            waiting.remove(index);
         }
         Some(batch)
     }
@@ -257,8 +257,8 @@ impl Accumulator {
     }
 
     /// Returns the oldest batch, which is the next to expire.
-    pub(super) fn oldest(&self) -> Option<(BatchKey, Trail)> {
-        self.batches.first_key_value().map(|(key, batch)| (*key, batch.trail))
+    pub(super) fn oldest(&self) -> Option<(BatchKey, CausalContext)> {
+        self.batches.first_key_value().map(|(key, batch)| (*key, batch.causal_context))
     }
 
     /// Returns the number of batches in the partition's queue.

@@ -13,8 +13,8 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use super::answer;
-use super::backoff::{Backoff, Reason};
+use super::admin_output;
+use super::backoff::{Backoff, RetryKind};
 use super::connection::{ClientTimer, Connections, broker};
 use super::deletion::{DeletionErrors, RecordDeletion};
 use super::group_operation::{GroupOperation, NextStep};
@@ -28,7 +28,7 @@ use tribunal_model::protocol::{
     ConfigResource, CreateTopicsRequest, CreateTopicsResponse, DeleteRecordsResponse, MetadataRequest, MetadataResponse, Request,
     Response,
 };
-use tribunal_model::time::{Duration, Instant, Timers, Trail};
+use tribunal_model::time::{CausalContext, Duration, Instant, Timers};
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct AdminSetup {
@@ -74,9 +74,9 @@ impl AdminCommand {
             Self::Create(request) => (None, request.clone().into()),
             Self::Describe(topic) => (None, MetadataRequest { topics: vec![topic.clone()], ..MetadataRequest::default() }.into()),
             Self::Other(request) => (configured_broker(request), request.clone()),
-            Self::Delete(deletion) => deletion.next(),
-            Self::Group(operation) => operation.next(),
-            Self::Transactions(operation) => operation.next(),
+            Self::Delete(deletion) => deletion.next_request(),
+            Self::Group(operation) => operation.next_request(),
+            Self::Transactions(operation) => operation.next_request(),
         }
     }
 }
@@ -100,7 +100,7 @@ fn configured_broker(request: &Request) -> Option<BrokerId> {
 struct PendingCommand {
     command: AdminCommand,
     deadline: Instant,
-    trail: Trail,
+    causal_context: CausalContext,
     attempts: u32,
     /// The first non-retriable error returned for any of the command's topics or partitions.
     fatal_error: Option<ErrorCode>,
@@ -129,13 +129,13 @@ pub struct Admin {
     is_in_flight: bool,
     /// The completed commands with their errors and responses. Results are collected only if the admin client belongs to a service
     /// (a user program in the simulation).
-    answers: Option<ServiceAnswers>,
+    results: Option<ServiceResults>,
 }
 
 #[derive(Clone, Debug, Default)]
-struct ServiceAnswers {
+struct ServiceResults {
     responses: Vec<Response>,
-    ended: Vec<(Option<ErrorCode>, Vec<Response>)>,
+    completed: Vec<(Option<ErrorCode>, Vec<Response>)>,
 }
 
 impl Admin {
@@ -151,7 +151,7 @@ impl Admin {
             // refreshes metadata only when a request needs it.
             max_age: Duration::MAX,
             backoff,
-            may_create: false,
+            allows_auto_create: false,
             tracks_topic_ids: true,
             is_busy_without_topic: false,
         };
@@ -163,20 +163,20 @@ impl Admin {
             commands: VecDeque::new(),
             current: 0,
             is_in_flight: false,
-            answers: None,
+            results: None,
             setup,
         }
     }
 
     /// Creates an admin client for a service. `client` is the client's index within the service.
-    pub(super) fn of_service(setup: Arc<AdminSetup>, client: u8) -> Self {
+    pub(super) fn for_service(setup: Arc<AdminSetup>, client: u8) -> Self {
         let admin = Self::new(setup);
-        Self { connections: admin.connections.of_service(client), answers: Some(ServiceAnswers::default()), ..admin }
+        Self { connections: admin.connections.for_service(client), results: Some(ServiceResults::default()), ..admin }
     }
 
     /// Returns the commands that have completed since the last call, in order.
-    pub(super) fn take_answers(&mut self) -> Vec<(Option<ErrorCode>, Vec<Response>)> {
-        self.answers.as_mut().map(|answers| std::mem::take(&mut answers.ended)).unwrap_or_default()
+    pub(super) fn take_results(&mut self) -> Vec<(Option<ErrorCode>, Vec<Response>)> {
+        self.results.as_mut().map(|results| std::mem::take(&mut results.completed)).unwrap_or_default()
     }
 
     fn enqueue(&mut self, command: AdminCommand, cx: &Context<'_>) {
@@ -184,7 +184,7 @@ impl Admin {
         self.commands.push_back(PendingCommand {
             command,
             deadline,
-            trail: cx.trail(),
+            causal_context: cx.causal_context(),
             attempts: 0,
             fatal_error: None,
             last_error: None,
@@ -197,11 +197,11 @@ impl Admin {
     fn send_due(&mut self, cx: &mut Context<'_>) {
         // Kafka differs: Kafka's admin client runs calls concurrently. The simulated admin client runs commands sequentially, so
         // that a scenario's commands take effect in the order in which they are written.
-        let may_send = !self.is_in_flight && self.timers.due(&ClientTimer::Retry).is_none() && self.metadata.is_known();
+        let may_send = !self.is_in_flight && self.timers.due(&ClientTimer::Retry).is_none() && self.metadata.has_metadata();
         if let Some(first) = self.commands.front_mut().filter(|_| may_send) {
             first.attempts += 1;
             let (target, request) = first.command.request();
-            cx.resume(first.trail);
+            cx.resume(first.causal_context);
             // If the target broker is not in the cluster metadata, Kafka's admin client waits for it to appear ("waiting for a node
             // assignment").
             if configured_broker(&request).is_some_and(|broker| !self.metadata.has_broker(broker)) {
@@ -217,7 +217,7 @@ impl Admin {
     }
 
     fn handle_response(&mut self, from: BrokerId, correlation: CorrelationId, response: Response, cx: &mut Context<'_>) {
-        let sent = self.connections.answered(from, correlation, &mut self.timers, cx);
+        let sent = self.connections.complete_request(from, correlation, &mut self.timers, cx);
         match (sent, response) {
             (None, _) => {}
             (Some(AdminRequest::Metadata), Response::Metadata(response)) => self.metadata.apply(from, &response, cx),
@@ -227,7 +227,7 @@ impl Admin {
                     return;
                 }
                 self.is_in_flight = false;
-                self.answers.iter_mut().for_each(|answers| answers.responses.push(response.clone()));
+                self.results.iter_mut().for_each(|results| results.responses.push(response.clone()));
                 self.emit_rows(&response, cx);
                 let step = match self.commands.front_mut().map(|first| &mut first.command) {
                     Some(AdminCommand::Group(operation)) => Some(operation.apply(&response)),
@@ -238,10 +238,10 @@ impl Admin {
                     return self.continue_operation(step, cx);
                 }
                 match response {
-                    Response::CreateTopics(response) => self.apply_created(response, cx),
+                    Response::CreateTopics(response) => self.handle_create_topics_response(response, cx),
                     Response::Metadata(response) => self.apply_metadata(&response, cx),
-                    Response::DeleteRecords(response) => self.apply_deleted(&response, cx),
-                    other => self.apply_answer(other.facts().error, cx),
+                    Response::DeleteRecords(response) => self.handle_delete_records_response(&response, cx),
+                    other => self.retry_or_complete(other.facts().error, cx),
                 }
             }
             (Some(AdminRequest::Metadata), other) => unreachable!("{from} responded to Metadata with API {}", other.api() as u8),
@@ -253,8 +253,8 @@ impl Admin {
     /// Kafka differs: Kafka's admin client does not retry INVALID_REPLICATION_FACTOR or INVALID_REPLICA_ASSIGNMENT. A scenario
     /// creates its topics while the brokers are still registering, so the simulated admin client retries these errors until the
     /// command times out. A service's admin client reports them immediately.
-    fn apply_created(&mut self, response: CreateTopicsResponse, cx: &mut Context<'_>) {
-        let waits_for_brokers = self.answers.is_none();
+    fn handle_create_topics_response(&mut self, response: CreateTopicsResponse, cx: &mut Context<'_>) {
+        let waits_for_brokers = self.results.is_none();
         let Some(PendingCommand { command: AdminCommand::Create(request), fatal_error, last_error, .. }) =
             self.commands.front_mut()
         else {
@@ -277,7 +277,7 @@ impl Admin {
         if last_error.is_some() {
             self.retry_later(cx);
         } else {
-            self.answer(fatal_error, cx);
+            self.complete_command(fatal_error, cx);
         }
     }
 
@@ -288,12 +288,12 @@ impl Admin {
                 self.continue_deletion(errors, cx);
             }
             _ => {
-                self.answer(response.topics.iter().find_map(|topic| topic.error), cx);
+                self.complete_command(response.topics.iter().find_map(|topic| topic.error), cx);
             }
         }
     }
 
-    fn apply_deleted(&mut self, response: &DeleteRecordsResponse, cx: &mut Context<'_>) {
+    fn handle_delete_records_response(&mut self, response: &DeleteRecordsResponse, cx: &mut Context<'_>) {
         let Some(AdminCommand::Delete(deletion)) = self.commands.front_mut().map(|first| &mut first.command) else {
             unreachable!("only a command that deletes records receives a DeleteRecords response")
         };
@@ -304,7 +304,7 @@ impl Admin {
     fn continue_operation(&mut self, step: NextStep, cx: &mut Context<'_>) {
         match step {
             NextStep::Continue => {}
-            NextStep::Done(code) => self.answer(code, cx),
+            NextStep::Done(code) => self.complete_command(code, cx),
             NextStep::Retry(code) => {
                 if let Some(first) = self.commands.front_mut() {
                     first.last_error = Some(code);
@@ -324,7 +324,7 @@ impl Admin {
         *last_error = errors.retriable;
         let (fatal_error, has_leaders, is_done) = (*fatal_error, deletion.has_leaders(), deletion.is_done());
         if is_done {
-            self.answer(fatal_error, cx);
+            self.complete_command(fatal_error, cx);
         } else if !has_leaders {
             // All leaders have responded, but some partitions must be retried. The retry starts with a new leader lookup.
             self.retry_later(cx);
@@ -334,8 +334,8 @@ impl Admin {
     /// Retries the command if the error means that the request reached the wrong node or a node that was not ready. Any other error
     /// completes the command, as in `KafkaAdminClient`. Unlike a producer or consumer, the admin client does not retry
     /// stale-metadata errors, because the controller's metadata is never stale.
-    fn apply_answer(&mut self, error: Option<ErrorCode>, cx: &mut Context<'_>) {
-        let is_retried = |code: &ErrorCode| {
+    fn retry_or_complete(&mut self, error: Option<ErrorCode>, cx: &mut Context<'_>) {
+        let should_retry = |code: &ErrorCode| {
             matches!(
                 code,
                 ErrorCode::NotController
@@ -347,8 +347,8 @@ impl Admin {
                     | ErrorCode::NotCoordinator
             )
         };
-        match error.filter(is_retried) {
-            None => self.answer(error, cx),
+        match error.filter(should_retry) {
+            None => self.complete_command(error, cx),
             Some(code) => {
                 if let Some(first) = self.commands.front_mut() {
                     first.last_error = Some(code);
@@ -362,20 +362,20 @@ impl Admin {
         let attempts = self.commands.front().map_or(0, |first| first.attempts);
         // A stale lookup result may have caused the failure, so the next attempt repeats the lookup (Kafka's `AdminApiDriver`).
         match self.commands.front_mut().map(|first| &mut first.command) {
-            Some(AdminCommand::Delete(deletion)) => deletion.forget_leaders(),
+            Some(AdminCommand::Delete(deletion)) => deletion.clear_leaders(),
             Some(AdminCommand::Group(operation)) => operation.reset(),
             Some(AdminCommand::Transactions(operation)) => operation.reset(),
             Some(AdminCommand::Create(_) | AdminCommand::Describe(_) | AdminCommand::Other(_)) | None => {}
         }
-        let at = cx.mono().plus(self.backoff.after(attempts, Reason::Command, cx));
-        self.timers.set(ClientTimer::Retry, at, cx.trail());
+        let at = cx.mono().plus(self.backoff.delay_after(attempts, RetryKind::Command, cx));
+        self.timers.set(ClientTimer::Retry, at, cx.causal_context());
     }
 
     /// Emits an event for each row of the response if the current command is a query.
     fn emit_rows(&self, response: &Response, cx: &mut Context<'_>) {
         let Some(first) = self.commands.front() else { return };
         let rows = match &first.command {
-            AdminCommand::Describe(_) | AdminCommand::Other(_) => answer::rows(response),
+            AdminCommand::Describe(_) | AdminCommand::Other(_) => admin_output::rows(response),
             AdminCommand::Transactions(_) => transaction_operation::rows(response),
             AdminCommand::Group(operation) => operation.rows(response),
             AdminCommand::Create(_) | AdminCommand::Delete(_) => Vec::new(),
@@ -387,15 +387,15 @@ impl Admin {
     }
 
     /// Completes the current command. Every command completes through this method.
-    fn answer(&mut self, code: Option<ErrorCode>, cx: &mut Context<'_>) {
+    fn complete_command(&mut self, code: Option<ErrorCode>, cx: &mut Context<'_>) {
         let first = self.commands.pop_front().expect("only a queued command can complete");
         let api = first.command.api();
         self.current += 1;
         self.is_in_flight = false;
         self.timers.cancel(ClientTimer::Retry);
         self.update_timeout();
-        if let Some(answers) = &mut self.answers {
-            answers.ended.push((code, std::mem::take(&mut answers.responses)));
+        if let Some(results) = &mut self.results {
+            results.completed.push((code, std::mem::take(&mut results.responses)));
         }
         cx.emit(ClientFact::AdminAnswered { api, code });
     }
@@ -403,16 +403,16 @@ impl Admin {
     fn update_timeout(&mut self) {
         match self.commands.front() {
             None => self.timers.cancel(ClientTimer::Blocked),
-            Some(first) => self.timers.set(ClientTimer::Blocked, first.deadline, first.trail),
+            Some(first) => self.timers.set(ClientTimer::Blocked, first.deadline, first.causal_context),
         }
     }
 
-    fn handle_lost(&mut self, broker: BrokerId, cx: &mut Context<'_>) {
+    fn handle_disconnect(&mut self, broker: BrokerId, cx: &mut Context<'_>) {
         // The broker may be down, and its partitions may have new leaders.
         self.metadata.request_update();
-        for sent in self.connections.lost(broker, &mut self.timers, cx) {
+        for sent in self.connections.disconnected(broker, &mut self.timers, cx) {
             match sent {
-                AdminRequest::Metadata => self.metadata.lost(cx),
+                AdminRequest::Metadata => self.metadata.handle_lost_request(cx),
                 AdminRequest::Command(number) if number == self.current && self.is_in_flight => {
                     // As in Kafka, the command is resent even though the broker may already have executed it.
                     self.is_in_flight = false;
@@ -424,19 +424,19 @@ impl Admin {
     }
 
     fn handle_deadlines(&mut self, cx: &mut Context<'_>) {
-        while let Some((timer, trail)) = self.timers.pop_due(cx.mono()) {
-            cx.resume(trail);
+        while let Some((timer, causal_context)) = self.timers.pop_due(cx.mono()) {
+            cx.resume(causal_context);
             match timer {
                 ClientTimer::Request(broker) => {
                     cx.close(ProcessId::Broker(broker), self.connections.purpose());
-                    self.handle_lost(broker, cx);
+                    self.handle_disconnect(broker, cx);
                 }
                 ClientTimer::Reconnect(broker) => self.connections.reconnect(broker),
                 ClientTimer::Blocked => {
                     // Report the error from the last attempt, which is more informative than a timeout. Kafka's admin client
                     // reports the last error as the cause of a TimeoutException.
                     let last = self.commands.front().and_then(|first| first.last_error);
-                    self.answer(last.or(Some(ErrorCode::RequestTimedOut)), cx);
+                    self.complete_command(last.or(Some(ErrorCode::RequestTimedOut)), cx);
                 }
                 // The next request is sent at the end of `step`. The admin client uses no other timers.
                 _ => {}
@@ -458,7 +458,7 @@ impl Machine for Admin {
                 self.handle_response(broker(from), correlation, response, cx);
             }
             Input::Message(Message::Disconnected { from, .. } | Message::Unconnected { from, .. }) => {
-                self.handle_lost(broker(from), cx);
+                self.handle_disconnect(broker(from), cx);
             }
             Input::Message(Message::Request { from, .. }) => unreachable!("{from} sent a request to an admin client"),
             Input::Deadline => self.handle_deadlines(cx),
@@ -468,9 +468,11 @@ impl Machine for Admin {
             Input::Command(Command::Ask(Request::DeleteRecords(request))) => {
                 self.enqueue(AdminCommand::Delete(RecordDeletion::new(request)), cx);
             }
-            Input::Command(Command::Group(order)) => self.enqueue(AdminCommand::Group(GroupOperation::new(order)), cx),
-            Input::Command(Command::Transactions(order)) => {
-                self.enqueue(AdminCommand::Transactions(TransactionOperation::new(order)), cx);
+            Input::Command(Command::Group(admin_command)) => {
+                self.enqueue(AdminCommand::Group(GroupOperation::new(admin_command)), cx)
+            }
+            Input::Command(Command::Transactions(admin_command)) => {
+                self.enqueue(AdminCommand::Transactions(TransactionOperation::new(admin_command)), cx);
             }
             Input::Command(Command::Ask(request)) => self.enqueue(AdminCommand::Other(request), cx),
             Input::Command(

@@ -4,7 +4,7 @@
 //!
 //! Source: Kafka's `ExponentialBackoff`.
 
-use tribunal_model::choice::{ChoiceKind, Odds, Subject};
+use tribunal_model::choice::{ChoiceKind, Distribution, Subject};
 use tribunal_model::context::Context;
 use tribunal_model::ids::BrokerId;
 use tribunal_model::time::Duration;
@@ -21,7 +21,7 @@ pub(super) struct Backoff {
 /// The kind of operation being retried. Each kind of operation uses a separate random number stream, so retrying one operation does
 /// not change the backoff jitter of the others.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Reason {
+pub(super) enum RetryKind {
     Metadata,
     /// A connection to a broker.
     Reconnect(BrokerId),
@@ -41,7 +41,7 @@ pub(super) enum Reason {
     ProducerId,
 }
 
-impl Reason {
+impl RetryKind {
     fn number(self) -> u64 {
         match self {
             Self::Metadata => 0,
@@ -60,12 +60,12 @@ impl Reason {
 
 impl Backoff {
     /// Returns the shortest backoff that the jitter allows after `failures` consecutive failures.
-    pub(super) fn shortest_after(self, failures: u32) -> Duration {
+    pub(super) fn min_delay_after(self, failures: u32) -> Duration {
         if self.max <= self.initial {
             return self.max;
         }
-        let term = self.without_jitter(failures);
-        Duration(term - term / 5)
+        let base = self.without_jitter(failures);
+        Duration(base - base / 5)
     }
 
     fn without_jitter(self, failures: u32) -> u64 {
@@ -74,16 +74,16 @@ impl Backoff {
     }
 
     /// Returns the backoff after `failures` consecutive failures, where the first failure counts as 1.
-    pub(super) fn after(self, failures: u32, reason: Reason, cx: &mut Context<'_>) -> Duration {
+    pub(super) fn delay_after(self, failures: u32, reason: RetryKind, cx: &mut Context<'_>) -> Duration {
         if self.max <= self.initial {
             // If the maximum does not exceed the initial backoff, Kafka always uses the maximum, without growth or jitter.
             return self.max;
         }
-        let term = self.without_jitter(failures);
+        let base = self.without_jitter(failures);
         // Without jitter, clients that failed at the same time would all retry at the same time.
-        let fifth = term / 5;
-        let high = term.saturating_add(fifth).min(self.max.0);
-        let odds = Odds::Range { low: term - fifth, high, quiet: term };
-        Duration(cx.choose(ChoiceKind::Backoff, Subject::of(cx.process()).about(reason.number()), odds))
+        let jitter = base / 5;
+        let high = base.saturating_add(jitter).min(self.max.0);
+        let distribution = Distribution::Range { low: base - jitter, high, quiet: base };
+        Duration(cx.choose(ChoiceKind::Backoff, Subject::for_process(cx.process()).with_detail(reason.number()), distribution))
     }
 }

@@ -13,7 +13,7 @@ use tribunal_model::error::{ErrorCode, StorageError};
 use tribunal_model::event::{Acks, ProducerFacts};
 use tribunal_model::ids::{Digest, LeaderEpoch, SendId, TopicPartition};
 use tribunal_model::record::{BatchBuilder, RecordBatch, stamp_producer};
-use tribunal_model::time::{Instant, Timestamp, Trail};
+use tribunal_model::time::{CausalContext, Instant, Timestamp};
 
 /// Identifies a batch. Keys sort by creation time, which is also the order in which batches expire.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -64,7 +64,7 @@ pub(super) struct ProducerBatch {
     /// The error from the last attempt.
     pub(super) last_error: Option<ErrorCode>,
     /// The leader epoch in the producer's metadata at the time of the last attempt.
-    pub(super) tried_epoch: Option<LeaderEpoch>,
+    pub(super) last_attempt_epoch: Option<LeaderEpoch>,
     /// Whether this batch was split from a batch that was too large for the topic.
     pub(super) is_split: bool,
     pub(super) is_in_flight: bool,
@@ -78,16 +78,21 @@ pub(super) struct ProducerBatch {
     pub(super) may_be_appended: bool,
     /// The event that the trace records as the cause of the next delivery attempt. For the first attempt, the cause is the
     /// SendInvoked event of the batch's first record. For a retry, the cause is the response that triggered the retry.
-    pub(super) trail: Trail,
+    pub(super) causal_context: CausalContext,
     content: BatchContent,
 }
 
 impl ProducerBatch {
-    pub(super) fn open(place: (QueueId, TopicPartition), first_timestamp: Timestamp, reserved: u64) -> Self {
-        Self::with(place, BatchContent::Open(BatchBuilder::new(first_timestamp)), reserved, Trail::NONE)
+    pub(super) fn open(destination: (QueueId, TopicPartition), first_timestamp: Timestamp, reserved: u64) -> Self {
+        Self::with_content(destination, BatchContent::Open(BatchBuilder::new(first_timestamp)), reserved, CausalContext::NONE)
     }
 
-    fn with((queue, partition): (QueueId, TopicPartition), content: BatchContent, reserved: u64, trail: Trail) -> Self {
+    fn with_content(
+        (queue, partition): (QueueId, TopicPartition),
+        content: BatchContent,
+        reserved: u64,
+        causal_context: CausalContext,
+    ) -> Self {
         Self {
             queue,
             partition,
@@ -96,14 +101,14 @@ impl ProducerBatch {
             attempts: 0,
             retry_at: None,
             last_error: None,
-            tried_epoch: None,
+            last_attempt_epoch: None,
             is_split: false,
             is_in_flight: false,
             producer: None,
             is_transactional: false,
             is_renumbered: false,
             may_be_appended: false,
-            trail,
+            causal_context,
             content,
         }
     }
@@ -179,13 +184,13 @@ impl ProducerBatch {
     }
 
     /// Stores the error from an attempt, and notes whether the batch may have been appended despite the error.
-    pub(super) fn note_error(&mut self, code: ErrorCode, acks: Acks) {
+    pub(super) fn record_error(&mut self, code: ErrorCode, acks: Acks) {
         self.last_error = Some(code);
         self.may_be_appended |= !proves_not_appended(code, acks);
     }
 
     /// Marks the batch as possibly appended, because the response to its Produce request will never arrive.
-    pub(super) fn note_no_response(&mut self, code: ErrorCode) {
+    pub(super) fn mark_response_lost(&mut self, code: ErrorCode) {
         self.last_error = Some(code);
         self.may_be_appended = true;
     }
@@ -195,17 +200,21 @@ impl ProducerBatch {
     pub(super) fn split(mut self, limit: u64) -> Result<Vec<Self>, StorageError> {
         let decoded = RecordBatch::decode(self.close())?;
         assert_eq!(decoded.records.len(), self.sends.len(), "each record in a batch has a matching send");
-        let records = decoded.records.into_iter().map(|read| {
-            let headers = read.headers.into_iter().map(|(key, value)| (String::from_utf8_lossy(&key).into_owned(), value));
+        let records = decoded.records.into_iter().map(|decoded_record| {
+            let headers =
+                decoded_record.headers.into_iter().map(|(key, value)| (String::from_utf8_lossy(&key).into_owned(), value));
             let headers = headers.collect();
-            let timestamp = Some(read.timestamp);
-            (read.timestamp, NewRecord { key: read.key, value: read.value, headers, partition: None, timestamp })
+            let timestamp = Some(decoded_record.timestamp);
+            (
+                decoded_record.timestamp,
+                NewRecord { key: decoded_record.key, value: decoded_record.value, headers, partition: None, timestamp },
+            )
         });
         let records: Vec<(Timestamp, NewRecord)> = records.collect();
         // When a batch is split again, the size limit never drops below the size of the largest record. Smaller records can
         // therefore still share a batch if their combined size is within that limit.
-        let size_alone = |(at, record): &(Timestamp, NewRecord)| size_with(&BatchBuilder::new(*at), *at, record);
-        let largest = if self.is_split { records.iter().map(size_alone).max().unwrap_or(0) } else { 0 };
+        let single_record_size = |(at, record): &(Timestamp, NewRecord)| size_with(&BatchBuilder::new(*at), *at, record);
+        let largest = if self.is_split { records.iter().map(single_record_size).max().unwrap_or(0) } else { 0 };
         let limit = limit.max(largest);
         let mut parts: Vec<Self> = Vec::new();
         for ((timestamp, record), sent) in records.into_iter().zip(std::mem::take(&mut self.sends)) {
@@ -216,7 +225,8 @@ impl ProducerBatch {
             }
             let mut part = Self::open((self.queue, self.partition), timestamp, 0);
             // If the broker may have appended the original batch, mark each split batch as possibly appended too.
-            (part.trail, part.may_be_appended, part.last_error) = (self.trail, self.may_be_appended, self.last_error);
+            (part.causal_context, part.may_be_appended, part.last_error) =
+                (self.causal_context, self.may_be_appended, self.last_error);
             part.is_split = true;
             part.append(&partitioned);
             parts.push(part);
@@ -258,17 +268,17 @@ fn proves_not_appended(code: ErrorCode, acks: Acks) -> bool {
             | ErrorCode::OutOfOrderSequenceNumber
             | ErrorCode::InvalidProducerEpoch
     );
-    let is_absence =
+    let is_missing_partition =
         matches!(code, ErrorCode::NotLeaderOrFollower | ErrorCode::UnknownTopicOrPartition | ErrorCode::LeaderNotAvailable);
     // Any other error is inconclusive, including errors that a broker should never return for a Produce request.
-    is_rejection || (is_absence && acks != Acks::All)
+    is_rejection || (is_missing_partition && acks != Acks::All)
 }
 
 /// Returns an upper bound on a record's size in a batch, which is the size of its fields plus 21 bytes for varints and attributes.
 pub(super) fn record_size_bound(record: &NewRecord) -> u64 {
-    const AROUND: u64 = 21;
-    const LENGTH: u64 = 5;
-    let field = |bytes: &Option<Bytes>| LENGTH + bytes.as_ref().map_or(0, |bytes| bytes.len() as u64);
-    let headers: u64 = record.headers.iter().map(|(key, value)| LENGTH + key.len() as u64 + field(value)).sum();
-    AROUND + field(&record.key) + field(&record.value) + headers
+    const RECORD_OVERHEAD: u64 = 21;
+    const LENGTH_PREFIX: u64 = 5;
+    let field = |bytes: &Option<Bytes>| LENGTH_PREFIX + bytes.as_ref().map_or(0, |bytes| bytes.len() as u64);
+    let headers: u64 = record.headers.iter().map(|(key, value)| LENGTH_PREFIX + key.len() as u64 + field(value)).sum();
+    RECORD_OVERHEAD + field(&record.key) + field(&record.value) + headers
 }

@@ -11,7 +11,7 @@ use super::connection::ClientTimer;
 use super::producer::Producer;
 use tribunal_model::context::{ConsumedOffsets, Context, NewRecord};
 use tribunal_model::event::{ProducerState, TransactionCall};
-use tribunal_model::time::{Duration, Instant, Trail};
+use tribunal_model::time::{CausalContext, Duration, Instant};
 
 /// Configures how an application groups records into transactions automatically.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -42,7 +42,7 @@ enum ApplicationCall {
 /// A transactional application and its queue of pending calls.
 #[derive(Clone, Debug, Default)]
 pub(super) struct TransactionalApplication {
-    calls: VecDeque<(ApplicationCall, Trail)>,
+    calls: VecDeque<(ApplicationCall, CausalContext)>,
     plan: Option<TransactionPlan>,
     /// The time at which the current transaction should end.
     due: Option<Instant>,
@@ -62,24 +62,24 @@ impl TransactionalApplication {
 
 impl Producer {
     pub(super) fn queue_send(&mut self, record: NewRecord, cx: &Context<'_>) {
-        self.application.calls.push_back((ApplicationCall::Send(record), cx.trail()));
+        self.application.calls.push_back((ApplicationCall::Send(record), cx.causal_context()));
     }
 
     pub(super) fn queue_call(&mut self, call: TransactionCall, offsets: Option<Box<ConsumedOffsets>>, cx: &Context<'_>) {
-        self.application.calls.push_back((ApplicationCall::Transaction(call, offsets), cx.trail()));
+        self.application.calls.push_back((ApplicationCall::Transaction(call, offsets), cx.causal_context()));
     }
 
     /// Executes the application's queued producer calls until one of them blocks.
     pub(super) fn make_calls(&mut self, cx: &mut Context<'_>) {
-        let turn = cx.trail();
+        let saved_context = cx.causal_context();
         // A `send` call blocks until the record has been assigned a partition, and the application's later calls wait behind it.
         while !self.sender.is_call_awaited() && self.has_sent_all() {
             let call = match self.application.plan {
                 Some(plan) => self.planned_call(plan, cx),
                 None => self.application.calls.pop_front(),
             };
-            let Some((call, trail)) = call else { break };
-            cx.resume(trail);
+            let Some((call, causal_context)) = call else { break };
+            cx.resume(causal_context);
             match call {
                 ApplicationCall::Transaction(call, offsets) => {
                     self.sender.call(call, offsets.map(|offsets| *offsets), cx);
@@ -92,21 +92,21 @@ impl Producer {
                 }
             }
         }
-        cx.resume(turn);
+        cx.resume(saved_context);
     }
 
     /// Returns the next producer call according to the transaction plan.
-    fn planned_call(&mut self, plan: TransactionPlan, cx: &mut Context<'_>) -> Option<(ApplicationCall, Trail)> {
-        let trail = cx.trail();
+    fn planned_call(&mut self, plan: TransactionPlan, cx: &mut Context<'_>) -> Option<(ApplicationCall, CausalContext)> {
+        let causal_context = cx.causal_context();
         let call = match self.sender.transaction_state()? {
             ProducerState::Uninitialized => TransactionCall::Init,
             ProducerState::Ready => {
-                let (_, trail) = self.application.calls.front()?;
-                cx.resume(*trail);
+                let (_, causal_context) = self.application.calls.front()?;
+                cx.resume(*causal_context);
                 self.application.due = Some(cx.mono().plus(plan.every));
                 self.application.records = 0;
                 self.application.transactions += 1;
-                self.sender.timers().set(ClientTimer::Plan, cx.mono().plus(plan.every), *trail);
+                self.sender.timers().set(ClientTimer::TransactionPlan, cx.mono().plus(plan.every), *causal_context);
                 TransactionCall::Begin
             }
             ProducerState::InTransaction => {
@@ -126,10 +126,10 @@ impl Producer {
             ProducerState::Aborting => TransactionCall::Abort,
             ProducerState::FatalError => {
                 // Wait before replacing the producer, because the cause of the error may persist.
-                let wait = self.setup.config.retry_backoff_max;
-                let at = *self.application.replaced_at.get_or_insert(cx.mono().plus(wait));
+                let delay = self.setup.config.retry_backoff_max;
+                let at = *self.application.replaced_at.get_or_insert(cx.mono().plus(delay));
                 if cx.mono() < at {
-                    self.sender.timers().set(ClientTimer::Plan, at, trail);
+                    self.sender.timers().set(ClientTimer::TransactionPlan, at, causal_context);
                     return None;
                 }
                 self.application.replaced_at = None;
@@ -137,6 +137,6 @@ impl Producer {
                 TransactionCall::Init
             }
         };
-        Some((ApplicationCall::Transaction(call, None), trail))
+        Some((ApplicationCall::Transaction(call, None), causal_context))
     }
 }

@@ -16,7 +16,7 @@
 
 use std::collections::VecDeque;
 
-use super::backoff::{Backoff, Reason};
+use super::backoff::{Backoff, RetryKind};
 use super::service::notify;
 use tribunal_model::context::{ClientNotice, Context, Disconnection, DisconnectionCause};
 use tribunal_model::event::Purpose;
@@ -52,7 +52,7 @@ pub(super) enum ClientTimer {
     /// Fires when a transactional call exceeds `max.block.ms`.
     Call,
     /// Fires when a transactional application should end its transaction or replace its producer.
-    Plan,
+    TransactionPlan,
 }
 
 /// Identifies a timer for a consumer's group membership.
@@ -63,7 +63,7 @@ pub(super) enum GroupTimer {
     /// Fires when the reconnect backoff for this coordinator expires.
     Reconnect(BrokerId),
     /// Fires when the retry backoff for FindCoordinator expires.
-    Find,
+    FindCoordinator,
     /// Fires when the retry backoff for group membership requests expires.
     Rejoin,
     /// Fires when a heartbeat is due.
@@ -86,7 +86,7 @@ pub(super) enum ApplicationTimer {
     /// Fires when the application finishes processing a record or finishes its per-poll work.
     Processed,
     /// Fires when the worker thread finishes processing a record.
-    Worked,
+    WorkerDone,
     /// Fires when an auto-commit becomes due, so that the next poll commits offsets (`enable.auto.commit`).
     AutoCommit,
     /// Fires when the application should replace its failed producer.
@@ -153,18 +153,18 @@ impl<W> Connections<W> {
     }
 
     /// Creates the set of connections that a consumer uses for group coordinators.
-    pub(super) fn to_coordinators(request_timeout: Duration, backoff: Backoff) -> Self {
+    pub(super) fn for_coordinators(request_timeout: Duration, backoff: Backoff) -> Self {
         Self { purpose: Purpose::Coordinator, ..Self::new(request_timeout, backoff) }
     }
 
     /// Marks these connections as belonging to a consumer application's output producer.
-    pub(super) fn for_writing(self) -> Self {
+    pub(super) fn for_output_producer(self) -> Self {
         Self { purpose: Purpose::Producer, ..self }
     }
 
     /// Marks these connections as belonging to one client of a service (a user program in the simulation). Each client of a service
     /// has separate connections.
-    pub(super) fn of_service(self, client: u8) -> Self {
+    pub(super) fn for_service(self, client: u8) -> Self {
         let is_for_coordinator = self.purpose.is_for_coordinator();
         Self { purpose: if is_for_coordinator { Purpose::ServiceCoordinator(client) } else { Purpose::Service(client) }, ..self }
     }
@@ -173,7 +173,7 @@ impl<W> Connections<W> {
         self.purpose
     }
 
-    fn request_due(&self, broker: BrokerId) -> ClientTimer {
+    fn request_timer(&self, broker: BrokerId) -> ClientTimer {
         if self.purpose.is_for_coordinator() {
             ClientTimer::Group(GroupTimer::Request(broker))
         } else {
@@ -181,7 +181,7 @@ impl<W> Connections<W> {
         }
     }
 
-    fn reconnect_due(&self, broker: BrokerId) -> ClientTimer {
+    fn reconnect_timer(&self, broker: BrokerId) -> ClientTimer {
         if self.purpose.is_for_coordinator() {
             ClientTimer::Group(GroupTimer::Reconnect(broker))
         } else {
@@ -189,8 +189,8 @@ impl<W> Connections<W> {
         }
     }
 
-    fn reconnect_reason(&self, broker: BrokerId) -> Reason {
-        if self.purpose.is_for_coordinator() { Reason::Coordinator(broker) } else { Reason::Reconnect(broker) }
+    fn reconnect_reason(&self, broker: BrokerId) -> RetryKind {
+        if self.purpose.is_for_coordinator() { RetryKind::Coordinator(broker) } else { RetryKind::Reconnect(broker) }
     }
 
     /// Sends a request that times out after `request.timeout.ms`.
@@ -210,21 +210,21 @@ impl<W> Connections<W> {
         cx: &mut Context<'_>,
     ) {
         let QueuedRequest { to, timeout, tag } = call;
-        let correlation = self.send_unanswered(to, request, cx);
+        let correlation = self.send_without_response(to, request, cx);
         let deadline = cx.mono().plus(timeout);
-        let timer = self.request_due(to);
+        let timer = self.request_timer(to);
         let peer = self.peer(to);
         // The newest request does not always have the latest deadline, because a JoinGroup request can wait for an entire
         // rebalance.
         if peer.earliest_deadline().is_none_or(|earliest_deadline| deadline < earliest_deadline) {
-            timers.set(timer, deadline, cx.trail());
+            timers.set(timer, deadline, cx.causal_context());
         }
         peer.in_flight.push_back(InFlight { correlation, deadline, tag });
     }
 
     /// Sends a request that expects no response (`acks=0`).
     #[track_caller]
-    pub(super) fn send_unanswered(&mut self, to: BrokerId, request: Request, cx: &mut Context<'_>) -> CorrelationId {
+    pub(super) fn send_without_response(&mut self, to: BrokerId, request: Request, cx: &mut Context<'_>) -> CorrelationId {
         let correlation = CorrelationId(self.next_correlation);
         self.next_correlation = self.next_correlation.wrapping_add(1);
         cx.request(ProcessId::Broker(to), self.purpose, correlation, request);
@@ -233,33 +233,33 @@ impl<W> Connections<W> {
 
     /// Removes the in-flight request that matches a response and returns its tag. Returns `None` if the client has already
     /// abandoned the request.
-    pub(super) fn answered(
+    pub(super) fn complete_request(
         &mut self,
         from: BrokerId,
         correlation: CorrelationId,
         timers: &mut Timers<ClientTimer>,
         cx: &Context<'_>,
     ) -> Option<W> {
-        let (request_due, reconnect_due) = (self.request_due(from), self.reconnect_due(from));
+        let (request_timer, reconnect_timer) = (self.request_timer(from), self.reconnect_timer(from));
         let peer = self.peer(from);
         let index = peer.in_flight.iter().position(|request| request.correlation == correlation)?;
         let request = peer.in_flight.remove(index)?;
         // Any response shows that the broker is reachable, so reset the reconnect backoff.
         peer.failures = 0;
         peer.retry_at = None;
-        timers.cancel(reconnect_due);
+        timers.cancel(reconnect_timer);
         // A throttled client sends nothing to the broker until the throttle time has passed (KIP-219).
         if cx.throttle_time() > Duration::ZERO {
             let retry_at = cx.mono().plus(cx.throttle_time());
             peer.retry_at = Some(retry_at);
-            timers.set(reconnect_due, retry_at, cx.trail());
+            timers.set(reconnect_timer, retry_at, cx.causal_context());
             // The broker does not read the pipelined requests in the meantime, so that time does not count toward their timeouts.
             peer.in_flight.iter_mut().for_each(|waiting| waiting.deadline = waiting.deadline.plus(cx.throttle_time()));
         }
         match peer.earliest_deadline() {
-            None => timers.cancel(request_due),
+            None => timers.cancel(request_timer),
             Some(earliest_deadline) if earliest_deadline > request.deadline || index == 0 => {
-                timers.set(request_due, earliest_deadline, cx.trail());
+                timers.set(request_timer, earliest_deadline, cx.causal_context());
             }
             Some(_) => {}
         }
@@ -271,19 +271,19 @@ impl<W> Connections<W> {
 
     /// Handles a connection that was closed by the broker or by a request timeout. Starts the reconnect backoff and returns the
     /// tags of all in-flight requests, oldest first.
-    pub(super) fn lost(&mut self, broker: BrokerId, timers: &mut Timers<ClientTimer>, cx: &mut Context<'_>) -> Vec<W> {
+    pub(super) fn disconnected(&mut self, broker: BrokerId, timers: &mut Timers<ClientTimer>, cx: &mut Context<'_>) -> Vec<W> {
         self.report_disconnection(broker, cx);
         let (backoff, now, reason) = (self.backoff, cx.mono(), self.reconnect_reason(broker));
-        let (request_due, reconnect_due) = (self.request_due(broker), self.reconnect_due(broker));
+        let (request_timer, reconnect_timer) = (self.request_timer(broker), self.reconnect_timer(broker));
         let peer = self.peer(broker);
         peer.failures = peer.failures.saturating_add(1);
-        let retry_at = now.plus(backoff.after(peer.failures, reason, cx));
+        let retry_at = now.plus(backoff.delay_after(peer.failures, reason, cx));
         peer.retry_at = Some(retry_at);
         // After a timeout, every request on the connection is lost. Responses arrive in request order, so Kafka closes the whole
         // connection (`NetworkClient.handleTimedOutRequests`).
         let lost = peer.in_flight.drain(..).map(|request| request.tag).collect();
-        timers.cancel(request_due);
-        timers.set(reconnect_due, retry_at, cx.trail());
+        timers.cancel(request_timer);
+        timers.set(reconnect_timer, retry_at, cx.causal_context());
         lost
     }
 
@@ -327,8 +327,8 @@ impl<W> Connections<W> {
     }
 
     /// Returns the available brokers with the fewest recent failures, breaking ties by the fewest in-flight requests.
-    pub(super) fn least_loaded(&self, among: BrokerSet) -> Vec<BrokerId> {
-        let available = || among.iter().filter(|broker| self.is_available(*broker));
+    pub(super) fn least_loaded(&self, candidates: BrokerSet) -> Vec<BrokerId> {
+        let available = || candidates.iter().filter(|broker| self.is_available(*broker));
         // Kafka differs: Kafka's clients prefer brokers with an established connection, whereas the simulator prefers brokers
         // without recent failures.
         let load = |broker: BrokerId| (self.failures(broker), self.in_flight(broker));

@@ -34,7 +34,7 @@ pub(super) struct DeletionErrors {
 }
 
 impl DeletionErrors {
-    fn note(&mut self, code: ErrorCode) {
+    fn record(&mut self, code: ErrorCode) {
         let slot = if code.is_retriable() { &mut self.retriable } else { &mut self.fatal };
         *slot = slot.or(Some(code));
     }
@@ -46,20 +46,20 @@ impl RecordDeletion {
     }
 
     /// Returns the next request and the broker to send it to. The broker is `None` if any broker can handle the request.
-    pub(super) fn next(&self) -> (Option<BrokerId>, Request) {
+    pub(super) fn next_request(&self) -> (Option<BrokerId>, Request) {
         match self.leaders.first_key_value() {
             Some((leader, items)) => {
                 (Some(*leader), DeleteRecordsRequest { partitions: items.clone(), timeout: self.timeout }.into())
             }
             None => {
-                let mut topics: Vec<_> = self.remaining.iter().map(|(named, _)| named.topic.clone()).collect();
+                let mut topics: Vec<_> = self.remaining.iter().map(|(named_partition, _)| named_partition.topic.clone()).collect();
                 topics.dedup();
                 (None, MetadataRequest { topics, ..MetadataRequest::default() }.into())
             }
         }
     }
 
-    pub(super) fn forget_leaders(&mut self) {
+    pub(super) fn clear_leaders(&mut self) {
         self.leaders.clear();
     }
 
@@ -77,11 +77,13 @@ impl RecordDeletion {
         let mut errors = DeletionErrors::default();
         for item in &self.remaining {
             let topic = response.topics.iter().find(|topic| topic.name == item.0.topic);
-            let known = topic.and_then(|topic| topic.partitions.iter().find(|known| known.partition == item.0.partition));
-            match known.map(|known| known.leader) {
+            let partition_metadata = topic.and_then(|topic| {
+                topic.partitions.iter().find(|partition_metadata| partition_metadata.partition == item.0.partition)
+            });
+            match partition_metadata.map(|partition_metadata| partition_metadata.leader) {
                 Some(Some(leader)) => self.leaders.entry(leader).or_default().push(item.clone()),
-                Some(None) => errors.note(ErrorCode::LeaderNotAvailable),
-                None => errors.note(ErrorCode::UnknownTopicOrPartition),
+                Some(None) => errors.record(ErrorCode::LeaderNotAvailable),
+                None => errors.record(ErrorCode::UnknownTopicOrPartition),
             }
         }
         errors
@@ -92,13 +94,13 @@ impl RecordDeletion {
         let mut errors = DeletionErrors::default();
         // Leaders are contacted one at a time, so this response comes from the first leader in the map.
         self.leaders.pop_first();
-        for (named, result) in &response.partitions {
+        for (named_partition, result) in &response.partitions {
             if let Err(code) = result {
-                errors.note(*code);
+                errors.record(*code);
             }
             // A partition with a non-retriable error is also finished, and the command continues with the other partitions.
             if result.is_ok() || result.is_err_and(|code| !code.is_retriable()) {
-                self.remaining.retain(|(remaining, _)| remaining != named);
+                self.remaining.retain(|(remaining, _)| remaining != named_partition);
             }
         }
         errors

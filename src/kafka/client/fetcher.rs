@@ -20,8 +20,8 @@ use tribunal_model::error::StorageError;
 use tribunal_model::event::ReadRecord;
 use tribunal_model::ids::{BrokerId, LeaderEpoch, Offset, ProducerId, TopicPartition};
 use tribunal_model::protocol::{FetchPartition, FetchRequest, FetchedPartition, LeaderIdAndEpoch};
-use tribunal_model::record::{BatchHeader, digest, each_record, unpack, verify};
-use tribunal_model::time::{Instant, Trail};
+use tribunal_model::record::{BatchHeader, decompress_batch, digest, each_record, verify};
+use tribunal_model::time::{CausalContext, Instant};
 
 /// A partition in a Fetch request.
 #[derive(Clone, Copy, Debug)]
@@ -30,7 +30,7 @@ pub(super) struct RequestedPartition {
     pub(super) number: u32,
     pub(super) partition: TopicPartition,
     /// The fetch offset.
-    pub(super) from: Offset,
+    pub(super) fetch_offset: Offset,
 }
 
 /// Builds the Fetch request for all partitions that the consumer reads from `broker`, starting with the partition whose local ID is
@@ -47,7 +47,7 @@ pub(super) fn request(
     setup: &ConsumerSetup,
     now: Instant,
 ) -> (Vec<RequestedPartition>, FetchRequest) {
-    let mut wanted = Vec::new();
+    let mut requested = Vec::new();
     let mut partitions = Vec::new();
     let config = &setup.config;
     let sends_epoch = setup.variants.position_validation == Switch::On;
@@ -56,9 +56,9 @@ pub(super) fn request(
         if !assigned.is_fetchable() {
             continue;
         }
-        let is_here = |source: &LeaderIdAndEpoch| source.leader == broker && assigned.retry_at.is_none();
-        let Some(leader) = assigned.source(now).filter(is_here) else { continue };
-        wanted.push(RequestedPartition { number: *number, partition, from: position.offset });
+        let is_on_broker = |source: &LeaderIdAndEpoch| source.leader == broker && assigned.retry_at.is_none();
+        let Some(leader) = assigned.source(now).filter(is_on_broker) else { continue };
+        requested.push(RequestedPartition { number: *number, partition, fetch_offset: position.offset });
         partitions.push(FetchPartition {
             partition,
             // The broker rejects the request if its leader epoch differs, because either the broker or the consumer then has stale
@@ -72,7 +72,7 @@ pub(super) fn request(
             partition_max_bytes: config.max_partition_fetch_bytes,
         });
     }
-    assert!(!wanted.is_empty(), "the broker has at least one fetchable partition");
+    assert!(!requested.is_empty(), "the broker has at least one fetchable partition");
     let request = FetchRequest {
         rack: config.client_rack.clone(),
         isolation: config.isolation_level,
@@ -82,7 +82,7 @@ pub(super) fn request(
         max_bytes: config.fetch_max_bytes,
         partitions,
     };
-    (wanted, request)
+    (requested, request)
 }
 
 /// Options for decoding Fetch responses.
@@ -94,45 +94,50 @@ pub(super) struct DecodingRules {
     pub(super) keeps_values: bool,
 }
 
-/// Decodes the fetched records of one partition, starting at offset `from` and stopping at the first corrupt batch. Returns `None`
+/// Decodes the fetched records of one partition, starting at offset `fetch_offset` and stopping at the first corrupt batch. Returns `None`
 /// if the response contains no batches.
-pub(super) fn read(from: Offset, fetched: &FetchedPartition, arrived: Trail, reading: DecodingRules) -> Option<Buffer> {
+pub(super) fn read(
+    fetch_offset: Offset,
+    fetched: &FetchedPartition,
+    arrival: CausalContext,
+    rules: DecodingRules,
+) -> Option<Buffer> {
     let (mut records, mut bodies) = (Vec::new(), Vec::new());
     let mut end = None;
-    let mut is_damaged = false;
-    let mut aborted = Aborted { begins: fetched.aborted.iter().copied().collect(), open: SortedSet::new() };
+    let mut is_corrupt = false;
+    let mut aborted = AbortedTransactions { upcoming: fetched.aborted.iter().copied().collect(), open: SortedSet::new() };
     for bytes in &fetched.batches {
-        match read_batch(bytes, from, reading, &mut aborted, &mut records, &mut bodies) {
+        match read_batch(bytes, fetch_offset, rules, &mut aborted, &mut records, &mut bodies) {
             Ok(read) => end = Some(read),
             Err(_) => {
-                is_damaged = true;
+                is_corrupt = true;
                 break;
             }
         }
     }
     // The leader returns whole batches, so a batch can end before the position.
-    let end = end.map(|(last, epoch)| (last.next().max(from), epoch));
+    let end = end.map(|(last, epoch)| (last.next().max(fetch_offset), epoch));
     let (records, bodies) = (VecDeque::from(records), VecDeque::from(bodies));
     // If the first batch is corrupt, return an empty buffer so that the error is still reported.
-    let end = end.or(is_damaged.then_some((from, LeaderEpoch::ZERO)))?;
-    Some(Buffer { partition: fetched.partition, records, bodies, end, high_watermark: fetched.high_watermark, is_damaged, arrived })
+    let end = end.or(is_corrupt.then_some((fetch_offset, LeaderEpoch::ZERO)))?;
+    Some(Buffer { partition: fetched.partition, records, bodies, end, high_watermark: fetched.high_watermark, is_corrupt, arrival })
 }
 
 /// Tracks the aborted transactions in a Fetch response for a `read_committed` consumer.
 ///
 /// Source: Kafka's `CompletedFetch.consumeAbortedTransactionsUpTo`.
-struct Aborted {
+struct AbortedTransactions {
     /// The aborted transactions that the decoder has not reached yet, sorted by first offset.
-    begins: VecDeque<(ProducerId, Offset)>,
+    upcoming: VecDeque<(ProducerId, Offset)>,
     /// The producers whose records at the current offset belong to an aborted transaction.
     open: SortedSet<ProducerId>,
 }
 
-impl Aborted {
+impl AbortedTransactions {
     /// Returns whether the batch must be hidden from the application. The caller must pass every batch to this method, in offset
     /// order.
-    fn hides(&mut self, header: &BatchHeader) -> bool {
-        while let Some((producer, _)) = self.begins.pop_front_if(|(_, first)| *first <= header.last_offset()) {
+    fn should_skip(&mut self, header: &BatchHeader) -> bool {
+        while let Some((producer, _)) = self.upcoming.pop_front_if(|(_, first)| *first <= header.last_offset()) {
             self.open.insert(producer);
         }
         let Some(producer) = header.producer_id else { return false };
@@ -142,23 +147,23 @@ impl Aborted {
     }
 }
 
-/// Decodes one batch and appends its records at or after offset `from`. Returns the batch's last offset and leader epoch.
+/// Decodes one batch and appends its records at or after offset `fetch_offset`. Returns the batch's last offset and leader epoch.
 fn read_batch(
     bytes: &Bytes,
-    from: Offset,
-    reading: DecodingRules,
-    aborted: &mut Aborted,
+    fetch_offset: Offset,
+    rules: DecodingRules,
+    aborted: &mut AbortedTransactions,
     records: &mut Vec<ReadRecord>,
     bodies: &mut Vec<RecordBody>,
 ) -> Result<(Offset, LeaderEpoch), StorageError> {
-    let header = if reading.check_crcs { verify(bytes)? } else { BatchHeader::parse(bytes)? };
+    let header = if rules.check_crcs { verify(bytes)? } else { BatchHeader::parse(bytes)? };
     let leader_epoch = header.leader_epoch.unwrap_or_default();
-    let is_hidden = aborted.hides(&header);
+    let is_hidden = aborted.should_skip(&header);
     if !header.attributes.is_control() && !is_hidden {
-        let bytes = &*unpack(&header, bytes)?;
+        let bytes = &*decompress_batch(&header, bytes)?;
         each_record(&header, bytes, |raw| {
             // The leader returns whole batches, so the first batch can start before the position.
-            if raw.offset >= from {
+            if raw.offset >= fetch_offset {
                 records.push(ReadRecord {
                     offset: raw.offset,
                     leader_epoch,
@@ -166,11 +171,11 @@ fn read_batch(
                     key: raw.key.map(|key| bytes.slice_ref(key)),
                     digest: digest(raw.key, raw.value),
                 });
-                if reading.keeps_values {
-                    let own = |part: &[u8]| bytes.slice_ref(part);
-                    let headers = raw.headers().map(|(key, value)| (own(key), value.map(own))).collect();
+                if rules.keeps_values {
+                    let to_bytes = |part: &[u8]| bytes.slice_ref(part);
+                    let headers = raw.headers().map(|(key, value)| (to_bytes(key), value.map(to_bytes))).collect();
                     bodies.push(RecordBody {
-                        value: raw.value.map(own),
+                        value: raw.value.map(to_bytes),
                         headers,
                         timestamp_type: header.attributes.timestamp_type(),
                     });

@@ -12,7 +12,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use tribunal_model::sorted::SortedMap;
 
-use tribunal_model::context::{GroupOrder, SeekTo};
+use tribunal_model::context::{GroupAdminCommand, SeekTo};
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{ApiKey, GroupId};
 use tribunal_model::ids::{BrokerId, LeaderEpoch, Offset, TopicPartition};
@@ -26,14 +26,14 @@ use tribunal_model::protocol::{
 /// A group operation and its progress.
 #[derive(Clone, Debug)]
 pub(super) struct GroupOperation {
-    order: GroupOrder,
+    command: GroupAdminCommand,
     coordinator: Option<BrokerId>,
     /// Whether the group uses the classic protocol.
     is_classic: bool,
     /// The partitions that the operation affects, or `None` until they have been looked up.
     partitions: Option<Vec<PartitionOffsets>>,
     /// The ListOffsets requests that have not been sent yet.
-    look_ups: VecDeque<LookUp>,
+    lookups: VecDeque<LeaderLookup>,
     /// The brokers that have not listed their groups yet, or `None` until the brokers have been looked up.
     brokers: Option<VecDeque<BrokerId>>,
 }
@@ -52,7 +52,7 @@ pub(super) enum NextStep {
 /// A partition and the offsets that have been looked up for it.
 #[derive(Clone, Debug)]
 struct PartitionOffsets {
-    named: NamedPartition,
+    named_partition: NamedPartition,
     partition: TopicPartition,
     leader: BrokerId,
     epoch: LeaderEpoch,
@@ -62,41 +62,41 @@ struct PartitionOffsets {
 
 /// A ListOffsets request for one leader.
 #[derive(Clone, Debug)]
-struct LookUp {
+struct LeaderLookup {
     leader: BrokerId,
     spec: OffsetSpec,
     partitions: Vec<TopicPartition>,
 }
 
 impl GroupOperation {
-    pub(super) fn new(order: GroupOrder) -> Self {
+    pub(super) fn new(command: GroupAdminCommand) -> Self {
         let partitions = None;
-        Self { order, coordinator: None, is_classic: false, partitions, look_ups: VecDeque::new(), brokers: None }
+        Self { command, coordinator: None, is_classic: false, partitions, lookups: VecDeque::new(), brokers: None }
     }
 
     /// Returns the API key that identifies this operation in events.
     pub(super) fn api(&self) -> ApiKey {
-        match &self.order {
-            GroupOrder::List => ApiKey::ListGroups,
-            GroupOrder::Describe(_) => ApiKey::DescribeGroups,
-            GroupOrder::FetchOffsets(_) => ApiKey::OffsetFetch,
-            GroupOrder::ListOffsets(..) => ApiKey::ListOffsets,
-            GroupOrder::Delete(_) => ApiKey::DeleteGroups,
-            GroupOrder::DeleteOffsets(..) => ApiKey::OffsetDelete,
-            GroupOrder::Reset { .. } => ApiKey::OffsetCommit,
+        match &self.command {
+            GroupAdminCommand::List => ApiKey::ListGroups,
+            GroupAdminCommand::Describe(_) => ApiKey::DescribeGroups,
+            GroupAdminCommand::FetchOffsets(_) => ApiKey::OffsetFetch,
+            GroupAdminCommand::ListOffsets(..) => ApiKey::ListOffsets,
+            GroupAdminCommand::Delete(_) => ApiKey::DeleteGroups,
+            GroupAdminCommand::DeleteOffsets(..) => ApiKey::OffsetDelete,
+            GroupAdminCommand::Reset { .. } => ApiKey::OffsetCommit,
         }
     }
 
     /// Returns the next request and the broker to send it to. The broker is `None` if any broker can handle the request.
-    pub(super) fn next(&self) -> (Option<BrokerId>, Request) {
-        if self.order.topic().is_some() && self.partitions.is_none() {
-            let topics = self.order.topic().map(str::to_owned).into_iter().collect();
+    pub(super) fn next_request(&self) -> (Option<BrokerId>, Request) {
+        if self.command.topic().is_some() && self.partitions.is_none() {
+            let topics = self.command.topic().map(str::to_owned).into_iter().collect();
             return (None, MetadataRequest { topics, ..MetadataRequest::default() }.into());
         }
-        if let Some(look_up) = self.look_ups.front() {
-            return (Some(look_up.leader), self.list_offsets(look_up).into());
+        if let Some(lookup) = self.lookups.front() {
+            return (Some(lookup.leader), self.list_offsets(lookup).into());
         }
-        let Some(group) = self.order.group() else {
+        let Some(group) = self.command.group() else {
             return match self.brokers.as_ref().and_then(VecDeque::front) {
                 Some(broker) => (Some(*broker), ListGroupsRequest.into()),
                 None => (None, MetadataRequest::default().into()),
@@ -112,15 +112,15 @@ impl GroupOperation {
     /// Returns the output rows for a query response. Responses to preliminary requests, such as FindCoordinator, produce no output
     /// rows.
     pub(super) fn rows(&self, response: &Response) -> Vec<String> {
-        match (&self.order, response) {
-            (GroupOrder::ListOffsets(..), Response::ListOffsets(response)) => {
-                let name = |partition| self.partitions.iter().flatten().find(|known| known.partition == partition);
-                let spec = self.look_ups.front().map(|look_up| look_up.spec);
+        match (&self.command, response) {
+            (GroupAdminCommand::ListOffsets(..), Response::ListOffsets(response)) => {
+                let name = |partition| self.partitions.iter().flatten().find(|entry| entry.partition == partition);
+                let spec = self.lookups.front().map(|lookup| lookup.spec);
                 let listed = response.partitions.iter().filter(|listed| listed.error.is_none());
                 let rows = listed.filter_map(|listed| {
-                    let named = &name(listed.partition)?.named;
+                    let named_partition = &name(listed.partition)?.named_partition;
                     let offset = listed.offset.map_or_else(|| "none".to_owned(), |offset| offset.to_string());
-                    Some(format!("{}-{} {:?}: {offset}", named.topic, named.partition, spec?))
+                    Some(format!("{}-{} {:?}: {offset}", named_partition.topic, named_partition.partition, spec?))
                 });
                 rows.collect()
             }
@@ -132,7 +132,7 @@ impl GroupOperation {
     pub(super) fn apply(&mut self, response: &Response) -> NextStep {
         match response {
             Response::Metadata(response) => self.apply_metadata(response),
-            Response::ListOffsets(response) => self.apply_listed(response),
+            Response::ListOffsets(response) => self.apply_list_offsets(response),
             Response::FindCoordinator(response) => match response.coordinators.first().map(|(_, result)| *result) {
                 Some(Ok(broker)) => {
                     self.coordinator = Some(broker);
@@ -167,7 +167,7 @@ impl GroupOperation {
     /// Clears all lookup results after a disconnection or after a request reached the wrong broker.
     pub(super) fn reset(&mut self) {
         self.coordinator = None;
-        self.look_ups.clear();
+        self.lookups.clear();
         self.partitions = None;
         self.brokers = None;
     }
@@ -183,12 +183,12 @@ impl GroupOperation {
     fn on_error(code: ErrorCode) -> NextStep {
         // A producer or consumer would wait for an unknown topic to be created, but an operator wants to know immediately that the
         // topic does not exist.
-        let is_answer = !code.is_retriable() || code == ErrorCode::UnknownTopicOrPartition;
-        if is_answer { NextStep::Done(Some(code)) } else { NextStep::Retry(code) }
+        let is_final = !code.is_retriable() || code == ErrorCode::UnknownTopicOrPartition;
+        if is_final { NextStep::Done(Some(code)) } else { NextStep::Retry(code) }
     }
 
     fn apply_metadata(&mut self, response: &MetadataResponse) -> NextStep {
-        let Some(topic) = self.order.topic() else {
+        let Some(topic) = self.command.topic() else {
             self.brokers = Some(response.brokers.iter().collect());
             return if response.brokers.is_empty() {
                 NextStep::Retry(ErrorCode::CoordinatorNotAvailable)
@@ -199,46 +199,52 @@ impl GroupOperation {
         let Some(metadata) = response.topics.iter().find(|metadata| metadata.name == topic && metadata.error.is_none()) else {
             return NextStep::Done(Some(ErrorCode::UnknownTopicOrPartition));
         };
-        let partition_wanted = self.order.partition();
-        let mut all = Vec::new();
-        for known in metadata
+        let requested_partition = self.command.partition();
+        let mut all_partitions = Vec::new();
+        for entry in metadata
             .partitions
             .iter()
-            .filter(|known| partition_wanted.is_none_or(|partition_wanted| partition_wanted == known.partition))
+            .filter(|entry| requested_partition.is_none_or(|requested_partition| requested_partition == entry.partition))
         {
             // Only the leader can list offsets, so retry until a leader has been elected.
-            let Some(leader) = known.leader else { return NextStep::Retry(ErrorCode::LeaderNotAvailable) };
-            let named = NamedPartition { topic: metadata.name.clone(), partition: known.partition };
-            let partition = TopicPartition::new(metadata.id, known.partition);
-            all.push(PartitionOffsets { named, partition, leader, epoch: known.leader_epoch, found: Vec::new() });
+            let Some(leader) = entry.leader else { return NextStep::Retry(ErrorCode::LeaderNotAvailable) };
+            let named_partition = NamedPartition { topic: metadata.name.clone(), partition: entry.partition };
+            let partition = TopicPartition::new(metadata.id, entry.partition);
+            all_partitions.push(PartitionOffsets {
+                named_partition,
+                partition,
+                leader,
+                epoch: entry.leader_epoch,
+                found: Vec::new(),
+            });
         }
-        if all.is_empty() {
+        if all_partitions.is_empty() {
             return NextStep::Done(Some(ErrorCode::UnknownTopicOrPartition));
         }
         let mut leaders: SortedMap<BrokerId, Vec<TopicPartition>> = SortedMap::new();
-        for known in &all {
-            leaders.entry(known.leader).or_default().push(known.partition);
+        for entry in &all_partitions {
+            leaders.entry(entry.leader).or_default().push(entry.partition);
         }
-        for spec in specs(&self.order) {
+        for spec in specs(&self.command) {
             for (leader, partitions) in &leaders {
-                self.look_ups.push_back(LookUp { leader: *leader, spec, partitions: partitions.clone() });
+                self.lookups.push_back(LeaderLookup { leader: *leader, spec, partitions: partitions.clone() });
             }
         }
-        self.partitions = Some(all);
+        self.partitions = Some(all_partitions);
         NextStep::Continue
     }
 
-    fn list_offsets(&self, look_up: &LookUp) -> ListOffsetsRequest {
-        let known = self.partitions.iter().flatten().filter(|known| look_up.partitions.contains(&known.partition));
-        let partitions = known.map(|known| ListOffsetsPartition {
-            partition: known.partition,
-            current_leader_epoch: Some(known.epoch),
-            spec: look_up.spec,
+    fn list_offsets(&self, lookup: &LeaderLookup) -> ListOffsetsRequest {
+        let entry = self.partitions.iter().flatten().filter(|entry| lookup.partitions.contains(&entry.partition));
+        let partitions = entry.map(|entry| ListOffsetsPartition {
+            partition: entry.partition,
+            current_leader_epoch: Some(entry.epoch),
+            spec: lookup.spec,
         });
         ListOffsetsRequest { partitions: partitions.collect() }
     }
 
-    fn apply_listed(&mut self, response: &ListOffsetsResponse) -> NextStep {
+    fn apply_list_offsets(&mut self, response: &ListOffsetsResponse) -> NextStep {
         if let Some(code) = response.partitions.iter().find_map(|listed| listed.error) {
             // The leader has changed since the Metadata request, so look up the leaders again.
             return if code.is_retriable() || code == ErrorCode::FencedLeaderEpoch {
@@ -247,40 +253,41 @@ impl GroupOperation {
                 NextStep::Done(Some(code))
             };
         }
-        let Some(look_up) = self.look_ups.pop_front() else { return NextStep::Continue };
-        for known in self.partitions.iter_mut().flatten() {
-            if let Some(listed) = response.partitions.iter().find(|listed| listed.partition == known.partition) {
-                known.found.push((look_up.spec, listed.offset));
+        let Some(lookup) = self.lookups.pop_front() else { return NextStep::Continue };
+        for entry in self.partitions.iter_mut().flatten() {
+            if let Some(listed) = response.partitions.iter().find(|listed| listed.partition == entry.partition) {
+                entry.found.push((lookup.spec, listed.offset));
             }
         }
-        let is_complete = matches!(self.order, GroupOrder::ListOffsets(..)) && self.look_ups.is_empty();
+        let is_complete = matches!(self.command, GroupAdminCommand::ListOffsets(..)) && self.lookups.is_empty();
         if is_complete { NextStep::Done(None) } else { NextStep::Continue }
     }
 
     /// Builds the request to send to the group coordinator.
     fn coordinator_request(&self, group: &GroupId) -> Request {
         let groups = vec![Arc::clone(group)];
-        let known = self.partitions.iter().flatten();
-        match &self.order {
-            GroupOrder::Describe(_) if self.is_classic => DescribeGroupsRequest { groups }.into(),
-            GroupOrder::Describe(_) | GroupOrder::List | GroupOrder::ListOffsets(..) => {
+        let entry = self.partitions.iter().flatten();
+        match &self.command {
+            GroupAdminCommand::Describe(_) if self.is_classic => DescribeGroupsRequest { groups }.into(),
+            GroupAdminCommand::Describe(_) | GroupAdminCommand::List | GroupAdminCommand::ListOffsets(..) => {
                 ConsumerGroupDescribeRequest { groups }.into()
             }
-            GroupOrder::FetchOffsets(_) => {
+            GroupAdminCommand::FetchOffsets(_) => {
                 let group = Arc::clone(group);
                 // An operator wants the currently committed offsets, even while a transaction is open
                 // (`ListConsumerGroupOffsetsOptions`).
                 OffsetFetchRequest { group, member: None, partitions: None, require_stable: false }.into()
             }
-            GroupOrder::Delete(_) => DeleteGroupsRequest { groups }.into(),
-            GroupOrder::DeleteOffsets(..) => {
-                OffsetDeleteRequest { group: Arc::clone(group), partitions: known.map(|known| known.named.clone()).collect() }
-                    .into()
+            GroupAdminCommand::Delete(_) => DeleteGroupsRequest { groups }.into(),
+            GroupAdminCommand::DeleteOffsets(..) => OffsetDeleteRequest {
+                group: Arc::clone(group),
+                partitions: entry.map(|entry| entry.named_partition.clone()).collect(),
             }
-            GroupOrder::Reset { to, .. } => {
-                let partitions = known.map(|known| OffsetToCommit {
-                    partition: known.named.clone(),
-                    offset: known.target(*to),
+            .into(),
+            GroupAdminCommand::Reset { to, .. } => {
+                let partitions = entry.map(|entry| OffsetToCommit {
+                    partition: entry.named_partition.clone(),
+                    offset: entry.target(*to),
                     // The offset comes from an operator rather than from a consumed record, so it has no leader epoch for
                     // validation.
                     leader_epoch: None,
@@ -295,40 +302,42 @@ impl GroupOperation {
 }
 
 impl PartitionOffsets {
-    fn found(&self, partition_wanted: OffsetSpec) -> Option<Offset> {
-        self.found.iter().find(|(spec, _)| *spec == partition_wanted).and_then(|(_, offset)| *offset)
+    fn offset_for(&self, requested_spec: OffsetSpec) -> Option<Offset> {
+        self.found.iter().find(|(spec, _)| *spec == requested_spec).and_then(|(_, offset)| *offset)
     }
 
     /// Returns the offset to commit, clamped to the log's range. If no record is at or after the target timestamp, returns the log
     /// end offset.
     fn target(&self, to: SeekTo) -> Offset {
-        let finish = self.found(OffsetSpec::Latest).unwrap_or(Offset::ZERO);
+        let log_end = self.offset_for(OffsetSpec::Latest).unwrap_or(Offset::ZERO);
         match to {
-            SeekTo::Beginning => self.found(OffsetSpec::Earliest).unwrap_or(Offset::ZERO),
-            SeekTo::End => finish,
-            SeekTo::Timestamp(timestamp) => self.found(OffsetSpec::Timestamp(timestamp)).unwrap_or(finish),
-            SeekTo::Offset(offset) => offset.min(finish).max(self.found(OffsetSpec::Earliest).unwrap_or(Offset::ZERO)),
+            SeekTo::Beginning => self.offset_for(OffsetSpec::Earliest).unwrap_or(Offset::ZERO),
+            SeekTo::End => log_end,
+            SeekTo::Timestamp(timestamp) => self.offset_for(OffsetSpec::Timestamp(timestamp)).unwrap_or(log_end),
+            SeekTo::Offset(offset) => offset.min(log_end).max(self.offset_for(OffsetSpec::Earliest).unwrap_or(Offset::ZERO)),
         }
     }
 }
 
 /// Returns the ListOffsets queries that the operation needs.
-fn specs(order: &GroupOrder) -> Vec<OffsetSpec> {
-    match order {
-        GroupOrder::Reset { to: SeekTo::Beginning, .. } => vec![OffsetSpec::Earliest],
-        GroupOrder::Reset { to: SeekTo::End, .. } => vec![OffsetSpec::Latest],
-        GroupOrder::ListOffsets(_, None) | GroupOrder::Reset { to: SeekTo::Offset(_), .. } => {
+fn specs(command: &GroupAdminCommand) -> Vec<OffsetSpec> {
+    match command {
+        GroupAdminCommand::Reset { to: SeekTo::Beginning, .. } => vec![OffsetSpec::Earliest],
+        GroupAdminCommand::Reset { to: SeekTo::End, .. } => vec![OffsetSpec::Latest],
+        GroupAdminCommand::ListOffsets(_, None) | GroupAdminCommand::Reset { to: SeekTo::Offset(_), .. } => {
             vec![OffsetSpec::Earliest, OffsetSpec::Latest]
         }
-        GroupOrder::ListOffsets(_, Some(timestamp)) => {
+        GroupAdminCommand::ListOffsets(_, Some(timestamp)) => {
             vec![OffsetSpec::Earliest, OffsetSpec::Latest, OffsetSpec::Timestamp(*timestamp)]
         }
-        GroupOrder::Reset { to: SeekTo::Timestamp(timestamp), .. } => vec![OffsetSpec::Timestamp(*timestamp), OffsetSpec::Latest],
-        GroupOrder::List
-        | GroupOrder::FetchOffsets(_)
-        | GroupOrder::Describe(_)
-        | GroupOrder::Delete(_)
-        | GroupOrder::DeleteOffsets(..) => Vec::new(),
+        GroupAdminCommand::Reset { to: SeekTo::Timestamp(timestamp), .. } => {
+            vec![OffsetSpec::Timestamp(*timestamp), OffsetSpec::Latest]
+        }
+        GroupAdminCommand::List
+        | GroupAdminCommand::FetchOffsets(_)
+        | GroupAdminCommand::Describe(_)
+        | GroupAdminCommand::Delete(_)
+        | GroupAdminCommand::DeleteOffsets(..) => Vec::new(),
     }
 }
 
@@ -357,7 +366,7 @@ fn groups(response: &ListGroupsResponse) -> Vec<String> {
 
 fn members(name: &str, group: Option<&DescribedGroup>) -> Vec<String> {
     let Some(group) = group else { return Vec::new() };
-    let head = format!(
+    let header = format!(
         "{name} State: {:?} Epoch: {} Assignor: {} Members: {}",
         group.state,
         group.epoch,
@@ -365,13 +374,16 @@ fn members(name: &str, group: Option<&DescribedGroup>) -> Vec<String> {
         group.members.len()
     );
     let rows = group.members.iter().map(|member| {
-        let assigned = member.assignment.iter().map(|named| format!("{}-{}", named.topic, named.partition));
+        let assigned =
+            member.assignment.iter().map(|named_partition| format!("{}-{}", named_partition.topic, named_partition.partition));
         format!("{name} {} Assignment: {}", member.client, assigned.collect::<Vec<_>>().join(","))
     });
-    std::iter::once(head).chain(rows).collect()
+    std::iter::once(header).chain(rows).collect()
 }
 
 fn offsets(response: &OffsetFetchResponse) -> Vec<String> {
     let committed = response.partitions.iter().filter_map(|fetched| Some((&fetched.partition, fetched.offset?)));
-    committed.map(|(named, offset)| format!("{}-{} CurrentOffset: {offset}", named.topic, named.partition)).collect()
+    committed
+        .map(|(named_partition, offset)| format!("{}-{} CurrentOffset: {offset}", named_partition.topic, named_partition.partition))
+        .collect()
 }

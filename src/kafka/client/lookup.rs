@@ -15,7 +15,7 @@ use tribunal_model::protocol::{
 
 /// A partition in a ListOffsets or OffsetForLeaderEpoch request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct LookedUp {
+pub(super) struct PartitionLookup {
     /// The consumer's local ID for the partition.
     pub(super) number: u32,
     pub(super) partition: TopicPartition,
@@ -26,23 +26,23 @@ pub(super) struct LookedUp {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum OffsetQuery {
     /// Looks up the offset at which to start consuming.
-    Begin(OffsetSpec, PositionReason),
+    Reset(OffsetSpec, PositionReason),
     /// Looks up the end offset of the last consumed record's leader epoch (KIP-320).
     Validate(FetchPosition),
 }
 
 impl OffsetQuery {
     /// Returns the offset lookup needed to reset or validate the partition's position, if any.
-    pub(super) fn of(assigned: &AssignedPartition) -> Option<Self> {
+    pub(super) fn for_partition(assigned: &AssignedPartition) -> Option<Self> {
         match assigned.state {
-            FetchState::Resetting { spec, why } => Some(Self::Begin(spec, why)),
+            FetchState::Resetting { spec, reason } => Some(Self::Reset(spec, reason)),
             FetchState::Validating(position) => Some(Self::Validate(position)),
-            FetchState::Unassigned | FetchState::Committed | FetchState::Fetching(_) | FetchState::Stopped => None,
+            FetchState::Unassigned | FetchState::AwaitingCommitted | FetchState::Fetching(_) | FetchState::Stopped => None,
         }
     }
 
     pub(super) fn is_same_kind(self, other: Self) -> bool {
-        matches!((self, other), (Self::Begin(..), Self::Begin(..)) | (Self::Validate(_), Self::Validate(_)))
+        matches!((self, other), (Self::Reset(..), Self::Reset(..)) | (Self::Validate(_), Self::Validate(_)))
     }
 }
 
@@ -51,58 +51,58 @@ impl OffsetQuery {
 /// # Panics
 ///
 /// Panics if asked to validate a position that has no leader epoch. Callers never pass such a position.
-pub(super) fn request(items: &[(LookedUp, LeaderIdAndEpoch)], isolation: IsolationLevel) -> Request {
-    let mut begins = Vec::new();
-    let mut ends = Vec::new();
-    for (item, known) in items {
-        let (partition, current_leader_epoch) = (item.partition, Some(known.epoch));
+pub(super) fn request(items: &[(PartitionLookup, LeaderIdAndEpoch)], isolation: IsolationLevel) -> Request {
+    let mut resets = Vec::new();
+    let mut validations = Vec::new();
+    for (item, current_leader) in items {
+        let (partition, current_leader_epoch) = (item.partition, Some(current_leader.epoch));
         match item.query {
-            OffsetQuery::Begin(spec, _) => {
+            OffsetQuery::Reset(spec, _) => {
                 // For a `read_committed` consumer, the log ends at the last stable offset, where the first open transaction begins.
                 let spec = match spec {
                     OffsetSpec::Latest if isolation == IsolationLevel::ReadCommitted => OffsetSpec::LastStable,
                     OffsetSpec::Timestamp(at) if isolation == IsolationLevel::ReadCommitted => OffsetSpec::StableTimestamp(at),
                     other => other,
                 };
-                begins.push(ListOffsetsPartition { partition, current_leader_epoch, spec });
+                resets.push(ListOffsetsPartition { partition, current_leader_epoch, spec });
             }
             OffsetQuery::Validate(position) => {
                 let leader_epoch = position.offset_epoch.expect("only positions with an epoch are validated");
-                ends.push(OffsetForLeaderPartition { partition, current_leader_epoch, leader_epoch });
+                validations.push(OffsetForLeaderPartition { partition, current_leader_epoch, leader_epoch });
             }
         }
     }
-    if ends.is_empty() {
-        ListOffsetsRequest { partitions: begins }.into()
+    if validations.is_empty() {
+        ListOffsetsRequest { partitions: resets }.into()
     } else {
-        assert!(begins.is_empty(), "all lookups in a request are of the same kind");
-        OffsetForLeaderEpochRequest { partitions: ends }.into()
+        assert!(resets.is_empty(), "all lookups in a request are of the same kind");
+        OffsetForLeaderEpochRequest { partitions: validations }.into()
     }
 }
 
 /// Sets the position to the offset in a ListOffsets response. Returns `false` if the response contains no offset.
 ///
 /// As in Kafka, the new position has no leader epoch, so it is not validated until a record has been consumed.
-pub(super) fn apply_listed(
+pub(super) fn apply_list_offsets(
     assigned: &mut AssignedPartition,
     spec: OffsetSpec,
-    why: PositionReason,
+    reason: PositionReason,
     listed: &ListedOffset,
     leader: Option<LeaderIdAndEpoch>,
     cx: &mut Context<'_>,
 ) -> bool {
     // Ignore the response if the position changed while the request was in flight.
-    if assigned.state != (FetchState::Resetting { spec, why }) {
+    if assigned.state != (FetchState::Resetting { spec, reason }) {
         return true;
     }
     match (listed.offset, spec) {
         (Some(offset), _) => {
             let offset = tribunal_model::ids::Offset(offset.0.saturating_sub(std::mem::take(&mut assigned.service.tail)));
-            assigned.seek(FetchPosition { offset, offset_epoch: None, leader }, why, cx);
+            assigned.seek(FetchPosition { offset, offset_epoch: None, leader }, reason, cx);
         }
         // No record is at or after the timestamp, so start at the end of the log.
         (None, OffsetSpec::Timestamp(_) | OffsetSpec::StableTimestamp(_)) => {
-            assigned.state = FetchState::Resetting { spec: OffsetSpec::Latest, why }
+            assigned.state = FetchState::Resetting { spec: OffsetSpec::Latest, reason }
         }
         (None, _) => return false,
     }

@@ -12,9 +12,9 @@
 //!
 //! This module does not model the expiry of unused topics (`metadata.max.idle.ms`).
 
-use super::backoff::{Backoff, Reason};
+use super::backoff::{Backoff, RetryKind};
 use super::connection::{ClientTimer, Connections};
-use tribunal_model::choice::{ChoiceKind, Odds, Subject};
+use tribunal_model::choice::{ChoiceKind, Distribution, Subject};
 use tribunal_model::context::Context;
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::ClientFact;
@@ -33,7 +33,7 @@ pub(super) struct MetadataSetup {
     /// The backoff between metadata requests.
     pub(super) backoff: Backoff,
     /// Whether a metadata request may cause the broker to create missing topics (`allow.auto.create.topics`).
-    pub(super) may_create: bool,
+    pub(super) allows_auto_create: bool,
     /// Whether the client uses topic IDs to detect that a topic was recreated (KIP-516). Without topic IDs, the client ignores the
     /// new topic's leader epochs until they exceed those of the deleted topic.
     pub(super) tracks_topic_ids: bool,
@@ -42,36 +42,36 @@ pub(super) struct MetadataSetup {
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-struct KnownPartition {
+struct CachedPartition {
     leader: Option<BrokerId>,
     epoch: Option<LeaderEpoch>,
 }
 
 /// A topic whose metadata the client requests. The topic ID is unknown until a response describes the topic.
 #[derive(Clone, Debug)]
-struct KnownTopic {
+struct CachedTopic {
     name: String,
     id: Option<TopicId>,
-    partitions: Vec<KnownPartition>,
+    partitions: Vec<CachedPartition>,
     /// Whether the last response reported that the topic does not exist.
     is_deleted: bool,
     /// The error returned if the topic name is invalid or the client is not authorized to describe the topic.
-    refusal: Option<ErrorCode>,
+    fatal_error: Option<ErrorCode>,
 }
 
 #[derive(Clone, Debug)]
 pub(super) struct Metadata {
     bootstrap: BrokerSet,
     brokers: BrokerSet,
-    topics: Vec<KnownTopic>,
+    topics: Vec<CachedTopic>,
     max_age: Duration,
     backoff: Backoff,
-    may_create: bool,
+    allows_auto_create: bool,
     tracks_topic_ids: bool,
     is_busy_without_topic: bool,
     needs_all_topics: bool,
     /// Whether the last request asked for all topics.
-    has_asked_for_all: bool,
+    requested_all_topics: bool,
     version: u32,
     needs_update: bool,
     is_in_flight: bool,
@@ -88,14 +88,14 @@ impl Metadata {
         Self {
             bootstrap,
             brokers: bootstrap,
-            topics: setup.topics.into_iter().map(KnownTopic::unknown).collect(),
+            topics: setup.topics.into_iter().map(CachedTopic::unknown).collect(),
             max_age: setup.max_age,
             backoff: setup.backoff,
-            may_create: setup.may_create,
+            allows_auto_create: setup.allows_auto_create,
             tracks_topic_ids: setup.tracks_topic_ids,
             is_busy_without_topic: setup.is_busy_without_topic,
             needs_all_topics: false,
-            has_asked_for_all: false,
+            requested_all_topics: false,
             version: 0,
             needs_update: true,
             is_in_flight: false,
@@ -110,7 +110,7 @@ impl Metadata {
         if let Some(index) = self.topics.iter().position(|topic| topic.name == name) {
             return index;
         }
-        self.topics.push(KnownTopic::unknown(name.to_owned()));
+        self.topics.push(CachedTopic::unknown(name.to_owned()));
         self.needs_update = true;
         // Kafka differs: Kafka's client requests metadata for a new topic without waiting for the backoff
         // (`Metadata.requestUpdateForNewTopics`).
@@ -139,13 +139,13 @@ impl Metadata {
     }
 
     /// Returns the name and partition count of each existing topic.
-    pub(super) fn existing(&self) -> impl Iterator<Item = (&str, usize)> {
+    pub(super) fn existing_topics(&self) -> impl Iterator<Item = (&str, usize)> {
         let existing = self.topics.iter().filter(|topic| topic.id.is_some() && !topic.is_deleted);
         existing.map(|topic| (topic.name.as_str(), topic.partitions.len()))
     }
 
     /// Returns the topics that the last response reported as nonexistent.
-    pub(super) fn missing(&self) -> impl Iterator<Item = &str> {
+    pub(super) fn missing_topics(&self) -> impl Iterator<Item = &str> {
         self.topics.iter().filter(|topic| topic.is_deleted).map(|topic| topic.name.as_str())
     }
 
@@ -185,22 +185,23 @@ impl Metadata {
             return;
         }
         let now = cx.mono();
-        let too_old = self.last_update.map_or(Instant::ZERO, |last_update| last_update.plus(self.max_age));
+        let expires_at = self.last_update.map_or(Instant::ZERO, |last_update| last_update.plus(self.max_age));
         // Even an urgent refresh waits for the backoff, so that a leaderless partition does not cause a flood of requests.
-        let due_at = if self.needs_update { self.next_allowed } else { too_old.max(self.next_allowed) };
+        let due_at = if self.needs_update { self.next_allowed } else { expires_at.max(self.next_allowed) };
         if now < due_at {
             if timers.due(&ClientTimer::Metadata) != Some(due_at) {
-                timers.set(ClientTimer::Metadata, due_at, cx.trail());
+                timers.set(ClientTimer::Metadata, due_at, cx.causal_context());
             }
             return;
         }
         timers.cancel(ClientTimer::Metadata);
         let broker = self.least_loaded_broker(connections, cx);
         // A request for all topics lists no topic names, so that the broker does not recreate a deleted topic.
-        let named = self.topics.iter().filter(|_| !self.needs_all_topics);
-        let topics = named.map(|topic| topic.name.clone()).collect();
-        (self.is_in_flight, self.has_asked_for_all) = (true, self.needs_all_topics);
-        let request = MetadataRequest { topics, all: self.needs_all_topics, may_create: self.may_create && !self.needs_all_topics };
+        let requested = self.topics.iter().filter(|_| !self.needs_all_topics);
+        let topics = requested.map(|topic| topic.name.clone()).collect();
+        (self.is_in_flight, self.requested_all_topics) = (true, self.needs_all_topics);
+        let request =
+            MetadataRequest { topics, all: self.needs_all_topics, may_create: self.allows_auto_create && !self.needs_all_topics };
         connections.send(broker, request.into(), tag, timers, cx);
     }
 
@@ -217,7 +218,7 @@ impl Metadata {
         if candidates.is_empty() {
             candidates = self.bootstrap.iter().collect();
         }
-        let index = cx.choose(ChoiceKind::Bootstrap, Subject::of(cx.process()), Odds::one_of(candidates.len()));
+        let index = cx.choose(ChoiceKind::Bootstrap, Subject::for_process(cx.process()), Distribution::one_of(candidates.len()));
         let chosen = usize::try_from(index).ok().and_then(|index| candidates.get(index));
         *chosen.expect("there is at least one bootstrap broker, and the random index is in range")
     }
@@ -235,7 +236,7 @@ impl Metadata {
     }
 
     /// Schedules a retry after a metadata request was lost.
-    pub(super) fn lost(&mut self, cx: &mut Context<'_>) {
+    pub(super) fn handle_lost_request(&mut self, cx: &mut Context<'_>) {
         self.is_in_flight = false;
         self.needs_update = true;
         self.equivalent_responses = self.equivalent_responses.saturating_add(1);
@@ -245,7 +246,7 @@ impl Metadata {
     /// Applies a Metadata response to the cache.
     pub(super) fn apply(&mut self, from: BrokerId, response: &MetadataResponse, cx: &mut Context<'_>) {
         self.is_in_flight = false;
-        if self.needs_all_topics && !self.has_asked_for_all {
+        if self.needs_all_topics && !self.requested_all_topics {
             // The consumer subscribed to a pattern while this request was in flight, so the response may omit matching topics.
             self.needs_update = true;
             return;
@@ -268,27 +269,27 @@ impl Metadata {
             self.topics.iter_mut().for_each(|topic| topic.is_deleted = !is_listed(&topic.name));
         }
         let mut is_new = false;
-        let mut known = 0;
+        let mut known_count = 0;
         for received in &response.topics {
             let index = self.topics.iter().position(|topic| topic.name == received.name);
             if index.is_none() && self.needs_all_topics {
-                self.topics.push(KnownTopic::unknown(received.name.clone()));
+                self.topics.push(CachedTopic::unknown(received.name.clone()));
             }
             let Some(topic) = self.topics.iter_mut().find(|topic| topic.name == received.name) else { continue };
             is_new |= topic.apply(received, self.tracks_topic_ids);
-            known += u32::from(received.error.is_none());
+            known_count += u32::from(received.error.is_none());
             // Refresh the metadata again after a transient error, for example if a topic is still being created or a partition has
             // no leader. An invalid topic name is a permanent error.
             let is_partial = received.error.is_some() || received.partitions.iter().any(|partition| partition.error.is_some());
-            self.needs_update |= is_partial && topic.refusal != Some(ErrorCode::InvalidTopicException);
+            self.needs_update |= is_partial && topic.fatal_error != Some(ErrorCode::InvalidTopicException);
         }
         // The client may have started using more topics while the Metadata request was in flight.
         let is_in_response = |name: &str| response.topics.iter().any(|received| received.name == name);
-        let is_unanswered = |topic: &KnownTopic| topic.id.is_none() && !is_in_response(&topic.name);
-        self.needs_update |= !self.needs_all_topics && self.topics.iter().any(is_unanswered);
+        let is_unresolved = |topic: &CachedTopic| topic.id.is_none() && !is_in_response(&topic.name);
+        self.needs_update |= !self.needs_all_topics && self.topics.iter().any(is_unresolved);
         self.equivalent_responses = if is_new { 0 } else { self.equivalent_responses.saturating_add(1) };
         self.schedule_next_update(cx);
-        cx.emit(ClientFact::MetadataRefreshed { from, topics: known });
+        cx.emit(ClientFact::MetadataRefreshed { from, topics: known_count });
     }
 
     fn schedule_next_update(&mut self, cx: &mut Context<'_>) {
@@ -300,25 +301,25 @@ impl Metadata {
         //
         // Kafka differs: Kafka recomputes the jitter for every metadata backoff. The simulator models the resulting shorter backoff
         // only after a topic is deleted, because the backoff then determines which client discovers the recreated topic first.
-        let is_topic_gone = self.topics.iter().any(|topic| topic.id.is_some() && topic.is_deleted);
-        let wait = if self.is_busy_without_topic && is_topic_gone {
-            self.backoff.shortest_after(failures)
+        let is_topic_deleted = self.topics.iter().any(|topic| topic.id.is_some() && topic.is_deleted);
+        let delay = if self.is_busy_without_topic && is_topic_deleted {
+            self.backoff.min_delay_after(failures)
         } else {
-            self.backoff.after(failures, Reason::Metadata, cx)
+            self.backoff.delay_after(failures, RetryKind::Metadata, cx)
         };
-        self.next_allowed = cx.mono().plus(wait);
+        self.next_allowed = cx.mono().plus(delay);
     }
 
     /// Applies the leader hint from an error response (KIP-951). Returns whether the hint was newer than the cached leader.
     pub(super) fn advance_leader(&mut self, partition: TopicPartition, received: LeaderIdAndEpoch) -> bool {
         let Some(topic) = self.topics.iter_mut().find(|topic| topic.id == Some(partition.topic)) else { return false };
-        let Some(known) = usize::try_from(partition.partition.0).ok().and_then(|index| topic.partitions.get_mut(index)) else {
+        let Some(cached) = usize::try_from(partition.partition.0).ok().and_then(|index| topic.partitions.get_mut(index)) else {
             return false;
         };
         // The hint may come from a former leader with stale metadata, so accept only a higher epoch.
-        let is_new = known.epoch.is_none_or(|epoch| received.epoch > epoch);
+        let is_new = cached.epoch.is_none_or(|epoch| received.epoch > epoch);
         if is_new {
-            *known = KnownPartition { leader: Some(received.leader), epoch: Some(received.epoch) };
+            *cached = CachedPartition { leader: Some(received.leader), epoch: Some(received.epoch) };
         }
         is_new
     }
@@ -326,20 +327,20 @@ impl Metadata {
     /// Handles a leader epoch that the client has seen in the log or in a committed offset. If that epoch is newer than the cached
     /// epoch, the cached leader is cleared and the metadata is refreshed. Without the refresh, the consumer might fetch from a
     /// former leader that does not have the offset, and then reset its position.
-    pub(super) fn note_epoch(&mut self, partition: TopicPartition, epoch: LeaderEpoch) {
+    pub(super) fn update_last_seen_epoch(&mut self, partition: TopicPartition, epoch: LeaderEpoch) {
         let topic = self.topics.iter_mut().find(|topic| topic.id == Some(partition.topic));
         let index = usize::try_from(partition.partition.0).ok();
-        let known = topic.zip(index).and_then(|(topic, index)| topic.partitions.get_mut(index));
-        if known.as_ref().is_none_or(|known| known.epoch.is_none_or(|known| known < epoch)) {
+        let cached = topic.zip(index).and_then(|(topic, index)| topic.partitions.get_mut(index));
+        if cached.as_ref().is_none_or(|cached| cached.epoch.is_none_or(|cached| cached < epoch)) {
             self.needs_update = true;
-            if let Some(known) = known {
-                *known = KnownPartition { leader: None, epoch: Some(epoch) };
+            if let Some(cached) = cached {
+                *cached = CachedPartition { leader: None, epoch: Some(epoch) };
             }
         }
     }
 
     /// Returns whether the client has received any metadata yet.
-    pub(super) fn is_known(&self) -> bool {
+    pub(super) fn has_metadata(&self) -> bool {
         self.last_update.is_some()
     }
 
@@ -349,8 +350,8 @@ impl Metadata {
     }
 
     /// Returns the topic's error from the last response if the error is not transient.
-    pub(super) fn refusal(&self, index: usize) -> Option<ErrorCode> {
-        self.topics.get(index)?.refusal
+    pub(super) fn topic_error(&self, index: usize) -> Option<ErrorCode> {
+        self.topics.get(index)?.fatal_error
     }
 
     /// Returns whether the last response reported that the topic does not exist.
@@ -365,24 +366,24 @@ impl Metadata {
 
     /// Returns the leader and leader epoch of a partition, if known.
     pub(super) fn leader(&self, index: usize, partition: PartitionIndex) -> Option<LeaderIdAndEpoch> {
-        let known = self.topics.get(index)?.partition(partition)?;
-        Some(LeaderIdAndEpoch { leader: known.leader?, epoch: known.epoch? })
+        let cached = self.topics.get(index)?.partition(partition)?;
+        Some(LeaderIdAndEpoch { leader: cached.leader?, epoch: cached.epoch? })
     }
 }
 
-impl KnownTopic {
+impl CachedTopic {
     fn unknown(name: String) -> Self {
-        Self { name, id: None, partitions: Vec::new(), is_deleted: false, refusal: None }
+        Self { name, id: None, partitions: Vec::new(), is_deleted: false, fatal_error: None }
     }
 
-    fn partition(&self, partition: PartitionIndex) -> Option<&KnownPartition> {
+    fn partition(&self, partition: PartitionIndex) -> Option<&CachedPartition> {
         self.partitions.get(usize::try_from(partition.0).ok()?)
     }
 
     /// Applies the topic's entry in a Metadata response. Returns whether anything changed.
     fn apply(&mut self, received: &MetadataTopic, tracks_topic_ids: bool) -> bool {
         self.is_deleted = received.error == Some(ErrorCode::UnknownTopicOrPartition);
-        self.refusal =
+        self.fatal_error =
             received.error.filter(|code| matches!(code, ErrorCode::InvalidTopicException | ErrorCode::TopicAuthorizationFailed));
         if self.is_deleted {
             // Keep the leader epochs, because a lagging broker may still list the deleted topic.
@@ -402,25 +403,25 @@ impl KnownTopic {
         let mut is_new = has_new_id;
         // A topic's partition count never decreases, so a response with fewer partitions comes from a lagging broker.
         if received.partitions.len() > self.partitions.len() {
-            self.partitions.resize_with(received.partitions.len(), KnownPartition::default);
+            self.partitions.resize_with(received.partitions.len(), CachedPartition::default);
             is_new = true;
         }
         for received in &received.partitions {
             let index = usize::try_from(received.partition.0).ok();
-            if let Some(known) = index.and_then(|index| self.partitions.get_mut(index)) {
-                is_new |= known.advance(received);
+            if let Some(cached) = index.and_then(|index| self.partitions.get_mut(index)) {
+                is_new |= cached.advance(received);
             }
         }
         is_new
     }
 }
 
-impl KnownPartition {
+impl CachedPartition {
     /// Applies the partition's entry in a Metadata response, unless the entry is older than the cached metadata. Returns whether
     /// anything changed.
     fn advance(&mut self, received: &MetadataPartition) -> bool {
         // An older leader epoch means that the responding broker has stale metadata (KIP-320).
-        if self.epoch.is_some_and(|known| received.leader_epoch < known) {
+        if self.epoch.is_some_and(|cached| received.leader_epoch < cached) {
             return false;
         }
         // Keep the epoch even if there is no leader, so that stale responses can still be detected.

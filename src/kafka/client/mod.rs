@@ -23,15 +23,15 @@
 //! | Leader discovery | `metadata` |
 //! | In-flight requests, timeouts and retries | `connection`, `backoff` |
 //! | Clients used by a user program | [`service`] |
-//! | Admin commands | [`admin`], then `deletion`, `group_operation`, `answer` |
+//! | Admin commands | [`admin`], then `deletion`, `group_operation`, `admin_output` |
 //!
 //! Tests: golden scripts in `tests/machines/golden/client`; property tests in `tests/machines/properties/producer.rs` and
 //! `tests/machines/properties/consumer.rs`; comparisons with Apache Kafka in `tests/machines/partitioner.rs` and
-//! `tests/runs/as_kafka.rs`.
+//! `tests/runs/kafka_parity.rs`.
 
 mod accumulator;
 pub mod admin;
-mod answer;
+mod admin_output;
 pub mod application;
 pub mod assignor;
 mod backoff;

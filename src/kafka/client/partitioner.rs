@@ -16,7 +16,7 @@
 //!
 //! This module does not model `partitioner.ignore.keys` or rack awareness.
 
-use tribunal_model::choice::{ChoiceKind, Odds, Subject};
+use tribunal_model::choice::{ChoiceKind, Distribution, Subject};
 use tribunal_model::config::{Partitioner, StickyPartitioner};
 use tribunal_model::context::Context;
 use tribunal_model::ids::PartitionIndex;
@@ -66,8 +66,8 @@ pub fn partition_of_key(key: &[u8], partitions: u32) -> PartitionIndex {
 /// Computes the CRC32 of a key, which librdkafka's default partitioner uses.
 #[must_use]
 pub fn crc32(key: &[u8]) -> u32 {
-    let of_bit = |crc: u32| (crc >> 1) ^ (0xedb8_8320 & 0_u32.wrapping_sub(crc & 1));
-    !key.iter().fold(u32::MAX, |crc, byte| (0..8).fold(crc ^ u32::from(*byte), |crc, _| of_bit(crc)))
+    let shift_bit = |crc: u32| (crc >> 1) ^ (0xedb8_8320 & 0_u32.wrapping_sub(crc & 1));
+    !key.iter().fold(u32::MAX, |crc, byte| (0..8).fold(crc ^ u32::from(*byte), |crc, _| shift_bit(crc)))
 }
 
 /// Computes the FNV-1a hash of a key and takes its absolute value, as Sarama does.
@@ -109,7 +109,7 @@ pub(super) struct PartitionChooser {
     picked_at: Instant,
     last: Option<PartitionIndex>,
     appended_bytes: u64,
-    turn: u64,
+    round_robin_counter: u64,
 }
 
 impl PartitionChooser {
@@ -123,7 +123,7 @@ impl PartitionChooser {
             picked_at: Instant::ZERO,
             last: None,
             appended_bytes: 0,
-            turn: 0,
+            round_robin_counter: 0,
         }
     }
 
@@ -156,13 +156,13 @@ impl PartitionChooser {
     }
 
     /// Returns whether the given key determines the partition.
-    pub(super) fn heeds(&self, key: Option<&[u8]>) -> bool {
+    pub(super) fn uses_key(&self, key: Option<&[u8]>) -> bool {
         hash(self.rule, key).is_some()
     }
 
     /// Returns whether [`PartitionChooser::choose_partition`] needs the candidate list for a record with the given key.
     pub(super) fn needs_candidates(&self, key: Option<&[u8]>) -> bool {
-        self.rule == Partitioner::RoundRobin || (!self.heeds(key) && self.sticky.is_none())
+        self.rule == Partitioner::RoundRobin || (!self.uses_key(key) && self.sticky.is_none())
     }
 
     /// Chooses the partition for a record. `candidates` lists the partitions that have a leader, or all partitions if none has a
@@ -179,9 +179,9 @@ impl PartitionChooser {
         }
         match (self.rule, self.sticky) {
             (Partitioner::RoundRobin, _) => {
-                let turn = self.turn;
-                self.turn += 1;
-                let index = usize::try_from(turn % candidates.len().max(1) as u64).unwrap_or(0);
+                let round_robin_counter = self.round_robin_counter;
+                self.round_robin_counter += 1;
+                let index = usize::try_from(round_robin_counter % candidates.len().max(1) as u64).unwrap_or(0);
                 candidates.get(index).expect("a topic has at least one partition").partition
             }
             (_, Some(sticky)) => sticky,
@@ -199,7 +199,7 @@ impl PartitionChooser {
     /// Counts the bytes appended to the sticky partition. The producer switches partitions once the sticky partition has received
     /// `batch.size` bytes and its last batch is full. Once the partition has received 2 × `batch.size` bytes, the producer switches
     /// partitions even if the last batch is not full.
-    pub(super) fn note_appended(&mut self, partition: PartitionIndex, bytes: u64, is_batch_full: bool) {
+    pub(super) fn record_append(&mut self, partition: PartitionIndex, bytes: u64, is_batch_full: bool) {
         if self.sticky != Some(partition) || self.stickiness == StickyPartitioner::PerBatch || self.switches_by_time() {
             return;
         }
@@ -229,16 +229,17 @@ impl PartitionChooser {
             StickyPartitioner::PerBytes => longest + 1 - candidate.queued,
         };
         let total: u64 = candidates.iter().map(weight).sum();
-        let upto_last: u64 = candidates.iter().take_while(|candidate| Some(candidate.partition) <= self.last).map(weight).sum();
-        let quiet = if upto_last < total { upto_last } else { 0 };
-        let odds = Odds::Range { low: 0, high: total.saturating_sub(1), quiet };
-        let mut drawn = cx.choose(ChoiceKind::StickyPartition, Subject::of(cx.process()), odds);
+        let weight_through_last: u64 =
+            candidates.iter().take_while(|candidate| Some(candidate.partition) <= self.last).map(weight).sum();
+        let default_choice = if weight_through_last < total { weight_through_last } else { 0 };
+        let distribution = Distribution::Range { low: 0, high: total.saturating_sub(1), quiet: default_choice };
+        let mut sample = cx.choose(ChoiceKind::StickyPartition, Subject::for_process(cx.process()), distribution);
         for candidate in candidates {
             let weight = weight(candidate);
-            if drawn < weight {
+            if sample < weight {
                 return candidate.partition;
             }
-            drawn -= weight;
+            sample -= weight;
         }
         unreachable!("a topic has at least one partition, and the random value is in range")
     }

@@ -30,7 +30,7 @@ use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{ClientFact, PositionReason, ReadRecord};
 use tribunal_model::ids::{BrokerId, LeaderEpoch, Offset, PartitionIndex, TopicId, TopicPartition};
 use tribunal_model::protocol::{EndOffset, LeaderIdAndEpoch, OffsetSpec};
-use tribunal_model::time::{Instant, Trail};
+use tribunal_model::time::{CausalContext, Instant};
 
 use super::setup::StartFrom;
 
@@ -59,12 +59,12 @@ pub(super) struct InitialPosition {
 pub(super) enum FetchState {
     Unassigned,
     /// The consumer is waiting for the group's committed offset (OffsetFetch).
-    Committed,
+    AwaitingCommitted,
     /// The consumer is waiting for the offset at which to start (ListOffsets).
     Resetting {
         spec: OffsetSpec,
         /// The reason for the reset, which is reported in the PositionSet event.
-        why: PositionReason,
+        reason: PositionReason,
     },
     /// The consumer is waiting for the end offset of the position's leader epoch (OffsetForLeaderEpoch).
     Validating(FetchPosition),
@@ -103,7 +103,7 @@ pub(super) struct ServicePartition {
     /// The position at which the last fetch without records started.
     pub(super) end: Option<Offset>,
     /// Whether the user program has yet to be notified of `end`.
-    pub(super) is_end_pending: bool,
+    pub(super) is_eof_pending: bool,
     /// The log start offset and the high watermark in the last Fetch response.
     pub(super) watermarks: Option<(Offset, Offset)>,
     /// The last offset that this consumer committed or fetched from the coordinator.
@@ -124,10 +124,10 @@ pub(super) struct Buffer {
     /// The high watermark reported in the Fetch response.
     pub(super) high_watermark: Offset,
     /// Whether a corrupt batch follows the buffered records.
-    pub(super) is_damaged: bool,
+    pub(super) is_corrupt: bool,
     /// The event for the arrival of the Fetch response. The trace records this event as the cause of the poll that returns the
     /// records.
-    pub(super) arrived: Trail,
+    pub(super) arrival: CausalContext,
 }
 
 /// The consumer's state for one assigned partition.
@@ -139,11 +139,11 @@ pub(super) struct AssignedPartition {
     /// The topic ID and partition index, or `None` until the topic ID is known.
     pub(super) partition: Option<TopicPartition>,
     pub(super) state: FetchState,
-    pub(super) is_look_up_in_flight: bool,
+    pub(super) is_lookup_in_flight: bool,
     /// The time at which the partition's retry backoff expires.
     pub(super) retry_at: Option<Instant>,
     /// The number of consecutive errors.
-    pub(super) refusals: u32,
+    pub(super) failures: u32,
     /// The preferred read replica and the time at which the preference expires (KIP-392).
     pub(super) preferred: Option<(BrokerId, Instant)>,
     /// The point in the log at which to start consuming.
@@ -175,9 +175,9 @@ impl AssignedPartition {
             index,
             partition: None,
             state: FetchState::Unassigned,
-            is_look_up_in_flight: false,
+            is_lookup_in_flight: false,
             retry_at: None,
-            refusals: 0,
+            failures: 0,
             preferred: None,
             from,
             is_paused: false,
@@ -202,18 +202,18 @@ impl AssignedPartition {
 
     /// Returns whether the partition needs an OffsetFetch request.
     pub(super) fn needs_committed_offset(&self) -> bool {
-        self.state == FetchState::Committed && !self.is_look_up_in_flight && !self.service.is_withheld
+        self.state == FetchState::AwaitingCommitted && !self.is_lookup_in_flight && !self.service.is_withheld
     }
 
     /// Returns the broker to fetch from, which is the preferred read replica if there is one and otherwise the leader.
     pub(super) fn source(&self, now: Instant) -> Option<LeaderIdAndEpoch> {
-        let FetchState::Fetching(FetchPosition { leader: Some(known), .. }) = self.state else { return None };
+        let FetchState::Fetching(FetchPosition { leader: Some(current_leader), .. }) = self.state else { return None };
         let preferred = self.preferred.filter(|(_, until)| now < *until);
-        Some(LeaderIdAndEpoch { leader: preferred.map_or(known.leader, |(replica, _)| replica), ..known })
+        Some(LeaderIdAndEpoch { leader: preferred.map_or(current_leader.leader, |(replica, _)| replica), ..current_leader })
     }
 
     /// Initializes the position once the topic ID is known. If the topic was deleted and recreated, the existing position is kept.
-    pub(super) fn become_known(&mut self, topic: TopicId, initial: InitialPosition, cx: &mut Context<'_>) {
+    pub(super) fn initialize(&mut self, topic: TopicId, initial: InitialPosition, cx: &mut Context<'_>) {
         let partition = TopicPartition::new(topic, self.index);
         if self.partition == Some(partition) {
             return;
@@ -224,9 +224,9 @@ impl AssignedPartition {
         if self.state != FetchState::Unassigned {
             return;
         }
-        let (spec, why) = match self.from {
+        let (spec, reason) = match self.from {
             StartFrom::Configured if initial.has_group => {
-                self.state = FetchState::Committed;
+                self.state = FetchState::AwaitingCommitted;
                 return;
             }
             StartFrom::Configured => {
@@ -241,28 +241,28 @@ impl AssignedPartition {
                 return;
             }
         };
-        self.state = FetchState::Resetting { spec, why };
+        self.state = FetchState::Resetting { spec, reason };
     }
 
     /// Moves the position to a new offset. All position changes other than normal consumption go through this method.
-    pub(super) fn seek(&mut self, position: FetchPosition, why: PositionReason, cx: &mut Context<'_>) {
+    pub(super) fn seek(&mut self, position: FetchPosition, reason: PositionReason, cx: &mut Context<'_>) {
         let partition = self.partition.expect("a position is set only after the topic is known");
         // Discard the records that were fetched for the old position.
         self.state = FetchState::Fetching(position);
         self.buffer = None;
-        cx.emit(ClientFact::PositionSet { partition, offset: position.offset, epoch: position.offset_epoch, why });
+        cx.emit(ClientFact::PositionSet { partition, offset: position.offset, epoch: position.offset_epoch, why: reason });
     }
 
     /// Rewinds the partition to the group's committed offset.
-    pub(super) fn return_to_committed(&mut self) {
+    pub(super) fn rewind_to_committed(&mut self) {
         if matches!(self.state, FetchState::Fetching(_) | FetchState::Validating(_) | FetchState::Resetting { .. }) {
-            (self.state, self.buffer) = (FetchState::Committed, None);
+            (self.state, self.buffer) = (FetchState::AwaitingCommitted, None);
         }
     }
 
     /// Handles a seek by the application. If the topic is not known yet, the seek only changes the initial position.
-    pub(super) fn follow_seek(&mut self, to: SeekTo, cx: &mut Context<'_>) {
-        let (spec, why) = match to {
+    pub(super) fn handle_seek(&mut self, to: SeekTo, cx: &mut Context<'_>) {
+        let (spec, reason) = match to {
             SeekTo::Beginning => (OffsetSpec::Earliest, PositionReason::Beginning),
             SeekTo::End => (OffsetSpec::Latest, PositionReason::End),
             SeekTo::Timestamp(timestamp) => (OffsetSpec::Timestamp(timestamp), PositionReason::Timestamp),
@@ -277,7 +277,7 @@ impl AssignedPartition {
         };
         self.buffer = None;
         if self.partition.is_some() {
-            self.state = FetchState::Resetting { spec, why };
+            self.state = FetchState::Resetting { spec, reason };
         } else {
             self.from = to.into();
         }
@@ -293,12 +293,12 @@ impl AssignedPartition {
 
     /// Updates the partition's leader. If the leader has changed and validation is enabled, a position with a leader epoch must be
     /// revalidated (KIP-320).
-    pub(super) fn follow_leader(&mut self, known: Option<LeaderIdAndEpoch>, validates: bool) {
-        let Some(known) = known else { return };
+    pub(super) fn update_leader(&mut self, current_leader: Option<LeaderIdAndEpoch>, should_validate: bool) {
+        let Some(current_leader) = current_leader else { return };
         match self.state {
-            FetchState::Fetching(position) | FetchState::Validating(position) if position.leader != Some(known) => {
-                let position = FetchPosition { leader: Some(known), ..position };
-                self.state = if position.offset_epoch.is_some() && validates {
+            FetchState::Fetching(position) | FetchState::Validating(position) if position.leader != Some(current_leader) => {
+                let position = FetchPosition { leader: Some(current_leader), ..position };
+                self.state = if position.offset_epoch.is_some() && should_validate {
                     // Discard the records fetched from the old leader, because the new leader's log may not contain them (KIP-320).
                     self.buffer = None;
                     FetchState::Validating(position)
@@ -313,21 +313,21 @@ impl AssignedPartition {
         }
     }
 
-    pub(super) fn become_out_of_range(&mut self, offset: Offset, policy: AutoOffsetReset, cx: &mut Context<'_>) {
+    pub(super) fn handle_out_of_range(&mut self, offset: Offset, policy: AutoOffsetReset, cx: &mut Context<'_>) {
         self.reset(offset, policy, PositionReason::Reset, cx);
     }
 
     /// Resets an invalid or missing position according to `auto.offset.reset`.
-    pub(super) fn reset(&mut self, offset: Offset, policy: AutoOffsetReset, why: PositionReason, cx: &mut Context<'_>) {
+    pub(super) fn reset(&mut self, offset: Offset, policy: AutoOffsetReset, reason: PositionReason, cx: &mut Context<'_>) {
         self.buffer = None;
         match policy {
-            AutoOffsetReset::Earliest => self.state = FetchState::Resetting { spec: OffsetSpec::Earliest, why },
+            AutoOffsetReset::Earliest => self.state = FetchState::Resetting { spec: OffsetSpec::Earliest, reason },
             AutoOffsetReset::ByDuration(age) => {
                 let spec = OffsetSpec::Timestamp(cx.wall().minus(age));
-                self.state = FetchState::Resetting { spec, why };
+                self.state = FetchState::Resetting { spec, reason };
             }
-            AutoOffsetReset::Latest => self.state = FetchState::Resetting { spec: OffsetSpec::Latest, why },
-            AutoOffsetReset::None => self.become_stopped(offset, ErrorCode::OffsetOutOfRange, cx),
+            AutoOffsetReset::Latest => self.state = FetchState::Resetting { spec: OffsetSpec::Latest, reason },
+            AutoOffsetReset::None => self.stop_with_error(offset, ErrorCode::OffsetOutOfRange, cx),
         }
     }
 
@@ -335,7 +335,9 @@ impl AssignedPartition {
     pub(super) fn offset(&self) -> Offset {
         match self.state {
             FetchState::Fetching(position) | FetchState::Validating(position) => position.offset,
-            FetchState::Unassigned | FetchState::Committed | FetchState::Resetting { .. } | FetchState::Stopped => Offset::ZERO,
+            FetchState::Unassigned | FetchState::AwaitingCommitted | FetchState::Resetting { .. } | FetchState::Stopped => {
+                Offset::ZERO
+            }
         }
     }
 
@@ -346,7 +348,7 @@ impl AssignedPartition {
     }
 
     /// Stops fetching the partition until the application seeks to a new position.
-    pub(super) fn become_stopped(&mut self, offset: Offset, code: ErrorCode, cx: &mut Context<'_>) {
+    pub(super) fn stop_with_error(&mut self, offset: Offset, code: ErrorCode, cx: &mut Context<'_>) {
         let partition = self.partition.expect("a partition is looked up only after its topic is known");
         self.state = FetchState::Stopped;
         self.failure = Some(code);
@@ -373,7 +375,7 @@ impl AssignedPartition {
                 // Without a reset policy, the application must handle the truncation. Kafka throws a LogTruncationException that
                 // contains the divergent offset.
                 if policy == AutoOffsetReset::None {
-                    self.become_stopped(validated.offset, ErrorCode::OffsetOutOfRange, cx);
+                    self.stop_with_error(validated.offset, ErrorCode::OffsetOutOfRange, cx);
                 } else {
                     let position = FetchPosition { offset: end, offset_epoch: Some(epoch), leader: validated.leader };
                     self.seek(position, PositionReason::Truncation, cx);
@@ -382,7 +384,7 @@ impl AssignedPartition {
             (Some(_), Some(_)) => self.state = FetchState::Fetching(validated),
             // The leader has no epoch at or below the position's epoch, so the point of divergence is unknown
             // (`SubscriptionState.maybeCompleteValidation`).
-            (None, _) | (_, None) => self.become_out_of_range(validated.offset, policy, cx),
+            (None, _) | (_, None) => self.handle_out_of_range(validated.offset, policy, cx),
         }
     }
 }

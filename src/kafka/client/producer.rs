@@ -26,7 +26,7 @@ use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{ClientFact, SentRecord};
 use tribunal_model::ids::{PartitionIndex, SendId, TopicPartition};
 use tribunal_model::record::digest;
-use tribunal_model::time::{Duration, Instant, Timestamp, Trail};
+use tribunal_model::time::{CausalContext, Duration, Instant, Timestamp};
 
 /// A send that is waiting for metadata or buffer memory.
 #[derive(Clone, Debug)]
@@ -39,7 +39,7 @@ struct WaitingSend {
     deadline: Instant,
     /// The chosen partition, if the send is only waiting for memory.
     chosen: Option<PartitionIndex>,
-    trail: Trail,
+    causal_context: CausalContext,
 }
 
 /// The resource that a blocked send is waiting for.
@@ -83,15 +83,15 @@ impl Producer {
     }
 
     /// Creates the producer that a consumer's application uses for its output records.
-    pub(super) fn of_application(setup: Arc<ProducerSetup>) -> Self {
+    pub(super) fn for_application(setup: Arc<ProducerSetup>) -> Self {
         let producer = Self::new(setup);
-        Self { sender: producer.sender.of_application(), ..producer }
+        Self { sender: producer.sender.for_application(), ..producer }
     }
 
     /// Creates a producer for a service. `client` is the producer's index within the service.
-    pub(super) fn of_service(setup: Arc<ProducerSetup>, client: u8) -> Self {
+    pub(super) fn for_service(setup: Arc<ProducerSetup>, client: u8) -> Self {
         let producer = Self::new(setup);
-        Self { sender: producer.sender.of_service(client), ..producer }
+        Self { sender: producer.sender.for_service(client), ..producer }
     }
 
     pub(super) fn is_transactional(&self) -> bool {
@@ -125,7 +125,7 @@ impl Producer {
             record,
             deadline: cx.mono().plus(self.setup.config.max_block),
             chosen: None,
-            trail: cx.trail(),
+            causal_context: cx.causal_context(),
         };
         self.waiting.push_back(waiting);
     }
@@ -150,35 +150,35 @@ impl Producer {
         if self.waiting.is_empty() {
             return;
         }
-        let turn = cx.trail();
+        let saved_context = cx.causal_context();
         let mut missing = None;
         // Set aside the records for blocked topics, so that records for other topics can proceed. Most producers have only one
         // topic.
-        let (mut passed_over, mut stopped) = (VecDeque::new(), Vec::new());
+        let (mut skipped, mut stopped) = (VecDeque::new(), Vec::new());
         // To preserve record order, a blocked send also blocks all later sends to the same topic. If memory is exhausted, all sends
         // are blocked.
         while let Some(mut first) = self.waiting.pop_front() {
             if stopped.contains(&first.topic) {
-                passed_over.push_back(first);
+                skipped.push_back(first);
                 continue;
             }
-            cx.resume(first.trail);
-            if let Err(why) = self.try_enqueue(&mut first, cx) {
-                let is_last = self.choosers.len() <= 1 || matches!(why, MissingResource::Memory);
-                missing = Some(why);
+            cx.resume(first.causal_context);
+            if let Err(reason) = self.try_enqueue(&mut first, cx) {
+                let is_last = self.choosers.len() <= 1 || matches!(reason, MissingResource::Memory);
+                missing = Some(reason);
                 if is_last {
                     self.waiting.push_front(first);
                     break;
                 }
                 stopped.push(first.topic);
-                passed_over.push_back(first);
+                skipped.push_back(first);
             }
         }
-        if !passed_over.is_empty() {
-            passed_over.append(&mut self.waiting);
-            self.waiting = passed_over;
+        if !skipped.is_empty() {
+            skipped.append(&mut self.waiting);
+            self.waiting = skipped;
         }
-        cx.resume(turn);
+        cx.resume(saved_context);
         match missing {
             Some(MissingResource::Metadata) => self.sender.request_metadata(),
             Some(MissingResource::Memory) | None => {}
@@ -186,7 +186,7 @@ impl Producer {
         self.sender.set_exhausted(self.is_flushing || matches!(missing, Some(MissingResource::Memory)), cx);
         match self.waiting.front() {
             None => self.sender.timers().cancel(ClientTimer::Blocked),
-            Some(first) => self.sender.timers().set(ClientTimer::Blocked, first.deadline, first.trail),
+            Some(first) => self.sender.timers().set(ClientTimer::Blocked, first.deadline, first.causal_context),
         }
     }
 
@@ -194,23 +194,23 @@ impl Producer {
     /// identifies the missing resource.
     fn try_enqueue(&mut self, waiting: &mut WaitingSend, cx: &mut Context<'_>) -> Result<(), MissingResource> {
         // Waiting cannot fix an invalid topic name or a missing permission, so fail the send without waiting for `max.block.ms`.
-        if let Some(code) = self.sender.topic_refusal(waiting.topic) {
-            self.refuse(waiting.send, code, cx);
+        if let Some(code) = self.sender.topic_error(waiting.topic) {
+            self.fail_send(waiting.send, code, cx);
             return Ok(());
         }
         let Some((topic, partitions)) = self.sender.topic(waiting.topic) else { return Err(MissingResource::Metadata) };
-        let named = waiting.record.partition.or(self.setup.partition);
+        let explicit_partition = waiting.record.partition.or(self.setup.partition);
         // The partition may have been added since the last metadata refresh (`KafkaProducer.waitOnMetadata`).
-        if named.is_some_and(|named| named.0 >= partitions) {
+        if explicit_partition.is_some_and(|explicit_partition| explicit_partition.0 >= partitions) {
             return Err(MissingResource::Metadata);
         }
         let size = record_size_bound(&waiting.record);
         // An oversized record could never be sent or would wait for memory forever (`KafkaProducer.ensureValidRecordSize`).
         if size > u64::from(self.setup.config.max_request_size) || size > self.setup.config.buffer_memory {
-            self.refuse(waiting.send, ErrorCode::MessageTooLarge, cx);
+            self.fail_send(waiting.send, ErrorCode::MessageTooLarge, cx);
             return Ok(());
         }
-        let chosen = named.or(waiting.chosen).unwrap_or_else(|| self.choose_partition(waiting, partitions, cx));
+        let chosen = explicit_partition.or(waiting.chosen).unwrap_or_else(|| self.choose_partition(waiting, partitions, cx));
         // Keep the chosen partition while the record waits for buffer memory. If the producer chose again on every attempt, the
         // sticky partition could change even though no record was appended.
         waiting.chosen = Some(chosen);
@@ -222,9 +222,9 @@ impl Producer {
         let Ok(appended) = self.sender.append(&partitioned, cx) else { return Err(MissingResource::Memory) };
         let record = Arc::new(SentRecord { key: record.key.clone(), value: record.value.clone(), timestamp, digest });
         let invoked = cx.emit(ClientFact::SendInvoked { partition, send, acks: self.setup.config.acks, record });
-        self.sender.note_appended(queue, appended, invoked, cx);
-        if named.is_none() {
-            self.chooser(waiting.topic).note_appended(chosen, appended.bytes, appended.all_batches_full);
+        self.sender.on_append(queue, appended, invoked, cx);
+        if explicit_partition.is_none() {
+            self.chooser(waiting.topic).record_append(chosen, appended.bytes, appended.all_batches_full);
         }
         Ok(())
     }
@@ -237,7 +237,7 @@ impl Producer {
     ) -> PartitionIndex {
         let (topic, key) = (*topic, record.key.as_deref());
         // The sticky partition changes only at a batch boundary, so that the current batch fills up first.
-        let is_free = !self.chooser(topic).heeds(key);
+        let is_free = !self.chooser(topic).uses_key(key);
         let has_leader = self.chooser(topic).sticky().is_some_and(|sticky| self.sender.leader(topic, sticky).is_some());
         // librdkafka's `random` partitioner picks a partition for each record that has a key.
         let linger = if has_leader && key.is_none_or(<[u8]>::is_empty) { self.sticky_linger } else { Duration::ZERO };
@@ -255,32 +255,32 @@ impl Producer {
     }
 
     /// Fails a send before it has been assigned a partition. The current transaction, if any, can no longer be committed.
-    pub(super) fn refuse(&mut self, send: SendId, code: ErrorCode, cx: &mut Context<'_>) {
+    pub(super) fn fail_send(&mut self, send: SendId, code: ErrorCode, cx: &mut Context<'_>) {
         cx.emit(ClientFact::SendRefused { send, code });
-        self.sender.note_completion(Completion { send, partition: None, result: Err(code), log_append_time: None });
+        self.sender.record_completion(Completion { send, partition: None, result: Err(code), log_append_time: None });
         self.sender.fail_transaction(code, false, cx);
     }
 
     /// Fails the sends that are waiting for metadata or memory.
-    pub(super) fn refuse_waiting(&mut self, code: ErrorCode, cx: &mut Context<'_>) {
+    pub(super) fn fail_waiting(&mut self, code: ErrorCode, cx: &mut Context<'_>) {
         for waiting in std::mem::take(&mut self.waiting) {
-            self.refuse(waiting.send, code, cx);
+            self.fail_send(waiting.send, code, cx);
         }
     }
 
     /// Simulates closing this producer and creating a new producer with the same configuration.
     pub(super) fn replace(&mut self, cx: &mut Context<'_>) {
-        self.refuse_waiting(ErrorCode::ProducerFenced, cx);
+        self.fail_waiting(ErrorCode::ProducerFenced, cx);
         self.sender.replace(cx);
     }
 
-    fn refuse_timed_out(&mut self, cx: &mut Context<'_>) {
+    fn fail_timed_out(&mut self, cx: &mut Context<'_>) {
         while let Some(first) = self.waiting.front() {
             if cx.mono() < first.deadline {
                 break;
             }
             let send = first.send;
-            self.refuse(send, ErrorCode::RequestTimedOut, cx);
+            self.fail_send(send, ErrorCode::RequestTimedOut, cx);
             self.waiting.pop_front();
         }
     }
@@ -290,18 +290,18 @@ impl Producer {
             Message::Response { from, correlation, response, .. } => {
                 self.sender.handle_response(broker(from), correlation, response, cx);
             }
-            Message::Disconnected { from, .. } => self.sender.handle_lost(broker(from), ErrorCode::NetworkException, cx),
-            Message::Unconnected { from, .. } => self.sender.handle_unconnected(broker(from), cx),
+            Message::Disconnected { from, .. } => self.sender.handle_disconnect(broker(from), ErrorCode::NetworkException, cx),
+            Message::Unconnected { from, .. } => self.sender.handle_connect_failure(broker(from), cx),
             Message::Request { from, .. } => unreachable!("{from} sent a request to a producer"),
         }
     }
 
     fn handle_deadlines(&mut self, cx: &mut Context<'_>) {
-        while let Some((timer, trail)) = self.sender.timers().pop_due(cx.mono()) {
-            cx.resume(trail);
+        while let Some((timer, causal_context)) = self.sender.timers().pop_due(cx.mono()) {
+            cx.resume(causal_context);
             match timer {
-                ClientTimer::Blocked => self.refuse_timed_out(cx),
-                _ => self.sender.handle_due(timer, cx),
+                ClientTimer::Blocked => self.fail_timed_out(cx),
+                _ => self.sender.handle_timer(timer, cx),
             }
         }
     }
@@ -340,7 +340,7 @@ impl Machine for Producer {
             self.make_calls(cx);
             // A transactional call that does not contact a broker returns immediately, so continue with the application's next
             // call.
-            while self.sender.take_returned().is_some() {
+            while self.sender.take_completed_call().is_some() {
                 self.make_progress(cx);
                 self.make_calls(cx);
             }

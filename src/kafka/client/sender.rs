@@ -9,15 +9,15 @@
 //!
 //! Source: Kafka's `Sender`; KIP-91, KIP-951.
 //!
-//! The [`outcome`] module handles Produce responses, and the [`identity`] module manages an idempotent producer's ID and epoch. The
+//! The [`outcome`] module handles Produce responses, and the [`producer_id`] module manages an idempotent producer's ID and epoch. The
 //! [`load`] module reports the load of each partition to the partitioner.
 //!
 //! Tests: golden scripts in `tests/machines/golden/client`; property tests in `tests/machines/properties/producer.rs`; transaction
-//! tests in `tests/runs/transactions_as_kafka.rs` and `tests/runs/refused_batch.rs`.
+//! tests in `tests/runs/transaction_parity.rs` and `tests/runs/rejected_batch.rs`.
 
-mod identity;
 mod load;
 mod outcome;
+mod producer_id;
 mod transaction;
 
 use std::sync::Arc;
@@ -39,7 +39,7 @@ use tribunal_model::ids::{
     BrokerId, CorrelationId, Offset, PartitionIndex, ProcessId, SendId, Sequence, Step, TopicId, TopicPartition,
 };
 use tribunal_model::protocol::{LeaderIdAndEpoch, MetadataResponse, ProducePartition, ProduceRequest, Response};
-use tribunal_model::time::{Instant, Timers, Timestamp, Trail};
+use tribunal_model::time::{CausalContext, Instant, Timers, Timestamp};
 
 pub(super) use outcome::is_stale_metadata;
 use transaction::SenderTransactions;
@@ -93,7 +93,7 @@ pub(super) struct Sender {
     completions: Option<Vec<Completion>>,
     /// The sequence number state, if the producer is idempotent.
     sequences: Option<Sequences>,
-    id_request: identity::ProducerIdRequest,
+    id_request: producer_id::ProducerIdRequest,
     /// The transaction state, if the producer is transactional.
     transactions: Option<SenderTransactions>,
     /// Whether the sender behaves like librdkafka where that library differs from the Java client.
@@ -111,7 +111,7 @@ impl Sender {
             topics: Some(setup.topic.clone()).filter(|topic| !topic.is_empty()).into_iter().collect(),
             max_age: config.metadata_max_age,
             backoff,
-            may_create: true,
+            allows_auto_create: true,
             tracks_topic_ids: true,
             is_busy_without_topic: false,
         });
@@ -127,24 +127,24 @@ impl Sender {
             completions: None,
             is_librdkafka: false,
             sequences: match &transactional_id {
-                Some(_) => Some(Sequences::of_transactions()),
+                Some(_) => Some(Sequences::transactional()),
                 None => config.enable_idempotence.then(|| Sequences::starting_at(Sequence(config.first_sequence))),
             },
             transactions: transactional_id
                 .map(|id| SenderTransactions::new(TransactionManager::new(id, setup.variants.transactions))),
-            id_request: identity::ProducerIdRequest::default(),
+            id_request: producer_id::ProducerIdRequest::default(),
             setup,
         }
     }
 
     /// Configures the sender to write the output records of a consumer application and to report the result of each send.
-    pub(super) fn of_application(self) -> Self {
-        Self { connections: self.connections.for_writing(), completions: Some(Vec::new()), ..self }
+    pub(super) fn for_application(self) -> Self {
+        Self { connections: self.connections.for_output_producer(), completions: Some(Vec::new()), ..self }
     }
 
     /// Configures the sender for one of a service's clients.
-    pub(super) fn of_service(self, client: u8) -> Self {
-        Self { connections: self.connections.of_service(client), completions: Some(Vec::new()), is_librdkafka: true, ..self }
+    pub(super) fn for_service(self, client: u8) -> Self {
+        Self { connections: self.connections.for_service(client), completions: Some(Vec::new()), is_librdkafka: true, ..self }
     }
 
     /// Returns whether the application needs the result of each send.
@@ -157,7 +157,7 @@ impl Sender {
         self.completions.as_mut().map(std::mem::take).unwrap_or_default()
     }
 
-    pub(super) fn note_completion(&mut self, completion: Completion) {
+    pub(super) fn record_completion(&mut self, completion: Completion) {
         self.completions.iter_mut().for_each(|completions| completions.push(completion));
     }
 
@@ -195,7 +195,7 @@ impl Sender {
     }
 
     pub(super) fn leader(&self, topic: usize, partition: PartitionIndex) -> Option<BrokerId> {
-        self.metadata.leader(topic, partition).map(|known| known.leader)
+        self.metadata.leader(topic, partition).map(|leader_and_epoch| leader_and_epoch.leader)
     }
 
     /// Returns whether the producer uses the request versions from before KIP-890, as librdkafka does.
@@ -203,8 +203,8 @@ impl Sender {
         self.connections.purpose().service_client().is_some()
     }
 
-    pub(super) fn topic_refusal(&self, topic: usize) -> Option<ErrorCode> {
-        self.metadata.refusal(topic)
+    pub(super) fn topic_error(&self, topic: usize) -> Option<ErrorCode> {
+        self.metadata.topic_error(topic)
     }
 
     pub(super) fn request_metadata(&mut self) {
@@ -222,12 +222,12 @@ impl Sender {
 
     /// Updates timers and readiness after a record was appended. If the record started a new batch, the event `invoked` is recorded
     /// as the cause of sending that batch.
-    pub(super) fn note_appended(&mut self, queue: QueueId, appended: BatchAppend, invoked: Step, cx: &Context<'_>) {
+    pub(super) fn on_append(&mut self, queue: QueueId, appended: BatchAppend, invoked: Step, cx: &Context<'_>) {
         if let Some(batch) = appended.new_batch.and_then(|key| self.accumulator.batch(key)) {
-            batch.trail = Trail { cause: invoked, ..cx.trail() };
+            batch.causal_context = CausalContext { cause: invoked, ..cx.causal_context() };
             self.update_delivery_timer();
         }
-        self.note_in_transaction(queue);
+        self.add_to_transaction(queue);
         if appended.new_batch.is_some() || appended.all_batches_full {
             self.update_readiness(queue, cx);
         }
@@ -243,9 +243,9 @@ impl Sender {
     /// Sends all ready batches and refreshes the metadata if necessary. The producer must call this method at the end of every
     /// `step` call.
     pub(super) fn send_ready(&mut self, cx: &mut Context<'_>) {
-        let turn = cx.trail();
-        self.settle_sequences(cx);
-        self.settle_transaction(cx);
+        let saved_context = cx.causal_context();
+        self.ensure_producer_epoch(cx);
+        self.send_transaction_request(cx);
         if self.transactions.is_some() {
             // A transaction error may have blocked partitions that were previously ready.
             for queue in self.ready.iter().copied().collect::<Vec<_>>() {
@@ -253,25 +253,25 @@ impl Sender {
             }
         }
         while let Some(broker) = self.next_broker() {
-            self.note_drained(broker, cx);
+            self.record_drained(broker, cx);
             self.drain_to(broker, cx);
         }
-        self.note_blocked(cx);
-        cx.resume(turn);
+        self.record_blocked(cx);
+        cx.resume(saved_context);
         self.metadata.refresh_if_due(ProducerRequest::Metadata, &mut self.connections, &mut self.timers, cx);
     }
 
     /// Handles an expired sender timer.
-    pub(super) fn handle_due(&mut self, timer: ClientTimer, cx: &mut Context<'_>) {
+    pub(super) fn handle_timer(&mut self, timer: ClientTimer, cx: &mut Context<'_>) {
         match timer {
             ClientTimer::Request(broker) => {
                 cx.close(ProcessId::Broker(broker), self.connections.purpose());
-                self.handle_lost(broker, ErrorCode::RequestTimedOut, cx);
+                self.handle_disconnect(broker, ErrorCode::RequestTimedOut, cx);
             }
             ClientTimer::Reconnect(broker) => self.connections.reconnect(broker),
             ClientTimer::Partition(number) => self.update_readiness(QueueId::from_number(number), cx),
             ClientTimer::Delivery => self.expire(cx),
-            ClientTimer::ProducerId => self.id_request = identity::ProducerIdRequest::Needed,
+            ClientTimer::ProducerId => self.id_request = producer_id::ProducerIdRequest::Needed,
             ClientTimer::Call => self.time_out_call(cx),
             // The sender ignores the other timers. `send_ready` handles the metadata timer, the producer handles the timer for
             // blocked sends, and only admin clients use the command retry timer.
@@ -280,29 +280,35 @@ impl Sender {
     }
 
     pub(super) fn handle_response(&mut self, from: BrokerId, correlation: CorrelationId, response: Response, cx: &mut Context<'_>) {
-        let Some(sent_request) = self.connections.answered(from, correlation, &mut self.timers, cx) else { return };
+        let Some(sent_request) = self.connections.complete_request(from, correlation, &mut self.timers, cx) else { return };
         match (sent_request, response) {
             (ProducerRequest::Metadata, Response::Metadata(response)) => self.apply_metadata(from, &response, cx),
-            (ProducerRequest::ProducerId, Response::InitProducerId(response)) => self.apply_identity(response, cx),
-            (ProducerRequest::Produce(batches), Response::Produce(response)) => self.apply_produced(from, &batches, &response, cx),
-            (ProducerRequest::FindCoordinator(due), Response::FindCoordinator(response)) => {
-                self.apply_transaction_coordinator(due, &response, cx);
+            (ProducerRequest::ProducerId, Response::InitProducerId(response)) => {
+                self.handle_init_producer_id_response(response, cx)
             }
-            (ProducerRequest::Transaction(due), response) => self.apply_transaction(from, due, &response, cx),
+            (ProducerRequest::Produce(batches), Response::Produce(response)) => {
+                self.handle_produce_response(from, &batches, &response, cx)
+            }
+            (ProducerRequest::FindCoordinator(txn_request), Response::FindCoordinator(response)) => {
+                self.apply_transaction_coordinator(txn_request, &response, cx);
+            }
+            (ProducerRequest::Transaction(txn_request), response) => {
+                self.handle_transaction_response(from, txn_request, &response, cx)
+            }
             (sent_request, response) => unreachable!("{from} responded to {sent_request:?} with API {}", response.api() as u8),
         }
     }
 
     /// Handles a failed connection attempt, which means that the requests queued for the broker were never transmitted. Kafka sends
     /// batches only over an established connection, so the batches return to their queues without using up a retry.
-    pub(super) fn handle_unconnected(&mut self, broker: BrokerId, cx: &mut Context<'_>) {
+    pub(super) fn handle_connect_failure(&mut self, broker: BrokerId, cx: &mut Context<'_>) {
         self.metadata.request_update();
-        self.take_back(broker, cx);
+        self.reenqueue_for_broker(broker, cx);
     }
 
-    fn take_back(&mut self, broker: BrokerId, cx: &mut Context<'_>) {
+    fn reenqueue_for_broker(&mut self, broker: BrokerId, cx: &mut Context<'_>) {
         // Process the newest request first, because each batch returns to the front of its queue.
-        for sent_request in self.connections.lost(broker, &mut self.timers, cx).into_iter().rev() {
+        for sent_request in self.connections.disconnected(broker, &mut self.timers, cx).into_iter().rev() {
             let ProducerRequest::Produce(batches) = sent_request else {
                 self.handle_lost_request(broker, sent_request, ErrorCode::NetworkException, cx);
                 continue;
@@ -319,18 +325,18 @@ impl Sender {
     }
 
     /// Handles a connection that was closed by the broker or by a request timeout.
-    pub(super) fn handle_lost(&mut self, broker: BrokerId, code: ErrorCode, cx: &mut Context<'_>) {
+    pub(super) fn handle_disconnect(&mut self, broker: BrokerId, code: ErrorCode, cx: &mut Context<'_>) {
         // The broker may be down, and its partitions may have new leaders.
         self.metadata.request_update();
-        for sent_request in self.connections.lost(broker, &mut self.timers, cx) {
+        for sent_request in self.connections.disconnected(broker, &mut self.timers, cx) {
             self.handle_lost_request(broker, sent_request, code, cx);
         }
     }
 
     fn handle_lost_request(&mut self, broker: BrokerId, sent_request: ProducerRequest, code: ErrorCode, cx: &mut Context<'_>) {
         match sent_request {
-            ProducerRequest::Metadata => self.metadata.lost(cx),
-            ProducerRequest::ProducerId => self.id_request = identity::ProducerIdRequest::Needed,
+            ProducerRequest::Metadata => self.metadata.handle_lost_request(cx),
+            ProducerRequest::ProducerId => self.id_request = producer_id::ProducerIdRequest::Needed,
             ProducerRequest::FindCoordinator(_) | ProducerRequest::Transaction(_) => self.handle_lost_transaction(broker, cx),
             ProducerRequest::Produce(batches) => {
                 for SentBatch { queue, key, .. } in batches {
@@ -338,8 +344,8 @@ impl Sender {
                     // front of the queue.
                     self.accumulator.unmute(queue);
                     if let Some(batch) = self.accumulator.batch(key) {
-                        batch.note_no_response(code);
-                        self.retry_or_give_up(key, code, cx);
+                        batch.mark_response_lost(code);
+                        self.retry_or_fail(key, code, cx);
                     }
                     self.update_readiness(queue, cx);
                 }
@@ -349,23 +355,24 @@ impl Sender {
 
     fn apply_metadata(&mut self, from: BrokerId, response: &MetadataResponse, cx: &mut Context<'_>) {
         self.metadata.apply(from, response, cx);
-        self.take_back_unsent(cx);
+        self.reenqueue_unsent(cx);
         self.update_all_readiness(cx);
     }
 
     /// Re-enqueues batches that are still waiting for a connection to a former leader, so that they reach the new leader ahead of
     /// later batches.
-    fn take_back_unsent(&mut self, cx: &mut Context<'_>) {
+    fn reenqueue_unsent(&mut self, cx: &mut Context<'_>) {
         for broker in self.connections.in_use() {
-            let has_moved = |sent: &SentBatch| self.known_leader(sent.queue).is_some_and(|known| known.leader != broker);
-            let waits_in_vain = |request: &ProducerRequest| match request {
+            let has_moved =
+                |sent: &SentBatch| self.known_leader(sent.queue).is_some_and(|leader_and_epoch| leader_and_epoch.leader != broker);
+            let targets_old_leader = |request: &ProducerRequest| match request {
                 ProducerRequest::Produce(batches) => batches.iter().any(has_moved),
                 _ => false,
             };
             let purpose = self.connections.purpose();
-            if cx.is_connecting(ProcessId::Broker(broker), purpose) && self.connections.sent_to(broker).any(waits_in_vain) {
+            if cx.is_connecting(ProcessId::Broker(broker), purpose) && self.connections.sent_to(broker).any(targets_old_leader) {
                 cx.close(ProcessId::Broker(broker), purpose);
-                self.take_back(broker, cx);
+                self.reenqueue_for_broker(broker, cx);
             }
         }
     }
@@ -377,8 +384,8 @@ impl Sender {
             match self.metadata.leader(queue.topic(), queue.partition()) {
                 // Keep refreshing the metadata while a ready batch has no leader.
                 None => self.metadata.request_update(),
-                Some(known) => {
-                    let broker = known.leader;
+                Some(leader_and_epoch) => {
+                    let broker = leader_and_epoch.leader;
                     if self.connections.is_available(broker) && self.connections.in_flight(broker) < max_in_flight {
                         return Some(broker);
                     }
@@ -396,26 +403,31 @@ impl Sender {
         let first = self.first_to_drain % count.max(1);
         self.first_to_drain = first + 1;
         let mut drained = Vec::new();
-        let mut room = u64::from(self.setup.config.max_request_size);
+        let mut remaining_bytes = u64::from(self.setup.config.max_request_size);
         for nth in (first..count).chain(0..first) {
             let queue = self.nth_queue(nth);
-            let Some(known) = self.known_leader(queue).filter(|known| known.leader == broker) else { continue };
+            let Some(leader_and_epoch) = self.known_leader(queue).filter(|leader_and_epoch| leader_and_epoch.leader == broker)
+            else {
+                continue;
+            };
             if !self.may_send(queue) {
                 continue;
             }
             // If the first batch exceeds `max.request.size`, it is sent alone, because it could otherwise never be sent
             // (`RecordAccumulator.drainBatchesForOneNode`).
-            let max_bytes = if drained.is_empty() { None } else { Some(room) };
+            let max_bytes = if drained.is_empty() { None } else { Some(remaining_bytes) };
             // Kafka differs: Kafka's producer ends the request at the first batch that does not fit and starts the next request
             // with that batch. The simulator may still add a smaller batch from a later partition.
-            let Some(key) = self.accumulator.drain_first(queue, Some(known.epoch), cx.mono(), max_bytes) else { continue };
+            let Some(key) = self.accumulator.drain_first(queue, Some(leader_and_epoch.epoch), cx.mono(), max_bytes) else {
+                continue;
+            };
             let batch = self.accumulator.batch(key).expect("a drained batch is unfinished");
-            batch.tried_epoch = Some(known.epoch);
+            batch.last_attempt_epoch = Some(leader_and_epoch.epoch);
             batch.is_transactional = self.transactions.is_some();
             if let Some(sequences) = &mut self.sequences {
-                sequences.number(queue, key, batch);
+                sequences.assign_sequences(queue, key, batch);
             }
-            room = room.saturating_sub(batch.size());
+            remaining_bytes = remaining_bytes.saturating_sub(batch.size());
             drained.push((queue, key));
             self.update_readiness(queue, cx);
         }
@@ -443,7 +455,7 @@ impl Sender {
         for (queue, key) in &drained {
             let topic = self.metadata.topic(queue.topic());
             let batch = self.accumulator.batch(*key).expect("a drained batch is unfinished");
-            cx.resume(batch.trail);
+            cx.resume(batch.causal_context);
             if let Some(to) = topic.map(|topic| TopicPartition::new(topic, batch.partition.partition)) {
                 move_to_topic(batch, to, cx);
             }
@@ -459,7 +471,7 @@ impl Sender {
             }
         }
         if let Some(first) = drained.first().and_then(|(_, key)| self.accumulator.batch(*key)) {
-            cx.resume(first.trail);
+            cx.resume(first.causal_context);
         }
         let transactional_id = self.transactions.as_ref().map(|transactions| transactions.manager.id.clone());
         let request = ProduceRequest {
@@ -476,7 +488,7 @@ impl Sender {
             self.connections.send(broker, request.into(), ProducerRequest::Produce(sent), &mut self.timers, cx);
             return;
         }
-        self.connections.send_unanswered(broker, request.into(), cx);
+        self.connections.send_without_response(broker, request.into(), cx);
         for (queue, key) in drained {
             self.accumulator.unmute(queue);
             self.acknowledge(key, None, None, None, cx);
@@ -487,7 +499,7 @@ impl Sender {
     /// Recomputes whether a partition is ready to send, and sets a timer if it will become ready later.
     fn update_readiness(&mut self, queue: QueueId, cx: &Context<'_>) {
         let readiness = if self.may_send(queue) {
-            let epoch = self.known_leader(queue).map(|known| known.epoch);
+            let epoch = self.known_leader(queue).map(|leader_and_epoch| leader_and_epoch.epoch);
             self.accumulator.readiness(queue, epoch, cx.mono())
         } else {
             Readiness::Idle
@@ -497,9 +509,9 @@ impl Sender {
                 self.ready.insert(queue);
                 self.timers.cancel(ClientTimer::Partition(queue.number()));
             }
-            Readiness::At(at, trail) => {
+            Readiness::At(at, causal_context) => {
                 self.ready.remove(&queue);
-                self.timers.set(ClientTimer::Partition(queue.number()), at, trail);
+                self.timers.set(ClientTimer::Partition(queue.number()), at, causal_context);
             }
             Readiness::Idle => {
                 self.ready.remove(&queue);
@@ -518,10 +530,10 @@ impl Sender {
     fn update_delivery_timer(&mut self) {
         match self.accumulator.oldest() {
             None => self.timers.cancel(ClientTimer::Delivery),
-            Some((key, trail)) => {
+            Some((key, causal_context)) => {
                 let at = key.created.plus(self.setup.config.delivery_timeout);
                 if self.timers.due(&ClientTimer::Delivery) != Some(at) {
-                    self.timers.set(ClientTimer::Delivery, at, trail);
+                    self.timers.set(ClientTimer::Delivery, at, causal_context);
                 }
             }
         }

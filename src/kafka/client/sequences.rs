@@ -28,7 +28,7 @@ struct PartitionSequences {
     next: Sequence,
     last_acknowledged: Option<Sequence>,
     /// The unfinished batches, in sequence order.
-    open: Vec<BatchKey>,
+    unfinished: Vec<BatchKey>,
     /// The first sequence number after a batch that expired and may or may not have been stored. New batches wait until the
     /// producer knows whether there is a gap before this sequence number.
     unresolved: Option<Sequence>,
@@ -42,12 +42,12 @@ impl PartitionSequences {
 
     /// Closes the gap left by a failed batch by subtracting `records` from the sequence numbers of all batches from index `from`
     /// onward (Kafka's `TxnPartitionEntry.adjustSequencesDueToFailedBatch`).
-    fn take_over(&mut self, from: usize, records: u32, accumulator: &mut Accumulator) {
-        self.next = self.next.back(records);
-        for key in self.open.iter().skip(from) {
+    fn close_gap(&mut self, from: usize, records: u32, accumulator: &mut Accumulator) {
+        self.next = self.next.minus(records);
+        for key in self.unfinished.iter().skip(from) {
             let batch = accumulator.batch(*key).expect("an open batch is unfinished");
             let producer = batch.producer.expect("an open batch has a sequence number");
-            batch.set_producer(ProducerFacts { base_sequence: producer.base_sequence.back(records), ..producer });
+            batch.set_producer(ProducerFacts { base_sequence: producer.base_sequence.minus(records), ..producer });
             batch.is_renumbered = true;
         }
     }
@@ -55,9 +55,9 @@ impl PartitionSequences {
 
 /// The reason why a batch is not retried.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum RetryRefusal {
+pub(super) enum BatchFailure {
     /// A broker rejected the batch.
-    Refused,
+    Rejected,
     /// The batch has reached the retry limit set by `retries`.
     Exhausted,
     /// The batch exceeded `delivery.timeout.ms`.
@@ -69,7 +69,7 @@ pub(super) struct Sequences {
     identity: Option<ProducerIdentity>,
     partitions: SortedMap<QueueId, PartitionSequences>,
     /// The partitions that need an epoch bump.
-    broken: SortedSet<QueueId>,
+    needs_epoch_bump: SortedSet<QueueId>,
     /// Whether the producer is transactional, in which case the transaction coordinator assigns its epochs.
     is_transactional: bool,
     /// The first sequence number in each partition, which applies until the producer's epoch changes.
@@ -81,14 +81,14 @@ impl Sequences {
         Self { first, ..Self::default() }
     }
 
-    pub(super) fn of_transactions() -> Self {
+    pub(super) fn transactional() -> Self {
         Self { is_transactional: true, ..Self::default() }
     }
 
     /// Sets the producer ID and epoch for the next transaction. All batches from the previous transaction must have finished.
     pub(super) fn begin_epoch(&mut self, identity: ProducerIdentity, cx: &mut Context<'_>) {
         self.identity = Some(identity);
-        self.broken.clear();
+        self.needs_epoch_bump.clear();
         self.partitions.clear();
         cx.emit(ClientFact::ProducerIdSet { id: identity.id, epoch: identity.epoch });
     }
@@ -96,7 +96,7 @@ impl Sequences {
     /// Returns whether the current transaction has a sequence gap that later batches cannot fill.
     pub(super) fn has_gap(&mut self) -> bool {
         self.resolve();
-        self.is_transactional && !std::mem::take(&mut self.broken).is_empty()
+        self.is_transactional && !std::mem::take(&mut self.needs_epoch_bump).is_empty()
     }
 
     pub(super) fn identity(&self) -> Option<ProducerIdentity> {
@@ -109,7 +109,7 @@ impl Sequences {
         }
         self.identity = Some(identity);
         cx.emit(ClientFact::ProducerIdSet { id: identity.id, epoch: identity.epoch });
-        self.renumber_broken(accumulator);
+        self.renumber_after_bump(accumulator);
     }
 
     /// Returns whether the first batch in a partition's queue may be sent now.
@@ -120,51 +120,51 @@ impl Sequences {
         let Some(sequences) = self.partitions.get(&partition) else { return true };
         if batch.producer.is_some() {
             // Only the retry with the lowest sequence number can succeed, so later batches wait for it.
-            return sequences.open.first().is_none_or(|first| *first == key);
+            return sequences.unfinished.first().is_none_or(|first| *first == key);
         }
         // The first batch of a new epoch must not be stored before the remaining batches of the old epoch.
-        let is_between_epochs = !sequences.open.is_empty() && sequences.identity != self.identity;
+        let is_between_epochs = !sequences.unfinished.is_empty() && sequences.identity != self.identity;
         !is_between_epochs && sequences.unresolved.is_none()
     }
 
     /// Assigns the next sequence numbers to a batch that does not have any yet.
-    pub(super) fn number(&mut self, partition: QueueId, key: BatchKey, batch: &mut ProducerBatch) {
+    pub(super) fn assign_sequences(&mut self, partition: QueueId, key: BatchKey, batch: &mut ProducerBatch) {
         let Some(identity) = self.identity.filter(|_| batch.producer.is_none()) else { return };
         let sequences = self.partitions.entry(partition).or_default();
         if sequences.identity != Some(identity) {
-            let (next, last_acknowledged) = (self.first, (self.first != Sequence::FIRST).then(|| self.first.before()));
+            let (next, last_acknowledged) = (self.first, (self.first != Sequence::FIRST).then(|| self.first.previous()));
             *sequences = PartitionSequences { identity: Some(identity), next, last_acknowledged, ..PartitionSequences::default() };
         }
         batch.set_producer(ProducerFacts { id: identity.id, epoch: identity.epoch, base_sequence: sequences.next });
         sequences.next = sequences.next.plus(batch.record_count());
-        sequences.open.push(key);
+        sequences.unfinished.push(key);
     }
 
     /// Returns a partition's unfinished batches in sequence order.
-    pub(super) fn open(&self, partition: QueueId) -> &[BatchKey] {
-        self.partitions.get(&partition).map_or(&[], |sequences| &sequences.open)
+    pub(super) fn unfinished(&self, partition: QueueId) -> &[BatchKey] {
+        self.partitions.get(&partition).map_or(&[], |sequences| &sequences.unfinished)
     }
 
     /// Replaces a batch with the `parts` that it was split into, which reuse its sequence numbers.
     pub(super) fn replace(&mut self, partition: QueueId, key: BatchKey, parts: &[BatchKey]) {
         let Some(sequences) = self.partitions.get_mut(&partition) else { return };
-        if let Some(index) = sequences.open.iter().position(|open| *open == key) {
-            sequences.open.splice(index..=index, parts.iter().copied());
+        if let Some(index) = sequences.unfinished.iter().position(|unfinished| *unfinished == key) {
+            sequences.unfinished.splice(index..=index, parts.iter().copied());
         }
     }
 
     /// Marks a batch as stored by the broker. The batch may already have expired on the producer.
     pub(super) fn acknowledge(&mut self, partition: QueueId, key: BatchKey, producer: ProducerFacts, last: Sequence) {
         let Some(sequences) = self.partitions.get_mut(&partition) else { return };
-        sequences.open.retain(|open| *open != key);
+        sequences.unfinished.retain(|unfinished| *unfinished != key);
         let is_current = sequences.identity == Some(ProducerIdentity { id: producer.id, epoch: producer.epoch });
-        if is_current && sequences.last_acknowledged.is_none_or(|known| known < last) {
+        if is_current && sequences.last_acknowledged.is_none_or(|previous| previous < last) {
             sequences.last_acknowledged = Some(last);
         }
     }
 
     /// Returns whether a rejected batch should be retried, and requests an epoch bump if the retry needs one.
-    pub(super) fn is_retried(&mut self, partition: QueueId, batch: &ProducerBatch, code: ErrorCode) -> bool {
+    pub(super) fn should_retry(&mut self, partition: QueueId, batch: &ProducerBatch, code: ErrorCode) -> bool {
         let (Some(producer), true) = (batch.producer, code == ErrorCode::OutOfOrderSequenceNumber) else {
             return code.is_retriable();
         };
@@ -178,7 +178,7 @@ impl Sequences {
             _ if self.is_transactional => return false,
             Some(unresolved) if unresolved != producer.base_sequence => {}
             _ => {
-                self.broken.insert(partition);
+                self.needs_epoch_bump.insert(partition);
             }
         }
         true
@@ -190,32 +190,32 @@ impl Sequences {
         partition: QueueId,
         key: BatchKey,
         batch: &ProducerBatch,
-        how: RetryRefusal,
+        reason: BatchFailure,
         accumulator: &mut Accumulator,
     ) {
         let Some(producer) = batch.producer else { return };
         let Some(sequences) = self.partitions.get_mut(&partition) else { return };
-        let place = sequences.open.iter().position(|open| *open == key);
-        sequences.open.retain(|open| *open != key);
+        let index = sequences.unfinished.iter().position(|unfinished| *unfinished == key);
+        sequences.unfinished.retain(|unfinished| *unfinished != key);
         // Check whether an earlier attempt has already failed.
-        let was_sent_again = batch.attempts > u32::from(batch.is_in_flight);
-        match how {
+        let was_retried = batch.attempts > u32::from(batch.is_in_flight);
+        match reason {
             // A transactional producer cannot bump its own epoch, so later batches take over the failed batch's sequence numbers.
             // Without renumbering, the broker would reject the later batches, which must complete before the transaction can end.
-            RetryRefusal::Refused if self.is_transactional => {
-                sequences.take_over(place.unwrap_or(sequences.open.len()), batch.record_count(), accumulator);
+            BatchFailure::Rejected if self.is_transactional => {
+                sequences.close_gap(index.unwrap_or(sequences.unfinished.len()), batch.record_count(), accumulator);
             }
             // The failed batch leaves a sequence gap, so the broker would reject every later batch.
-            RetryRefusal::Refused => {
-                self.broken.insert(partition);
+            BatchFailure::Rejected => {
+                self.needs_epoch_bump.insert(partition);
             }
-            RetryRefusal::Expired if was_sent_again => {
+            BatchFailure::Expired if was_retried => {
                 let next = producer.base_sequence.plus(batch.record_count());
-                sequences.unresolved = Some(sequences.unresolved.map_or(next, |known| known.max(next)));
+                sequences.unresolved = Some(sequences.unresolved.map_or(next, |previous| previous.max(next)));
             }
             // The broker may have stored the batch. The response to the next batch will show whether there is a gap in the sequence
             // numbers.
-            RetryRefusal::Expired | RetryRefusal::Exhausted => {}
+            BatchFailure::Expired | BatchFailure::Exhausted => {}
         }
     }
 
@@ -223,23 +223,23 @@ impl Sequences {
     /// other batches have completed, the producer can tell whether its sequence numbers have a gap.
     fn resolve(&mut self) {
         for (partition, sequences) in &mut self.partitions {
-            if sequences.unresolved.is_none() || !sequences.open.is_empty() {
+            if sequences.unresolved.is_none() || !sequences.unfinished.is_empty() {
                 continue;
             }
             sequences.unresolved = None;
             // If a later batch was acknowledged, the broker must also have stored the expired batch. Otherwise the producer assumes
             // a gap.
             if sequences.expected() != sequences.next {
-                self.broken.insert(*partition);
+                self.needs_epoch_bump.insert(*partition);
             }
         }
     }
 
     /// Bumps the producer epoch if any partition has a sequence gap. Returns whether any batches may have been unblocked.
-    pub(super) fn settle(&mut self, accumulator: &mut Accumulator, cx: &mut Context<'_>) -> bool {
-        let waited = self.partitions.values().any(|sequences| sequences.unresolved.is_some());
+    pub(super) fn bump_epoch_if_needed(&mut self, accumulator: &mut Accumulator, cx: &mut Context<'_>) -> bool {
+        let had_unresolved = self.partitions.values().any(|sequences| sequences.unresolved.is_some());
         self.resolve();
-        let Some(identity) = self.identity.filter(|_| !self.broken.is_empty()) else { return waited };
+        let Some(identity) = self.identity.filter(|_| !self.needs_epoch_bump.is_empty()) else { return had_unresolved };
         // The producer epoch is limited to 15 bits, so the producer needs a new producer ID when the epoch reaches its maximum.
         if identity.epoch.0 >= i16::MAX.cast_unsigned() {
             self.identity = None;
@@ -250,19 +250,19 @@ impl Sequences {
     }
 
     /// Renumbers the unfinished batches of each partition that has a sequence gap, starting at sequence 0 of the current epoch.
-    fn renumber_broken(&mut self, accumulator: &mut Accumulator) {
+    fn renumber_after_bump(&mut self, accumulator: &mut Accumulator) {
         let Some(identity) = self.identity else { return };
-        for partition in std::mem::take(&mut self.broken) {
+        for partition in std::mem::take(&mut self.needs_epoch_bump) {
             let sequences = self.partitions.entry(partition).or_default();
             let mut next = Sequence::FIRST;
-            for key in &sequences.open {
+            for key in &sequences.unfinished {
                 let batch = accumulator.batch(*key).expect("an open batch is unfinished");
                 batch.set_producer(ProducerFacts { id: identity.id, epoch: identity.epoch, base_sequence: next });
                 batch.is_renumbered = true;
                 next = next.plus(batch.record_count());
             }
-            let open = std::mem::take(&mut sequences.open);
-            *sequences = PartitionSequences { identity: Some(identity), next, open, ..PartitionSequences::default() };
+            let unfinished = std::mem::take(&mut sequences.unfinished);
+            *sequences = PartitionSequences { identity: Some(identity), next, unfinished, ..PartitionSequences::default() };
         }
     }
 }

@@ -66,13 +66,13 @@ pub(super) struct TransactionManager {
     error: Option<ErrorCode>,
     /// The call that started the current operation. The operation continues even if the call times out.
     operation: Option<TransactionCall>,
-    /// The partitions that the coordinator has added to the transaction. The field `unadded` holds the partitions that still need
-    /// to be added. Neither `added` nor `unadded` is used in transaction version 2, where partition leaders add the partitions.
+    /// The partitions that the coordinator has added to the transaction. The field `new_partitions` holds the partitions that still need
+    /// to be added. Neither `added` nor `new_partitions` is used in transaction version 2, where partition leaders add the partitions.
     added: SortedSet<QueueId>,
-    unadded: SortedSet<QueueId>,
+    new_partitions: SortedSet<QueueId>,
     /// The partitions in the last AddPartitionsToTxn request (`pendingPartitionsInTransaction`). The response does not cover
     /// partitions that receive their first record while the request is in flight.
-    asked: SortedSet<QueueId>,
+    pending_partitions: SortedSet<QueueId>,
     /// Whether any partitions or offsets were added to the transaction, in which case the producer must send EndTxn.
     is_started: bool,
     offsets: Option<ConsumedOffsets>,
@@ -91,8 +91,8 @@ impl TransactionManager {
             error: None,
             operation: None,
             added: SortedSet::new(),
-            unadded: SortedSet::new(),
-            asked: SortedSet::new(),
+            new_partitions: SortedSet::new(),
+            pending_partitions: SortedSet::new(),
             is_started: false,
             offsets: None,
             are_offsets_added: false,
@@ -110,8 +110,8 @@ impl TransactionManager {
         self.offsets.as_ref()
     }
 
-    pub(super) fn unadded(&self) -> &SortedSet<QueueId> {
-        &self.unadded
+    pub(super) fn new_partitions(&self) -> &SortedSet<QueueId> {
+        &self.new_partitions
     }
 
     fn is_version_2(&self) -> bool {
@@ -144,7 +144,7 @@ impl TransactionManager {
             TransactionCall::SendOffsets => (self.offsets, self.are_offsets_added) = (offsets, self.is_version_2()),
             TransactionCall::Abort => {
                 self.offsets = None;
-                self.unadded.clear();
+                self.new_partitions.clear();
                 // If the coordinator no longer knows the producer ID, there is no transaction to abort, and the producer must
                 // reinitialize.
                 if self.error.take() == Some(ErrorCode::InvalidProducerIdMapping) {
@@ -158,11 +158,11 @@ impl TransactionManager {
     }
 
     /// Notes that the transaction contains a record for the given partition.
-    pub(super) fn note_partition(&mut self, partition: QueueId) {
+    pub(super) fn add_partition(&mut self, partition: QueueId) {
         if self.is_version_2() {
             self.is_started = true;
         } else if !self.added.contains(&partition) {
-            self.unadded.insert(partition);
+            self.new_partitions.insert(partition);
         }
     }
 
@@ -180,7 +180,7 @@ impl TransactionManager {
             }
             ProducerState::InTransaction | ProducerState::Committing | ProducerState::Aborting => {}
         }
-        if !self.unadded.is_empty() {
+        if !self.new_partitions.is_empty() {
             return Some(TransactionRequest::AddPartitions);
         }
         if self.offsets.is_some() && self.state != ProducerState::Aborting {
@@ -201,7 +201,7 @@ impl TransactionManager {
     }
 
     /// Returns whether the transaction is empty and can therefore end without an EndTxn request.
-    pub(super) fn ends_by_itself(&self, has_unfinished_records: bool) -> bool {
+    pub(super) fn can_skip_end_txn(&self, has_unfinished_records: bool) -> bool {
         let is_ending = matches!(self.state, ProducerState::Committing | ProducerState::Aborting);
         is_ending && !has_unfinished_records && self.next_request(false).is_none()
     }
@@ -219,40 +219,40 @@ impl TransactionManager {
 
     /// Returns the error that currently prevents sending, and whether that error is fatal. A non-fatal error affects only the
     /// current transaction.
-    pub(super) fn standing_error(&self) -> Option<(ErrorCode, bool)> {
+    pub(super) fn current_error(&self) -> Option<(ErrorCode, bool)> {
         let is_fatal = self.state == ProducerState::FatalError;
         self.error.filter(|_| is_fatal || self.state == ProducerState::AbortableError).map(|code| (code, is_fatal))
     }
 
     /// Notes that the coordinator has ended the transaction, and returns whether the call is complete. Before transaction version
     /// 2, a producer with a sequence gap must also obtain a new epoch.
-    pub(super) fn note_ended(&mut self) -> bool {
+    pub(super) fn on_ended(&mut self) -> bool {
         self.is_started = false;
         !self.needs_new_epoch
     }
 
     /// Remembers which partitions are in the outgoing AddPartitionsToTxn request.
-    pub(super) fn note_partitions_asked(&mut self) {
-        self.asked.clone_from(&self.unadded);
+    pub(super) fn on_partitions_requested(&mut self) {
+        self.pending_partitions.clone_from(&self.new_partitions);
     }
 
-    pub(super) fn note_partitions_added(&mut self) {
-        self.unadded.retain(|partition| !self.asked.contains(partition));
-        self.added.append(&mut self.asked);
+    pub(super) fn on_partitions_added(&mut self) {
+        self.new_partitions.retain(|partition| !self.pending_partitions.contains(partition));
+        self.added.append(&mut self.pending_partitions);
         self.is_started = true;
     }
 
-    pub(super) fn note_offsets_added(&mut self) {
+    pub(super) fn on_offsets_added(&mut self) {
         (self.are_offsets_added, self.is_started) = (true, true);
     }
 
     /// Notes that the coordinator has opened the transaction, even though the producer no longer needs the result of the request
     /// that opened it.
-    pub(super) fn note_started(&mut self) {
+    pub(super) fn on_started(&mut self) {
         self.is_started = true;
     }
 
-    pub(super) fn note_offsets_sent(&mut self) {
+    pub(super) fn on_offsets_sent(&mut self) {
         self.is_started = true;
     }
 
@@ -275,13 +275,13 @@ impl TransactionManager {
         // Keep the first abortable error, because the application needs to see the original failure.
         self.error = self.error.filter(|_| is_abortable).or(Some(code));
         self.offsets = None;
-        self.unadded.clear();
+        self.new_partitions.clear();
         self.operation.take()
     }
 
     /// Handles a failed send, which can leave a sequence gap. Before transaction version 2, the producer must request a new epoch
     /// to recover from the gap.
-    pub(super) fn note_failed_record(&mut self, code: ErrorCode, had_sequence: bool) -> Option<TransactionCall> {
+    pub(super) fn on_send_failed(&mut self, code: ErrorCode, had_sequence: bool) -> Option<TransactionCall> {
         // A leader returns INVALID_TXN_STATE for a late batch. Treat the error as abortable, because only the coordinator knows
         // whether the producer is fenced. The producer learns whether it is fenced from its next request to the coordinator
         // (KIP-588).
@@ -298,14 +298,14 @@ impl TransactionManager {
     ///
     /// Kafka differs: if the abort has already begun, Kafka's producer never requests that epoch. Its next `beginTransaction`
     /// throws an IllegalStateException, and the application gets the new epoch by replacing the producer.
-    pub(super) fn note_gap(&mut self) {
+    pub(super) fn on_sequence_gap(&mut self) {
         self.needs_new_epoch |= !self.is_version_2();
     }
 
     /// Returns the new producer ID and epoch from an EndTxn response under transaction version 2. A new epoch restarts the sequence
     /// numbers.
-    pub(super) fn next_identity(&self, present: Option<ProducerIdentity>, answered: ProducerIdentity) -> Option<ProducerIdentity> {
-        (self.is_version_2() && present != Some(answered)).then_some(answered)
+    pub(super) fn next_identity(&self, current: Option<ProducerIdentity>, received: ProducerIdentity) -> Option<ProducerIdentity> {
+        (self.is_version_2() && current != Some(received)).then_some(received)
     }
 }
 
@@ -313,7 +313,7 @@ impl TransactionManager {
 mod tests {
     use super::*;
 
-    fn ready(rules: TransactionRules) -> TransactionManager {
+    fn ready_manager(rules: TransactionRules) -> TransactionManager {
         let mut manager = TransactionManager::new(TransactionalId::new("t1".to_owned()), rules);
         assert_eq!(manager.call(TransactionCall::Init, None), CallResult::Waiting);
         assert_eq!(manager.next_request(false), Some(TransactionRequest::Init { is_new: true }));
@@ -322,16 +322,16 @@ mod tests {
     }
 
     #[test]
-    fn a_commit_waits_for_the_records_and_before_version_2_for_the_partitions() {
+    fn commit_waits_for_records_and_pre_v2_partitions() {
         for rules in [TransactionRules::Kip98, TransactionRules::Version2] {
-            let mut manager = ready(rules);
+            let mut manager = ready_manager(rules);
             assert_eq!(manager.call(TransactionCall::Begin, None), CallResult::Done);
-            manager.note_partition(QueueId::from_number(0));
+            manager.add_partition(QueueId::from_number(0));
             assert_eq!(manager.may_send(QueueId::from_number(0)), rules == TransactionRules::Version2);
             if rules == TransactionRules::Kip98 {
                 assert_eq!(manager.next_request(true), Some(TransactionRequest::AddPartitions));
-                manager.note_partitions_asked();
-                manager.note_partitions_added();
+                manager.on_partitions_requested();
+                manager.on_partitions_added();
             }
             assert_eq!(manager.call(TransactionCall::Commit, None), CallResult::Waiting);
             assert_eq!(manager.next_request(true), None);
@@ -340,20 +340,20 @@ mod tests {
     }
 
     #[test]
-    fn an_empty_transaction_ends_without_a_request() {
-        let mut manager = ready(TransactionRules::Version2);
+    fn empty_transaction_skips_end_txn() {
+        let mut manager = ready_manager(TransactionRules::Version2);
         manager.call(TransactionCall::Begin, None);
         manager.call(TransactionCall::Commit, None);
-        assert!(manager.ends_by_itself(false));
+        assert!(manager.can_skip_end_txn(false));
     }
 
     #[test]
-    fn after_an_abortable_error_only_an_abort_is_possible() {
-        let mut manager = ready(TransactionRules::Version2);
+    fn abortable_error_allows_only_abort() {
+        let mut manager = ready_manager(TransactionRules::Version2);
         assert_eq!(manager.call(TransactionCall::Commit, None), CallResult::Illegal(ProducerState::Ready));
         manager.call(TransactionCall::Begin, None);
-        manager.note_partition(QueueId::from_number(0));
-        manager.note_failed_record(ErrorCode::RequestTimedOut, true);
+        manager.add_partition(QueueId::from_number(0));
+        manager.on_send_failed(ErrorCode::RequestTimedOut, true);
         assert_eq!(manager.call(TransactionCall::Commit, None), CallResult::Failed(ErrorCode::RequestTimedOut));
         assert_eq!(manager.call(TransactionCall::Abort, None), CallResult::Waiting);
         assert_eq!(manager.next_request(false), Some(TransactionRequest::End { is_commit: false }));
@@ -366,20 +366,20 @@ mod tests {
     /// This test covers only the original transaction protocol, because in transaction version 2 the coordinator gives every
     /// transaction a new epoch.
     #[test]
-    fn before_version_2_the_next_epoch_depends_on_when_a_record_failed() {
+    fn pre_v2_epoch_bump_depends_on_when_send_failed() {
         let after_abort = |is_aborting_already| {
-            let mut manager = ready(TransactionRules::Kip98);
+            let mut manager = ready_manager(TransactionRules::Kip98);
             manager.call(TransactionCall::Begin, None);
-            manager.note_partition(QueueId::from_number(0));
-            manager.note_partitions_asked();
-            manager.note_partitions_added();
+            manager.add_partition(QueueId::from_number(0));
+            manager.on_partitions_requested();
+            manager.on_partitions_added();
             if is_aborting_already {
                 manager.call(TransactionCall::Abort, None);
             }
-            manager.note_failed_record(ErrorCode::RequestTimedOut, true);
+            manager.on_send_failed(ErrorCode::RequestTimedOut, true);
             manager.call(TransactionCall::Abort, None);
             assert_eq!(manager.next_request(false), Some(TransactionRequest::End { is_commit: false }));
-            manager.note_ended();
+            manager.on_ended();
             manager.next_request(false)
         };
         assert_eq!(after_abort(false), Some(TransactionRequest::Init { is_new: false }));
@@ -387,10 +387,10 @@ mod tests {
     }
 
     #[test]
-    fn a_call_that_was_given_up_can_be_repeated() {
-        let mut manager = ready(TransactionRules::Version2);
+    fn timed_out_call_can_be_retried() {
+        let mut manager = ready_manager(TransactionRules::Version2);
         manager.call(TransactionCall::Begin, None);
-        manager.note_partition(QueueId::from_number(0));
+        manager.add_partition(QueueId::from_number(0));
         manager.call(TransactionCall::Commit, None);
         assert_eq!(manager.call(TransactionCall::Commit, None), CallResult::Waiting);
         assert_eq!(manager.call(TransactionCall::Abort, None), CallResult::Illegal(ProducerState::Committing));

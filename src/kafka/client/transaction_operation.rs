@@ -10,7 +10,7 @@
 use std::collections::VecDeque;
 
 use super::group_operation::NextStep;
-use tribunal_model::context::TransactionOrder;
+use tribunal_model::context::TransactionAdminCommand;
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{ApiKey, TransactionFacts, TransactionState, TransactionalId};
 use tribunal_model::ids::{BrokerId, ProducerIdentity, TopicPartition};
@@ -23,7 +23,7 @@ use tribunal_model::protocol::{
 /// An admin operation on transactions and its progress.
 #[derive(Clone, Debug)]
 pub(super) struct TransactionOperation {
-    order: TransactionOrder,
+    command: TransactionAdminCommand,
     /// The coordinator of the transactional ID, or `None` until it has been looked up.
     coordinator: Option<BrokerId>,
     /// The partition and the broker to query. The broker is the partition leader unless the command specifies another replica.
@@ -33,39 +33,43 @@ pub(super) struct TransactionOperation {
 }
 
 impl TransactionOperation {
-    pub(super) fn new(order: TransactionOrder) -> Self {
-        Self { order, coordinator: None, leader: None, brokers: None }
+    pub(super) fn new(command: TransactionAdminCommand) -> Self {
+        Self { command, coordinator: None, leader: None, brokers: None }
     }
 
     /// Returns the API key that identifies this operation in events.
     pub(super) fn api(&self) -> ApiKey {
-        match &self.order {
-            TransactionOrder::List => ApiKey::ListTransactions,
-            TransactionOrder::Describe(_) => ApiKey::DescribeTransactions,
-            TransactionOrder::Terminate { .. } => ApiKey::InitProducerId,
-            TransactionOrder::DescribeProducers { .. } => ApiKey::DescribeProducers,
-            TransactionOrder::Abort { .. } => ApiKey::WriteTxnMarkers,
+        match &self.command {
+            TransactionAdminCommand::List => ApiKey::ListTransactions,
+            TransactionAdminCommand::Describe(_) => ApiKey::DescribeTransactions,
+            TransactionAdminCommand::Terminate { .. } => ApiKey::InitProducerId,
+            TransactionAdminCommand::DescribeProducers { .. } => ApiKey::DescribeProducers,
+            TransactionAdminCommand::Abort { .. } => ApiKey::WriteTxnMarkers,
         }
     }
 
     /// Returns the next request and the broker to send it to. The broker is `None` if any broker can handle the request.
-    pub(super) fn next(&self) -> (Option<BrokerId>, Request) {
-        let (id, request) = match &self.order {
-            TransactionOrder::List => {
+    pub(super) fn next_request(&self) -> (Option<BrokerId>, Request) {
+        let (id, request) = match &self.command {
+            TransactionAdminCommand::List => {
                 return match self.brokers.as_ref().and_then(VecDeque::front) {
                     Some(broker) => (Some(*broker), ListTransactionsRequest.into()),
                     None => (None, MetadataRequest::default().into()),
                 };
             }
-            TransactionOrder::DescribeProducers { partition: named, .. } | TransactionOrder::Abort { partition: named, .. } => {
+            TransactionAdminCommand::DescribeProducers { partition: named_partition, .. }
+            | TransactionAdminCommand::Abort { partition: named_partition, .. } => {
                 let Some((partition, leader)) = self.leader else {
-                    return (None, MetadataRequest { topics: vec![named.topic.clone()], ..MetadataRequest::default() }.into());
+                    return (
+                        None,
+                        MetadataRequest { topics: vec![named_partition.topic.clone()], ..MetadataRequest::default() }.into(),
+                    );
                 };
                 return (Some(leader), self.leader_request(partition));
             }
-            TransactionOrder::Describe(id) => (id, DescribeTransactionsRequest { ids: vec![id.clone()] }.into()),
+            TransactionAdminCommand::Describe(id) => (id, DescribeTransactionsRequest { ids: vec![id.clone()] }.into()),
             // InitProducerId bumps the epoch, which fences the current producer and aborts its transaction.
-            TransactionOrder::Terminate { id, timeout } => {
+            TransactionAdminCommand::Terminate { id, timeout } => {
                 (id, InitProducerIdRequest { transactional_id: Some(id.clone()), timeout: *timeout, present: None }.into())
             }
         };
@@ -76,8 +80,8 @@ impl TransactionOperation {
     }
 
     fn leader_request(&self, partition: TopicPartition) -> Request {
-        match &self.order {
-            TransactionOrder::Abort { producer, coordinator_epoch, .. } => {
+        match &self.command {
+            TransactionAdminCommand::Abort { producer, coordinator_epoch, .. } => {
                 let marker = TransactionMarker {
                     producer: *producer,
                     is_commit: false,
@@ -117,27 +121,31 @@ impl TransactionOperation {
     }
 
     fn apply_metadata(&mut self, response: &MetadataResponse) -> NextStep {
-        let (TransactionOrder::DescribeProducers { partition: named, .. } | TransactionOrder::Abort { partition: named, .. }) =
-            &self.order
+        let (TransactionAdminCommand::DescribeProducers { partition: named_partition, .. }
+        | TransactionAdminCommand::Abort { partition: named_partition, .. }) = &self.command
         else {
             self.brokers = Some(response.brokers.iter().collect());
             let is_empty = response.brokers.is_empty();
             return if is_empty { NextStep::Retry(ErrorCode::CoordinatorNotAvailable) } else { NextStep::Continue };
         };
         // Kafka differs: if the topic does not exist, Kafka's admin client waits for it until `default.api.timeout.ms` expires.
-        let topic = response.topics.iter().find(|topic| topic.name == named.topic && topic.error.is_none());
-        let known = topic.and_then(|topic| topic.partitions.iter().find(|known| known.partition == named.partition));
-        let Some((topic, known)) = topic.zip(known) else { return NextStep::Done(Some(ErrorCode::UnknownTopicOrPartition)) };
-        let broker = match &self.order {
-            TransactionOrder::DescribeProducers { broker, .. } => *broker,
+        let topic = response.topics.iter().find(|topic| topic.name == named_partition.topic && topic.error.is_none());
+        let partition_metadata = topic.and_then(|topic| {
+            topic.partitions.iter().find(|partition_metadata| partition_metadata.partition == named_partition.partition)
+        });
+        let Some((topic, partition_metadata)) = topic.zip(partition_metadata) else {
+            return NextStep::Done(Some(ErrorCode::UnknownTopicOrPartition));
+        };
+        let broker = match &self.command {
+            TransactionAdminCommand::DescribeProducers { broker, .. } => *broker,
             _ => None,
         };
-        let is_replica = broker.is_none_or(|broker| known.replicas.contains(&broker));
+        let is_replica = broker.is_none_or(|broker| partition_metadata.replicas.contains(&broker));
         if !is_replica {
             return NextStep::Done(Some(ErrorCode::NotLeaderOrFollower));
         }
-        let Some(leader) = broker.or(known.leader) else { return NextStep::Retry(ErrorCode::LeaderNotAvailable) };
-        self.leader = Some((TopicPartition::new(topic.id, named.partition), leader));
+        let Some(leader) = broker.or(partition_metadata.leader) else { return NextStep::Retry(ErrorCode::LeaderNotAvailable) };
+        self.leader = Some((TopicPartition::new(topic.id, named_partition.partition), leader));
         NextStep::Continue
     }
 

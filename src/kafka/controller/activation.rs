@@ -26,28 +26,28 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use super::basis::Basis;
-use super::facts::{AppliedChange, facts_of, latest_facts_of};
+use super::context::DecisionContext;
+use super::facts::{AppliedChange, facts_for_changes, latest_facts};
 use super::image::MetadataImage;
 use super::records::MetadataRecord;
 use super::server::Controller;
 use super::sessions::Sessions;
-use super::{emitted, features};
-use crate::raft::{Commit, RaftNews};
+use super::{emitted_offset, features};
+use crate::raft::{Commit, RaftNotification};
 use tribunal_model::context::{Context, ReplyTo};
 use tribunal_model::error::{ErrorCode, StorageError};
 use tribunal_model::event::ControllerFact;
 use tribunal_model::ids::{LeaderEpoch, Offset};
-use tribunal_model::protocol::{Refusable, Response};
-use tribunal_model::time::{Timers, Trail};
+use tribunal_model::protocol::{Rejectable, Response};
+use tribunal_model::time::{CausalContext, Timers};
 
 /// The role of a controller.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) enum Activation {
     #[default]
-    Following,
+    Standby,
     /// The controller leads the quorum but has not yet applied all records from earlier leaders.
-    Claiming {
+    Activating {
         epoch: LeaderEpoch,
         /// The offset of the epoch's first record.
         epoch_start: Offset,
@@ -61,7 +61,7 @@ pub(super) enum Activation {
 pub(super) struct PendingDecision {
     /// The decision is committed when the high watermark reaches this offset.
     end: Offset,
-    trail: Trail,
+    causal_context: CausalContext,
     /// The offset of the decision's first record.
     first: Offset,
     records: Vec<MetadataRecord>,
@@ -74,12 +74,12 @@ pub(super) struct DeferredReply {
     reply_to: ReplyTo,
     response: Response,
     /// The error response to send instead if this controller is deactivated before the commit.
-    refusal: Response,
+    error_response: Response,
 }
 
 impl DeferredReply {
-    pub(super) fn new(request: &impl Refusable, reply_to: ReplyTo, response: impl Into<Response>) -> Self {
-        Self { reply_to, response: response.into(), refusal: request.refused(ErrorCode::NotController) }
+    pub(super) fn new(request: &impl Rejectable, reply_to: ReplyTo, response: impl Into<Response>) -> Self {
+        Self { reply_to, response: response.into(), error_response: request.refused(ErrorCode::NotController) }
     }
 }
 
@@ -96,32 +96,34 @@ impl Controller {
         if self.is_active() { &self.written } else { &self.committed }
     }
 
-    pub(super) fn basis(&self) -> Basis<'_> {
-        Basis { image: &self.written, setup: &self.setup }
+    pub(super) fn decision_context(&self) -> DecisionContext<'_> {
+        DecisionContext { image: &self.written, setup: &self.setup }
     }
 
     pub(super) fn start(&mut self, cx: &mut Context<'_>) {
-        let emitted_end = emitted::read(cx).and_then(|end| emitted::restart(end, cx).map(|()| end));
+        let emitted_end = emitted_offset::read(cx).and_then(|end| emitted_offset::recreate(end, cx).map(|()| end));
         self.emitted_end = self.or_halt(emitted_end, cx).unwrap_or_default();
         self.raft.start(cx);
-        self.handle_raft_news(cx);
+        self.handle_raft_notifications(cx);
     }
 
     /// Processes the pending notifications from the Raft layer. This method must run after every call into the Raft layer.
-    pub(super) fn handle_raft_news(&mut self, cx: &mut Context<'_>) {
+    pub(super) fn handle_raft_notifications(&mut self, cx: &mut Context<'_>) {
         // Write at most one snapshot. If the write fails, the process halts after this step, and retrying would loop forever.
         let mut has_written = false;
         loop {
-            while let Some(news) = self.raft.take_news() {
-                match news {
-                    RaftNews::BecameLeader { epoch, epoch_start } => self.role = Activation::Claiming { epoch, epoch_start },
-                    RaftNews::StoppedLeading { epoch } => self.become_following(epoch, cx),
-                    RaftNews::SnapshotLoaded { end } => self.load_snapshot(end, cx),
-                    RaftNews::Committed(commit) => self.publish(commit, cx),
+            while let Some(notification) = self.raft.take_notification() {
+                match notification {
+                    RaftNotification::BecameLeader { epoch, epoch_start } => {
+                        self.role = Activation::Activating { epoch, epoch_start }
+                    }
+                    RaftNotification::StoppedLeading { epoch } => self.become_standby(epoch, cx),
+                    RaftNotification::SnapshotLoaded { end } => self.load_snapshot(end, cx),
+                    RaftNotification::Committed(commit) => self.publish(commit, cx),
                 }
             }
             // A snapshot can replace the committed records only if the image includes all of them.
-            if has_written || !self.raft.wants_snapshot() || self.applied < self.raft.committed() {
+            if has_written || !self.raft.needs_snapshot() || self.applied < self.raft.committed() {
                 return;
             }
             has_written = true;
@@ -138,8 +140,8 @@ impl Controller {
         cx.emit(ControllerFact::ControllerActivated { epoch });
         // The previous controller may have stopped before emitting the events for these changes.
         let unemitted = mem::take(&mut self.unemitted);
-        emit_facts(latest_facts_of(&unemitted, &self.committed), cx.trail(), cx);
-        self.note_emitted(self.applied, cx);
+        emit_facts(latest_facts(&unemitted, &self.committed), cx.causal_context(), cx);
+        self.mark_emitted(self.applied, cx);
         // All records from earlier epochs are now committed, so no new decision can depend on a record that is later lost.
         self.written = Arc::new(MetadataImage::clone(&self.committed));
         for (broker, _) in self.committed.brokers() {
@@ -150,19 +152,19 @@ impl Controller {
         // (KIP-778).
         if self.committed.features().next().is_none() {
             let mut records = features::bootstrap(&self.setup.variants);
-            records.extend(self.first_records.iter().cloned());
+            records.extend(self.bootstrap_records.iter().cloned());
             self.write(records, None, cx);
         }
     }
 
     /// Discards uncommitted state and fails the waiting requests with NOT_CONTROLLER.
-    fn become_following(&mut self, epoch: LeaderEpoch, cx: &mut Context<'_>) {
+    fn become_standby(&mut self, epoch: LeaderEpoch, cx: &mut Context<'_>) {
         let was_active = self.is_active();
-        self.role = Activation::Following;
+        self.role = Activation::Standby;
         if !was_active {
             return;
         }
-        let because = cx.emit(ControllerFact::ControllerDeactivated { epoch });
+        let deactivated = cx.emit(ControllerFact::ControllerDeactivated { epoch });
         // Uncommitted records may be lost. If the next leader commits those records, this controller applies them again from the
         // log.
         self.written = Arc::default();
@@ -171,7 +173,7 @@ impl Controller {
         // The controller cannot know whether the pending requests will take effect. Each sender retries its request on the next
         // active controller, whose log determines the outcome (`QuorumController.renounce`).
         for reply in mem::take(&mut self.pending).into_iter().filter_map(|pending| pending.reply) {
-            cx.reply_released(reply.reply_to, reply.refusal, because);
+            cx.reply_released(reply.reply_to, reply.error_response, deactivated);
         }
     }
 
@@ -193,7 +195,7 @@ impl Controller {
             // The decision depends only on committed records, so respond immediately.
             Some(DeferredReply { reply_to, response, .. }) if end <= self.raft.committed() => cx.reply(reply_to, response),
             None if records.is_empty() => {}
-            reply => self.pending.push_back(PendingDecision { end, trail: cx.trail(), first, records, reply }),
+            reply => self.pending.push_back(PendingDecision { end, causal_context: cx.causal_context(), first, records, reply }),
         }
     }
 
@@ -202,13 +204,13 @@ impl Controller {
     /// observers. A standby controller just applies the newly committed records to its image.
     fn publish(&mut self, commit: Commit, cx: &mut Context<'_>) {
         match self.role {
-            Activation::Following => {
+            Activation::Standby => {
                 self.catch_up(commit.end, cx);
                 // The quorum leader emits the trace events for a commit before it reveals that commit to other servers.
                 self.unemitted.clear();
-                self.note_emitted(self.applied, cx);
+                self.mark_emitted(self.applied, cx);
             }
-            Activation::Claiming { epoch, epoch_start } => {
+            Activation::Activating { epoch, epoch_start } => {
                 self.catch_up(commit.end, cx);
                 // Wait until the records from all earlier leaders are applied, because a new decision could otherwise contradict an
                 // earlier decision.
@@ -217,7 +219,7 @@ impl Controller {
                 }
                 // Respond to the waiting fetches only after emitting the events for this controller's activation, because the fetch
                 // responses expose the commit to brokers and other controllers.
-                self.raft.release_fetches(commit.step, cx);
+                self.raft.complete_delayed_fetches(commit.step, cx);
             }
             Activation::Active { .. } => self.publish_decisions(commit, cx),
         }
@@ -230,7 +232,7 @@ impl Controller {
             let offsets = (done.first.0..).map(Offset);
             let apply = |(offset, record)| AppliedChange::new(image.apply(offset, record), record);
             let changes: Vec<AppliedChange> = offsets.zip(&done.records).map(apply).collect();
-            emit_facts(facts_of(&changes, &self.committed), done.trail, cx);
+            emit_facts(facts_for_changes(&changes, &self.committed), done.causal_context, cx);
             replies.extend(done.reply);
             self.applied = done.end;
         }
@@ -239,12 +241,12 @@ impl Controller {
             self.applied = commit.end;
         }
         // Before responding, persist the offset up to which events have been emitted. Once other processes act on a decision, the
-        // trace must contain that decision's events even if the controller crashes (see the `emitted` module).
-        self.note_emitted(self.applied, cx);
+        // trace must contain that decision's events even if the controller crashes (see the `emitted_offset` module).
+        self.mark_emitted(self.applied, cx);
         for DeferredReply { reply_to, response, .. } in replies {
             cx.reply_released(reply_to, response, commit.step);
         }
-        self.raft.release_fetches(commit.step, cx);
+        self.raft.complete_delayed_fetches(commit.step, cx);
     }
 
     /// Applies the records written by other controllers, up to `end`.
@@ -280,15 +282,15 @@ impl Controller {
             self.committed = Arc::new(image);
             self.applied = end;
             self.unemitted.clear();
-            self.note_emitted(end, cx);
+            self.mark_emitted(end, cx);
         }
     }
 
     /// Notes that the trace events for all offsets below `end` have been emitted.
-    fn note_emitted(&mut self, end: Offset, cx: &mut Context<'_>) {
+    fn mark_emitted(&mut self, end: Offset, cx: &mut Context<'_>) {
         if end > self.emitted_end {
             self.emitted_end = end;
-            let written = emitted::write(end, cx);
+            let written = emitted_offset::write(end, cx);
             self.or_halt(written, cx);
         }
     }
@@ -300,21 +302,21 @@ impl Controller {
 
 /// Emits the events of one decision and links each event to its cause. In the trace, a broker or topic event is the cause of a
 /// partition change, and the partition change is the cause of a leader election.
-fn emit_facts(facts: Vec<ControllerFact>, trail: Trail, cx: &mut Context<'_>) {
-    let (mut root, mut change) = (trail.cause, trail.cause);
+fn emit_facts(facts: Vec<ControllerFact>, causal_context: CausalContext, cx: &mut Context<'_>) {
+    let (mut root, mut change) = (causal_context.cause, causal_context.cause);
     for fact in facts {
         let is_root = !matches!(fact, ControllerFact::PartitionChanged { .. } | ControllerFact::LeaderElected { .. });
         let is_election = matches!(fact, ControllerFact::LeaderElected { .. });
         let cause = match (is_root, is_election) {
-            (true, _) => trail.cause,
+            (true, _) => causal_context.cause,
             (false, true) => change,
             (false, false) => root,
         };
-        cx.resume(Trail { cause, origin: trail.origin });
+        cx.resume(CausalContext { cause, origin: causal_context.origin });
         change = cx.emit(fact);
         if is_root {
             root = change;
         }
     }
-    cx.resume(trail);
+    cx.resume(causal_context);
 }

@@ -8,14 +8,14 @@
 use tribunal_model::sorted::SortedSet;
 
 use super::activation::DeferredReply;
-use super::basis::Basis;
+use super::context::DecisionContext;
 use super::records::MetadataRecord;
 use super::server::Controller;
 use tribunal_model::context::{Context, ReplyTo};
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{ControllerFact, PartitionFacts};
 use tribunal_model::ids::{BrokerId, BrokerSet, TopicPartition};
-use tribunal_model::protocol::{ItemsDone, NamedPartition, Refusable, Response};
+use tribunal_model::protocol::{ItemResults, NamedPartition, Rejectable, Response};
 
 /// The decision for one item of a request.
 #[derive(Debug)]
@@ -31,32 +31,32 @@ impl Controller {
     pub(super) fn write_items(
         &mut self,
         items: Vec<ItemDecision>,
-        request: &impl Refusable,
+        request: &impl Rejectable,
         reply_to: ReplyTo,
-        respond: impl FnOnce(ItemsDone) -> Response,
+        respond: impl FnOnce(ItemResults) -> Response,
         cx: &mut Context<'_>,
     ) {
         let mut records = Vec::new();
-        let mut done = ItemsDone { error: None, items: Vec::with_capacity(items.len()) };
+        let mut results = ItemResults { error: None, items: Vec::with_capacity(items.len()) };
         for ItemDecision { name, result } in items {
             // Each item has its own error code in the response, so a rejected item does not block the other items.
-            let error = result.map(|decided| records.extend(decided)).err();
+            let error = result.map(|item_records| records.extend(item_records)).err();
             if let Some(code) = error {
                 cx.emit(ControllerFact::AdminRefused { code });
             }
-            done.items.push((name, error));
+            results.items.push((name, error));
         }
-        self.write(records, Some(DeferredReply::new(request, reply_to, respond(done))), cx);
+        self.write(records, Some(DeferredReply::new(request, reply_to, respond(results))), cx);
     }
 }
 
-impl<'a> Basis<'a> {
+impl<'a> DecisionContext<'a> {
     /// Looks up a partition by topic name and index. Returns UNKNOWN_TOPIC_OR_PARTITION if the partition does not exist.
     pub(super) fn named_partition(&self, name: &NamedPartition) -> Result<(TopicPartition, &'a PartitionFacts), ErrorCode> {
         let topic = self.image.topic_by_name(&name.topic).ok_or(ErrorCode::UnknownTopicOrPartition)?;
         let partition = TopicPartition::new(topic.id, name.partition);
-        let facts = self.image.partition(partition).ok_or(ErrorCode::UnknownTopicOrPartition)?;
-        Ok((partition, facts))
+        let partition_state = self.image.partition(partition).ok_or(ErrorCode::UnknownTopicOrPartition)?;
+        Ok((partition, partition_state))
     }
 
     /// Resolves a partition's topic ID to the topic name.
@@ -67,10 +67,10 @@ impl<'a> Basis<'a> {
 
     /// Validates a replica list supplied by an operator. Returns INVALID_REPLICA_ASSIGNMENT if the list is empty, contains a
     /// duplicate or includes an unregistered broker.
-    pub(super) fn assignable(&self, replicas: &[BrokerId]) -> Result<BrokerSet, ErrorCode> {
+    pub(super) fn validate_replicas(&self, replicas: &[BrokerId]) -> Result<BrokerSet, ErrorCode> {
         let distinct: SortedSet<&BrokerId> = replicas.iter().collect();
         let are_registered = replicas.iter().all(|broker| self.image.broker(*broker).is_some());
-        let is_fine = !replicas.is_empty() && distinct.len() == replicas.len() && are_registered;
-        if is_fine { Ok(replicas.iter().copied().collect()) } else { Err(ErrorCode::InvalidReplicaAssignment) }
+        let is_valid = !replicas.is_empty() && distinct.len() == replicas.len() && are_registered;
+        if is_valid { Ok(replicas.iter().copied().collect()) } else { Err(ErrorCode::InvalidReplicaAssignment) }
     }
 }

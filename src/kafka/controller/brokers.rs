@@ -22,8 +22,10 @@
 
 use super::Controller;
 use super::activation::DeferredReply;
-use super::basis::Basis;
-use super::departures::{decide_fenced_partitions, decide_offline_partitions, decide_unclean_shutdown, decide_unfenced_partitions};
+use super::broker_changes::{
+    decide_fenced_partitions, decide_offline_partitions, decide_unclean_shutdown, decide_unfenced_partitions,
+};
+use super::context::DecisionContext;
 use super::image::{BrokerImage, MetadataImage};
 use super::records::{BrokerRegistered, MetadataRecord, OfflineReplicasRecord, RegistrationChange};
 use super::sessions::Sessions;
@@ -40,7 +42,7 @@ use tribunal_model::time::Instant;
 
 impl Handler<BrokerRegistrationRequest> for Controller {
     fn handle(&mut self, request: BrokerRegistrationRequest, reply_to: ReplyTo, cx: &mut Context<'_>) {
-        match decide_registration(&self.basis(), &self.sessions, &request, self.raft.next_offset(), cx.mono()) {
+        match decide_registration(&self.decision_context(), &self.sessions, &request, self.raft.next_offset(), cx.mono()) {
             Err(code) => {
                 let BrokerRegistrationRequest { broker, incarnation, .. } = request;
                 cx.emit(ControllerFact::RegistrationRefused { broker, incarnation, code });
@@ -59,13 +61,13 @@ impl Handler<BrokerHeartbeatRequest> for Controller {
     fn handle(&mut self, request: BrokerHeartbeatRequest, reply_to: ReplyTo, cx: &mut Context<'_>) {
         // Process the reported offline replicas first, so that they are already marked offline when the controller computes the
         // broker's next state.
-        let lost = decide_offline_replicas(&self.basis(), &request);
-        self.write(lost, None, cx);
-        match decide_heartbeat(&self.basis(), &self.sessions, &request) {
+        let offline = decide_offline_replicas(&self.decision_context(), &request);
+        self.write(offline, None, cx);
+        match decide_heartbeat(&self.decision_context(), &self.sessions, &request) {
             Err(code) => {
                 let error = Some(code);
-                let refusal = BrokerHeartbeatResponse { error, is_caught_up: false, is_fenced: true, should_shut_down: false };
-                cx.reply(reply_to, refusal.into());
+                let rejection = BrokerHeartbeatResponse { error, is_caught_up: false, is_fenced: true, should_shut_down: false };
+                cx.reply(reply_to, rejection.into());
             }
             Ok((records, response, state)) => {
                 // Extend the session only for a valid heartbeat. A heartbeat with a stale broker epoch must not extend the current
@@ -85,9 +87,9 @@ impl Controller {
     /// Fences every broker whose session has expired.
     ///
     /// Tests: `tests/machines/golden/controller/a_silent_broker_is_fenced.script`.
-    pub(super) fn fence_silent_brokers(&mut self, cx: &mut Context<'_>) {
+    pub(super) fn fence_expired_brokers(&mut self, cx: &mut Context<'_>) {
         while let Some(broker) = self.sessions.pop_expired(cx) {
-            let records = decide_fencing(&self.basis(), broker);
+            let records = decide_fencing(&self.decision_context(), broker);
             self.write(records, None, cx);
         }
     }
@@ -98,7 +100,7 @@ impl Controller {
 ///
 /// Returns DUPLICATE_BROKER_REGISTRATION if another incarnation has a valid session and is not shutting down.
 fn decide_registration(
-    basis: &Basis<'_>,
+    context: &DecisionContext<'_>,
     sessions: &Sessions,
     request: &BrokerRegistrationRequest,
     next: Offset,
@@ -106,7 +108,7 @@ fn decide_registration(
 ) -> Result<(Vec<MetadataRecord>, BrokerEpoch), ErrorCode> {
     let BrokerRegistrationRequest { broker, incarnation, previous_broker_epoch, ref rack } = *request;
     let mut unclean = false;
-    if let Some(old) = basis.image.broker(broker) {
+    if let Some(old) = context.image.broker(broker) {
         // The broker retried the request because the response was lost.
         if old.incarnation == incarnation {
             return Ok((Vec::new(), old.epoch));
@@ -119,7 +121,7 @@ fn decide_registration(
         }
         // A broker stores its epoch only on a clean shutdown. If the epoch is missing, the broker may have lost unflushed records
         // (KIP-966).
-        unclean = basis.variants().elr.is_on() && previous_broker_epoch != Some(old.epoch);
+        unclean = context.variants().elr.is_on() && previous_broker_epoch != Some(old.epoch);
     }
     let (epoch, rack) = (BrokerEpoch(next.0), rack.clone());
     let (fenced, in_controlled_shutdown) = (true, false);
@@ -127,26 +129,28 @@ fn decide_registration(
     // The registration record must come first, because its offset is the broker epoch.
     let mut records = vec![MetadataRecord::RegisterBroker(record)];
     // The new incarnation starts fenced and does not inherit the previous incarnation's leadership or ISR membership.
-    records.extend(if unclean { decide_unclean_shutdown(basis, broker) } else { decide_fenced_partitions(basis, broker) });
+    records.extend(if unclean { decide_unclean_shutdown(context, broker) } else { decide_fenced_partitions(context, broker) });
     Ok((records, epoch))
 }
 
 /// Marks replicas as offline when a heartbeat first reports that their disk has failed.
-fn decide_offline_replicas(basis: &Basis<'_>, request: &BrokerHeartbeatRequest) -> Vec<MetadataRecord> {
+fn decide_offline_replicas(context: &DecisionContext<'_>, request: &BrokerHeartbeatRequest) -> Vec<MetadataRecord> {
     let BrokerHeartbeatRequest { broker, epoch, ref offline_replicas, .. } = *request;
     // Ignore a heartbeat with a stale broker epoch, because it describes the disks of a process that has already exited.
-    let Some(known) = basis.image.broker(broker).filter(|known| known.epoch == epoch) else { return Vec::new() };
-    let is_new = |partition: &TopicPartition| !known.offline.contains(partition);
-    let mut lost: Vec<TopicPartition> = offline_replicas.iter().copied().filter(is_new).collect();
-    if lost.is_empty() {
+    let Some(registration) = context.image.broker(broker).filter(|registration| registration.epoch == epoch) else {
+        return Vec::new();
+    };
+    let is_new = |partition: &TopicPartition| !registration.offline.contains(partition);
+    let mut offline: Vec<TopicPartition> = offline_replicas.iter().copied().filter(is_new).collect();
+    if offline.is_empty() {
         return Vec::new();
     }
-    lost.stable_sort();
-    lost.dedup();
-    let mut partitions: Vec<TopicPartition> = known.offline.iter().chain(&lost).copied().collect();
+    offline.stable_sort();
+    offline.dedup();
+    let mut partitions: Vec<TopicPartition> = registration.offline.iter().chain(&offline).copied().collect();
     partitions.stable_sort();
     let mut records = vec![MetadataRecord::OfflineReplicas(OfflineReplicasRecord { broker, epoch, partitions })];
-    records.extend(decide_offline_partitions(basis, broker, &lost));
+    records.extend(decide_offline_partitions(context, broker, &offline));
     records
 }
 
@@ -165,19 +169,19 @@ enum BrokerState {
 ///
 /// As in Kafka, the result is STALE_BROKER_EPOCH if the broker is not registered or is registered with a different epoch.
 fn decide_heartbeat(
-    basis: &Basis<'_>,
+    context: &DecisionContext<'_>,
     sessions: &Sessions,
     request: &BrokerHeartbeatRequest,
 ) -> Result<(Vec<MetadataRecord>, BrokerHeartbeatResponse, BrokerState), ErrorCode> {
-    let present = basis.image.broker(request.broker).filter(|broker| broker.epoch == request.epoch);
-    let broker = present.ok_or(ErrorCode::StaleBrokerEpoch)?;
+    let current = context.image.broker(request.broker).filter(|broker| broker.epoch == request.epoch);
+    let broker = current.ok_or(ErrorCode::StaleBrokerEpoch)?;
     let is_caught_up = has_caught_up(broker, request.current_metadata_offset);
-    let next = next_state(basis.image, sessions, request, broker);
+    let next = next_state(context.image, sessions, request, broker);
     // Only state changes are written to the log, so most heartbeats produce no record.
     let records = match next {
-        BrokerState::Fenced | BrokerState::ShutdownNow if !broker.fenced => decide_fencing(basis, request.broker),
-        BrokerState::Unfenced if broker.fenced => decide_unfencing(basis, request.broker, broker),
-        BrokerState::ControlledShutdown => decide_shutdown(basis, request.broker, broker),
+        BrokerState::Fenced | BrokerState::ShutdownNow if !broker.fenced => decide_fencing(context, request.broker),
+        BrokerState::Unfenced if broker.fenced => decide_unfencing(context, request.broker, broker),
+        BrokerState::ControlledShutdown => decide_shutdown(context, request.broker, broker),
         BrokerState::Fenced | BrokerState::ShutdownNow | BrokerState::Unfenced => Vec::new(),
     };
     let is_fenced = matches!(next, BrokerState::Fenced | BrokerState::ShutdownNow);
@@ -203,15 +207,15 @@ fn next_state(image: &MetadataImage, sessions: &Sessions, request: &BrokerHeartb
     }
     if broker.in_controlled_shutdown {
         // Until the other brokers have applied the leader changes, they would keep directing clients to this broker.
-        let may_leave = !image.leads_anything(request.broker) && sessions.may_leave(request.broker, image.active());
-        return if may_leave { BrokerState::ShutdownNow } else { BrokerState::ControlledShutdown };
+        let can_shut_down = !image.has_leaderships(request.broker) && sessions.can_shut_down(request.broker, image.active());
+        return if can_shut_down { BrokerState::ShutdownNow } else { BrokerState::ControlledShutdown };
     }
     match (request.want_fence, request.want_shut_down) {
         (true, true) => BrokerState::ShutdownNow,
         (true, false) => BrokerState::Fenced,
         // Transfer the leadership of the broker's partitions first, so that clients have a new leader before the broker stops
         // (KIP-631).
-        (false, true) if image.leads_anything(request.broker) => BrokerState::ControlledShutdown,
+        (false, true) if image.has_leaderships(request.broker) => BrokerState::ControlledShutdown,
         (false, true) => BrokerState::ShutdownNow,
         (false, false) => BrokerState::Unfenced,
     }
@@ -219,33 +223,33 @@ fn next_state(image: &MetadataImage, sessions: &Sessions, request: &BrokerHeartb
 
 /// Fences a broker. The broker loses the leadership of its partitions and is removed from every ISR. If eligible leader replicas
 /// are disabled, the last member of an ISR is not removed.
-fn decide_fencing(basis: &Basis<'_>, broker: BrokerId) -> Vec<MetadataRecord> {
-    let Some(present) = basis.image.broker(broker).filter(|broker| !broker.fenced) else { return Vec::new() };
-    let in_controlled_shutdown = present.in_controlled_shutdown;
-    let change = RegistrationChange { broker, epoch: present.epoch, fenced: true, in_controlled_shutdown };
+fn decide_fencing(context: &DecisionContext<'_>, broker: BrokerId) -> Vec<MetadataRecord> {
+    let Some(current) = context.image.broker(broker).filter(|broker| !broker.fenced) else { return Vec::new() };
+    let in_controlled_shutdown = current.in_controlled_shutdown;
+    let change = RegistrationChange { broker, epoch: current.epoch, fenced: true, in_controlled_shutdown };
     let mut records = vec![MetadataRecord::BrokerRegistrationChange(change)];
-    records.extend(decide_fenced_partitions(basis, broker));
+    records.extend(decide_fenced_partitions(context, broker));
     records
 }
 
 /// Unfences a broker. A delayed heartbeat can arrive after the broker has shut down, so the controlled shutdown flag is preserved.
 /// The controlled shutdown flag keeps the broker out of every ISR until the broker registers again.
-fn decide_unfencing(basis: &Basis<'_>, broker: BrokerId, present: &BrokerImage) -> Vec<MetadataRecord> {
-    let in_controlled_shutdown = present.in_controlled_shutdown;
-    let change = RegistrationChange { broker, epoch: present.epoch, fenced: false, in_controlled_shutdown };
+fn decide_unfencing(context: &DecisionContext<'_>, broker: BrokerId, current: &BrokerImage) -> Vec<MetadataRecord> {
+    let in_controlled_shutdown = current.in_controlled_shutdown;
+    let change = RegistrationChange { broker, epoch: current.epoch, fenced: false, in_controlled_shutdown };
     let mut records = vec![MetadataRecord::BrokerRegistrationChange(change)];
-    records.extend(decide_unfenced_partitions(basis, broker));
+    records.extend(decide_unfenced_partitions(context, broker));
     records
 }
 
 /// Moves leadership away from a broker in controlled shutdown. This function runs on every heartbeat until the broker leads no
 /// partitions.
-fn decide_shutdown(basis: &Basis<'_>, broker: BrokerId, present: &BrokerImage) -> Vec<MetadataRecord> {
+fn decide_shutdown(context: &DecisionContext<'_>, broker: BrokerId, current: &BrokerImage) -> Vec<MetadataRecord> {
     let mut records = Vec::new();
-    if !present.in_controlled_shutdown {
-        let change = RegistrationChange { broker, epoch: present.epoch, fenced: false, in_controlled_shutdown: true };
+    if !current.in_controlled_shutdown {
+        let change = RegistrationChange { broker, epoch: current.epoch, fenced: false, in_controlled_shutdown: true };
         records.push(MetadataRecord::BrokerRegistrationChange(change));
     }
-    records.extend(decide_fenced_partitions(basis, broker));
+    records.extend(decide_fenced_partitions(context, broker));
     records
 }

@@ -15,7 +15,7 @@
 use tribunal_model::sorted::{SortedMap, SortedSet};
 
 use super::admin::ItemDecision;
-use super::basis::Basis;
+use super::context::DecisionContext;
 use super::elr;
 use super::image::set_topic_default;
 use super::records::{ConfigRecord, MetadataRecord};
@@ -30,7 +30,7 @@ const MIN_ISR: &str = "min.insync.replicas";
 
 /// The broker configuration keys that can be changed without a restart. The list contains the keys from Kafka's
 /// `LogCleaner.RECONFIGURABLE_CONFIGS` and `QuotaConfig` that the simulator models.
-const DYNAMIC: [&str; 5] = [
+const DYNAMIC_KEYS: [&str; 5] = [
     "follower.replication.throttled.rate",
     "log.cleaner.backoff.ms",
     "log.cleaner.dedupe.buffer.size",
@@ -40,7 +40,7 @@ const DYNAMIC: [&str; 5] = [
 
 impl Handler<IncrementalAlterConfigsRequest> for Controller {
     fn handle(&mut self, request: IncrementalAlterConfigsRequest, reply_to: ReplyTo, cx: &mut Context<'_>) {
-        let items = decide_changes(&self.basis(), &request);
+        let items = decide_changes(&self.decision_context(), &request);
         // Kafka writes no record if a topic already has the value, so the topic keeps its eligible leader replicas.
         let is_unchanged = |change: &ConfigChange| {
             let current = self.image().config_of(&change.resource).find(|(key, _)| *key == change.key).map(|(_, value)| value);
@@ -49,8 +49,8 @@ impl Handler<IncrementalAlterConfigsRequest> for Controller {
         let changed = request.changes.iter().zip(&items);
         let changed = changed.filter(|(change, item)| change.key == MIN_ISR && item.result.is_ok() && !is_unchanged(change));
         let changed: Vec<ConfigResource> = changed.map(|(change, _)| change.resource.clone()).collect();
-        self.write_items(items, &request, reply_to, |done| IncrementalAlterConfigsResponse(done).into(), cx);
-        if !changed.is_empty() && self.basis().variants().elr.is_on() {
+        self.write_items(items, &request, reply_to, |results| IncrementalAlterConfigsResponse(results).into(), cx);
+        if !changed.is_empty() && self.decision_context().variants().elr.is_on() {
             let records = elr::clear(self.image(), &changed);
             self.write(records, None, cx);
         }
@@ -62,17 +62,17 @@ impl Handler<IncrementalAlterConfigsRequest> for Controller {
 /// An unknown resource causes UNKNOWN_TOPIC_OR_PARTITION or BROKER_ID_NOT_REGISTERED. An unknown key or an invalid value causes
 /// INVALID_CONFIG. With `elr` enabled, an attempt to set `min.insync.replicas` on a single broker or to remove the cluster-wide
 /// value also causes INVALID_CONFIG. A duplicate key or a broker key that requires a restart causes INVALID_REQUEST.
-pub(super) fn decide_changes(basis: &Basis<'_>, request: &IncrementalAlterConfigsRequest) -> Vec<ItemDecision> {
-    let mut refused: SortedMap<&ConfigResource, ErrorCode> = SortedMap::new();
+pub(super) fn decide_changes(context: &DecisionContext<'_>, request: &IncrementalAlterConfigsRequest) -> Vec<ItemDecision> {
+    let mut rejected: SortedMap<&ConfigResource, ErrorCode> = SortedMap::new();
     for (index, change) in request.changes.iter().enumerate() {
         let before = request.changes.iter().take(index);
         // A request that sets the same key twice is ambiguous (`ConfigAdminManager.preprocess`).
-        let is_second = before.into_iter().any(|other| other.resource == change.resource && other.key == change.key);
-        let valid = if is_second { Err(ErrorCode::InvalidRequest) } else { validate_change(basis, change) };
+        let is_duplicate = before.into_iter().any(|other| other.resource == change.resource && other.key == change.key);
+        let valid = if is_duplicate { Err(ErrorCode::InvalidRequest) } else { validate_change(context, change) };
         if let Err(code) = valid {
             // If one change is invalid, reject all changes to the resource, because a partial update could produce an unintended
             // configuration.
-            refused.entry(&change.resource).or_insert(code);
+            rejected.entry(&change.resource).or_insert(code);
         }
     }
     let groups: SortedSet<&ConfigResource> = request
@@ -84,13 +84,13 @@ pub(super) fn decide_changes(basis: &Basis<'_>, request: &IncrementalAlterConfig
     for group in groups.iter().copied() {
         let changes = request.changes.iter().filter(|change| change.resource == *group);
         let changes = changes.map(|change| (change.key.as_str(), change.value.as_deref()));
-        if basis.image.check_share_config(group, changes, &basis.setup.config).is_err() {
-            refused.entry(group).or_insert(ErrorCode::InvalidConfig);
+        if context.image.check_share_config(group, changes, &context.setup.config).is_err() {
+            rejected.entry(group).or_insert(ErrorCode::InvalidConfig);
         }
     }
     let decide = |change: &ConfigChange| {
         let ConfigChange { resource, key, value } = change.clone();
-        let result = match refused.get(&resource) {
+        let result = match rejected.get(&resource) {
             Some(code) => Err(*code),
             None => Ok(vec![MetadataRecord::Config(ConfigRecord { resource, key: key.clone(), value })]),
         };
@@ -99,28 +99,28 @@ pub(super) fn decide_changes(basis: &Basis<'_>, request: &IncrementalAlterConfig
     request.changes.iter().map(decide).collect()
 }
 
-fn validate_change(basis: &Basis<'_>, change: &ConfigChange) -> Result<(), ErrorCode> {
+fn validate_change(context: &DecisionContext<'_>, change: &ConfigChange) -> Result<(), ErrorCode> {
     let ConfigChange { resource, key, value } = change;
     match resource {
         ConfigResource::Topic(name) => {
-            basis.image.topic_by_name(name).ok_or(ErrorCode::UnknownTopicOrPartition)?;
-            validate_topic_key(&mut basis.topic_defaults(), key, value.as_deref())
+            context.image.topic_by_name(name).ok_or(ErrorCode::UnknownTopicOrPartition)?;
+            validate_topic_key(&mut context.topic_defaults(), key, value.as_deref())
         }
         ConfigResource::Broker(broker) => {
-            basis.image.broker(*broker).ok_or(ErrorCode::BrokerIdNotRegistered)?;
+            context.image.broker(*broker).ok_or(ErrorCode::BrokerIdNotRegistered)?;
             // The controller computes eligible leader replicas from the cluster-wide value, so a per-broker override would conflict
             // with that computation (KIP-966).
-            if key == MIN_ISR && basis.variants().elr.is_on() {
+            if key == MIN_ISR && context.variants().elr.is_on() {
                 return Err(ErrorCode::InvalidConfig);
             }
-            validate_server_key(basis, key, value.as_deref())
+            validate_server_key(context, key, value.as_deref())
         }
         // The cluster-wide `min.insync.replicas` cannot be removed, because the controller needs it to compute eligible leader
         // replicas.
-        ConfigResource::Cluster if key == MIN_ISR && value.is_none() && basis.variants().elr.is_on() => {
+        ConfigResource::Cluster if key == MIN_ISR && value.is_none() && context.variants().elr.is_on() => {
             Err(ErrorCode::InvalidConfig)
         }
-        ConfigResource::Cluster => validate_server_key(basis, key, value.as_deref()),
+        ConfigResource::Cluster => validate_server_key(context, key, value.as_deref()),
         ConfigResource::Group(_) => validate_group_key(key, value.as_deref()),
         ConfigResource::Quota(entity) => {
             let value = value.as_deref().map(str::parse).transpose().map_err(|_| ErrorCode::InvalidRequest)?;
@@ -163,29 +163,29 @@ fn validate_topic_key(config: &mut TopicConfig, key: &str, value: Option<&str>) 
     Owner::Topic.check_range(key, value).map_err(|_| ErrorCode::InvalidConfig)
 }
 
-fn validate_server_key(basis: &Basis<'_>, key: &str, value: Option<&str>) -> Result<(), ErrorCode> {
+fn validate_server_key(context: &DecisionContext<'_>, key: &str, value: Option<&str>) -> Result<(), ErrorCode> {
     match Owner::Broker.lookup(key) {
         // The configuration key has no effect in the simulator, so any value is accepted.
         Lookup::Known => Ok(()),
-        Lookup::Modelled(own) if DYNAMIC.contains(&own.name) => validate_own(basis, key, value),
-        Lookup::Modelled(own) if known::AUTHORIZER.contains(&own.name) => Ok(()),
+        Lookup::Modelled(broker_key) if DYNAMIC_KEYS.contains(&broker_key.name) => validate_broker_value(context, key, value),
+        Lookup::Modelled(broker_key) if known::AUTHORIZER.contains(&broker_key.name) => Ok(()),
         // A running broker would ignore the new value until it restarts.
         Lookup::Modelled(_) => Err(ErrorCode::InvalidRequest),
         // Kafka accepts unknown broker configuration keys, because plugins can define their own settings.
         Lookup::Unknown(_) => Ok(()),
-        Lookup::TopicDefault(synonym) => validate_topic_default(basis, synonym, value),
+        Lookup::TopicDefault(synonym) => validate_topic_default(context, synonym, value),
     }
 }
 
-fn validate_own(basis: &Basis<'_>, key: &str, value: Option<&str>) -> Result<(), ErrorCode> {
+fn validate_broker_value(context: &DecisionContext<'_>, key: &str, value: Option<&str>) -> Result<(), ErrorCode> {
     let Some(value) = value else { return Ok(()) };
-    basis.setup.config.clone().set(key, value).map_err(|_| ErrorCode::InvalidConfig)?;
+    context.setup.config.clone().set(key, value).map_err(|_| ErrorCode::InvalidConfig)?;
     Owner::Broker.check_range(key, value).map_err(|_| ErrorCode::InvalidConfig)
 }
 
-fn validate_topic_default(basis: &Basis<'_>, synonym: &Synonym, value: Option<&str>) -> Result<(), ErrorCode> {
+fn validate_topic_default(context: &DecisionContext<'_>, synonym: &Synonym, value: Option<&str>) -> Result<(), ErrorCode> {
     let Some(value) = value else { return Ok(()) };
-    let mut config = basis.topic_defaults();
+    let mut config = context.topic_defaults();
     set_topic_default(&mut config, synonym.server, value).map_err(|_| ErrorCode::InvalidConfig)?;
     // Skip the range check if the broker setting and the corresponding topic setting use different units.
     if synonym.factor > 1 {

@@ -14,8 +14,8 @@
 //!
 //! The simulator does not model the leader recovery state (KIP-704).
 
-use super::basis::Basis;
-use super::elr::{self, ElrRule};
+use super::context::DecisionContext;
+use super::elr::{self, ElrInputs};
 use super::image::MetadataImage;
 use super::records::{NewLeader, PartitionChange};
 use tribunal_model::config::{IsrShrinkEpoch, ReassignmentEnd, TopicConfig, Variants};
@@ -24,7 +24,7 @@ use tribunal_model::ids::{BrokerId, BrokerSet, TopicId, TopicPartition};
 
 /// The target state of a partition.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct WantedState {
+pub(super) struct TargetState {
     pub(super) isr: BrokerSet,
     /// The assigned replicas, starting with the preferred leader.
     pub(super) replicas: Vec<BrokerId>,
@@ -46,7 +46,7 @@ pub(super) enum ElectionKind {
 }
 
 /// The brokers that can be elected as leaders, together with the election rules.
-pub(super) struct Electorate<'a> {
+pub(super) struct LeaderElector<'a> {
     image: &'a MetadataImage,
     topic_defaults: TopicConfig,
     has_elr: bool,
@@ -55,53 +55,58 @@ pub(super) struct Electorate<'a> {
     unclean_shutdown: Option<BrokerId>,
     /// The cached election settings of the most recently used topic. The cache needs only one entry, because partitions are
     /// processed in topic order.
-    latest: Option<(TopicId, TopicRule)>,
+    cached: Option<(TopicId, TopicSettings)>,
 }
 
 /// The topic settings that affect elections.
 #[derive(Clone, Copy, Debug)]
-struct TopicRule {
+struct TopicSettings {
     unclean: bool,
     min_isr: u32,
 }
 
-impl WantedState {
+impl TargetState {
     /// Returns a target state that matches the partition's current state.
-    pub(super) fn same(facts: &PartitionFacts) -> Self {
-        Self { isr: facts.isr, replicas: facts.replicas.clone(), adding: facts.adding, removing: facts.removing }
+    pub(super) fn from_current(partition_state: &PartitionFacts) -> Self {
+        Self {
+            isr: partition_state.isr,
+            replicas: partition_state.replicas.clone(),
+            adding: partition_state.adding,
+            removing: partition_state.removing,
+        }
     }
 
     /// Completes a reassignment by removing the old replicas once all new replicas are in sync. If the reassignment reduces the
     /// replication factor, all remaining replicas must be in sync. Otherwise, a replicated partition could be left with only one
     /// in-sync replica (KAFKA-15665, KAFKA-19975).
-    fn complete_move(&mut self, rule: ReassignmentEnd) {
-        let is_moving = !self.adding.is_empty() || !self.removing.is_empty();
-        let staying = |broker: &BrokerId| !self.removing.contains(*broker);
-        let isr: BrokerSet = self.isr.iter().filter(staying).collect();
-        let replicas: Vec<BrokerId> = self.replicas.iter().copied().filter(staying).collect();
+    fn complete_reassignment(&mut self, rule: ReassignmentEnd) {
+        let is_reassigning = !self.adding.is_empty() || !self.removing.is_empty();
+        let is_retained = |broker: &BrokerId| !self.removing.contains(*broker);
+        let isr: BrokerSet = self.isr.iter().filter(is_retained).collect();
+        let replicas: Vec<BrokerId> = self.replicas.iter().copied().filter(is_retained).collect();
         let shrinks = self.adding.len() < self.removing.len();
         let must_cover = match rule {
             ReassignmentEnd::AllInSync if shrinks => replicas.iter().copied().collect(),
             ReassignmentEnd::AllInSync | ReassignmentEnd::AddedInSync => self.adding,
         };
-        let is_complete = !replicas.is_empty() && !isr.is_empty() && isr.covers(must_cover);
-        if is_moving && is_complete {
+        let is_complete = !replicas.is_empty() && !isr.is_empty() && isr.is_superset(must_cover);
+        if is_reassigning && is_complete {
             *self = Self { isr, replicas, adding: BrokerSet::EMPTY, removing: BrokerSet::EMPTY };
         }
     }
 }
 
-impl<'a> Electorate<'a> {
-    /// Creates an `Electorate` in which every active broker is a candidate for leader.
-    pub(super) fn new(basis: &Basis<'a>) -> Self {
+impl<'a> LeaderElector<'a> {
+    /// Creates an `LeaderElector` in which every active broker is a candidate for leader.
+    pub(super) fn new(context: &DecisionContext<'a>) -> Self {
         Self {
-            image: basis.image,
-            topic_defaults: basis.topic_defaults(),
-            has_elr: basis.variants().elr.is_on(),
-            variants: basis.variants(),
-            acceptable: basis.image.active(),
+            image: context.image,
+            topic_defaults: context.topic_defaults(),
+            has_elr: context.variants().elr.is_on(),
+            variants: context.variants(),
+            acceptable: context.image.active(),
             unclean_shutdown: None,
-            latest: None,
+            cached: None,
         }
     }
 
@@ -119,32 +124,32 @@ impl<'a> Electorate<'a> {
     }
 
     /// Returns the election type to use after a broker state change. The election may be unclean if the topic allows it.
-    pub(super) fn usual_election(&mut self, topic: TopicId) -> ElectionKind {
-        let is_unclean = self.variants.unclean_election.is_on() && self.rule(topic).unclean;
+    pub(super) fn default_election(&mut self, topic: TopicId) -> ElectionKind {
+        let is_unclean = self.variants.unclean_election.is_on() && self.topic_settings(topic).unclean;
         if is_unclean { ElectionKind::Unclean } else { ElectionKind::Any }
     }
 
     /// Builds the record that moves a partition to the target state, electing a leader if possible. Returns `None` if nothing would
     /// change.
-    pub(super) fn change(
+    pub(super) fn partition_change(
         &mut self,
         partition: TopicPartition,
-        facts: &PartitionFacts,
-        mut target: WantedState,
+        partition_state: &PartitionFacts,
+        mut target: TargetState,
         election: ElectionKind,
     ) -> Option<PartitionChange> {
         // Complete any reassignment first, because only the remaining replicas can be elected.
-        target.complete_move(self.variants.reassignment_end);
+        target.complete_reassignment(self.variants.reassignment_end);
         let replicas: BrokerSet = target.replicas.iter().copied().collect();
-        let min_isr = self.rule(partition.topic).min_isr;
-        let rule = ElrRule { is_on: self.has_elr, min_isr, unclean_shutdown: self.unclean_shutdown };
-        let mut elr = elr::eligible(facts, target.isr, replicas, rule);
+        let min_isr = self.topic_settings(partition.topic).min_isr;
+        let rule = ElrInputs { is_enabled: self.has_elr, min_isr, unclean_shutdown: self.unclean_shutdown };
+        let mut elr = elr::compute_elr(partition_state, target.isr, replicas, rule);
         // Run the election even for an ISR-only change, because the leader itself may have left the ISR.
-        let (leader, is_unclean) = self.elect(partition, facts, &target, elr, election);
+        let (leader, is_unclean) = self.elect(partition, partition_state, &target, elr, election);
         // If eligible leader replicas are disabled, the last ISR member stays in the ISR even if its broker is down. No other
         // replica is known to have all committed records.
-        let mut isr = Some(target.isr).filter(|isr| !isr.is_empty() || self.has_elr).unwrap_or(facts.isr);
-        if let Some(elected) = leader.filter(|elected| Some(*elected) != facts.leader) {
+        let mut isr = Some(target.isr).filter(|isr| !isr.is_empty() || self.has_elr).unwrap_or(partition_state.isr);
+        if let Some(elected) = leader.filter(|elected| Some(*elected) != partition_state.leader) {
             // The new leader was not in the ISR, so its log is now the only authoritative log.
             if is_unclean || elr.contains(elected) {
                 isr = BrokerSet::EMPTY.with(elected);
@@ -153,25 +158,25 @@ impl<'a> Electorate<'a> {
         }
         // Increment the leader epoch so that removed replicas cannot keep fetching with the old epoch. Before KAFKA-15021,
         // shrinking the ISR also incremented the epoch.
-        let raises_epoch = !replicas.covers(facts.replica_set())
-            || self.variants.isr_shrink_epoch == IsrShrinkEpoch::Raised && !isr.covers(facts.isr);
+        let bumps_epoch = !replicas.is_superset(partition_state.replica_set())
+            || self.variants.isr_shrink_epoch == IsrShrinkEpoch::Raised && !isr.is_superset(partition_state.isr);
         let leader = match leader {
-            same if same == facts.leader && !raises_epoch => NewLeader::Same,
+            unchanged if unchanged == partition_state.leader && !bumps_epoch => NewLeader::Same,
             Some(broker) => NewLeader::Broker(broker),
             None => NewLeader::NoLeader,
         };
-        let last_known_elr = elr::last_known(facts, leader, isr, replicas, self.has_elr);
+        let last_known_elr = elr::last_known(partition_state, leader, isr, replicas, self.has_elr);
         let change = PartitionChange {
             partition,
             leader,
-            isr: changed(isr, facts.isr),
-            elr: changed(elr, facts.elr),
-            last_known_elr: changed(last_known_elr, facts.last_known_elr),
-            replicas: Some(target.replicas).filter(|replicas| *replicas != facts.replicas),
-            adding: changed(target.adding, facts.adding),
-            removing: changed(target.removing, facts.removing),
+            isr: if_changed(isr, partition_state.isr),
+            elr: if_changed(elr, partition_state.elr),
+            last_known_elr: if_changed(last_known_elr, partition_state.last_known_elr),
+            replicas: Some(target.replicas).filter(|replicas| *replicas != partition_state.replicas),
+            adding: if_changed(target.adding, partition_state.adding),
+            removing: if_changed(target.removing, partition_state.removing),
         };
-        (change != PartitionChange::nothing(partition)).then_some(change)
+        (change != PartitionChange::empty(partition)).then_some(change)
     }
 
     // Tests: `tests/machines/golden/controller/an_eligible_leader_replica_is_elected.script`,
@@ -180,8 +185,8 @@ impl<'a> Electorate<'a> {
     fn elect(
         &self,
         partition: TopicPartition,
-        facts: &PartitionFacts,
-        target: &WantedState,
+        partition_state: &PartitionFacts,
+        target: &TargetState,
         elr: BrokerSet,
         election: ElectionKind,
     ) -> (Option<BrokerId>, bool) {
@@ -194,32 +199,32 @@ impl<'a> Electorate<'a> {
 
         let preferred = replicas().next().filter(may_lead).filter(|_| election == ElectionKind::Preferred);
         // Keep the current leader when possible, because every leader change interrupts clients.
-        let clean = preferred.or_else(|| facts.leader.filter(may_lead)).or_else(|| replicas().find(may_lead));
+        let clean = preferred.or_else(|| partition_state.leader.filter(may_lead)).or_else(|| replicas().find(may_lead));
         if clean.is_some() {
             return (clean, false);
         }
         // The last known leader is likely, but not certain, to have all committed records, so this election still counts as
         // unclean (KIP-966).
         let is_fallback_known = |broker: &BrokerId| self.has_elr && target.replicas.contains(broker) && is_acceptable(broker);
-        let last_known = elr::fallback(facts, target.isr, elr).filter(is_fallback_known);
-        let outside = || replicas().filter(|_| election == ElectionKind::Unclean).find(is_acceptable);
-        let unclean = last_known.or_else(outside);
+        let last_known = elr::fallback(partition_state, target.isr, elr).filter(is_fallback_known);
+        let out_of_sync = || replicas().filter(|_| election == ElectionKind::Unclean).find(is_acceptable);
+        let unclean = last_known.or_else(out_of_sync);
         (unclean, unclean.is_some())
     }
     // ANCHOR_END: elect
 
-    fn rule(&mut self, id: TopicId) -> TopicRule {
-        if let Some((_, rule)) = self.latest.filter(|(latest, _)| *latest == id) {
+    fn topic_settings(&mut self, id: TopicId) -> TopicSettings {
+        if let Some((_, rule)) = self.cached.filter(|(cached, _)| *cached == id) {
             return rule;
         }
         let topic = self.image.topic(id);
         let config = topic.map_or_else(|| self.topic_defaults.clone(), |topic| topic.effective_config(&self.topic_defaults));
-        let rule = TopicRule { unclean: config.unclean_leader_election, min_isr: config.min_insync_replicas };
-        self.latest = Some((id, rule));
+        let rule = TopicSettings { unclean: config.unclean_leader_election, min_isr: config.min_insync_replicas };
+        self.cached = Some((id, rule));
         rule
     }
 }
 
-fn changed(now: BrokerSet, before: BrokerSet) -> Option<BrokerSet> {
-    (now != before).then_some(now)
+fn if_changed(after: BrokerSet, before: BrokerSet) -> Option<BrokerSet> {
+    (after != before).then_some(after)
 }

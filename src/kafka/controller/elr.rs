@@ -23,9 +23,9 @@ use tribunal_model::sorted::SortedSet;
 
 /// The inputs for computing a partition's ELR.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct ElrRule {
+pub(super) struct ElrInputs {
     /// Whether the ELR feature is enabled.
-    pub(super) is_on: bool,
+    pub(super) is_enabled: bool,
     /// The topic's `min.insync.replicas` setting.
     pub(super) min_isr: u32,
     /// The broker that is restarting after an unclean shutdown, if any.
@@ -33,47 +33,55 @@ pub(super) struct ElrRule {
 }
 
 /// Computes a partition's ELR for the new `isr` and `replicas`.
-pub(super) fn eligible(facts: &PartitionFacts, isr: BrokerSet, replicas: BrokerSet, rule: ElrRule) -> BrokerSet {
+pub(super) fn compute_elr(partition_state: &PartitionFacts, isr: BrokerSet, replicas: BrokerSet, rule: ElrInputs) -> BrokerSet {
     // Cap `min.insync.replicas` at the replication factor, as the high watermark calculation does (KAFKA-15583).
-    let enough = usize::try_from(rule.min_isr).unwrap_or(usize::MAX).min(replicas.len());
-    if !rule.is_on || isr.len() >= enough {
+    let min_isr = usize::try_from(rule.min_isr).unwrap_or(usize::MAX).min(replicas.len());
+    if !rule.is_enabled || isr.len() >= min_isr {
         return BrokerSet::EMPTY;
     }
     // After an unclean shutdown, a replica may have lost committed records that it had not flushed.
-    let stays = |broker: &BrokerId| !isr.contains(*broker) && replicas.contains(*broker) && rule.unclean_shutdown != Some(*broker);
-    facts.elr.union(facts.isr).iter().filter(stays).collect()
+    let is_retained =
+        |broker: &BrokerId| !isr.contains(*broker) && replicas.contains(*broker) && rule.unclean_shutdown != Some(*broker);
+    partition_state.elr.union(partition_state.isr).iter().filter(is_retained).collect()
 }
 
 /// Computes a partition's last known leader for the new `leader` and `isr`.
-pub(super) fn last_known(facts: &PartitionFacts, leader: NewLeader, isr: BrokerSet, replicas: BrokerSet, is_on: bool) -> BrokerSet {
+pub(super) fn last_known(
+    partition_state: &PartitionFacts,
+    leader: NewLeader,
+    isr: BrokerSet,
+    replicas: BrokerSet,
+    is_enabled: bool,
+) -> BrokerSet {
     let has_leader = match leader {
         NewLeader::Broker(_) => true,
-        NewLeader::Same => facts.leader.is_some(),
+        NewLeader::Same => partition_state.leader.is_some(),
         NewLeader::NoLeader => false,
     };
-    if !is_on || has_leader {
+    if !is_enabled || has_leader {
         return BrokerSet::EMPTY;
     }
     // When the partition becomes leaderless, keep its former leader as the last known leader until a new leader is elected.
-    let lost = facts.leader.filter(|_| isr.is_empty()).map(|leader| BrokerSet::EMPTY.with(leader));
-    let remembered = lost.unwrap_or(facts.last_known_elr);
-    remembered.iter().filter(|broker| replicas.contains(*broker)).collect()
+    let previous_leader = partition_state.leader.filter(|_| isr.is_empty()).map(|leader| BrokerSet::EMPTY.with(leader));
+    let candidates = previous_leader.unwrap_or(partition_state.last_known_elr);
+    candidates.iter().filter(|broker| replicas.contains(*broker)).collect()
 }
 
 /// Returns the last known leader if both the ISR and the ELR are empty.
-pub(super) fn fallback(facts: &PartitionFacts, isr: BrokerSet, elr: BrokerSet) -> Option<BrokerId> {
-    let is_last_resort = isr.is_empty() && elr.is_empty() && facts.last_known_elr.len() == 1;
-    facts.last_known_elr.iter().next().filter(|_| is_last_resort)
+pub(super) fn fallback(partition_state: &PartitionFacts, isr: BrokerSet, elr: BrokerSet) -> Option<BrokerId> {
+    let is_last_resort = isr.is_empty() && elr.is_empty() && partition_state.last_known_elr.len() == 1;
+    partition_state.last_known_elr.iter().next().filter(|_| is_last_resort)
 }
 
 /// Builds the records that clear every ELR when the feature is disabled. Returns `None` if any ISR is empty, because an empty ISR
 /// is not allowed without the feature.
 pub(super) fn decide_clearing(image: &MetadataImage) -> Option<Vec<MetadataRecord>> {
-    let is_any_empty = image.leaderless().filter_map(|partition| image.partition(partition)).any(|facts| facts.isr.is_empty());
+    let is_any_empty =
+        image.leaderless().filter_map(|partition| image.partition(partition)).any(|partition_state| partition_state.isr.is_empty());
     if is_any_empty {
         return None;
     }
-    Some(image.partitions_with_elr().map(forget).collect())
+    Some(image.partitions_with_elr().map(clear_elr_record).collect())
 }
 
 /// Clears the ELR and last known leader of every partition that is affected by a change to `min.insync.replicas`. A cluster-wide
@@ -84,21 +92,22 @@ pub(super) fn decide_clearing(image: &MetadataImage) -> Option<Vec<MetadataRecor
 ///
 /// See Kafka's `ConfigurationControlManager.createClearElrRecordsAsNeeded`.
 pub(super) fn clear(image: &MetadataImage, changed: &[ConfigResource]) -> Vec<MetadataRecord> {
-    let is_concerned = |partition: &TopicPartition| {
+    let is_affected = |partition: &TopicPartition| {
         let name = image.topic(partition.topic).map(|topic| &topic.name);
         changed.iter().any(|resource| match resource {
             ConfigResource::Topic(topic) => name == Some(topic),
             ConfigResource::Broker(_) | ConfigResource::Cluster | ConfigResource::Group(_) | ConfigResource::Quota(_) => true,
         })
     };
-    let has_last_known =
-        |partition: &TopicPartition| image.partition(*partition).is_some_and(|facts| !facts.last_known_elr.is_empty());
+    let has_last_known = |partition: &TopicPartition| {
+        image.partition(*partition).is_some_and(|partition_state| !partition_state.last_known_elr.is_empty())
+    };
     let partitions: SortedSet<TopicPartition> =
-        image.partitions_with_elr().chain(image.leaderless().filter(has_last_known)).filter(is_concerned).collect();
-    partitions.iter().copied().map(forget).collect()
+        image.partitions_with_elr().chain(image.leaderless().filter(has_last_known)).filter(is_affected).collect();
+    partitions.iter().copied().map(clear_elr_record).collect()
 }
 
-fn forget(partition: TopicPartition) -> MetadataRecord {
+fn clear_elr_record(partition: TopicPartition) -> MetadataRecord {
     let elr = Some(BrokerSet::EMPTY);
-    MetadataRecord::PartitionChange(PartitionChange { elr, last_known_elr: elr, ..PartitionChange::nothing(partition) })
+    MetadataRecord::PartitionChange(PartitionChange { elr, last_known_elr: elr, ..PartitionChange::empty(partition) })
 }

@@ -15,28 +15,28 @@ use tribunal_model::protocol::ConfigResource;
 #[derive(Clone, Debug)]
 pub(super) struct AppliedChange {
     change: Change,
-    set: Option<(String, Option<String>)>,
+    config_entry: Option<(String, Option<String>)>,
 }
 
 impl AppliedChange {
     pub(super) fn new(change: Change, record: &MetadataRecord) -> Self {
-        let set = match record {
+        let config_entry = match record {
             MetadataRecord::Config(ConfigRecord { key, value, .. }) => Some((key.clone(), value.clone())),
             _ => None,
         };
-        Self { change, set }
+        Self { change, config_entry }
     }
 }
 
 /// Returns the events for the changes of one decision. `image` must already include all of those changes.
-pub(super) fn facts_of(changes: &[AppliedChange], image: &MetadataImage) -> Vec<ControllerFact> {
+pub(super) fn facts_for_changes(changes: &[AppliedChange], image: &MetadataImage) -> Vec<ControllerFact> {
     let mut facts = Vec::with_capacity(changes.len());
     let mut new_topics: SortedSet<TopicId> = SortedSet::new();
-    for AppliedChange { change, set } in changes {
+    for AppliedChange { change, config_entry } in changes {
         match change {
-            Change::BrokerRegistered(broker) => facts.extend(registered(*broker, image)),
+            Change::BrokerRegistered(broker) => facts.extend(registration_fact(*broker, image)),
             Change::BrokerRegisteredUnclean(broker) => {
-                facts.extend(registered(*broker, image));
+                facts.extend(registration_fact(*broker, image));
                 let epoch = image.broker_epoch(*broker);
                 facts.extend(epoch.map(|epoch| ControllerFact::UncleanShutdownFound { broker: *broker, epoch }));
             }
@@ -52,10 +52,10 @@ pub(super) fn facts_of(changes: &[AppliedChange], image: &MetadataImage) -> Vec<
             }
             Change::TopicCreated(topic) => {
                 new_topics.insert(*topic);
-                facts.extend(created(*topic, image));
+                facts.extend(topic_created_fact(*topic, image));
             }
             Change::TopicDeleted { topic, .. } => facts.push(ControllerFact::TopicDeleted { topic: *topic }),
-            Change::PartitionCreated(partition, now) => {
+            Change::PartitionCreated(partition, current) => {
                 // Partitions were added to an existing topic. Emit one event per topic, regardless of how many partitions were
                 // added.
                 if new_topics.insert(partition.topic) {
@@ -64,17 +64,17 @@ pub(super) fn facts_of(changes: &[AppliedChange], image: &MetadataImage) -> Vec<
                         topic.map(|topic| ControllerFact::PartitionsAdded { topic: topic.id, partitions: topic.partitions }),
                     );
                 }
-                facts.push(ControllerFact::PartitionChanged { partition: *partition, now: Arc::clone(now) });
+                facts.push(ControllerFact::PartitionChanged { partition: *partition, now: Arc::clone(current) });
             }
-            Change::PartitionChanged { partition, before, now } => {
-                facts.extend(moving(*partition, before, now));
-                facts.push(ControllerFact::PartitionChanged { partition: *partition, now: Arc::clone(now) });
-                facts.extend(elected(*partition, before, now));
+            Change::PartitionChanged { partition, before, now: current } => {
+                facts.extend(reassignment_fact(*partition, before, current));
+                facts.push(ControllerFact::PartitionChanged { partition: *partition, now: Arc::clone(current) });
+                facts.extend(election_fact(*partition, before, current));
             }
             Change::ConfigChanged(resource) => {
-                facts.extend(set.as_ref().map(|(key, value)| configured(resource, key, value.as_deref())));
+                facts.extend(config_entry.as_ref().map(|(key, value)| config_fact(resource, key, value.as_deref())));
             }
-            Change::FeatureChanged(name) => facts.extend(feature(name, image)),
+            Change::FeatureChanged(name) => facts.extend(feature_fact(name, image)),
             Change::ProducerIdsAllocated { broker, next } => {
                 let first = ProducerId(next.0.saturating_sub(u64::from(ProducerIdsRecord::BLOCK)));
                 facts.push(ControllerFact::ProducerIdsAllocated { broker: *broker, first, count: ProducerIdsRecord::BLOCK });
@@ -107,7 +107,7 @@ enum ChangeSubject {
 
 /// Returns the events for changes that may already have been reported before a crash. Only the last change to each broker,
 /// partition, configuration key and feature is included, and deleted partitions are skipped.
-pub(super) fn latest_facts_of(changes: &[AppliedChange], image: &MetadataImage) -> Vec<ControllerFact> {
+pub(super) fn latest_facts(changes: &[AppliedChange], image: &MetadataImage) -> Vec<ControllerFact> {
     let mut seen = SortedSet::new();
     let mut latest: Vec<AppliedChange> = Vec::new();
     for applied in changes.iter().rev() {
@@ -119,7 +119,7 @@ pub(super) fn latest_facts_of(changes: &[AppliedChange], image: &MetadataImage) 
                 Some(ChangeSubject::Partition(*partition))
             }
             Change::ConfigChanged(resource) => {
-                applied.set.as_ref().map(|(key, _)| ChangeSubject::Config(resource.clone(), key.clone()))
+                applied.config_entry.as_ref().map(|(key, _)| ChangeSubject::Config(resource.clone(), key.clone()))
             }
             Change::FeatureChanged(name) => Some(ChangeSubject::Feature(name.clone())),
             Change::BrokerRegistered(broker) | Change::BrokerRegisteredUnclean(broker) => {
@@ -139,60 +139,62 @@ pub(super) fn latest_facts_of(changes: &[AppliedChange], image: &MetadataImage) 
         }
     }
     latest.reverse();
-    facts_of(&latest, image)
+    facts_for_changes(&latest, image)
 }
 
-fn registered(broker: BrokerId, image: &MetadataImage) -> Option<ControllerFact> {
-    let now = image.broker(broker)?;
-    let (incarnation, epoch, rack) = (now.incarnation, now.epoch, now.rack.clone());
+fn registration_fact(broker: BrokerId, image: &MetadataImage) -> Option<ControllerFact> {
+    let current = image.broker(broker)?;
+    let (incarnation, epoch, rack) = (current.incarnation, current.epoch, current.rack.clone());
     Some(ControllerFact::BrokerRegistered { broker, incarnation, epoch, rack })
 }
 
-fn created(topic: TopicId, image: &MetadataImage) -> Option<ControllerFact> {
+fn topic_created_fact(topic: TopicId, image: &MetadataImage) -> Option<ControllerFact> {
     let topic = image.topic(topic)?;
-    let width = image.partitions_of(topic.id).next().map_or(0, |(_, facts)| facts.replicas.len());
-    let replication_factor = u16::try_from(width).unwrap_or(u16::MAX);
+    let replica_count = image.partitions_of(topic.id).next().map_or(0, |(_, partition_state)| partition_state.replicas.len());
+    let replication_factor = u16::try_from(replica_count).unwrap_or(u16::MAX);
     let (name, config) = (topic.name.clone(), topic.config.clone());
-    let facts = TopicFacts { id: topic.id, name, partitions: topic.partitions, replication_factor, config };
-    Some(ControllerFact::TopicCreated { topic: Arc::new(facts) })
+    let partition_state = TopicFacts { id: topic.id, name, partitions: topic.partitions, replication_factor, config };
+    Some(ControllerFact::TopicCreated { topic: Arc::new(partition_state) })
 }
 
 /// Returns an election event if the partition's leader changed or was lost. A leader epoch bump does not count as an election if
 /// its only cause is the removal of replicas. The election is clean if the new leader was in the ISR or ELR, or if it joined the
 /// ISR in the change that completed a reassignment. If the partition becomes leaderless, the event is also marked as clean.
-fn elected(partition: TopicPartition, before: &PartitionFacts, now: &PartitionFacts) -> Option<ControllerFact> {
-    let was_safe = |leader| before.isr.union(before.elr).contains(leader) || is_move_done(before, now);
-    let clean = now.leader.is_none_or(was_safe);
-    let (from, leader, epoch) = (before.leader, now.leader, now.epoch);
+fn election_fact(partition: TopicPartition, before: &PartitionFacts, current: &PartitionFacts) -> Option<ControllerFact> {
+    let was_safe = |leader| before.isr.union(before.elr).contains(leader) || is_reassignment_complete(before, current);
+    let clean = current.leader.is_none_or(was_safe);
+    let (from, leader, epoch) = (before.leader, current.leader, current.epoch);
     (from != leader).then_some(ControllerFact::LeaderElected { partition, from, leader, epoch, clean })
 }
 
-/// Returns whether the change from `before` to `now` completed a reassignment.
-fn is_move_done(before: &PartitionFacts, now: &PartitionFacts) -> bool {
-    let has = now.replica_set();
-    let is_over = before.is_moving() && !now.is_moving();
-    is_over && has.covers(before.adding) && before.removing.iter().all(|broker| !has.contains(broker))
+/// Returns whether the change from `before` to `current` completed a reassignment.
+fn is_reassignment_complete(before: &PartitionFacts, current: &PartitionFacts) -> bool {
+    let current_replicas = current.replica_set();
+    let has_ended = before.is_reassigning() && !current.is_reassigning();
+    has_ended
+        && current_replicas.is_superset(before.adding)
+        && before.removing.iter().all(|broker| !current_replicas.contains(broker))
 }
 
 /// Returns an event if a reassignment started, completed or was canceled. A reassignment that only removes replicas can complete
 /// immediately.
-fn moving(partition: TopicPartition, before: &PartitionFacts, now: &PartitionFacts) -> Option<ControllerFact> {
-    if now.is_moving() {
-        let (adding, removing) = (now.adding, now.removing);
+fn reassignment_fact(partition: TopicPartition, before: &PartitionFacts, current: &PartitionFacts) -> Option<ControllerFact> {
+    if current.is_reassigning() {
+        let (adding, removing) = (current.adding, current.removing);
         let has_changed = (adding, removing) != (before.adding, before.removing);
         return has_changed.then_some(ControllerFact::ReassignmentStarted { partition, adding, removing });
     }
-    if !before.is_moving() {
-        return (before.replica_set() != now.replica_set()).then_some(ControllerFact::ReassignmentCompleted { partition });
+    if !before.is_reassigning() {
+        return (before.replica_set() != current.replica_set()).then_some(ControllerFact::ReassignmentCompleted { partition });
     }
-    Some(if is_move_done(before, now) {
+    Some(if is_reassignment_complete(before, current) {
         ControllerFact::ReassignmentCompleted { partition }
     } else {
         ControllerFact::ReassignmentCancelled { partition }
     })
 }
 
-fn configured(resource: &ConfigResource, key: &str, value: Option<&str>) -> ControllerFact {
+fn config_fact(resource: &ConfigResource, key: &str, value: Option<&str>) -> ControllerFact {
     let resource = match resource {
         ConfigResource::Topic(name) => name.clone(),
         ConfigResource::Broker(broker) => broker.to_string(),
@@ -205,7 +207,7 @@ fn configured(resource: &ConfigResource, key: &str, value: Option<&str>) -> Cont
     }
 }
 
-fn feature(name: &str, image: &MetadataImage) -> Option<ControllerFact> {
+fn feature_fact(name: &str, image: &MetadataImage) -> Option<ControllerFact> {
     let (_, level) = image.features().find(|(other, _)| *other == name)?;
     Some(ControllerFact::FeatureChanged { feature: Arc::new(name.to_owned()), level })
 }

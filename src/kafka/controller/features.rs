@@ -16,7 +16,7 @@
 //! report them.
 
 use super::admin::ItemDecision;
-use super::basis::Basis;
+use super::context::DecisionContext;
 use super::elr::decide_clearing;
 use super::records::{FeatureLevelRecord, MetadataRecord};
 use super::server::Controller;
@@ -32,8 +32,8 @@ const FEATURES: [&str; 6] = ["truncation", "epoch-fencing", "isr-join-rule", "hw
 
 impl Handler<UpdateFeaturesRequest> for Controller {
     fn handle(&mut self, request: UpdateFeaturesRequest, reply_to: ReplyTo, cx: &mut Context<'_>) {
-        let items = decide_updates(&self.basis(), &request);
-        self.write_items(items, &request, reply_to, |done| UpdateFeaturesResponse(done).into(), cx);
+        let items = decide_updates(&self.decision_context(), &request);
+        self.write_items(items, &request, reply_to, |results| UpdateFeaturesResponse(results).into(), cx);
     }
 }
 
@@ -50,8 +50,8 @@ pub(super) fn bootstrap(variants: &Variants) -> Vec<MetadataRecord> {
 ///
 /// An unknown feature or level causes INVALID_UPDATE_VERSION. Disabling `elr` while any ISR is empty causes FEATURE_UPDATE_FAILED.
 /// If one update fails, the valid updates in the request fail with FEATURE_UPDATE_FAILED.
-pub(super) fn decide_updates(basis: &Basis<'_>, request: &UpdateFeaturesRequest) -> Vec<ItemDecision> {
-    let decide = |(name, level): &(String, u16)| ItemDecision { name: name.clone(), result: decide_update(basis, name, *level) };
+pub(super) fn decide_updates(context: &DecisionContext<'_>, request: &UpdateFeaturesRequest) -> Vec<ItemDecision> {
+    let decide = |(name, level): &(String, u16)| ItemDecision { name: name.clone(), result: decide_update(context, name, *level) };
     let mut items: Vec<ItemDecision> = request.updates.iter().map(decide).collect();
     if items.iter().any(|item| item.result.is_err()) {
         for item in items.iter_mut().filter(|item| item.result.is_ok()) {
@@ -61,18 +61,18 @@ pub(super) fn decide_updates(basis: &Basis<'_>, request: &UpdateFeaturesRequest)
     items
 }
 
-fn decide_update(basis: &Basis<'_>, name: &str, level: u16) -> Result<Vec<MetadataRecord>, ErrorCode> {
-    let is_word = |variant: &&Variant| FEATURES.contains(&variant.name) && variant.name == name;
-    let feature = Variants::ALL.iter().find(is_word).ok_or(ErrorCode::InvalidUpdateVersion)?;
+fn decide_update(context: &DecisionContext<'_>, name: &str, level: u16) -> Result<Vec<MetadataRecord>, ErrorCode> {
+    let matches_name = |variant: &&Variant| FEATURES.contains(&variant.name) && variant.name == name;
+    let feature = Variants::ALL.iter().find(matches_name).ok_or(ErrorCode::InvalidUpdateVersion)?;
     feature.words.get(usize::from(level)).ok_or(ErrorCode::InvalidUpdateVersion)?;
-    if basis.variants().level(name) == Some(level) {
+    if context.variants().level(name) == Some(level) {
         return Ok(Vec::new());
     }
     let mut records = vec![MetadataRecord::FeatureLevel(FeatureLevelRecord { name: name.to_owned(), level })];
     // The ELR is not maintained while the feature is disabled, so clear it now. Otherwise, stale entries would reappear when the
     // feature is enabled again.
     if name == "elr" && level == 0 {
-        records.extend(decide_clearing(basis.image).ok_or(ErrorCode::FeatureUpdateFailed)?);
+        records.extend(decide_clearing(context.image).ok_or(ErrorCode::FeatureUpdateFailed)?);
     }
     Ok(records)
 }

@@ -30,41 +30,40 @@
 //! |---|---|
 //! | [`server`] | the state machine and request dispatch |
 //! | `activation` | controller failover, and responses that wait for a commit |
-//! | `setup`, `basis` | the controller's configuration and the inputs to each decision |
+//! | `setup`, `context` | the controller's configuration and the inputs to each decision |
 //! | `brokers`, `sessions` | broker registration, heartbeats, sessions and fencing |
-//! | `departures` | partition changes when a broker is fenced or unfenced |
+//! | `broker_changes` | partition changes when a broker is fenced or unfenced |
 //! | `elections`, `elr` | leader election and eligible leader replicas |
 //! | `partitions` | AlterPartition requests |
 //! | `rebalance` | periodic and operator-requested elections |
 //! | `reassignment` | partition reassignment |
 //! | `topics`, `placement` | topic creation and replica placement |
 //! | `configs`, `features`, `producer_ids`, `security` | configurations, feature levels, producer IDs, ACLs and credentials |
-//! | `admin`, `preview` | multi-item and validate-only requests |
-//! | `guard` | authentication and authorization for both controllers and brokers |
+//! | `admin`, `validate_only` | multi-item and validate-only requests |
+//! | `authorization` | authentication and authorization for both controllers and brokers |
 //! | [`image`], [`records`] | the metadata image and the records of the metadata log |
-//! | `facts`, `emitted` | trace events for committed changes, and the offset up to which they were emitted |
+//! | `facts`, `emitted_offset` | trace events for committed changes, and the offset up to which they were emitted |
 //!
 //! Tests: golden scripts in `tests/machines/golden/controller`, `tests/machines/golden/controller_quorum`; property tests in
 //! `tests/machines/properties/controller.rs`.
 
 mod activation;
 mod admin;
-mod basis;
+pub(crate) mod authorization;
+mod broker_changes;
 mod brokers;
 mod configs;
-mod departures;
+mod context;
 mod elections;
 mod elr;
-mod emitted;
+mod emitted_offset;
 mod facts;
 mod features;
-pub(crate) mod guard;
-mod hand_out;
 pub mod image;
 mod partitions;
 mod placement;
-mod preview;
 mod producer_ids;
+mod publisher;
 mod reassignment;
 mod rebalance;
 pub mod records;
@@ -73,8 +72,9 @@ pub mod server;
 mod sessions;
 mod setup;
 mod topics;
+mod validate_only;
 
-pub use preview::Preview;
 pub use server::Controller;
 pub use setup::ControllerSetup;
 pub use topics::{CLUSTER_PARTITIONS_MAX, is_legal_topic_name};
+pub use validate_only::Preview;

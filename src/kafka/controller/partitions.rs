@@ -9,8 +9,8 @@
 //! See KIP-497 and Kafka's `ReplicationControlManager.alterPartition`.
 
 use super::activation::DeferredReply;
-use super::basis::Basis;
-use super::elections::{Electorate, WantedState};
+use super::context::DecisionContext;
+use super::elections::{LeaderElector, TargetState};
 use super::image::MetadataImage;
 use super::records::{MetadataRecord, PartitionChange};
 use super::server::Controller;
@@ -27,7 +27,7 @@ use tribunal_model::protocol::{
 impl Handler<AlterPartitionRequest> for Controller {
     fn handle(&mut self, request: AlterPartitionRequest, reply_to: ReplyTo, cx: &mut Context<'_>) {
         let leader = request.broker;
-        match decide_alter_partition(&self.basis(), &request) {
+        match decide_alter_partition(&self.decision_context(), &request) {
             Err(code) => {
                 for item in &request.partitions {
                     cx.emit(ControllerFact::AlterPartitionRefused { partition: item.partition, leader, code });
@@ -49,70 +49,83 @@ impl Handler<AlterPartitionRequest> for Controller {
 ///
 /// The whole request fails with STALE_BROKER_EPOCH if the sender's broker epoch is not current.
 fn decide_alter_partition(
-    basis: &Basis<'_>,
+    context: &DecisionContext<'_>,
     request: &AlterPartitionRequest,
 ) -> Result<(Vec<MetadataRecord>, Vec<AlteredPartition>), ErrorCode> {
-    if basis.image.broker_epoch(request.broker) != Some(request.broker_epoch) {
+    if context.image.broker_epoch(request.broker) != Some(request.broker_epoch) {
         return Err(ErrorCode::StaleBrokerEpoch);
     }
     let mut changes: Vec<PartitionChange> = Vec::new();
-    let mut answers = Vec::with_capacity(request.partitions.len());
-    let mut electorate = Electorate::new(basis);
-    let eligibility = basis.variants().isr_eligibility;
+    let mut responses = Vec::with_capacity(request.partitions.len());
+    let mut elector = LeaderElector::new(context);
+    let eligibility = context.variants().isr_eligibility;
     for item in &request.partitions {
         let partition = item.partition;
         // A second proposal for the same partition is stale, because the first proposal has just incremented the partition epoch.
-        let is_second = changes.iter().any(|change| change.partition == partition);
-        let decided =
-            if is_second { Err(ErrorCode::InvalidUpdateVersion) } else { check(basis.image, request.broker, item, eligibility) };
-        let result = decided.and_then(|facts| {
+        let is_duplicate = changes.iter().any(|change| change.partition == partition);
+        let decision = if is_duplicate {
+            Err(ErrorCode::InvalidUpdateVersion)
+        } else {
+            validate_proposal(context.image, request.broker, item, eligibility)
+        };
+        let result = decision.and_then(|partition_state| {
             let isr = item.new_isr.iter().map(|member| member.broker).collect();
-            let election = electorate.usual_election(partition.topic);
-            let change = electorate.change(partition, facts, WantedState { isr, ..WantedState::same(facts) }, election);
-            let now = change.as_ref().map_or_else(|| state(facts), |change| state(&change.applied_to(facts)));
+            let election = elector.default_election(partition.topic);
+            let change = elector.partition_change(
+                partition,
+                partition_state,
+                TargetState { isr, ..TargetState::from_current(partition_state) },
+                election,
+            );
+            let now = change.as_ref().map_or_else(|| state(partition_state), |change| state(&change.applied_to(partition_state)));
             // If the ISR change removes the sender as leader, the controller still writes the change but responds with
             // NEW_LEADER_ELECTED. The error makes the former leader read the new metadata before it sends another proposal
             // (`ReplicationControlManager.alterPartition`).
-            let is_deposed = change.is_some() && now.leader != Some(request.broker);
+            let loses_leadership = change.is_some() && now.leader != Some(request.broker);
             changes.extend(change);
-            if is_deposed { Err(ErrorCode::NewLeaderElected) } else { Ok(now) }
+            if loses_leadership { Err(ErrorCode::NewLeaderElected) } else { Ok(now) }
         });
-        answers.push(AlteredPartition { partition, result });
+        responses.push(AlteredPartition { partition, result });
     }
-    Ok((changes.into_iter().map(MetadataRecord::PartitionChange).collect(), answers))
+    Ok((changes.into_iter().map(MetadataRecord::PartitionChange).collect(), responses))
 }
 
-fn state(facts: &PartitionFacts) -> AlteredState {
-    AlteredState { leader: facts.leader, leader_epoch: facts.epoch, isr: facts.isr, partition_epoch: facts.partition_epoch }
+fn state(partition_state: &PartitionFacts) -> AlteredState {
+    AlteredState {
+        leader: partition_state.leader,
+        leader_epoch: partition_state.epoch,
+        isr: partition_state.isr,
+        partition_epoch: partition_state.partition_epoch,
+    }
 }
 
 /// Validates an ISR proposal. The checks run in the same order as in Kafka, because the first failing check determines the error
 /// code.
-fn check<'a>(
+fn validate_proposal<'a>(
     image: &'a MetadataImage,
     sender: BrokerId,
     item: &AlterPartitionItem,
     eligibility: IsrEligibility,
 ) -> Result<&'a PartitionFacts, ErrorCode> {
     image.topic(item.partition.topic).ok_or(ErrorCode::UnknownTopicId)?;
-    let facts = image.partition(item.partition).ok_or(ErrorCode::UnknownTopicOrPartition)?;
-    if item.leader_epoch > facts.epoch || item.partition_epoch > facts.partition_epoch {
+    let partition_state = image.partition(item.partition).ok_or(ErrorCode::UnknownTopicOrPartition)?;
+    if item.leader_epoch > partition_state.epoch || item.partition_epoch > partition_state.partition_epoch {
         // The leader has seen changes that this controller did not make, so another controller must be active.
         return Err(ErrorCode::NotController);
     }
-    if item.leader_epoch < facts.epoch {
+    if item.leader_epoch < partition_state.epoch {
         return Err(ErrorCode::FencedLeaderEpoch);
     }
     // Only the leader may propose an ISR, because only the leader knows the followers' progress.
-    if facts.leader != Some(sender) {
+    if partition_state.leader != Some(sender) {
         return Err(ErrorCode::InvalidRequest);
     }
     // Another change to the partition was applied before this proposal. The leader will see that change in the metadata log and can
     // then send a new proposal.
-    if item.partition_epoch < facts.partition_epoch {
+    if item.partition_epoch < partition_state.partition_epoch {
         return Err(ErrorCode::InvalidUpdateVersion);
     }
-    if !is_possible_isr(facts, sender, &item.new_isr) {
+    if !is_valid_isr(partition_state, sender, &item.new_isr) {
         return Err(ErrorCode::InvalidRequest);
     }
     let may_join = |member: &IsrMember| {
@@ -121,16 +134,16 @@ fn check<'a>(
             && match eligibility {
                 IsrEligibility::Any => true,
                 IsrEligibility::NotFenced => image.active().contains(member.broker),
-                IsrEligibility::BrokerEpoch => image.active().contains(member.broker) && is_present(image, member),
+                IsrEligibility::BrokerEpoch => image.active().contains(member.broker) && has_current_epoch(image, member),
             }
     };
     // INELIGIBLE_REPLICA guarantees that nothing was changed, so the leader can safely revert its proposal.
-    if item.new_isr.iter().all(may_join) { Ok(facts) } else { Err(ErrorCode::IneligibleReplica) }
+    if item.new_isr.iter().all(may_join) { Ok(partition_state) } else { Err(ErrorCode::IneligibleReplica) }
 }
 
 /// Returns whether the proposed ISR contains only assigned replicas, has no duplicates and includes the leader.
-fn is_possible_isr(facts: &PartitionFacts, leader: BrokerId, members: &[IsrMember]) -> bool {
-    if members.iter().any(|member| !facts.replicas.contains(&member.broker)) {
+fn is_valid_isr(partition_state: &PartitionFacts, leader: BrokerId, members: &[IsrMember]) -> bool {
+    if members.iter().any(|member| !partition_state.replicas.contains(&member.broker)) {
         return false;
     }
     let isr: BrokerSet = members.iter().map(|member| member.broker).collect();
@@ -138,6 +151,6 @@ fn is_possible_isr(facts: &PartitionFacts, leader: BrokerId, members: &[IsrMembe
 }
 
 /// Returns whether an ISR member is fetching with its current broker epoch (KIP-903).
-fn is_present(image: &MetadataImage, member: &IsrMember) -> bool {
+fn has_current_epoch(image: &MetadataImage, member: &IsrMember) -> bool {
     member.broker_epoch.is_none_or(|epoch| image.broker_epoch(member.broker) == Some(epoch))
 }

@@ -16,7 +16,7 @@ use std::sync::Arc;
 use tribunal_model::sorted::SortedMap;
 
 use super::image::MetadataImage;
-use tribunal_model::choice::Odds;
+use tribunal_model::choice::Distribution;
 use tribunal_model::error::ErrorCode;
 use tribunal_model::ids::BrokerId;
 
@@ -54,7 +54,7 @@ struct Stripe {
 
 impl Placer {
     /// Creates a placer for all registered brokers that are not in controlled shutdown. `choose` supplies the random choices.
-    pub(super) fn new(image: &MetadataImage, choose: &mut dyn FnMut(Odds) -> u64) -> Self {
+    pub(super) fn new(image: &MetadataImage, choose: &mut dyn FnMut(Distribution) -> u64) -> Self {
         let mut by_rack: SortedMap<Option<Arc<String>>, RackMembers> = SortedMap::new();
         let (mut unfenced, mut fenced) = (0, 0);
         for (id, broker) in image.brokers().filter(|(_, broker)| !broker.in_controlled_shutdown) {
@@ -67,11 +67,13 @@ impl Placer {
                 rack.unfenced.push(id);
             }
         }
-        let begin =
-            |of: RackMembers| RackCursor { unfenced: Stripe::new(of.unfenced, choose), fenced: Stripe::new(of.fenced, choose) };
-        let racks: Vec<RackCursor> = by_rack.into_values().map(begin).collect();
+        let new_cursor = |rack_members: RackMembers| RackCursor {
+            unfenced: Stripe::new(rack_members.unfenced, choose),
+            fenced: Stripe::new(rack_members.fenced, choose),
+        };
+        let racks: Vec<RackCursor> = by_rack.into_values().map(new_cursor).collect();
         // Start at a random rack and broker. Otherwise, the first broker would lead partition 0 of every topic.
-        let start = if racks.len() > 1 { index_of(choose(Odds::one_of(racks.len()))) } else { 0 };
+        let start = if racks.len() > 1 { index_of(choose(Distribution::one_of(racks.len()))) } else { 0 };
         Self { racks, unfenced, fenced, start, round: 0 }
     }
 
@@ -82,7 +84,7 @@ impl Placer {
     pub(super) fn place_replicas(
         &mut self,
         replication_factor: u16,
-        choose: &mut dyn FnMut(Odds) -> u64,
+        choose: &mut dyn FnMut(Distribution) -> u64,
     ) -> Result<Vec<BrokerId>, ErrorCode> {
         let count = usize::from(replication_factor);
         // Fenced brokers can be followers, so that a topic can be created while a broker is restarting. However, the leader must be
@@ -95,16 +97,17 @@ impl Placer {
         }
         let mut replicas = Vec::with_capacity(count);
         let racks = self.racks.len();
-        let in_turn = |start: usize| (0..racks).map(move |step| (start + step) % racks);
+        let racks_from = |start: usize| (0..racks).map(move |step| (start + step) % racks);
         let (start, round) = (self.start % racks, self.round);
-        let leads = in_turn(start).find_map(|rack| Some((rack, self.racks.get_mut(rack)?.unfenced.next(round)?)));
-        let (mut skipped, leader) = leads.map(|(rack, leader)| (Some(rack), leader)).expect("a rack has an unfenced broker");
+        let leader_choice = racks_from(start).find_map(|rack| Some((rack, self.racks.get_mut(rack)?.unfenced.next(round)?)));
+        let (mut skipped, leader) =
+            leader_choice.map(|(rack, leader)| (Some(rack), leader)).expect("a rack has an unfenced broker");
         replicas.push(leader);
         // Skip the leader's rack on the first pass, because that rack has already supplied a replica.
         let mut rack = start;
         while replicas.len() < count {
             let assigned = if skipped == Some(rack) { None } else { self.racks.get_mut(rack).and_then(|rack| rack.next(round)) };
-            skipped = skipped.filter(|leaders| *leaders != rack);
+            skipped = skipped.filter(|leader_rack| *leader_rack != rack);
             replicas.extend(assigned);
             rack = (rack + 1) % racks;
         }
@@ -113,7 +116,7 @@ impl Placer {
         Ok(replicas)
     }
 
-    fn shuffle(&mut self, choose: &mut dyn FnMut(Odds) -> u64) {
+    fn shuffle(&mut self, choose: &mut dyn FnMut(Distribution) -> u64) {
         shuffle(&mut self.racks, choose);
         for rack in &mut self.racks {
             shuffle(&mut rack.unfenced.brokers, choose);
@@ -130,8 +133,8 @@ impl RackCursor {
 }
 
 impl Stripe {
-    fn new(brokers: Vec<BrokerId>, choose: &mut dyn FnMut(Odds) -> u64) -> Self {
-        let start = if brokers.is_empty() { 0 } else { index_of(choose(Odds::one_of(brokers.len()))) };
+    fn new(brokers: Vec<BrokerId>, choose: &mut dyn FnMut(Distribution) -> u64) -> Self {
+        let start = if brokers.is_empty() { 0 } else { index_of(choose(Distribution::one_of(brokers.len()))) };
         Self { brokers, start, round: 0, assigned: 0 }
     }
 
@@ -151,15 +154,15 @@ impl Stripe {
 }
 
 /// Performs a Fisher-Yates shuffle. If the simulation runs with randomness disabled, the elements keep their order.
-fn shuffle<T>(ring: &mut [T], choose: &mut dyn FnMut(Odds) -> u64) {
+fn shuffle<T>(ring: &mut [T], choose: &mut dyn FnMut(Distribution) -> u64) {
     for last in (1..ring.len()).rev() {
-        let back = index_of(choose(Odds::one_of(last + 1)));
-        ring.swap(last, last - back);
+        let distance = index_of(choose(Distribution::one_of(last + 1)));
+        ring.swap(last, last - distance);
     }
 }
 
-fn index_of(answer: u64) -> usize {
-    usize::try_from(answer).expect("a randomly chosen index fits in a usize")
+fn index_of(choice: u64) -> usize {
+    usize::try_from(choice).expect("a randomly chosen index fits in a usize")
 }
 
 #[cfg(test)]
@@ -193,7 +196,7 @@ mod tests {
 
     fn stripes(image: &MetadataImage, partitions: usize, replication_factor: u16, start: u64) -> Vec<Vec<u16>> {
         let mut calls = 0;
-        let mut choose = |_: Odds| {
+        let mut choose = |_: Distribution| {
             calls += 1;
             if calls == 1 { start } else { 0 }
         };
@@ -205,14 +208,14 @@ mod tests {
     }
 
     #[test]
-    fn leaders_go_round_and_followers_follow() {
+    fn places_replicas_round_robin() {
         let image = image(&[1, 2, 3], &[]);
         assert_eq!(stripes(&image, 3, 3, 0), [[1, 2, 3], [2, 3, 1], [3, 1, 2]]);
         assert_eq!(stripes(&image, 3, 2, 2), [[3, 1], [1, 2], [2, 3]]);
     }
 
     #[test]
-    fn each_rack_has_a_replica_before_one_has_two() {
+    fn spreads_replicas_across_racks() {
         let rack = |id: u16| {
             Some(if id <= 2 {
                 "A"
@@ -230,20 +233,20 @@ mod tests {
     }
 
     #[test]
-    fn a_fenced_broker_may_follow_but_never_leads() {
+    fn fenced_broker_is_never_preferred_leader() {
         let image = image(&[1, 3], &[2]);
         assert_eq!(stripes(&image, 2, 3, 0), [[1, 3, 2], [3, 1, 2]]);
     }
 
     #[test]
-    fn too_many_replicas_and_no_unfenced_broker_are_refused() {
-        let mut choose = |_: Odds| 0;
-        let mut refuse = |unfenced: &[u16], fenced: &[u16], factor| {
+    fn rejects_too_few_or_only_fenced_brokers() {
+        let mut choose = |_: Distribution| 0;
+        let mut placement_error = |unfenced: &[u16], fenced: &[u16], factor| {
             let image = image(unfenced, fenced);
             Placer::new(&image, &mut choose).place_replicas(factor, &mut |_| 0)
         };
-        assert_eq!(refuse(&[1, 2], &[], 3), Err(ErrorCode::InvalidReplicationFactor));
-        assert_eq!(refuse(&[], &[1, 2, 3], 1), Err(ErrorCode::InvalidReplicationFactor));
-        assert_eq!(refuse(&[1], &[], 0), Err(ErrorCode::InvalidReplicationFactor));
+        assert_eq!(placement_error(&[1, 2], &[], 3), Err(ErrorCode::InvalidReplicationFactor));
+        assert_eq!(placement_error(&[], &[1, 2, 3], 1), Err(ErrorCode::InvalidReplicationFactor));
+        assert_eq!(placement_error(&[1], &[], 0), Err(ErrorCode::InvalidReplicationFactor));
     }
 }

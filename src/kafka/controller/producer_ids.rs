@@ -5,7 +5,7 @@
 //! `ProducerIdControlManager`.
 
 use super::activation::DeferredReply;
-use super::basis::Basis;
+use super::context::DecisionContext;
 use super::records::{MetadataRecord, ProducerIdsRecord};
 use super::server::Controller;
 use crate::handler::Handler;
@@ -16,7 +16,7 @@ use tribunal_model::protocol::{AllocateProducerIdsRequest, AllocateProducerIdsRe
 
 impl Handler<AllocateProducerIdsRequest> for Controller {
     fn handle(&mut self, request: AllocateProducerIdsRequest, reply_to: ReplyTo, cx: &mut Context<'_>) {
-        let (records, result) = match decide_block(&self.basis(), request) {
+        let (records, result) = match decide_block(&self.decision_context(), request) {
             Ok((record, first)) => (vec![record], Ok((first, ProducerIdsRecord::BLOCK))),
             Err(code) => (Vec::new(), Err(code)),
         };
@@ -26,12 +26,15 @@ impl Handler<AllocateProducerIdsRequest> for Controller {
 }
 
 /// Allocates the next block of producer IDs. Returns STALE_BROKER_EPOCH if the sender's broker epoch is not current.
-fn decide_block(basis: &Basis<'_>, request: AllocateProducerIdsRequest) -> Result<(MetadataRecord, ProducerId), ErrorCode> {
+fn decide_block(
+    context: &DecisionContext<'_>,
+    request: AllocateProducerIdsRequest,
+) -> Result<(MetadataRecord, ProducerId), ErrorCode> {
     let AllocateProducerIdsRequest { broker, broker_epoch: epoch } = request;
-    if basis.image.broker_epoch(broker) != Some(epoch) {
+    if context.image.broker_epoch(broker) != Some(epoch) {
         return Err(ErrorCode::StaleBrokerEpoch);
     }
-    let first = basis.image.next_producer_id();
+    let first = context.image.next_producer_id();
     // Blocks are never reclaimed, so any IDs that a broker has not used when it stops are skipped.
     let next = ProducerId(first.0 + u64::from(ProducerIdsRecord::BLOCK));
     Ok((MetadataRecord::ProducerIds(ProducerIdsRecord { broker, epoch, next }), first))

@@ -16,8 +16,8 @@
 use tribunal_model::sorted::SortedSet;
 
 use super::admin::ItemDecision;
-use super::basis::Basis;
-use super::elections::{ElectionKind, Electorate, WantedState};
+use super::context::DecisionContext;
+use super::elections::{ElectionKind, LeaderElector, TargetState};
 use super::records::MetadataRecord;
 use super::server::Controller;
 use crate::handler::Handler;
@@ -29,8 +29,8 @@ use tribunal_model::protocol::{AlterPartitionReassignmentsRequest, AlterPartitio
 
 impl Handler<AlterPartitionReassignmentsRequest> for Controller {
     fn handle(&mut self, request: AlterPartitionReassignmentsRequest, reply_to: ReplyTo, cx: &mut Context<'_>) {
-        let items = decide_reassignments(&self.basis(), &request);
-        self.write_items(items, &request, reply_to, |done| AlterPartitionReassignmentsResponse(done).into(), cx);
+        let items = decide_reassignments(&self.decision_context(), &request);
+        self.write_items(items, &request, reply_to, |results| AlterPartitionReassignmentsResponse(results).into(), cx);
     }
 }
 
@@ -39,57 +39,65 @@ impl Handler<AlterPartitionReassignmentsRequest> for Controller {
 /// A partition can fail with UNKNOWN_TOPIC_OR_PARTITION, with NO_REASSIGNMENT_IN_PROGRESS, or with INVALID_REQUEST if it is listed
 /// twice. The error is INVALID_REPLICA_ASSIGNMENT if the replica list is empty, has a duplicate or includes an unknown broker, or
 /// if a cancellation would leave no replica in sync.
-fn decide_reassignments(basis: &Basis<'_>, request: &AlterPartitionReassignmentsRequest) -> Vec<ItemDecision> {
-    let mut electorate = Electorate::new(basis);
+fn decide_reassignments(context: &DecisionContext<'_>, request: &AlterPartitionReassignmentsRequest) -> Vec<ItemDecision> {
+    let mut elector = LeaderElector::new(context);
     let mut seen = SortedSet::new();
     let mut items = Vec::with_capacity(request.partitions.len());
     for item in &request.partitions {
         let is_first = seen.insert(&item.partition);
-        let result = if is_first { decide_one(basis, &mut electorate, item) } else { Err(ErrorCode::InvalidRequest) };
+        let result = if is_first { decide_reassignment(context, &mut elector, item) } else { Err(ErrorCode::InvalidRequest) };
         items.push(ItemDecision { name: item.partition.to_string(), result });
     }
     items
 }
 
-fn decide_one(basis: &Basis<'_>, electorate: &mut Electorate<'_>, item: &Reassignment) -> Result<Vec<MetadataRecord>, ErrorCode> {
-    let (partition, facts) = basis.named_partition(&item.partition)?;
+fn decide_reassignment(
+    context: &DecisionContext<'_>,
+    elector: &mut LeaderElector<'_>,
+    item: &Reassignment,
+) -> Result<Vec<MetadataRecord>, ErrorCode> {
+    let (partition, partition_state) = context.named_partition(&item.partition)?;
     let (target, election) = match &item.replicas {
-        Some(replicas) => (start_reassignment(basis, facts, replicas)?, ElectionKind::Any),
-        None => revert(electorate, partition, facts)?,
+        Some(replicas) => (start_reassignment(context, partition_state, replicas)?, ElectionKind::Any),
+        None => revert(elector, partition, partition_state)?,
     };
-    let change = electorate.change(partition, facts, target, election);
+    let change = elector.partition_change(partition, partition_state, target, election);
     Ok(change.map(MetadataRecord::PartitionChange).into_iter().collect())
 }
 
 /// Starts a reassignment. The new assignment lists the target replicas first, followed by the replicas to be removed.
-fn start_reassignment(basis: &Basis<'_>, facts: &PartitionFacts, wanted: &[BrokerId]) -> Result<WantedState, ErrorCode> {
-    let target: BrokerSet = basis.assignable(wanted)?;
-    let current = facts.replica_set();
+fn start_reassignment(
+    context: &DecisionContext<'_>,
+    partition_state: &PartitionFacts,
+    requested: &[BrokerId],
+) -> Result<TargetState, ErrorCode> {
+    let target: BrokerSet = context.validate_replicas(requested)?;
+    let current = partition_state.replica_set();
     let adding: BrokerSet = target.iter().filter(|broker| !current.contains(*broker)).collect();
     let removing: BrokerSet = current.iter().filter(|broker| !target.contains(*broker)).collect();
-    let replicas = wanted.iter().copied().chain(removing.iter()).collect();
+    let replicas = requested.iter().copied().chain(removing.iter()).collect();
     // If an earlier request started the same reassignment, the new replicas are already in the assignment. The repeated request
     // then adds no replicas. Keep the previous `adding` list in that case, as Kafka does, so that a cancellation can still identify
     // the new replicas.
     let unless_empty = |new: BrokerSet, old: BrokerSet| if new.is_empty() { old } else { new };
-    let (adding, removing) = (unless_empty(adding, facts.adding), unless_empty(removing, facts.removing));
-    Ok(WantedState { isr: facts.isr, replicas, adding, removing })
+    let (adding, removing) = (unless_empty(adding, partition_state.adding), unless_empty(removing, partition_state.removing));
+    Ok(TargetState { isr: partition_state.isr, replicas, adding, removing })
 }
 
 /// Returns the partition state after canceling a reassignment. If none of the original replicas is in sync, the first original
 /// replica is forced into the ISR. Forcing a replica into the ISR can lose records, so the topic must allow unclean elections.
 fn revert(
-    electorate: &mut Electorate<'_>,
+    elector: &mut LeaderElector<'_>,
     partition: TopicPartition,
-    facts: &PartitionFacts,
-) -> Result<(WantedState, ElectionKind), ErrorCode> {
-    if !facts.is_moving() {
+    partition_state: &PartitionFacts,
+) -> Result<(TargetState, ElectionKind), ErrorCode> {
+    if !partition_state.is_reassigning() {
         return Err(ErrorCode::NoReassignmentInProgress);
     }
-    let stays = |broker: &BrokerId| !facts.adding.contains(*broker);
-    let replicas: Vec<BrokerId> = facts.replicas.iter().copied().filter(stays).collect();
-    let mut isr: BrokerSet = facts.isr.iter().filter(stays).collect();
-    let election = electorate.usual_election(partition.topic);
+    let is_retained = |broker: &BrokerId| !partition_state.adding.contains(*broker);
+    let replicas: Vec<BrokerId> = partition_state.replicas.iter().copied().filter(is_retained).collect();
+    let mut isr: BrokerSet = partition_state.isr.iter().filter(is_retained).collect();
+    let election = elector.default_election(partition.topic);
     if isr.is_empty() {
         // With no replica in sync, any new leader may be missing committed records.
         if election != ElectionKind::Unclean {
@@ -97,5 +105,5 @@ fn revert(
         }
         isr = replicas.iter().copied().take(1).collect();
     }
-    Ok((WantedState { isr, replicas, adding: BrokerSet::EMPTY, removing: BrokerSet::EMPTY }, election))
+    Ok((TargetState { isr, replicas, adding: BrokerSet::EMPTY, removing: BrokerSet::EMPTY }, election))
 }

@@ -12,8 +12,8 @@
 //! `PeriodicTaskControlManager`.
 
 use super::admin::ItemDecision;
-use super::basis::Basis;
-use super::elections::{ElectionKind, Electorate, WantedState};
+use super::context::DecisionContext;
+use super::elections::{ElectionKind, LeaderElector, TargetState};
 use super::records::MetadataRecord;
 use super::server::Controller;
 use crate::handler::Handler;
@@ -28,7 +28,7 @@ use tribunal_model::time::{Duration, Instant, Timers};
 const MAX_ELECTIONS_PER_ROUND: usize = 1_000;
 
 /// The delay between two rounds of elections when the first round hits the election limit. Kafka also hard-codes this delay.
-const AFTER_FULL_ROUND: Duration = Duration::from_millis(10);
+const FULL_ROUND_DELAY: Duration = Duration::from_millis(10);
 
 /// The active controller's periodic tasks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -57,8 +57,8 @@ impl ControllerTask {
 
 impl Handler<ElectLeadersRequest> for Controller {
     fn handle(&mut self, request: ElectLeadersRequest, reply_to: ReplyTo, cx: &mut Context<'_>) {
-        let items = decide_elections(&self.basis(), &request);
-        self.write_items(items, &request, reply_to, |done| ElectLeadersResponse(done).into(), cx);
+        let items = decide_elections(&self.decision_context(), &request);
+        self.write_items(items, &request, reply_to, |results| ElectLeadersResponse(results).into(), cx);
     }
 }
 
@@ -67,13 +67,13 @@ impl Controller {
     pub(super) fn schedule_tasks(&mut self, cx: &Context<'_>) {
         self.tasks = Timers::default();
         for task in [ControllerTask::Rebalance, ControllerTask::ElectUnclean, ControllerTask::WriteNoOp] {
-            self.set_task(task, cx);
+            self.schedule_task(task, cx);
         }
     }
 
-    fn set_task(&mut self, task: ControllerTask, cx: &Context<'_>) {
+    fn schedule_task(&mut self, task: ControllerTask, cx: &Context<'_>) {
         if let Some(interval) = task.interval(&self.setup.config, &self.setup.variants) {
-            self.tasks.set(task, cx.mono().plus(interval), cx.trail());
+            self.tasks.set(task, cx.mono().plus(interval), cx.causal_context());
         }
     }
 
@@ -83,11 +83,11 @@ impl Controller {
     }
 
     pub(super) fn run_due_tasks(&mut self, cx: &mut Context<'_>) {
-        while let Some((task, trail)) = self.tasks.pop_due(cx.mono()) {
-            cx.resume(trail);
+        while let Some((task, causal_context)) = self.tasks.pop_due(cx.mono()) {
+            cx.resume(causal_context);
             let records = match task {
-                ControllerTask::Rebalance => decide_rebalance(&self.basis()),
-                ControllerTask::ElectUnclean => decide_unclean_elections(&self.basis()),
+                ControllerTask::Rebalance => decide_rebalance(&self.decision_context()),
+                ControllerTask::ElectUnclean => decide_unclean_elections(&self.decision_context()),
                 // Despite the name `metadata.max.idle.interval.ms`, Kafka writes this record even when the controller is not idle.
                 ControllerTask::WriteNoOp => vec![MetadataRecord::NoOp],
             };
@@ -96,9 +96,9 @@ impl Controller {
             let is_full = records.len() >= MAX_ELECTIONS_PER_ROUND;
             self.write(records, None, cx);
             if is_full {
-                self.tasks.set(task, cx.mono().plus(AFTER_FULL_ROUND), cx.trail());
+                self.tasks.set(task, cx.mono().plus(FULL_ROUND_DELAY), cx.causal_context());
             } else {
-                self.set_task(task, cx);
+                self.schedule_task(task, cx);
             }
         }
     }
@@ -109,64 +109,66 @@ impl Controller {
 ///
 /// An election can fail with UNKNOWN_TOPIC_OR_PARTITION, ELECTION_NOT_NEEDED, PREFERRED_LEADER_NOT_AVAILABLE or
 /// ELIGIBLE_LEADERS_NOT_AVAILABLE.
-fn decide_elections(basis: &Basis<'_>, request: &ElectLeadersRequest) -> Vec<ItemDecision> {
-    let mut electorate = Electorate::new(basis);
-    let Some(named) = &request.partitions else {
-        let all = basis.image.displaced().filter_map(|partition| Some((partition, basis.name_of(partition)?)));
+fn decide_elections(context: &DecisionContext<'_>, request: &ElectLeadersRequest) -> Vec<ItemDecision> {
+    let mut elector = LeaderElector::new(context);
+    let Some(requested) = &request.partitions else {
+        let all = context.image.imbalanced().filter_map(|partition| Some((partition, context.name_of(partition)?)));
         let decide = |(partition, name): (TopicPartition, NamedPartition)| {
-            let result = decide_election(basis, &mut electorate, partition, request.kind);
+            let result = decide_election(context, &mut elector, partition, request.kind);
             (result != Err(ErrorCode::ElectionNotNeeded)).then(|| ItemDecision { name: name.to_string(), result })
         };
         return all.filter_map(decide).collect();
     };
     let mut decide = |name: &NamedPartition| {
-        let (partition, _) = basis.named_partition(name)?;
-        decide_election(basis, &mut electorate, partition, request.kind)
+        let (partition, _) = context.named_partition(name)?;
+        decide_election(context, &mut elector, partition, request.kind)
     };
-    named.iter().map(|name| ItemDecision { name: name.to_string(), result: decide(name) }).collect()
+    requested.iter().map(|name| ItemDecision { name: name.to_string(), result: decide(name) }).collect()
 }
 
 fn decide_election(
-    basis: &Basis<'_>,
-    electorate: &mut Electorate<'_>,
+    context: &DecisionContext<'_>,
+    elector: &mut LeaderElector<'_>,
     partition: TopicPartition,
     kind: ElectionType,
 ) -> Result<Vec<MetadataRecord>, ErrorCode> {
-    let facts = basis.image.partition(partition).ok_or(ErrorCode::UnknownTopicOrPartition)?;
-    let (election, is_needed, refusal) = match kind {
+    let partition_state = context.image.partition(partition).ok_or(ErrorCode::UnknownTopicOrPartition)?;
+    let (election, is_needed, unavailable_error) = match kind {
         ElectionType::Preferred => {
-            (ElectionKind::Preferred, facts.leader != facts.preferred(), ErrorCode::PreferredLeaderNotAvailable)
+            (ElectionKind::Preferred, partition_state.leader != partition_state.preferred(), ErrorCode::PreferredLeaderNotAvailable)
         }
-        ElectionType::Unclean => (ElectionKind::Unclean, facts.leader.is_none(), ErrorCode::EligibleLeadersNotAvailable),
+        ElectionType::Unclean => (ElectionKind::Unclean, partition_state.leader.is_none(), ErrorCode::EligibleLeadersNotAvailable),
     };
     if !is_needed {
         return Err(ErrorCode::ElectionNotNeeded);
     }
     // If the election produces no change, no suitable replica is available.
-    let change = electorate.change(partition, facts, WantedState::same(facts), election).ok_or(refusal)?;
+    let change = elector
+        .partition_change(partition, partition_state, TargetState::from_current(partition_state), election)
+        .ok_or(unavailable_error)?;
     Ok(vec![MetadataRecord::PartitionChange(change)])
 }
 
 /// Moves leadership back to every preferred leader that is able to lead.
-fn decide_rebalance(basis: &Basis<'_>) -> Vec<MetadataRecord> {
-    let mut electorate = Electorate::new(basis);
+fn decide_rebalance(context: &DecisionContext<'_>) -> Vec<MetadataRecord> {
+    let mut elector = LeaderElector::new(context);
     // Skip elections that are certain to fail, because a broker that is down can be the preferred leader of thousands of
     // partitions.
-    let is_wanted = |partition: &TopicPartition| {
-        let preferred = basis.image.partition(*partition).and_then(|facts| facts.preferred());
-        preferred.is_some_and(|broker| basis.image.active().contains(broker))
+    let is_candidate = |partition: &TopicPartition| {
+        let preferred = context.image.partition(*partition).and_then(|partition_state| partition_state.preferred());
+        preferred.is_some_and(|broker| context.image.active().contains(broker))
     };
-    let decide = |partition| decide_election(basis, &mut electorate, partition, ElectionType::Preferred).ok();
-    basis.image.displaced().filter(is_wanted).filter_map(decide).take(MAX_ELECTIONS_PER_ROUND).flatten().collect()
+    let decide = |partition| decide_election(context, &mut elector, partition, ElectionType::Preferred).ok();
+    context.image.imbalanced().filter(is_candidate).filter_map(decide).take(MAX_ELECTIONS_PER_ROUND).flatten().collect()
 }
 
 /// Runs an unclean election for each leaderless partition whose topic allows it.
-fn decide_unclean_elections(basis: &Basis<'_>) -> Vec<MetadataRecord> {
-    let mut electorate = Electorate::new(basis);
+fn decide_unclean_elections(context: &DecisionContext<'_>) -> Vec<MetadataRecord> {
+    let mut elector = LeaderElector::new(context);
     let decide = |partition: TopicPartition| {
-        let is_allowed = electorate.usual_election(partition.topic) == ElectionKind::Unclean;
-        let decided = is_allowed.then(|| decide_election(basis, &mut electorate, partition, ElectionType::Unclean))?;
-        decided.ok()
+        let is_allowed = elector.default_election(partition.topic) == ElectionKind::Unclean;
+        let decision = is_allowed.then(|| decide_election(context, &mut elector, partition, ElectionType::Unclean))?;
+        decision.ok()
     };
-    basis.image.leaderless().filter_map(decide).take(MAX_ELECTIONS_PER_ROUND).flatten().collect()
+    context.image.leaderless().filter_map(decide).take(MAX_ELECTIONS_PER_ROUND).flatten().collect()
 }

@@ -17,7 +17,7 @@ use tribunal_model::context::{Context, ReplyTo};
 use tribunal_model::error::ErrorCode;
 use tribunal_model::protocol::{
     AlterUserScramCredentialsRequest, AlterUserScramCredentialsResponse, CreateAclsRequest, CreateAclsResponse, CredentialChange,
-    DeleteAclsRequest, DeleteAclsResponse, EnvelopeRequest, Refusable as _, Responder,
+    DeleteAclsRequest, DeleteAclsResponse, EnvelopeRequest, Rejectable as _, Responder,
 };
 use tribunal_model::security::{Acl, CLUSTER_NAME, ResourceKind};
 use tribunal_model::sorted::SortedSet;
@@ -29,7 +29,7 @@ impl Handler<EnvelopeRequest> for Controller {
         if !self.is_active() && (request.responder() == Responder::Controller || self.quorum_leader() != Some(self.setup.me)) {
             return cx.reply(reply_to, request.refused(ErrorCode::NotController));
         }
-        if let Some(request) = self.guard.authorize(&client, *request, reply_to, (&self.committed, &self.setup.config), cx) {
+        if let Some(request) = self.authorizer.authorize(&client, *request, reply_to, (&self.committed, &self.setup.config), cx) {
             self.route(reply_to.client, reply_to, request, cx);
         }
     }
@@ -49,7 +49,7 @@ impl Handler<CreateAclsRequest> for Controller {
             ItemDecision { name: acl.to_string(), result }
         };
         let items = request.acls.iter().map(decide).collect();
-        self.write_items(items, &request, reply_to, |done| CreateAclsResponse(done).into(), cx);
+        self.write_items(items, &request, reply_to, |results| CreateAclsResponse(results).into(), cx);
     }
 }
 
@@ -59,7 +59,7 @@ impl Handler<DeleteAclsRequest> for Controller {
             return cx.reply(reply_to, request.refused(ErrorCode::SecurityDisabled));
         }
         let selected =
-            request.filters.iter().map(|filter| self.written.acls().iter().filter(|acl| filter.selects(acl)).cloned().collect());
+            request.filters.iter().map(|filter| self.written.acls().iter().filter(|acl| filter.matches(acl)).cloned().collect());
         let selected: Vec<Vec<Acl>> = selected.collect();
         // Two filters may match the same ACL.
         let distinct: SortedSet<&Acl> = selected.iter().flatten().collect();
@@ -77,6 +77,6 @@ impl Handler<AlterUserScramCredentialsRequest> for Controller {
             ItemDecision { name: change.user.clone(), result }
         };
         let items = request.changes.iter().map(decide).collect();
-        self.write_items(items, &request, reply_to, |done| AlterUserScramCredentialsResponse(done).into(), cx);
+        self.write_items(items, &request, reply_to, |results| AlterUserScramCredentialsResponse(results).into(), cx);
     }
 }

@@ -11,8 +11,8 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use super::activation::{Activation, PendingDecision};
+use super::authorization::Authorizer;
 use super::facts::AppliedChange;
-use super::guard::Guard;
 use super::image::MetadataImage;
 use super::rebalance::ControllerTask;
 use super::records::MetadataRecord;
@@ -47,10 +47,10 @@ pub struct Controller {
     pub(super) sessions: Sessions,
     pub(super) tasks: Timers<ControllerTask>,
     pub(super) pending: VecDeque<PendingDecision>,
-    pub(super) guard: Guard,
+    pub(super) authorizer: Authorizer,
     /// The records to write after the feature levels when bootstrapping a new cluster (compare
     /// `kafka-storage.sh format --add-scram`).
-    pub(crate) first_records: Arc<Vec<MetadataRecord>>,
+    pub(crate) bootstrap_records: Arc<Vec<MetadataRecord>>,
 }
 
 impl Machine for Controller {
@@ -60,27 +60,27 @@ impl Machine for Controller {
             Input::Message(Message::Request { from, reply_to, request }) => self.route(from, reply_to, request, cx),
             Input::Message(Message::Response { from, purpose: Purpose::Quorum, correlation, response }) => {
                 self.raft.handle_response(from, correlation, response, cx);
-                self.handle_raft_news(cx);
+                self.handle_raft_notifications(cx);
             }
             Input::Message(
                 Message::Disconnected { from, purpose: Purpose::Quorum } | Message::Unconnected { from, purpose: Purpose::Quorum },
             ) => {
                 self.raft.handle_disconnect(from, cx);
-                self.handle_raft_news(cx);
+                self.handle_raft_notifications(cx);
             }
             Input::Deadline => {
                 // Run the quorum timers first, because a controller that has lost leadership must not fence brokers or elect
                 // leaders.
                 self.raft.handle_deadline(cx);
-                self.handle_raft_news(cx);
-                self.fence_silent_brokers(cx);
+                self.handle_raft_notifications(cx);
+                self.fence_expired_brokers(cx);
                 self.run_due_tasks(cx);
             }
             Input::Heartbeat(_) => unreachable!("only brokers send heartbeats"),
             // The quorum leader resigns before stopping, so that the other voters do not have to wait for an election timeout.
             Input::Command(Command::ShutDown) => {
                 self.raft.resign(cx);
-                self.handle_raft_news(cx);
+                self.handle_raft_notifications(cx);
                 cx.exit();
             }
             // A controller sends no requests to brokers or clients, so it has no responses to handle here. The remaining commands
@@ -88,7 +88,7 @@ impl Machine for Controller {
             Input::Message(Message::Response { .. } | Message::Disconnected { .. } | Message::Unconnected { .. }) => {}
             Input::Command(_) => {}
         }
-        self.guard.amend_replies(cx);
+        self.authorizer.filter_responses(cx);
     }
 
     fn next_deadline(&self) -> Option<Instant> {
@@ -114,8 +114,8 @@ impl Controller {
             sessions,
             tasks: Timers::default(),
             pending: VecDeque::new(),
-            guard: Guard::default(),
-            first_records: Arc::default(),
+            authorizer: Authorizer::default(),
+            bootstrap_records: Arc::default(),
         }
     }
 
@@ -131,7 +131,7 @@ impl Controller {
             // Followers and brokers use Fetch requests to read the metadata log.
             responder if responder == Responder::Quorum || matches!(request, Request::Fetch(_)) => {
                 self.raft.handle_request(from, reply_to, request, cx);
-                self.handle_raft_news(cx);
+                self.handle_raft_notifications(cx);
             }
             // The remaining requests are meant for brokers, and a controller does not serve them.
             _ => {}

@@ -19,7 +19,7 @@ use tribunal_model::time::{Duration, Instant, Timers};
 #[derive(Clone, Debug)]
 pub(super) struct Sessions {
     timeout: Duration,
-    ends: Timers<BrokerId>,
+    expirations: Timers<BrokerId>,
     progress: SortedMap<BrokerId, BrokerProgress>,
 }
 
@@ -35,19 +35,19 @@ struct BrokerProgress {
 
 impl Sessions {
     pub(super) fn new(timeout: Duration) -> Self {
-        Self { timeout, ends: Timers::default(), progress: SortedMap::new() }
+        Self { timeout, expirations: Timers::default(), progress: SortedMap::new() }
     }
 
     /// Starts a session when a broker registers or this controller becomes active.
     pub(super) fn begin(&mut self, broker: BrokerId, cx: &Context<'_>) {
         self.progress.insert(broker, BrokerProgress::default());
-        self.ends.set(broker, cx.mono().plus(self.timeout), cx.trail());
+        self.expirations.set(broker, cx.mono().plus(self.timeout), cx.causal_context());
     }
 
     /// Extends a broker's session and records its metadata offset.
     pub(super) fn record_heartbeat(&mut self, broker: BrokerId, metadata_end: Offset, cx: &Context<'_>) {
         self.progress.entry(broker).or_default().metadata_end = Some(metadata_end);
-        self.ends.set(broker, cx.mono().plus(self.timeout), cx.trail());
+        self.expirations.set(broker, cx.mono().plus(self.timeout), cx.causal_context());
     }
 
     /// Makes a broker in controlled shutdown wait until the other brokers have applied the metadata up to `end`. `has_new_changes`
@@ -62,11 +62,11 @@ impl Sessions {
 
     /// Returns whether the broker has an unexpired session.
     pub(super) fn is_valid(&self, broker: BrokerId, now: Instant) -> bool {
-        self.ends.due(&broker).is_some_and(|end| end > now)
+        self.expirations.due(&broker).is_some_and(|end| end > now)
     }
 
     /// Returns whether every broker in `others` has applied the controlled shutdown records of `broker`.
-    pub(super) fn may_leave(&self, broker: BrokerId, others: BrokerSet) -> bool {
+    pub(super) fn can_shut_down(&self, broker: BrokerId, others: BrokerSet) -> bool {
         let Some(shutdown_end) = self.progress.get(&broker).and_then(|progress| progress.shutdown_end) else { return false };
         // A broker that has not yet sent a heartbeat to this controller may still be directing clients to the old leaders.
         others.iter().all(|other| {
@@ -77,13 +77,13 @@ impl Sessions {
     /// Removes and returns a broker whose session has expired. The trace records the broker's last heartbeat as the cause of the
     /// events that follow.
     pub(super) fn pop_expired(&mut self, cx: &mut Context<'_>) -> Option<BrokerId> {
-        let (broker, trail) = self.ends.pop_due(cx.mono())?;
-        cx.resume(trail);
+        let (broker, causal_context) = self.expirations.pop_due(cx.mono())?;
+        cx.resume(causal_context);
         Some(broker)
     }
 
     /// Returns the time at which the next session expires.
     pub(super) fn next_deadline(&self) -> Option<Instant> {
-        self.ends.next_deadline()
+        self.expirations.next_deadline()
     }
 }

@@ -17,14 +17,14 @@ use tribunal_model::sorted::SortedSet;
 
 use super::activation::DeferredReply;
 use super::admin::ItemDecision;
-use super::basis::Basis;
 use super::configs::validate_topic_config;
+use super::context::DecisionContext;
 use super::image::{MetadataImage, TopicImage};
 use super::placement::Placer;
 use super::records::{MetadataRecord, NewPartition, NewTopicRecord, TopicRemoved};
 use super::server::Controller;
 use crate::handler::Handler;
-use tribunal_model::choice::{ChoiceKind, Odds, Subject};
+use tribunal_model::choice::{ChoiceKind, Distribution, Subject};
 use tribunal_model::context::{Context, ReplyTo};
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{ControllerFact, PartitionFacts};
@@ -46,10 +46,10 @@ const METADATA_TOPIC: &str = "__cluster_metadata";
 
 impl Handler<CreateTopicsRequest> for Controller {
     fn handle(&mut self, request: CreateTopicsRequest, reply_to: ReplyTo, cx: &mut Context<'_>) {
-        let decided = decide_create_topics(&self.basis(), &request, &mut placement_choices(cx));
-        let refuse =
+        let decision = decide_create_topics(&self.decision_context(), &request, &mut placement_choices(cx));
+        let reject =
             |code| request.topics.iter().map(|topic| CreatedTopic { name: topic.name.clone(), result: Err(code) }).collect();
-        let (records, topics) = decided.unwrap_or_else(|code| (Vec::new(), refuse(code)));
+        let (records, topics) = decision.unwrap_or_else(|code| (Vec::new(), reject(code)));
         for code in topics.iter().filter_map(|topic| topic.result.err()) {
             cx.emit(ControllerFact::AdminRefused { code });
         }
@@ -60,22 +60,22 @@ impl Handler<CreateTopicsRequest> for Controller {
 
 impl Handler<DeleteTopicsRequest> for Controller {
     fn handle(&mut self, request: DeleteTopicsRequest, reply_to: ReplyTo, cx: &mut Context<'_>) {
-        let items = decide_delete_topics(self.basis().image, &request);
-        self.write_items(items, &request, reply_to, |done| DeleteTopicsResponse(done).into(), cx);
+        let items = decide_delete_topics(self.decision_context().image, &request);
+        self.write_items(items, &request, reply_to, |results| DeleteTopicsResponse(results).into(), cx);
     }
 }
 
 impl Handler<CreatePartitionsRequest> for Controller {
     fn handle(&mut self, request: CreatePartitionsRequest, reply_to: ReplyTo, cx: &mut Context<'_>) {
-        let items = decide_create_partitions(&self.basis(), &request, &mut placement_choices(cx));
-        self.write_items(items, &request, reply_to, |done| CreatePartitionsResponse(done).into(), cx);
+        let items = decide_create_partitions(&self.decision_context(), &request, &mut placement_choices(cx));
+        self.write_items(items, &request, reply_to, |results| CreatePartitionsResponse(results).into(), cx);
     }
 }
 
 /// Returns a function that makes the random choices for a topic's replica placement.
-fn placement_choices<'a>(cx: &'a mut Context<'_>) -> impl FnMut(TopicId, Odds) -> u64 + 'a {
-    let me = Subject::of(cx.process());
-    move |topic, odds| cx.choose(ChoiceKind::Placement, me.about(u64::from(topic.0)), odds)
+fn placement_choices<'a>(cx: &'a mut Context<'_>) -> impl FnMut(TopicId, Distribution) -> u64 + 'a {
+    let subject = Subject::for_process(cx.process());
+    move |topic, distribution| cx.choose(ChoiceKind::Placement, subject.with_detail(u64::from(topic.0)), distribution)
 }
 
 /// Evaluates each topic in a CreateTopics request independently. `choose` supplies the random choices for replica placement.
@@ -84,32 +84,33 @@ fn placement_choices<'a>(cx: &'a mut Context<'_>) -> impl FnMut(TopicId, Odds) -
 /// INVALID_TOPIC_EXCEPTION, TOPIC_ALREADY_EXISTS, INVALID_CONFIG, INVALID_PARTITIONS, INVALID_REPLICATION_FACTOR or
 /// INVALID_REPLICA_ASSIGNMENT. A duplicate or reserved topic name causes INVALID_REQUEST.
 pub(super) fn decide_create_topics(
-    basis: &Basis<'_>,
+    context: &DecisionContext<'_>,
     request: &CreateTopicsRequest,
-    choose: &mut dyn FnMut(TopicId, Odds) -> u64,
+    choose: &mut dyn FnMut(TopicId, Distribution) -> u64,
 ) -> Result<(Vec<MetadataRecord>, Vec<CreatedTopic>), ErrorCode> {
     let added = request.topics.iter().map(partition_count).sum::<u64>();
-    if added > MAX_PARTITIONS_PER_REQUEST || basis.image.partition_count() + added > CLUSTER_PARTITIONS_MAX {
+    if added > MAX_PARTITIONS_PER_REQUEST || context.image.partition_count() + added > CLUSTER_PARTITIONS_MAX {
         return Err(ErrorCode::PolicyViolation);
     }
-    let mut id = basis.image.next_topic_id();
+    let mut id = context.image.next_topic_id();
     let mut records = Vec::new();
-    let mut answers = Vec::with_capacity(request.topics.len());
+    let mut responses = Vec::with_capacity(request.topics.len());
     let mut names = SortedSet::new();
     for topic in &request.topics {
         // If a name is listed more than once, every entry with that name is rejected as ambiguous (`ControllerApis.createTopics`).
-        let is_second = request.topics.iter().filter(|other| other.name == topic.name).count() > 1;
-        let valid = if is_second { Err(ErrorCode::InvalidRequest) } else { validate_name(basis.image, &names, &topic.name) };
-        let result = valid.and_then(|()| decide_topic(basis, topic, id, &mut |odds| choose(id, odds))).map(|new| {
-            let given = id;
-            names.insert(without_separators(&topic.name));
-            records.extend(new);
-            id = TopicId(given.0 + 1);
-            given
-        });
-        answers.push(CreatedTopic { name: topic.name.clone(), result });
+        let is_duplicate = request.topics.iter().filter(|other| other.name == topic.name).count() > 1;
+        let valid = if is_duplicate { Err(ErrorCode::InvalidRequest) } else { validate_name(context.image, &names, &topic.name) };
+        let result =
+            valid.and_then(|()| decide_topic(context, topic, id, &mut |distribution| choose(id, distribution))).map(|new| {
+                let assigned_id = id;
+                names.insert(without_separators(&topic.name));
+                records.extend(new);
+                id = TopicId(assigned_id.0 + 1);
+                assigned_id
+            });
+        responses.push(CreatedTopic { name: topic.name.clone(), result });
     }
-    Ok((records, answers))
+    Ok((records, responses))
 }
 
 /// Evaluates a DeleteTopics request. A topic fails with UNKNOWN_TOPIC_OR_PARTITION if it does not exist, or with INVALID_REQUEST if
@@ -130,51 +131,52 @@ fn decide_delete_topics(image: &MetadataImage, request: &DeleteTopicsRequest) ->
 /// INVALID_REPLICA_ASSIGNMENT. A duplicate topic name causes INVALID_REQUEST, and a partition count that is not an increase causes
 /// INVALID_PARTITIONS.
 pub(super) fn decide_create_partitions(
-    basis: &Basis<'_>,
+    context: &DecisionContext<'_>,
     request: &CreatePartitionsRequest,
-    choose: &mut dyn FnMut(TopicId, Odds) -> u64,
+    choose: &mut dyn FnMut(TopicId, Distribution) -> u64,
 ) -> Vec<ItemDecision> {
     let mut seen = SortedSet::new();
-    let mut decide = |more: &MorePartitions| {
-        if !seen.insert(more.topic.clone()) {
+    let mut decide = |increase: &MorePartitions| {
+        if !seen.insert(increase.topic.clone()) {
             return Err(ErrorCode::InvalidRequest);
         }
-        let topic = basis.image.topic_by_name(&more.topic).ok_or(ErrorCode::UnknownTopicOrPartition)?;
-        decide_more_partitions(basis, topic, more, &mut |odds| choose(topic.id, odds))
+        let topic = context.image.topic_by_name(&increase.topic).ok_or(ErrorCode::UnknownTopicOrPartition)?;
+        decide_partition_increase(context, topic, increase, &mut |distribution| choose(topic.id, distribution))
     };
-    request.topics.iter().map(|more| ItemDecision { name: more.topic.clone(), result: decide(more) }).collect()
+    request.topics.iter().map(|increase| ItemDecision { name: increase.topic.clone(), result: decide(increase) }).collect()
 }
 
-fn decide_more_partitions(
-    basis: &Basis<'_>,
+fn decide_partition_increase(
+    context: &DecisionContext<'_>,
     topic: &TopicImage,
-    more: &MorePartitions,
-    choose: &mut dyn FnMut(Odds) -> u64,
+    increase: &MorePartitions,
+    choose: &mut dyn FnMut(Distribution) -> u64,
 ) -> Result<Vec<MetadataRecord>, ErrorCode> {
-    let added = more.count.checked_sub(topic.partitions).filter(|added| *added > 0).ok_or(ErrorCode::InvalidPartitions)?;
-    if u64::from(added) > MAX_PARTITIONS_PER_REQUEST || basis.image.partition_count() + u64::from(added) > CLUSTER_PARTITIONS_MAX {
+    let added = increase.count.checked_sub(topic.partitions).filter(|added| *added > 0).ok_or(ErrorCode::InvalidPartitions)?;
+    if u64::from(added) > MAX_PARTITIONS_PER_REQUEST || context.image.partition_count() + u64::from(added) > CLUSTER_PARTITIONS_MAX
+    {
         return Err(ErrorCode::PolicyViolation);
     }
     // The metadata has no topic-level replication factor, so use the replica count of the first partition, as
     // `ReplicationControlManager.createPartitions` does.
-    let first = basis.image.partitions_of(topic.id).next();
-    let width = first.map_or(1, |(_, facts)| facts.replicas.len());
-    let assignment = if more.assignment.is_empty() {
-        let factor = u16::try_from(width).map_err(|_| ErrorCode::InvalidReplicationFactor)?;
-        place_partitions(basis.image, added, factor, choose)?
+    let first = context.image.partitions_of(topic.id).next();
+    let replica_count = first.map_or(1, |(_, partition_state)| partition_state.replicas.len());
+    let assignment = if increase.assignment.is_empty() {
+        let factor = u16::try_from(replica_count).map_err(|_| ErrorCode::InvalidReplicationFactor)?;
+        place_partitions(context.image, added, factor, choose)?
     } else {
-        if u32::try_from(more.assignment.len()) != Ok(added) {
+        if u32::try_from(increase.assignment.len()) != Ok(added) {
             return Err(ErrorCode::InvalidReplicaAssignment);
         }
-        validate_assignment(basis, &more.assignment, width)?
+        validate_assignment(context, &increase.assignment, replica_count)?
     };
-    let numbers = (topic.partitions..).map(PartitionIndex);
-    Ok(numbers.zip(assignment).map(|(number, replicas)| new_partition(basis, topic.id, number, replicas)).collect())
+    let indexes = (topic.partitions..).map(PartitionIndex);
+    Ok(indexes.zip(assignment).map(|(number, replicas)| new_partition(context, topic.id, number, replicas)).collect())
 }
 
-fn new_partition(basis: &Basis<'_>, topic: TopicId, number: PartitionIndex, replicas: Vec<BrokerId>) -> MetadataRecord {
+fn new_partition(context: &DecisionContext<'_>, topic: TopicId, number: PartitionIndex, replicas: Vec<BrokerId>) -> MetadataRecord {
     let partition = TopicPartition::new(topic, number);
-    MetadataRecord::Partition(NewPartition { partition, facts: Arc::new(first_state(basis.image, replicas)) })
+    MetadataRecord::Partition(NewPartition { partition, facts: Arc::new(initial_state(context.image, replicas)) })
 }
 
 fn partition_count(topic: &NewTopic) -> u64 {
@@ -182,25 +184,25 @@ fn partition_count(topic: &NewTopic) -> u64 {
 }
 
 fn decide_topic(
-    basis: &Basis<'_>,
+    context: &DecisionContext<'_>,
     topic: &NewTopic,
     id: TopicId,
-    choose: &mut dyn FnMut(Odds) -> u64,
+    choose: &mut dyn FnMut(Distribution) -> u64,
 ) -> Result<Vec<MetadataRecord>, ErrorCode> {
-    validate_topic_config(&basis.topic_defaults(), &topic.config)?;
+    validate_topic_config(&context.topic_defaults(), &topic.config)?;
     let assignment = if topic.assignment.is_empty() {
-        place_partitions(basis.image, topic.partitions, topic.replication_factor, choose)?
+        place_partitions(context.image, topic.partitions, topic.replication_factor, choose)?
     } else {
-        validate_assignment(basis, &topic.assignment, topic.assignment.first().map_or(0, Vec::len))?
+        validate_assignment(context, &topic.assignment, topic.assignment.first().map_or(0, Vec::len))?
     };
     let mut records = Vec::with_capacity(assignment.len() + 1);
     records.push(MetadataRecord::Topic(NewTopicRecord { name: topic.name.clone(), id, config: topic.config.clone() }));
-    let numbers = (0..).map(PartitionIndex);
-    records.extend(numbers.zip(assignment).map(|(number, replicas)| new_partition(basis, id, number, replicas)));
+    let indexes = (0..).map(PartitionIndex);
+    records.extend(indexes.zip(assignment).map(|(number, replicas)| new_partition(context, id, number, replicas)));
     Ok(records)
 }
 
-fn first_state(image: &MetadataImage, replicas: Vec<BrokerId>) -> PartitionFacts {
+fn initial_state(image: &MetadataImage, replicas: Vec<BrokerId>) -> PartitionFacts {
     // Exclude inactive brokers from the ISR, because a broker that is down would block the high watermark until the leader removed
     // it.
     let active = || replicas.iter().copied().filter(|broker| image.active().contains(*broker));
@@ -212,7 +214,7 @@ fn place_partitions(
     image: &MetadataImage,
     partitions: u32,
     replication_factor: u16,
-    choose: &mut dyn FnMut(Odds) -> u64,
+    choose: &mut dyn FnMut(Distribution) -> u64,
 ) -> Result<Vec<Vec<BrokerId>>, ErrorCode> {
     if partitions == 0 {
         return Err(ErrorCode::InvalidPartitions);
@@ -221,13 +223,17 @@ fn place_partitions(
     (0..partitions).map(|_| placer.place_replicas(replication_factor, choose)).collect()
 }
 
-/// Checks that each partition lists `width` distinct registered brokers, at least one of which is active.
-fn validate_assignment(basis: &Basis<'_>, assignment: &[Vec<BrokerId>], width: usize) -> Result<Vec<Vec<BrokerId>>, ErrorCode> {
+/// Checks that each partition lists `replica_count` distinct registered brokers, at least one of which is active.
+fn validate_assignment(
+    context: &DecisionContext<'_>,
+    assignment: &[Vec<BrokerId>],
+    replica_count: usize,
+) -> Result<Vec<Vec<BrokerId>>, ErrorCode> {
     for replicas in assignment {
-        basis.assignable(replicas)?;
+        context.validate_replicas(replicas)?;
         // Without an active replica, the partition would start with no leader.
-        let is_any_active = replicas.iter().any(|broker| basis.image.active().contains(*broker));
-        if replicas.len() != width || !is_any_active {
+        let is_any_active = replicas.iter().any(|broker| context.image.active().contains(*broker));
+        if replicas.len() != replica_count || !is_any_active {
             return Err(ErrorCode::InvalidReplicaAssignment);
         }
     }
@@ -245,9 +251,9 @@ fn validate_name(image: &MetadataImage, new_names: &SortedSet<String>, name: &st
         return Err(ErrorCode::TopicAlreadyExists);
     }
     // Metric names do not distinguish `a.b` from `a_b`, so Kafka does not allow both topics to exist.
-    let bare = without_separators(name);
+    let normalized = without_separators(name);
     let has_separator = name.contains(['.', '_']);
-    let collides = new_names.contains(&bare) || image.topics().any(|topic| without_separators(&topic.name) == bare);
+    let collides = new_names.contains(&normalized) || image.topics().any(|topic| without_separators(&topic.name) == normalized);
     if has_separator && collides { Err(ErrorCode::InvalidTopicException) } else { Ok(()) }
 }
 

@@ -16,7 +16,7 @@ use tribunal_model::event::{GroupFact, GroupId, GroupKind, GroupState};
 use tribunal_model::ids::{Offset, TopicPartition};
 use tribunal_model::protocol::{
     ConsumerGroupDescribeRequest, ConsumerGroupDescribeResponse, DeleteGroupsRequest, DeleteGroupsResponse, DescribeGroupsRequest,
-    DescribeGroupsResponse, DescribedGroup, DescribedMember, ListGroupsRequest, ListGroupsResponse, Refusable as _,
+    DescribeGroupsResponse, DescribedGroup, DescribedMember, ListGroupsRequest, ListGroupsResponse, Rejectable as _,
     ShareGroupDescribeRequest, ShareGroupDescribeResponse,
 };
 use tribunal_model::sorted::StableSort;
@@ -127,7 +127,7 @@ impl GroupCoordinator {
         match writes.pop() {
             Some((shard_id, end)) => {
                 let reply = PendingReply { reply_to, response, request: request.clone().into() };
-                self.park(shard_id, end, OnCommit::Reply { reply, also: writes }, ctx);
+                self.delay_until_committed(shard_id, end, OnCommit::Reply { reply, other_writes: writes }, ctx);
             }
             None => ctx.reply(reply_to, response),
         }
@@ -177,7 +177,7 @@ impl GroupCoordinator {
             self.cancel_timers(id, &group);
         }
         let facts = vec![GroupFact::GroupDeleted { group: id.clone() }];
-        self.park(shard_id, end, OnCommit::Offsets { records, facts, reply: None }, ctx);
+        self.delay_until_committed(shard_id, end, OnCommit::Offsets { records, facts, reply: None }, ctx);
         Ok((shard_id, end))
     }
 }

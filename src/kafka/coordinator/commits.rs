@@ -56,8 +56,8 @@ impl TryHandler<OffsetFetchRequest> for GroupCoordinator {
         if let Some(Group::Consumer(group)) = shard.groups.get(&request.group) {
             group.check_fetch(request.member.as_ref())?;
         }
-        let none = GroupOffsets::default();
-        let offsets = shard.offsets.get(&request.group).unwrap_or(&none);
+        let no_offsets = GroupOffsets::default();
+        let offsets = shard.offsets.get(&request.group).unwrap_or(&no_offsets);
         let mut partitions: Vec<FetchedOffset> = match &request.partitions {
             Some(partitions) => partitions.iter().map(|partition| offsets.fetch(partition)).collect(),
             None => offsets.iter().map(|(partition, _)| offsets.fetch(partition)).collect(),
@@ -121,7 +121,7 @@ impl TryHandler<OffsetDeleteRequest> for GroupCoordinator {
         let facts = deleted.iter().filter_map(|named| ctx.topics.partition(&named.topic, named.partition));
         let facts = facts.map(|partition| GroupFact::OffsetDeleted { group: request.group.clone(), partition }).collect();
         let end = self.append(shard_id, &records, ctx)?;
-        self.park(shard_id, end, OnCommit::Offsets { records, facts, reply: Some(reply) }, ctx);
+        self.delay_until_committed(shard_id, end, OnCommit::Offsets { records, facts, reply: Some(reply) }, ctx);
         Ok(())
     }
 }
@@ -141,8 +141,8 @@ impl GroupCoordinator {
             // committed.
             let checked = check_offset_to_commit(item, ctx);
             if let Ok(partition) = checked {
-                let record = record_of(&request.group, item, ctx.wall());
-                facts.push(fact_of(&record, partition, (request.member.clone(), request.epoch, ctx.latest())));
+                let record = commit_record(&request.group, item, ctx.wall());
+                facts.push(commit_fact(&record, partition, (request.member.clone(), request.epoch, ctx.latest())));
                 records.push(record);
             }
             results.push((item.partition.clone(), checked.err()));
@@ -156,7 +156,7 @@ impl GroupCoordinator {
         // Respond only after the records are replicated. Otherwise a new coordinator could return an older offset than the one that
         // was acknowledged.
         let reply = Some(PendingReply { reply_to, response, request: request.clone().into() });
-        self.park(shard_id, end, OnCommit::Offsets { records, facts, reply }, ctx);
+        self.delay_until_committed(shard_id, end, OnCommit::Offsets { records, facts, reply }, ctx);
         Ok(())
     }
 
@@ -206,7 +206,7 @@ impl GroupCoordinator {
 
 /// Builds the record for an offset commit. As in Kafka, committing `NO_OFFSET` removes the current offset, so that consumers find
 /// no committed offset.
-pub(super) fn record_of(group: &GroupId, item: &OffsetToCommit, committed_at: Timestamp) -> GroupRecord {
+pub(super) fn commit_record(group: &GroupId, item: &OffsetToCommit, committed_at: Timestamp) -> GroupRecord {
     let stored = (item.offset != OffsetToCommit::NO_OFFSET).then(|| StoredOffset {
         offset: item.offset,
         leader_epoch: item.leader_epoch,
@@ -216,13 +216,13 @@ pub(super) fn record_of(group: &GroupId, item: &OffsetToCommit, committed_at: Ti
     GroupRecord::Offset(group.clone(), item.partition.clone(), stored)
 }
 
-/// Builds the event for an offset commit record or its tombstone. The argument `by` holds the committing member, the member's epoch
+/// Builds the event for an offset commit record or its tombstone. The argument `committer` holds the committing member, the member's epoch
 /// and the simulation step of the request.
-pub(super) fn fact_of(record: &GroupRecord, partition: TopicPartition, by: (MemberId, i32, Step)) -> GroupFact {
-    let (group, (member, epoch, decided)) = (record.group().clone(), by);
+pub(super) fn commit_fact(record: &GroupRecord, partition: TopicPartition, committer: (MemberId, i32, Step)) -> GroupFact {
+    let (group, (member, epoch, decided_at)) = (record.group().clone(), committer);
     match record {
         GroupRecord::Offset(_, _, Some(stored)) => {
-            GroupFact::OffsetCommitted { group, partition, offset: stored.offset, member, epoch, decided }
+            GroupFact::OffsetCommitted { group, partition, offset: stored.offset, member, epoch, decided: decided_at }
         }
         _ => GroupFact::OffsetDeleted { group, partition },
     }
@@ -233,8 +233,8 @@ pub(super) fn fact_of(record: &GroupRecord, partition: TopicPartition, by: (Memb
 pub(super) fn check_offset_to_commit(item: &OffsetToCommit, ctx: &CoordinatorContext<'_, '_>) -> Result<TopicPartition, ErrorCode> {
     let NamedPartition { topic, partition } = &item.partition;
     let exists = ctx.topics.topic(topic).is_some_and(|(_, partitions)| partition.0 < partitions);
-    let known = ctx.topics.partition(topic, *partition).filter(|_| exists);
-    let known = known.ok_or(ErrorCode::UnknownTopicOrPartition)?;
+    let resolved = ctx.topics.partition(topic, *partition).filter(|_| exists);
+    let resolved = resolved.ok_or(ErrorCode::UnknownTopicOrPartition)?;
     let length = u32::try_from(item.metadata.len()).unwrap_or(u32::MAX);
-    if length > ctx.config.offset_metadata_max_bytes { Err(ErrorCode::OffsetMetadataTooLarge) } else { Ok(known) }
+    if length > ctx.config.offset_metadata_max_bytes { Err(ErrorCode::OffsetMetadataTooLarge) } else { Ok(resolved) }
 }

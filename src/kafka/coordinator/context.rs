@@ -53,8 +53,8 @@ impl<'a> CoordinatorContext<'a, '_> {
 
     /// Returns the metadata, configuration and time that a consumer-protocol group needs to handle a request.
     pub(super) fn environment(&self, group: &GroupId) -> Environment<'a> {
-        let own = ConfigResource::Group(group.clone());
-        let timings = GroupTimings::new(self.config, self.image.config_of(&own));
+        let resource = ConfigResource::Group(group.clone());
+        let timings = GroupTimings::new(self.config, self.image.config_of(&resource));
         Environment { topics: self.topics, config: self.config, timings, now: self.cx.mono() }
     }
 

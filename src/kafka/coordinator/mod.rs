@@ -25,7 +25,7 @@
 //! | Share groups (KIP-932) | [`group::share`], `share_groups`, [`share_tasks`], `share_admin` |
 //! | The share coordinator | [`share`] |
 //! | Transactional offset commits | `transactional` |
-//! | Migrating a group between protocols | `handover`, [`group::consumer`] |
+//! | Migrating a group between protocols | `migration`, [`group::consumer`] |
 //! | Stored records and their replay after a failover | [`records`], `shard` |
 //! | Timeouts and offset expiry | `timers`, [`offsets`] |
 //!
@@ -37,7 +37,7 @@ pub mod assignor;
 mod commits;
 pub mod context;
 pub mod group;
-mod handover;
+mod migration;
 pub mod offsets;
 pub mod producer_ids;
 pub mod records;

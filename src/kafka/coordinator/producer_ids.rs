@@ -20,7 +20,7 @@ impl ProducerIds {
     }
 
     #[must_use]
-    pub fn is_used_up(&self) -> bool {
+    pub fn is_exhausted(&self) -> bool {
         self.free.is_empty()
     }
 

@@ -102,7 +102,7 @@ impl GroupRecord {
 
     /// Formats the record's value as text with field names. Returns `None` for a tombstone.
     #[must_use]
-    pub fn value_words(&self) -> Option<String> {
+    pub fn format_value(&self) -> Option<String> {
         match self {
             Self::Offset(_, _, value) => value.as_ref().map(|value| format!("{value:?}")),
             Self::Classic(_, value) => value.as_ref().map(|value| format!("{value:?}")),

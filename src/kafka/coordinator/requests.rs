@@ -12,11 +12,11 @@ use super::GroupCoordinator;
 use super::context::CoordinatorContext;
 use super::group::classic::{ClassicGroup, ClassicOutcome};
 use super::group::consumer::{ConsumerGroup, Decision, JOIN_GROUP_MEMBER_EPOCH};
-use super::handover::{classic_group_from, handover_of};
+use super::migration::{classic_group_from, snapshot_classic_group};
 use super::records::GroupRecord;
 use super::runtime::PendingReply;
 use super::shard::Group;
-use super::writes::{OnCommit, ParkedWrite};
+use super::writes::{DelayedWrite, OnCommit};
 use tribunal_model::context::ReplyTo;
 use tribunal_model::dispatch;
 use tribunal_model::error::ErrorCode;
@@ -64,8 +64,8 @@ impl GroupCoordinator {
     /// Handles a request from a group member or an operator. Each request receives one response, either immediately or after the
     /// records that it depends on are committed.
     pub fn handle(&mut self, request: &Request, reply_to: ReplyTo, ctx: &mut CoordinatorContext<'_, '_>) {
-        let handled = dispatch!(GroupCoordinator: request => self.try_handle(request, reply_to, ctx));
-        if let Err(code) = handled {
+        let result = dispatch!(GroupCoordinator: request => self.try_handle(request, reply_to, ctx));
+        if let Err(code) = result {
             ctx.reply(reply_to, request.refused(code));
         }
     }
@@ -97,8 +97,8 @@ impl TryHandler<JoinGroupRequest> for GroupCoordinator {
         reply_to: ReplyTo,
         ctx: &mut CoordinatorContext<'_, '_>,
     ) -> Result<(), ErrorCode> {
-        let handled = self.join_group(request.clone(), reply_to, ctx);
-        emit_if_fenced(&request.group, &request.member, handled, ctx)
+        let result = self.join_group(request.clone(), reply_to, ctx);
+        emit_if_fenced(&request.group, &request.member, result, ctx)
     }
 }
 
@@ -109,8 +109,8 @@ impl TryHandler<SyncGroupRequest> for GroupCoordinator {
         reply_to: ReplyTo,
         ctx: &mut CoordinatorContext<'_, '_>,
     ) -> Result<(), ErrorCode> {
-        let handled = self.handle_member_request(MemberRequest::Sync(request), reply_to, ctx);
-        emit_if_fenced(&request.group, &request.member, handled, ctx)
+        let result = self.handle_member_request(MemberRequest::Sync(request), reply_to, ctx);
+        emit_if_fenced(&request.group, &request.member, result, ctx)
     }
 }
 
@@ -121,8 +121,8 @@ impl TryHandler<HeartbeatRequest> for GroupCoordinator {
         reply_to: ReplyTo,
         ctx: &mut CoordinatorContext<'_, '_>,
     ) -> Result<(), ErrorCode> {
-        let handled = self.handle_member_request(MemberRequest::Heartbeat(request), reply_to, ctx);
-        emit_if_fenced(&request.group, &request.member, handled, ctx)
+        let result = self.handle_member_request(MemberRequest::Heartbeat(request), reply_to, ctx);
+        emit_if_fenced(&request.group, &request.member, result, ctx)
     }
 }
 
@@ -138,8 +138,8 @@ impl TryHandler<Box<ConsumerGroupHeartbeatRequest>> for GroupCoordinator {
             let member = self.generate_member_id(&request.client, ctx);
             return self.consumer_group_heartbeat(&ConsumerGroupHeartbeatRequest { member, ..(**request).clone() }, reply_to, ctx);
         }
-        let handled = self.consumer_group_heartbeat(request, reply_to, ctx);
-        emit_if_fenced(&request.group, &request.member, handled, ctx)
+        let result = self.consumer_group_heartbeat(request, reply_to, ctx);
+        emit_if_fenced(&request.group, &request.member, result, ctx)
     }
 }
 
@@ -158,7 +158,7 @@ impl TryHandler<LeaveGroupRequest> for GroupCoordinator {
                 ctx.reply(reply_to, LeaveGroupResponse { error: None, members: members.collect() }.into());
                 Ok(())
             }
-            handled => handled,
+            result => result,
         }
     }
 }
@@ -234,9 +234,9 @@ impl GroupCoordinator {
         match self.shard_mut(shard_id).groups.get_mut(id).ok_or(ErrorCode::UnknownMemberId)? {
             Group::Classic(group) => {
                 let mut out = ClassicOutcome::default();
-                let handled = handle_by_classic_group(group, request, reply_to, ctx, &mut out);
+                let result = handle_by_classic_group(group, request, reply_to, ctx, &mut out);
                 self.apply_classic_outcome(shard_id, id, out, ctx);
-                if let Some(response) = handled? {
+                if let Some(response) = result? {
                     let reply = PendingReply { reply_to, response, request: request.to_request() };
                     self.reply_when_committed(shard_id, reply, ctx);
                 }
@@ -275,7 +275,7 @@ impl GroupCoordinator {
                 ConsumerGroup::new(id.clone()).heartbeat(request, environment)?
             }
             Some(Group::Classic(group)) if is_joining => {
-                ConsumerGroup::upgrade(id, &handover_of(group, ctx), request, environment)?
+                ConsumerGroup::upgrade(id, &snapshot_classic_group(group, ctx), request, environment)?
             }
             None | Some(Group::Classic(_) | Group::Share(_)) => return Err(ErrorCode::GroupIdNotFound),
         };
@@ -285,7 +285,7 @@ impl GroupCoordinator {
         // Store the member's list of owned partitions last, because a new member is not in the group until its records have been
         // applied.
         if let (Some(Group::Consumer(group)), Some(owned)) = (self.shard_mut(shard_id).groups.get_mut(id), &request.owned) {
-            group.note_reported(&request.member, owned);
+            group.set_reported_partitions(&request.member, owned);
         }
         Ok(())
     }
@@ -300,7 +300,7 @@ impl GroupCoordinator {
         ctx: &mut CoordinatorContext<'_, '_>,
     ) -> Result<(), ErrorCode> {
         match self.apply_decision(shard_id, id, decision, ctx)? {
-            Some(end) => self.park(shard_id, end, OnCommit::Reply { reply, also: Vec::new() }, ctx),
+            Some(end) => self.delay_until_committed(shard_id, end, OnCommit::Reply { reply, other_writes: Vec::new() }, ctx),
             None => self.reply_when_committed(shard_id, reply, ctx),
         }
         Ok(())
@@ -339,10 +339,10 @@ impl GroupCoordinator {
         // Look up the group after applying the records, because the records may have created it.
         if let Some(Group::Consumer(group)) = self.shard_mut(shard_id).groups.get_mut(id) {
             if let Some(version) = decision.metadata_seen {
-                group.note_metadata_seen(version);
+                group.set_metadata_version(version);
             }
             if decision.has_new_target() {
-                group.note_assigned(ctx.mono());
+                group.set_assigned_at(ctx.mono());
             }
         }
         for fact in decision.facts {
@@ -384,9 +384,10 @@ impl GroupCoordinator {
         // Respond only after the commit, so that no member acts on state that the next coordinator would not have.
         let on_commit = OnCommit::Assignment { group: id.clone(), generation, replies: out.replies };
         match self.append(shard_id, &[GroupRecord::Classic(id.clone(), Some(value))], ctx) {
-            Ok(end) => self.park(shard_id, end, on_commit, ctx),
+            Ok(end) => self.delay_until_committed(shard_id, end, on_commit, ctx),
             Err(code) => {
-                let write = ParkedWrite { partition: shard_id, end: Offset::ZERO, trail: ctx.trail(), on_commit };
+                let write =
+                    DelayedWrite { partition: shard_id, end: Offset::ZERO, causal_context: ctx.causal_context(), on_commit };
                 self.fail_write(write, code, ctx);
             }
         }
@@ -453,7 +454,7 @@ pub(super) fn reject_waiting_members(group: Group, code: ErrorCode, ctx: &mut Co
 fn emit_if_fenced(
     group: &GroupId,
     member: &MemberId,
-    handled: Result<(), ErrorCode>,
+    result: Result<(), ErrorCode>,
     ctx: &mut CoordinatorContext<'_, '_>,
 ) -> Result<(), ErrorCode> {
     if let Err(
@@ -462,9 +463,9 @@ fn emit_if_fenced(
         | ErrorCode::IllegalGeneration
         | ErrorCode::FencedMemberEpoch
         | ErrorCode::StaleMemberEpoch),
-    ) = handled
+    ) = result
     {
         ctx.emit(GroupFact::MemberFenced { group: group.clone(), member: member.clone(), code });
     }
-    handled
+    result
 }

@@ -33,7 +33,7 @@ use tribunal_model::error::{ErrorCode, StorageError};
 use tribunal_model::ids::{LeaderEpoch, Offset, PartitionIndex, TopicPartition};
 use tribunal_model::protocol::{Request, Response};
 use tribunal_model::record::{BatchBuilder, RecordBatch};
-use tribunal_model::time::{Duration, Timers, Trail};
+use tribunal_model::time::{CausalContext, Duration, Timers};
 
 /// The maximum number of bytes to load in one step, so that a long log does not block other work.
 const LOAD_BYTES: u32 = 65_536;
@@ -64,13 +64,13 @@ pub(super) struct CoordinatedPartition<S> {
     /// The leader epoch in which this broker coordinates the partition.
     pub(super) epoch: LeaderEpoch,
     /// The loading progress, or `None` once the partition is being served.
-    pub(super) loading: Option<Loading>,
+    pub(super) loading: Option<LoadProgress>,
     shard: S,
 }
 
 /// The progress of loading a partition's log.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Loading {
+pub(super) struct LoadProgress {
     /// The next offset to read.
     next: Offset,
     /// The log end offset at the time this broker became leader. All earlier records must be replayed and committed before the
@@ -80,13 +80,13 @@ pub(super) struct Loading {
 
 /// A write that is waiting to be committed.
 #[derive(Clone, Debug)]
-pub(super) struct ParkedWrite<W> {
+pub(super) struct DelayedWrite<W> {
     pub(super) partition: TopicPartition,
     /// The offset after the written records. The write is committed when the high watermark reaches this offset.
     pub(super) end: Offset,
     /// The event that caused the write. The trace also records this event as the cause of any events emitted when the write
     /// commits.
-    pub(super) trail: Trail,
+    pub(super) causal_context: CausalContext,
     pub(super) on_commit: W,
 }
 
@@ -100,11 +100,11 @@ pub(super) struct PendingReply {
 
 /// The result of loading one chunk of a log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Loaded {
+pub(super) enum LoadStatus {
     /// Part of the log has not been replayed or committed yet.
-    Partly,
+    InProgress,
     /// The log is fully loaded, and the coordinator now serves the partition.
-    Whole,
+    Complete,
     /// The log is unreadable, so this broker does not coordinate the partition in the current leader epoch.
     Unreadable,
 }
@@ -114,7 +114,7 @@ pub(super) enum Loaded {
 pub(super) struct Runtime<S: ShardState> {
     pub(super) shards: SortedMap<PartitionIndex, CoordinatedPartition<S>>,
     /// The pending writes, keyed by IDs that increase in append order.
-    pub(super) writes: SortedMap<u64, ParkedWrite<S::Write>>,
+    pub(super) writes: SortedMap<u64, DelayedWrite<S::Write>>,
     pub(super) timers: Timers<S::Timer>,
     next_write: u64,
 }
@@ -132,7 +132,7 @@ impl<S: ShardState> Runtime<S> {
     }
 
     /// Starts loading a partition that this broker now leads. Returns `false` if the broker has no log for the partition.
-    pub(super) fn begin(
+    pub(super) fn begin_load(
         &mut self,
         partition: TopicPartition,
         epoch: LeaderEpoch,
@@ -142,27 +142,27 @@ impl<S: ShardState> Runtime<S> {
         let Some(log) = ctx.partitions.get(partition).map(Partition::log) else { return false };
         // Load only up to the current log end, because this coordinator writes all later records itself and does not need to replay
         // them.
-        let loading = Some(Loading { next: log.start_offset(), end: log.end_offset() });
+        let loading = Some(LoadProgress { next: log.start_offset(), end: log.end_offset() });
         self.shards.insert(partition.partition, CoordinatedPartition { epoch, loading, shard });
-        self.timers.set(RuntimeTimer::Load(partition.partition).into(), ctx.mono(), ctx.trail());
+        self.timers.set(RuntimeTimer::Load(partition.partition).into(), ctx.mono(), ctx.causal_context());
         true
     }
 
     /// Releases a partition after its leader or leader epoch has changed. Returns the partition's state and its pending writes,
     /// whose outcome is unknown because the next leader may truncate them.
-    pub(super) fn release(&mut self, partition: TopicPartition) -> Option<(S, Vec<ParkedWrite<S::Write>>)> {
+    pub(super) fn unload(&mut self, partition: TopicPartition) -> Option<(S, Vec<DelayedWrite<S::Write>>)> {
         let released = self.shards.remove(&partition.partition)?;
-        let (lost, kept): (Vec<_>, Vec<_>) =
+        let (abandoned, remaining): (Vec<_>, Vec<_>) =
             std::mem::take(&mut self.writes).into_iter().partition(|(_, write)| write.partition == partition);
-        self.writes = kept.into_iter().collect();
-        lost.iter().for_each(|(number, _)| self.timers.cancel(RuntimeTimer::Commit(*number).into()));
+        self.writes = remaining.into_iter().collect();
+        abandoned.iter().for_each(|(write_id, _)| self.timers.cancel(RuntimeTimer::Commit(*write_id).into()));
         self.timers.cancel(RuntimeTimer::Load(partition.partition).into());
-        Some((released.shard, lost.into_iter().map(|(_, write)| write).collect()))
+        Some((released.shard, abandoned.into_iter().map(|(_, write)| write).collect()))
     }
 
     /// Returns NOT_COORDINATOR if this broker does not coordinate the partition, or COORDINATOR_LOAD_IN_PROGRESS if the partition
     /// is still loading.
-    pub(super) fn serves(&self, partition: PartitionIndex) -> Result<(), ErrorCode> {
+    pub(super) fn ensure_active(&self, partition: PartitionIndex) -> Result<(), ErrorCode> {
         match self.shards.get(&partition) {
             None => Err(ErrorCode::NotCoordinator),
             Some(shard) if shard.loading.is_some() => Err(ErrorCode::CoordinatorLoadInProgress),
@@ -171,14 +171,14 @@ impl<S: ShardState> Runtime<S> {
     }
 
     /// Returns the fully loaded partitions and their states.
-    pub(super) fn served(&self) -> impl Iterator<Item = (PartitionIndex, &S)> {
-        let served = self.shards.iter().filter(|(_, shard)| shard.loading.is_none());
-        served.map(|(partition, shard)| (*partition, &shard.shard))
+    pub(super) fn active_shards(&self) -> impl Iterator<Item = (PartitionIndex, &S)> {
+        let active_shards = self.shards.iter().filter(|(_, shard)| shard.loading.is_none());
+        active_shards.map(|(partition, shard)| (*partition, &shard.shard))
     }
 
     /// Defers the action `on_commit` until all records below `end` are committed. The caller must then check whether the records
     /// are already committed. With a single replica, records are always committed immediately.
-    pub(super) fn park(
+    pub(super) fn delay_until_committed(
         &mut self,
         partition: TopicPartition,
         end: Offset,
@@ -187,24 +187,24 @@ impl<S: ShardState> Runtime<S> {
         ctx: &CoordinatorContext<'_, '_>,
     ) {
         self.next_write += 1;
-        let number = self.next_write;
-        self.timers.set(RuntimeTimer::Commit(number).into(), ctx.mono().plus(limit), ctx.trail());
-        self.writes.insert(number, ParkedWrite { partition, end, trail: ctx.trail(), on_commit });
+        let write_id = self.next_write;
+        self.timers.set(RuntimeTimer::Commit(write_id).into(), ctx.mono().plus(limit), ctx.causal_context());
+        self.writes.insert(write_id, DelayedWrite { partition, end, causal_context: ctx.causal_context(), on_commit });
     }
 
     /// Returns the IDs of the partition's pending writes that are now committed.
-    pub(super) fn committed(&self, partition: TopicPartition, high_watermark: Offset) -> Vec<u64> {
-        let is_committed = |write: &ParkedWrite<S::Write>| write.partition == partition && write.end <= high_watermark;
-        self.writes.iter().filter(|(_, write)| is_committed(write)).map(|(number, _)| *number).collect()
+    pub(super) fn committed_writes(&self, partition: TopicPartition, high_watermark: Offset) -> Vec<u64> {
+        let is_committed = |write: &DelayedWrite<S::Write>| write.partition == partition && write.end <= high_watermark;
+        self.writes.iter().filter(|(_, write)| is_committed(write)).map(|(write_id, _)| *write_id).collect()
     }
 
     /// Removes a committed write from the pending writes. The trace attributes subsequent events to the event that caused the
     /// write. Returns `None` if the write was already completed as a side effect of another write.
-    pub(super) fn take_committed(&mut self, number: u64, ctx: &mut CoordinatorContext<'_, '_>) -> Option<ParkedWrite<S::Write>> {
-        self.timers.cancel(RuntimeTimer::Commit(number).into());
-        let write = self.writes.remove(&number)?;
+    pub(super) fn take_committed(&mut self, write_id: u64, ctx: &mut CoordinatorContext<'_, '_>) -> Option<DelayedWrite<S::Write>> {
+        self.timers.cancel(RuntimeTimer::Commit(write_id).into());
+        let write = self.writes.remove(&write_id)?;
         let cause = ctx.latest();
-        ctx.resume(Trail { cause, ..write.trail });
+        ctx.resume(CausalContext { cause, ..write.causal_context });
         Some(write)
     }
 
@@ -215,32 +215,34 @@ impl<S: ShardState> Runtime<S> {
     }
 
     /// Replays the next chunk of a partition's log.
-    pub(super) fn load(&mut self, partition: TopicPartition, ctx: &mut CoordinatorContext<'_, '_>) -> Loaded {
-        let Some(known) = self.shards.get_mut(&partition.partition) else { return Loaded::Partly };
-        let (Some(mut loading), Some(replica)) = (known.loading, ctx.partitions.get(partition)) else { return Loaded::Partly };
+    pub(super) fn load(&mut self, partition: TopicPartition, ctx: &mut CoordinatorContext<'_, '_>) -> LoadStatus {
+        let Some(coordinated) = self.shards.get_mut(&partition.partition) else { return LoadStatus::InProgress };
+        let (Some(mut loading), Some(replica)) = (coordinated.loading, ctx.partitions.get(partition)) else {
+            return LoadStatus::InProgress;
+        };
         if loading.next < loading.end {
             let read = replica.log().read(loading.next, loading.end, LOAD_BYTES, ctx.cx);
-            let Some(next) = read.ok().and_then(|batches| replay(&mut known.shard, batches, loading).ok()) else {
-                return Loaded::Unreadable;
+            let Some(next) = read.ok().and_then(|batches| replay(&mut coordinated.shard, batches, loading).ok()) else {
+                return LoadStatus::Unreadable;
             };
             loading.next = next;
-            known.loading = Some(loading);
+            coordinated.loading = Some(loading);
             if loading.next < loading.end {
-                self.timers.set(RuntimeTimer::Load(partition.partition).into(), ctx.mono(), ctx.trail());
-                return Loaded::Partly;
+                self.timers.set(RuntimeTimer::Load(partition.partition).into(), ctx.mono(), ctx.causal_context());
+                return LoadStatus::InProgress;
             }
         }
         // The log is fully replayed but not fully committed, so loading resumes when the high watermark advances.
         if replica.high_watermark() < loading.end {
-            return Loaded::Partly;
+            return LoadStatus::InProgress;
         }
-        known.loading = None;
-        Loaded::Whole
+        coordinated.loading = None;
+        LoadStatus::Complete
     }
 }
 
 /// Replays batches that were read from the log and returns the next offset to read.
-fn replay<S: ShardState>(shard: &mut S, batches: Vec<bytes::Bytes>, loading: Loading) -> Result<Offset, StorageError> {
+fn replay<S: ShardState>(shard: &mut S, batches: Vec<bytes::Bytes>, loading: LoadProgress) -> Result<Offset, StorageError> {
     // An empty read means that compaction has removed all remaining records before the end offset.
     let mut next = if batches.is_empty() { loading.end } else { loading.next };
     for bytes in batches {

@@ -135,7 +135,7 @@ impl ShardState for CoordinatorShard {
             let record = GroupRecord::decode(key, record.value.as_ref())?;
             match transaction {
                 Some(producer) => {
-                    self.pending_offsets.entry(producer).or_default().push(PendingOffset { record, by: None });
+                    self.pending_offsets.entry(producer).or_default().push(PendingOffset { record, committer: None });
                 }
                 None => self.apply(&record),
             }

@@ -22,7 +22,7 @@ use tribunal_model::protocol::{
 };
 use tribunal_model::sorted::{SortedMap, SortedSet};
 
-fn existing(named: &NamedPartition, ctx: &CoordinatorContext<'_, '_>) -> Option<TopicPartition> {
+fn resolve_partition(named: &NamedPartition, ctx: &CoordinatorContext<'_, '_>) -> Option<TopicPartition> {
     ctx.topics.partition(&named.topic, named.partition).filter(|partition| ctx.image.partition(*partition).is_some())
 }
 
@@ -38,8 +38,9 @@ impl TryHandler<AlterShareGroupOffsetsRequest> for GroupCoordinator {
         if !group.members.is_empty() {
             return Err(ErrorCode::NonEmptyGroup);
         }
-        let starts = request.partitions.iter().filter_map(|(named, start)| Some((existing(named, ctx)?, *start))).collect();
-        let error = |named: &NamedPartition| existing(named, ctx).is_none().then_some(ErrorCode::UnknownTopicOrPartition);
+        let starts =
+            request.partitions.iter().filter_map(|(named, start)| Some((resolve_partition(named, ctx)?, *start))).collect();
+        let error = |named: &NamedPartition| resolve_partition(named, ctx).is_none().then_some(ErrorCode::UnknownTopicOrPartition);
         let partitions = request.partitions.iter().map(|(named, _)| (named.clone(), error(named))).collect();
         let response = AlterShareGroupOffsetsResponse { error: None, partitions }.into();
         let reply = PendingReply { reply_to, response, request: request.clone().into() };
@@ -83,18 +84,24 @@ impl TryHandler<DescribeShareGroupOffsetsRequest> for GroupCoordinator {
             let initialized = group.partitions.keys().filter(|partition| group.is_initialized(partition));
             initialized.filter_map(|partition| ctx.topics.named(*partition)).collect()
         });
-        let partitions: SortedSet<_> = named.iter().filter_map(|named| existing(named, ctx)).collect();
+        let partitions: SortedSet<_> = named.iter().filter_map(|named| resolve_partition(named, ctx)).collect();
         let keys = partitions.into_iter().map(|partition| SharePartitionKey { group: request.group.clone(), partition });
         let requests = keys.map(|key| ReadShareGroupStateSummaryRequest { key }.into()).collect();
         let partitions = named.into_iter().map(|named| (named, Ok(ShareOffset::default()))).collect();
         let response = DescribeShareGroupOffsetsResponse { error: None, partitions }.into();
-        self.ask_or_reply(&request.group, requests, PendingReply { reply_to, response, request: request.clone().into() }, ctx);
+        self.send_or_respond(&request.group, requests, PendingReply { reply_to, response, request: request.clone().into() }, ctx);
         Ok(())
     }
 }
 
 impl GroupCoordinator {
-    fn ask_or_reply(&mut self, group: &GroupId, requests: Vec<Request>, reply: PendingReply, ctx: &mut CoordinatorContext<'_, '_>) {
+    fn send_or_respond(
+        &mut self,
+        group: &GroupId,
+        requests: Vec<Request>,
+        reply: PendingReply,
+        ctx: &mut CoordinatorContext<'_, '_>,
+    ) {
         if requests.is_empty() {
             ctx.reply(reply.reply_to, reply.response);
         } else {
@@ -118,7 +125,7 @@ impl GroupCoordinator {
         let responses: SortedMap<TopicPartition, &Response> = partitions.zip(responses).collect();
         let mut next = Vec::new();
         for (named, result) in &mut described.partitions {
-            let Some(partition) = existing(named, ctx) else { continue };
+            let Some(partition) = resolve_partition(named, ctx) else { continue };
             match (responses.get(&partition), *result) {
                 (Some(Response::ReadShareGroupStateSummary(summary)), _) => {
                     // Kafka reports a partition whose state cannot be read as having no start offset.
@@ -136,6 +143,6 @@ impl GroupCoordinator {
                 _ => {}
             }
         }
-        self.ask_or_reply(group, next, reply, ctx);
+        self.send_or_respond(group, next, reply, ctx);
     }
 }

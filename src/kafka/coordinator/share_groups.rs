@@ -128,7 +128,7 @@ impl GroupCoordinator {
 
     pub(super) fn restart_share_session(&mut self, id: &GroupId, member: &MemberId, ctx: &CoordinatorContext<'_, '_>) {
         let at = ctx.mono().plus(ctx.share_config(id).session_timeout);
-        self.runtime.timers.set(CoordinatorTimer::ShareSession(id.clone(), member.clone()), at, ctx.trail());
+        self.runtime.timers.set(CoordinatorTimer::ShareSession(id.clone(), member.clone()), at, ctx.causal_context());
     }
 
     pub(super) fn expire_share_session(&mut self, id: &GroupId, member: &MemberId, ctx: &mut CoordinatorContext<'_, '_>) {
@@ -137,7 +137,7 @@ impl GroupCoordinator {
         // If the records cannot be appended, retry later. Otherwise the member's partitions would never be reassigned.
         if removed.is_err_and(ErrorCode::is_retriable) {
             let retry_at = ctx.mono().plus(ctx.config.share_heartbeat_interval);
-            self.runtime.timers.set(CoordinatorTimer::ShareSession(id.clone(), member.clone()), retry_at, ctx.trail());
+            self.runtime.timers.set(CoordinatorTimer::ShareSession(id.clone(), member.clone()), retry_at, ctx.causal_context());
         }
     }
 
@@ -146,7 +146,7 @@ impl GroupCoordinator {
         shard_id: TopicPartition,
         id: &GroupId,
         member: &MemberId,
-        why: LeaveReason,
+        reason: LeaveReason,
         ctx: &mut CoordinatorContext<'_, '_>,
     ) -> Result<(), ErrorCode> {
         let mut group = self.share_group(shard_id, id, false)?;
@@ -156,7 +156,7 @@ impl GroupCoordinator {
         group.remove(member, ctx.topics);
         self.store_share_group(shard_id, id, group, ctx)?;
         self.runtime.timers.cancel(CoordinatorTimer::ShareSession(id.clone(), member.clone()));
-        ctx.emit(ShareFact::ShareMemberLeft { group: id.clone(), member: member.clone(), why });
+        ctx.emit(ShareFact::ShareMemberLeft { group: id.clone(), member: member.clone(), why: reason });
         Ok(())
     }
 }

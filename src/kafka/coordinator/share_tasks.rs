@@ -89,7 +89,7 @@ impl GroupCoordinator {
         if !task.requests.is_empty() {
             // An uncommitted group epoch must not become a state epoch, because it would fence the next group coordinator.
             let end = ctx.partitions.get(shard_id).map(Partition::log).ok_or(ErrorCode::NotCoordinator)?.end_offset();
-            self.park(shard_id, end, OnCommit::ShareTask(Box::new(task)), ctx);
+            self.delay_until_committed(shard_id, end, OnCommit::ShareTask(Box::new(task)), ctx);
         } else if let Some(reply) = task.reply {
             self.reply_when_committed(shard_id, reply, ctx);
         }

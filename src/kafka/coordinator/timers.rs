@@ -22,8 +22,8 @@ use tribunal_model::time::Duration;
 impl GroupCoordinator {
     /// Handles all expired timers.
     pub fn handle_deadline(&mut self, ctx: &mut CoordinatorContext<'_, '_>) {
-        while let Some((timer, trail)) = self.runtime.timers.pop_due(ctx.mono()) {
-            ctx.resume(trail);
+        while let Some((timer, causal_context)) = self.runtime.timers.pop_due(ctx.mono()) {
+            ctx.resume(causal_context);
             match timer {
                 CoordinatorTimer::Load(partition) => {
                     if let Some((topic, _)) = ctx.offsets_topic {
@@ -86,7 +86,7 @@ impl GroupCoordinator {
         // reassigned.
         if self.apply_decision(shard_id, id, decision, ctx).is_err() {
             let retry_at = ctx.mono().plus(ctx.config.group_consumer_heartbeat_interval);
-            self.runtime.timers.set(timer.clone(), retry_at, ctx.trail());
+            self.runtime.timers.set(timer.clone(), retry_at, ctx.causal_context());
         }
     }
 
@@ -135,7 +135,7 @@ impl GroupCoordinator {
 
     fn set_timer(&mut self, timer: CoordinatorTimer, after: Option<Duration>, ctx: &CoordinatorContext<'_, '_>) {
         match after {
-            Some(after) => self.runtime.timers.set(timer, ctx.mono().plus(after), ctx.trail()),
+            Some(after) => self.runtime.timers.set(timer, ctx.mono().plus(after), ctx.causal_context()),
             None => self.runtime.timers.cancel(timer),
         }
     }
@@ -197,7 +197,7 @@ impl GroupCoordinator {
     /// Deletes the offsets that are older than `offsets.retention.minutes`, and the groups that have no members or offsets left.
     fn expire_offsets(&mut self, ctx: &mut CoordinatorContext<'_, '_>) {
         let next = ctx.mono().plus(ctx.config.offsets_retention_check_interval);
-        self.runtime.timers.set(CoordinatorTimer::OffsetExpiry, next, ctx.trail());
+        self.runtime.timers.set(CoordinatorTimer::OffsetExpiry, next, ctx.causal_context());
         for shard_id in self.loaded_shards(ctx) {
             self.expire_offsets_in(shard_id, ctx);
         }
@@ -205,30 +205,30 @@ impl GroupCoordinator {
 
     fn loaded_shards(&self, ctx: &CoordinatorContext<'_, '_>) -> Vec<TopicPartition> {
         let Some((topic, _)) = ctx.offsets_topic else { return Vec::new() };
-        self.runtime.served().map(|(partition, _)| TopicPartition::new(topic, partition)).collect()
+        self.runtime.active_shards().map(|(partition, _)| TopicPartition::new(topic, partition)).collect()
     }
 
     fn expire_offsets_in(&mut self, shard_id: TopicPartition, ctx: &mut CoordinatorContext<'_, '_>) {
         let retention = Duration::from_secs(u64::from(ctx.config.offsets_retention_minutes) * 60);
         let (rule, now) = (ctx.variants.offset_expiry, ctx.wall());
-        let none = GroupOffsets::default();
+        let no_offsets = GroupOffsets::default();
         let shard = self.shard_mut(shard_id);
         let mut tombstones = Vec::new();
         let ids: SortedSet<&GroupId> = shard.groups.keys().chain(shard.offsets.keys()).collect();
         for id in ids {
-            let (group, offsets) = (shard.groups.get(id), shard.offsets.get(id).unwrap_or(&none));
+            let (group, offsets) = (shard.groups.get(id), shard.offsets.get(id).unwrap_or(&no_offsets));
             let is_subscribed = |topic: &str| group.is_some_and(|group| group.is_subscribed_to(topic));
             let base = group.map_or(ExpirationBase::SinceCommit, Group::expiration_base);
             let expired = offsets.expired(rule, is_subscribed, base, now, retention);
             // Do not delete a group that has a pending member, because that member is about to join.
-            let is_over = expired.len() == offsets.len() && group.is_none_or(Group::is_abandoned);
+            let is_group_expired = expired.len() == offsets.len() && group.is_none_or(Group::is_abandoned);
             for (named, offset) in expired {
                 let partition = ctx.topics.partition(&named.topic, named.partition);
                 let fact = partition.map(|partition| GroupFact::OffsetExpired { group: id.clone(), partition, offset });
                 tombstones.push((GroupRecord::Offset(id.clone(), named, None), fact));
             }
             // An empty group is deleted along with its last offset, or immediately if it has no offsets.
-            if is_over {
+            if is_group_expired {
                 tombstones.extend(Group::tombstones(id, group).into_iter().map(|record| (record, None)));
                 if let Some((_, fact)) = tombstones.last_mut() {
                     *fact = Some(GroupFact::GroupDeleted { group: id.clone() });
@@ -261,7 +261,7 @@ impl GroupCoordinator {
                     self.shard_mut(shard_id).groups.remove(group);
                 }
             }
-            self.park(shard_id, end, OnCommit::Offsets { records, facts, reply: None }, ctx);
+            self.delay_until_committed(shard_id, end, OnCommit::Offsets { records, facts, reply: None }, ctx);
         }
     }
 

@@ -9,7 +9,7 @@
 use tribunal_model::sorted::SortedMap;
 
 use super::GroupCoordinator;
-use super::commits::{check_offset_to_commit, fact_of, record_of};
+use super::commits::{check_offset_to_commit, commit_fact, commit_record};
 use super::context::CoordinatorContext;
 use super::records::GroupRecord;
 use super::runtime::PendingReply;
@@ -27,7 +27,7 @@ pub(super) struct PendingOffset {
     pub(super) record: GroupRecord,
     /// The committing member, the member's epoch and the simulation step of the request, or `None` if the offset was loaded from
     /// the log.
-    pub(super) by: Option<(MemberId, i32, Step)>,
+    pub(super) committer: Option<(MemberId, i32, Step)>,
 }
 
 /// The pending offsets of open transactions, keyed by producer ID.
@@ -50,11 +50,11 @@ impl GroupCoordinator {
         if is_member && ctx.variants.txn_offset_fencing.is_on() {
             // Producers cannot handle errors about member epochs or missing groups, so report ILLEGAL_GENERATION. That error makes
             // the producer abort the transaction and continue.
-            let as_producer = |code| match code {
+            let to_producer_error = |code| match code {
                 ErrorCode::StaleMemberEpoch | ErrorCode::GroupIdNotFound => ErrorCode::IllegalGeneration,
                 code => code,
             };
-            match self.check_committer(shard_id, &as_plain_commit(request), ctx).map_err(as_producer) {
+            match self.check_committer(shard_id, &as_plain_commit(request), ctx).map_err(to_producer_error) {
                 // An unfinished rebalance does not block a transactional commit (`ClassicGroup.validateOffsetCommit`).
                 Ok(()) | Err(ErrorCode::RebalanceInProgress) => {}
                 Err(code) => return Err(code),
@@ -64,8 +64,8 @@ impl GroupCoordinator {
         for item in &request.partitions {
             let checked = check_offset_to_commit(item, ctx);
             if checked.is_ok() {
-                let record = record_of(&request.group, item, ctx.wall());
-                pending.push(PendingOffset { record, by: Some((request.member.clone(), request.epoch, ctx.latest())) });
+                let record = commit_record(&request.group, item, ctx.wall());
+                pending.push(PendingOffset { record, committer: Some((request.member.clone(), request.epoch, ctx.latest())) });
             }
             results.push((item.partition.clone(), checked.err()));
         }
@@ -84,7 +84,7 @@ impl GroupCoordinator {
         // transaction's outcome instead of fetching a stale offset.
         self.shard_mut(shard_id).pending_offsets.entry(request.transaction.producer.id).or_default().extend(pending);
         let reply = PendingReply { reply_to, response, request: request.clone().into() };
-        self.park(shard_id, end, OnCommit::Reply { reply, also: Vec::new() }, ctx);
+        self.delay_until_committed(shard_id, end, OnCommit::Reply { reply, other_writes: Vec::new() }, ctx);
         Ok(())
     }
 
@@ -98,11 +98,11 @@ impl GroupCoordinator {
         end: Offset,
         ctx: &mut CoordinatorContext<'_, '_>,
     ) {
-        self.park(shard_id, end, OnCommit::Transaction { producer, is_commit }, ctx);
+        self.delay_until_committed(shard_id, end, OnCommit::Transaction { producer, is_commit }, ctx);
     }
 
     /// Applies or discards a transaction's pending offsets once its marker is committed.
-    pub(super) fn settle_offsets(
+    pub(super) fn complete_pending_offsets(
         &mut self,
         shard_id: TopicPartition,
         producer: ProducerId,
@@ -110,21 +110,21 @@ impl GroupCoordinator {
         ctx: &mut CoordinatorContext<'_, '_>,
     ) {
         let pending = self.shard_mut(shard_id).pending_offsets.remove(&producer).unwrap_or_default();
-        for PendingOffset { record, by } in pending.into_iter().filter(|_| is_commit) {
+        for PendingOffset { record, committer } in pending.into_iter().filter(|_| is_commit) {
             self.shard_mut(shard_id).apply_offset(&record);
             let GroupRecord::Offset(_, NamedPartition { topic, partition }, _) = &record else { continue };
             let Some(partition) = ctx.topics.partition(topic, *partition) else { continue };
             // The member is unknown if a previous coordinator accepted the commit, because the log does not record the member.
-            let by = by.unwrap_or((MemberId::default(), -1, Step::NONE));
-            ctx.emit(fact_of(&record, partition, by));
+            let committer = committer.unwrap_or((MemberId::default(), -1, Step::NONE));
+            ctx.emit(commit_fact(&record, partition, committer));
         }
     }
 }
 
 /// Returns whether an open transaction has a pending offset for the given group and partition.
 pub(super) fn is_pending(pending: &PendingOffsets, group: &GroupId, partition: &NamedPartition) -> bool {
-    let is_it = |record: &GroupRecord| matches!(record, GroupRecord::Offset(of, at, _) if of == group && at == partition);
-    pending.values().flatten().any(|pending| is_it(&pending.record))
+    let is_match = |record: &GroupRecord| matches!(record, GroupRecord::Offset(of, at, _) if of == group && at == partition);
+    pending.values().flatten().any(|pending| is_match(&pending.record))
 }
 
 /// Converts a transactional commit to a plain commit, so that both kinds can share the same validation.

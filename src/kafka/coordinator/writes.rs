@@ -12,7 +12,7 @@ use super::context::CoordinatorContext;
 use super::group::classic::ClassicTimer;
 use super::records::GroupRecord;
 use super::requests::reject_waiting_members;
-use super::runtime::{self, Loaded, PendingReply, RuntimeTimer};
+use super::runtime::{self, LoadStatus, PendingReply, RuntimeTimer};
 use super::shard::{CoordinatorShard, Group};
 use super::share_tasks::ShareTask;
 use tribunal_model::context::{Context, ReplyTo};
@@ -27,7 +27,7 @@ use tribunal_model::time::Instant;
 #[derive(Clone, Debug)]
 pub(super) enum OnCommit {
     /// Sends the reply once the writes to the other listed partitions are also committed.
-    Reply { reply: PendingReply, also: Vec<(TopicPartition, Offset)> },
+    Reply { reply: PendingReply, other_writes: Vec<(TopicPartition, Offset)> },
     /// Applies a classic group's new assignment or completes the replacement of a static member, and then sends the listed
     /// responses.
     Assignment { group: GroupId, generation: i32, replies: Vec<(ReplyTo, Response)> },
@@ -65,13 +65,13 @@ impl From<RuntimeTimer> for CoordinatorTimer {
     fn from(timer: RuntimeTimer) -> Self {
         match timer {
             RuntimeTimer::Load(partition) => Self::Load(partition),
-            RuntimeTimer::Commit(number) => Self::Commit(number),
+            RuntimeTimer::Commit(write_id) => Self::Commit(write_id),
         }
     }
 }
 
 /// An uncommitted write made by the group coordinator.
-pub(super) type ParkedWrite = runtime::ParkedWrite<OnCommit>;
+pub(super) type DelayedWrite = runtime::DelayedWrite<OnCommit>;
 
 impl GroupCoordinator {
     /// Returns the time at which [`GroupCoordinator::handle_deadline`] must be called next.
@@ -95,21 +95,21 @@ impl GroupCoordinator {
         // Reload even if this broker was the leader in an earlier epoch, because another leader may have written to the log in
         // between.
         self.resign(partition, ctx);
-        if !self.runtime.begin(partition, epoch, CoordinatorShard::default(), ctx) {
+        if !self.runtime.begin_load(partition, epoch, CoordinatorShard::default(), ctx) {
             return;
         }
         ctx.emit(GroupFact::CoordinatorLoading { partition, epoch });
         let interval = ctx.config.offsets_retention_check_interval;
         if self.runtime.timers.due(&CoordinatorTimer::OffsetExpiry).is_none() {
-            self.runtime.timers.set(CoordinatorTimer::OffsetExpiry, ctx.mono().plus(interval), ctx.trail());
+            self.runtime.timers.set(CoordinatorTimer::OffsetExpiry, ctx.mono().plus(interval), ctx.causal_context());
         }
     }
 
     /// Unloads the groups in a partition of `__consumer_offsets` after its leader or leader epoch has changed.
     pub fn resign(&mut self, partition: TopicPartition, ctx: &mut CoordinatorContext<'_, '_>) {
-        let Some((shard, lost)) = self.runtime.release(partition) else { return };
+        let Some((shard, abandoned)) = self.runtime.unload(partition) else { return };
         // Reject the requests that are waiting for these writes, so that the clients retry on the new coordinator.
-        for write in lost {
+        for write in abandoned {
             self.fail_write(write, ErrorCode::NotCoordinator, ctx);
         }
         for (id, group) in &shard.groups {
@@ -131,13 +131,13 @@ impl GroupCoordinator {
         }
         let (topic, partitions) = ctx.offsets_topic.ok_or(ErrorCode::CoordinatorNotAvailable)?;
         let partition = Self::partition_for(group, partitions);
-        self.runtime.serves(partition).map(|()| TopicPartition::new(topic, partition))
+        self.runtime.ensure_active(partition).map(|()| TopicPartition::new(topic, partition))
     }
 
     /// Returns whether this broker has loaded the partition and serves its groups.
     #[must_use]
     pub fn is_loaded(&self, shard_id: TopicPartition) -> bool {
-        self.runtime.serves(shard_id.partition).is_ok()
+        self.runtime.ensure_active(shard_id.partition).is_ok()
     }
 
     /// Returns the state of a `__consumer_offsets` partition that [`GroupCoordinator::shard_of`] found earlier in the same
@@ -180,14 +180,14 @@ impl GroupCoordinator {
 
     /// Performs `on_commit` once all records below `end` are committed. If the partition has a single replica, the records are
     /// committed immediately.
-    pub(super) fn park(
+    pub(super) fn delay_until_committed(
         &mut self,
         shard_id: TopicPartition,
         end: Offset,
         on_commit: OnCommit,
         ctx: &mut CoordinatorContext<'_, '_>,
     ) {
-        self.runtime.park(shard_id, end, on_commit, ctx.config.offsets_commit_timeout, ctx);
+        self.runtime.delay_until_committed(shard_id, end, on_commit, ctx.config.offsets_commit_timeout, ctx);
         self.complete_committed_writes(shard_id, ctx);
     }
 
@@ -195,9 +195,9 @@ impl GroupCoordinator {
     /// `__consumer_offsets` partition advances.
     pub fn complete_committed_writes(&mut self, shard_id: TopicPartition, ctx: &mut CoordinatorContext<'_, '_>) {
         let Some(high_watermark) = ctx.partitions.get(shard_id).map(crate::replica::Partition::high_watermark) else { return };
-        for number in self.runtime.committed(shard_id, high_watermark) {
+        for write_id in self.runtime.committed_writes(shard_id, high_watermark) {
             // Completing one write may also complete later writes in this list.
-            if let Some(write) = self.runtime.take_committed(number, ctx) {
+            if let Some(write) = self.runtime.take_committed(write_id, ctx) {
                 self.complete_write(write, ctx);
             }
         }
@@ -216,34 +216,34 @@ impl GroupCoordinator {
     ) {
         let pending = ctx.partitions.get(shard_id).filter(|replica| replica.high_watermark() < replica.log().end_offset());
         match pending.map(|replica| replica.log().end_offset()) {
-            Some(end) => self.park(shard_id, end, OnCommit::Reply { reply, also: Vec::new() }, ctx),
+            Some(end) => self.delay_until_committed(shard_id, end, OnCommit::Reply { reply, other_writes: Vec::new() }, ctx),
             None => ctx.reply(reply.reply_to, reply.response),
         }
     }
 
     /// Fails a request with COORDINATOR_NOT_AVAILABLE because its write was not committed within `offsets.commit.timeout.ms`.
-    pub(super) fn time_out_write(&mut self, number: u64, mut write: ParkedWrite, ctx: &mut CoordinatorContext<'_, '_>) {
+    pub(super) fn time_out_write(&mut self, write_id: u64, mut write: DelayedWrite, ctx: &mut CoordinatorContext<'_, '_>) {
         let code = ErrorCode::CoordinatorNotAvailable;
         if let OnCommit::Offsets { reply, .. } = &mut write.on_commit {
             if let Some(reply) = reply.take() {
-                ctx.resume(write.trail);
+                ctx.resume(write.causal_context);
                 ctx.reply(reply.reply_to, reply.request.refused(code));
             }
             // The records remain in the log, so the offsets still take effect if the records are committed later.
-            self.runtime.writes.insert(number, write);
+            self.runtime.writes.insert(write_id, write);
         } else if matches!(write.on_commit, OnCommit::Transaction { .. }) {
             // The marker remains in the log, and the transaction's offsets stay pending until the marker is committed.
-            self.runtime.writes.insert(number, write);
+            self.runtime.writes.insert(write_id, write);
         } else {
             self.fail_write(write, code, ctx);
         }
     }
 
-    fn complete_write(&mut self, write: ParkedWrite, ctx: &mut CoordinatorContext<'_, '_>) {
+    fn complete_write(&mut self, write: DelayedWrite, ctx: &mut CoordinatorContext<'_, '_>) {
         match write.on_commit {
             // If the writes span several partitions, wait for each write to commit before responding.
-            OnCommit::Reply { reply, mut also } => match also.pop() {
-                Some((shard_id, end)) => self.park(shard_id, end, OnCommit::Reply { reply, also }, ctx),
+            OnCommit::Reply { reply, mut other_writes } => match other_writes.pop() {
+                Some((shard_id, end)) => self.delay_until_committed(shard_id, end, OnCommit::Reply { reply, other_writes }, ctx),
                 None => ctx.reply(reply.reply_to, reply.response),
             },
             OnCommit::Assignment { group, generation, replies } => {
@@ -266,19 +266,21 @@ impl GroupCoordinator {
                     ctx.reply(reply.reply_to, reply.response);
                 }
             }
-            OnCommit::Transaction { producer, is_commit } => self.settle_offsets(write.partition, producer, is_commit, ctx),
+            OnCommit::Transaction { producer, is_commit } => {
+                self.complete_pending_offsets(write.partition, producer, is_commit, ctx)
+            }
             OnCommit::ShareTask(task) => self.queue_share_task(*task, ctx),
         }
     }
 
     /// Rejects the requests that depend on a write, because the write has failed or the next leader may truncate it.
-    pub(super) fn fail_write(&mut self, write: ParkedWrite, code: ErrorCode, ctx: &mut CoordinatorContext<'_, '_>) {
-        ctx.resume(write.trail);
+    pub(super) fn fail_write(&mut self, write: DelayedWrite, code: ErrorCode, ctx: &mut CoordinatorContext<'_, '_>) {
+        ctx.resume(write.causal_context);
         match write.on_commit {
             OnCommit::Reply { reply, .. } => ctx.reply(reply.reply_to, reply.request.refused(code)),
             OnCommit::Assignment { group, generation, replies } => {
                 for (reply_to, response) in replies {
-                    ctx.reply(reply_to, refused_join(response, code));
+                    ctx.reply(reply_to, to_join_error(response, code));
                 }
                 self.assignment_written(write.partition, &group, generation, Err(code), ctx);
             }
@@ -302,9 +304,9 @@ impl GroupCoordinator {
     /// the log is unreadable, the broker returns NOT_COORDINATOR for those groups, like a Kafka coordinator in the FAILED state.
     pub(super) fn load(&mut self, shard_id: TopicPartition, ctx: &mut CoordinatorContext<'_, '_>) {
         match self.runtime.load(shard_id, ctx) {
-            Loaded::Partly => return,
-            Loaded::Unreadable => return self.resign(shard_id, ctx),
-            Loaded::Whole => {}
+            LoadStatus::InProgress => return,
+            LoadStatus::Unreadable => return self.resign(shard_id, ctx),
+            LoadStatus::Complete => {}
         }
         let Some(shard) = self.runtime.shards.get(&shard_id.partition) else { return };
         let groups = u32::try_from(shard.groups.len()).unwrap_or(u32::MAX);
@@ -334,9 +336,9 @@ impl GroupCoordinator {
 }
 
 /// Converts a JoinGroup response into an error response, and returns any other response unchanged.
-fn refused_join(response: Response, code: ErrorCode) -> Response {
-    if let Response::JoinGroup(answer) = response {
-        return JoinGroupResponse { error: Some(code), generation: -1, members: Vec::new(), ..answer }.into();
+fn to_join_error(response: Response, code: ErrorCode) -> Response {
+    if let Response::JoinGroup(join) = response {
+        return JoinGroupResponse { error: Some(code), generation: -1, members: Vec::new(), ..join }.into();
     }
     response
 }

@@ -12,7 +12,7 @@ use tribunal_model::record::{BatchHeader, verify};
 use tribunal_model::sorted::SortedMap;
 
 /// Returns the base offset of the first batch whose outcome in the `aborted` list contradicts its transaction marker in `batches`.
-pub(crate) fn misreported(batches: &[Bytes], aborted: &[(ProducerId, Offset)]) -> Option<Offset> {
+pub(crate) fn find_misreported_batch(batches: &[Bytes], aborted: &[(ProducerId, Offset)]) -> Option<Offset> {
     // For each producer, track the end offset of its previous transaction and the first non-empty batch of its current transaction.
     let mut producers: SortedMap<ProducerId, (Offset, Option<BatchHeader>)> = SortedMap::new();
     for batch in batches {
@@ -25,7 +25,7 @@ pub(crate) fn misreported(batches: &[Bytes], aborted: &[(ProducerId, Offset)]) -
             *open = open.or(Some(header).filter(|header| header.count > 0));
             continue;
         }
-        if let (Some(first), Some(marker)) = (open.take(), EndMarker::of(&header, batch)) {
+        if let (Some(first), Some(marker)) = (open.take(), EndMarker::from_batch(&header, batch)) {
             let is_listed = aborted.iter().any(|(id, from)| *id == producer && (*since..=first.last_offset()).contains(from));
             // A mismatch between the list and a marker does not indicate a bug if the disk has corrupted a batch. Checksums are too
             // expensive to verify for every response, so verify them only after a mismatch.
@@ -46,23 +46,24 @@ mod tests {
     use tribunal_model::record::{BatchBuilder, restamp, stamp_transactional};
     use tribunal_model::time::Timestamp;
 
-    const SHOP: ProducerIdentity = ProducerIdentity { id: ProducerId(7), epoch: tribunal_model::ids::ProducerEpoch(0) };
+    const PRODUCER: ProducerIdentity = ProducerIdentity { id: ProducerId(7), epoch: tribunal_model::ids::ProducerEpoch(0) };
 
     /// Returns a log with a record and an abort marker, followed by a record and a commit marker.
     fn log() -> Vec<Bytes> {
         let mut builder = BatchBuilder::new(Timestamp::RUN_START);
         builder.append(Timestamp::RUN_START, None, Some(b"order"), &[]);
-        let record = stamp_transactional(&builder.build(), SHOP);
-        let marker = |is_commit| ControlRecord::marker(is_commit, 0, SHOP, Timestamp::RUN_START);
+        let record = stamp_transactional(&builder.build(), PRODUCER);
+        let marker = |is_commit| ControlRecord::marker(is_commit, 0, PRODUCER, Timestamp::RUN_START);
         let batches = [record.clone(), marker(false), record, marker(true)];
         (0..).zip(batches).map(|(offset, batch)| restamp(&batch, Offset(offset), LeaderEpoch::ZERO, None)).collect()
     }
 
     #[test]
-    fn the_list_has_the_aborted_transactions_and_no_other() {
-        let of = |firsts: &[u64]| firsts.iter().map(|first| (SHOP.id, Offset(*first))).collect::<Vec<_>>();
-        assert_eq!(misreported(&log(), &of(&[0])), None);
-        assert_eq!(misreported(&log(), &of(&[])), Some(Offset(0)), "an aborted record would be read");
-        assert_eq!(misreported(&log(), &of(&[0, 2])), Some(Offset(2)), "a committed record would be hidden");
+    fn list_must_match_aborted_transactions() {
+        let aborted_list =
+            |first_offsets: &[u64]| first_offsets.iter().map(|first| (PRODUCER.id, Offset(*first))).collect::<Vec<_>>();
+        assert_eq!(find_misreported_batch(&log(), &aborted_list(&[0])), None);
+        assert_eq!(find_misreported_batch(&log(), &aborted_list(&[])), Some(Offset(0)), "an aborted record would be read");
+        assert_eq!(find_misreported_batch(&log(), &aborted_list(&[0, 2])), Some(Offset(2)), "a committed record would be hidden");
     }
 }

@@ -25,11 +25,13 @@ const VERSION: &str = "0";
 pub fn write(
     file: FilePath,
     entries: &[(TopicPartition, Offset)],
-    folder_sync: Switch,
+    directory_sync: Switch,
     disk: &mut dyn Disk,
 ) -> Result<(), StorageError> {
-    let line = |(at, offset): &(TopicPartition, Offset)| format!("{} {} {}", at.topic.0, at.partition.0, offset.0);
-    replace_lines(file, entries.iter().map(line), folder_sync, disk)
+    let line = |(topic_partition, offset): &(TopicPartition, Offset)| {
+        format!("{} {} {}", topic_partition.topic.0, topic_partition.partition.0, offset.0)
+    };
+    replace_lines(file, entries.iter().map(line), directory_sync, disk)
 }
 
 /// Reads a checkpoint that stores one offset per partition. Returns an empty list if the file does not exist.
@@ -52,10 +54,10 @@ pub fn parse(bytes: &[u8]) -> Result<Vec<(TopicPartition, Offset)>, StorageError
 pub(super) fn write_epochs(
     file: FilePath,
     epochs: &[EpochEntry],
-    folder_sync: Switch,
+    directory_sync: Switch,
     disk: &mut dyn Disk,
 ) -> Result<(), StorageError> {
-    replace_lines(file, epochs.iter().map(|entry| format!("{} {}", entry.epoch.0, entry.start.0)), folder_sync, disk)
+    replace_lines(file, epochs.iter().map(|entry| format!("{} {}", entry.epoch.0, entry.start.0)), directory_sync, disk)
 }
 
 /// Reads a log's leader epoch checkpoint. Returns an empty list if the file does not exist.
@@ -75,7 +77,7 @@ pub(super) fn parse_epochs(bytes: &[u8]) -> Result<Vec<EpochEntry>, StorageError
 fn replace_lines(
     file: FilePath,
     lines: impl ExactSizeIterator<Item = String>,
-    folder_sync: Switch,
+    directory_sync: Switch,
     disk: &mut dyn Disk,
 ) -> Result<(), StorageError> {
     let mut text = format!("{VERSION}\n{}\n", lines.len());
@@ -83,21 +85,21 @@ fn replace_lines(
         text.push_str(&line);
         text.push('\n');
     }
-    replace(file, Bytes::from(text), folder_sync, disk)
+    replace(file, Bytes::from(text), directory_sync, disk)
 }
 
 /// Replaces a small file atomically. Once this function returns, the new content survives a power failure, unless the `folder-sync`
 /// variant has disabled directory flushes.
 ///
 /// Returns an error if a [`Disk`] operation fails.
-pub fn replace(file: FilePath, content: Bytes, folder_sync: Switch, disk: &mut dyn Disk) -> Result<(), StorageError> {
+pub fn replace(file: FilePath, content: Bytes, directory_sync: Switch, disk: &mut dyn Disk) -> Result<(), StorageError> {
     let temporary = file.temporary();
     disk.delete(temporary)?; // An interrupted attempt may have left this file behind.
     disk.append(temporary, content)?;
     // Flush before renaming. Otherwise a power failure could leave a partially written file under the final name.
     disk.sync(temporary)?;
     disk.rename(temporary, file)?;
-    if folder_sync.is_on() { disk.sync_folder(file.folder) } else { Ok(()) }
+    if directory_sync.is_on() { disk.sync_folder(file.folder) } else { Ok(()) }
 }
 
 fn content(file: FilePath, disk: &mut dyn Disk) -> Result<Option<Bytes>, StorageError> {
@@ -120,10 +122,10 @@ fn entries<const N: usize, T>(bytes: &[u8], entry: impl Fn([u64; N]) -> Option<T
 }
 
 fn numbers<const N: usize>(line: &str) -> Option<[u64; N]> {
-    let words: Option<Vec<u64>> = line.split(' ').map(|word| word.parse().ok()).collect();
-    words?.try_into().ok()
+    let fields: Option<Vec<u64>> = line.split(' ').map(|field| field.parse().ok()).collect();
+    fields?.try_into().ok()
 }
 
-fn corrupt(why: &str) -> StorageError {
-    StorageError::Corrupt { what: "checkpoint", why: why.to_owned() }
+fn corrupt(reason: &str) -> StorageError {
+    StorageError::Corrupt { what: "checkpoint", why: reason.to_owned() }
 }

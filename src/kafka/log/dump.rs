@@ -13,7 +13,7 @@ use super::checkpoint;
 use super::epochs::EpochEntry;
 use tribunal_model::context::DiskView;
 use tribunal_model::error::StorageError;
-use tribunal_model::files::{FileName, FilePath, Folder};
+use tribunal_model::files::{DirectoryPath, FileName, FilePath};
 use tribunal_model::ids::{LogDirectory, Offset, TopicPartition};
 use tribunal_model::record::{BatchHeader, HEADER_BYTES, Record, RecordBatch};
 use tribunal_model::sorted::StableSort;
@@ -58,7 +58,7 @@ pub struct SegmentDump {
     /// The batches found by scanning the batch headers from the start of the file.
     pub batches: Vec<BatchDump>,
     /// Any trailing bytes that do not form a batch.
-    pub rest: Option<RestDump>,
+    pub rest: Option<TrailingBytesDump>,
     /// The offset index, or `None` if the file does not exist.
     pub offset_index: Option<Vec<OffsetEntryDump>>,
     /// The time index, or `None` if the file does not exist.
@@ -80,7 +80,7 @@ pub struct BatchDump {
 
 /// Trailing bytes of a segment that do not form a batch.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct RestDump {
+pub struct TrailingBytesDump {
     /// The position of the first trailing byte in the file.
     pub position: u64,
     /// The number of trailing bytes.
@@ -132,7 +132,7 @@ pub type Checkpoint = Result<Vec<(TopicPartition, Offset)>, StorageError>;
 /// Returns the non-empty log directories in sorted order.
 #[must_use]
 pub fn directories(disk: &dyn DiskView) -> Vec<LogDirectory> {
-    let mut found: Vec<LogDirectory> = disk.folders().into_iter().map(Folder::directory).collect();
+    let mut found: Vec<LogDirectory> = disk.folders().into_iter().map(DirectoryPath::directory).collect();
     found.stable_sort();
     found.dedup();
     found
@@ -141,15 +141,15 @@ pub fn directories(disk: &dyn DiskView) -> Vec<LogDirectory> {
 /// Decodes the top-level files of a log directory and lists its logs.
 #[must_use]
 pub fn dump_directory(directory: LogDirectory, disk: &dyn DiskView) -> DirectoryDump {
-    let root = Folder::Root(directory);
+    let root = DirectoryPath::Root(directory);
     let checkpoint = |name| disk.content(root.file(name)).map(|bytes| checkpoint::parse(&bytes));
-    let log = |folder| match folder {
-        Folder::Log(other, partition) if other == directory => Some(partition),
-        Folder::Log(..) | Folder::Root(_) | Folder::Deleted(..) => None,
+    let log = |dir| match dir {
+        DirectoryPath::Log(other, partition) if other == directory => Some(partition),
+        DirectoryPath::Log(..) | DirectoryPath::Root(_) | DirectoryPath::Deleted(..) => None,
     };
     DirectoryDump {
         directory,
-        files: files_of(root, disk),
+        files: dump_files(root, disk),
         recovery_points: checkpoint(FileName::RecoveryPointCheckpoint),
         high_watermarks: checkpoint(FileName::HighWatermarkCheckpoint),
         log_starts: checkpoint(FileName::LogStartCheckpoint),
@@ -163,27 +163,27 @@ pub fn dump_directory(directory: LogDirectory, disk: &dyn DiskView) -> Directory
 /// Decodes the log of a partition, or returns `None` if no log directory contains that log.
 #[must_use]
 pub fn dump_log(partition: TopicPartition, disk: &dyn DiskView) -> Option<LogDump> {
-    let folder = disk.folders().into_iter().find(|folder| matches!(folder, Folder::Log(_, other) if *other == partition))?;
-    let directory_dump = dump_directory(folder.directory(), disk);
+    let dir = disk.folders().into_iter().find(|dir| matches!(dir, DirectoryPath::Log(_, other) if *other == partition))?;
+    let directory_dump = dump_directory(dir.directory(), disk);
     let entry = |checkpoint: Option<Checkpoint>| {
         checkpoint?.ok()?.into_iter().find_map(|(other, offset)| (other == partition).then_some(offset))
     };
-    let names = disk.files(folder);
-    let epochs = disk.content(folder.file(FileName::LeaderEpochCheckpoint));
+    let names = disk.files(dir);
+    let epochs = disk.content(dir.file(FileName::LeaderEpochCheckpoint));
     Some(LogDump {
         partition,
-        directory: folder.directory(),
-        segments: names.iter().filter_map(|name| dump_segment(folder, *name, disk)).collect(),
+        directory: dir.directory(),
+        segments: names.iter().filter_map(|name| dump_segment(dir, *name, disk)).collect(),
         epochs: epochs.map(|bytes| checkpoint::parse_epochs(&bytes)),
         recovery_point: entry(directory_dump.recovery_points),
         high_watermark: entry(directory_dump.high_watermarks),
         log_start: entry(directory_dump.log_starts),
-        files: files_of(folder, disk),
+        files: dump_files(dir, disk),
     })
 }
 
-fn files_of(folder: Folder, disk: &dyn DiskView) -> Vec<FileDump> {
-    disk.files(folder).into_iter().map(|name| dump_file(folder.file(name), disk)).collect()
+fn dump_files(dir: DirectoryPath, disk: &dyn DiskView) -> Vec<FileDump> {
+    disk.files(dir).into_iter().map(|name| dump_file(dir.file(name), disk)).collect()
 }
 
 fn dump_file(path: FilePath, disk: &dyn DiskView) -> FileDump {
@@ -192,28 +192,29 @@ fn dump_file(path: FilePath, disk: &dyn DiskView) -> FileDump {
 }
 
 /// Decodes the segment with the given file name, or returns `None` if the file is not a segment.
-fn dump_segment(folder: Folder, name: FileName, disk: &dyn DiskView) -> Option<SegmentDump> {
+fn dump_segment(dir: DirectoryPath, name: FileName, disk: &dyn DiskView) -> Option<SegmentDump> {
     let base = name.segment_base()?;
-    let file = dump_file(folder.file(name), disk);
+    let file = dump_file(dir.file(name), disk);
     let content = disk.content(file.path)?;
     let mut batches = Vec::new();
     let mut position = 0;
-    let mut rest = None;
+    let mut trailing = None;
     while position < content.len() {
         match dump_batch(&content, position, &file.not_durable) {
             Ok((batch, end)) => {
                 batches.push(batch);
                 position = end;
             }
-            Err(why) => {
-                rest = Some(RestDump { position: position as u64, bytes: (content.len() - position) as u64, why });
+            Err(error) => {
+                trailing =
+                    Some(TrailingBytesDump { position: position as u64, bytes: (content.len() - position) as u64, why: error });
                 break;
             }
         }
     }
-    let offset_index = disk.content(folder.file(FileName::OffsetIndex(base))).map(|bytes| offset_entries(base, &bytes));
-    let time_index = disk.content(folder.file(FileName::TimeIndex(base))).map(|bytes| time_entries(base, &bytes));
-    Some(SegmentDump { base, file, batches, rest, offset_index, time_index })
+    let offset_index = disk.content(dir.file(FileName::OffsetIndex(base))).map(|bytes| offset_entries(base, &bytes));
+    let time_index = disk.content(dir.file(FileName::TimeIndex(base))).map(|bytes| time_entries(base, &bytes));
+    Some(SegmentDump { base, file, batches, rest: trailing, offset_index, time_index })
 }
 
 /// Decodes the batch at `position` and returns it with its end position. Returns an error if no complete batch starts there.
@@ -224,12 +225,12 @@ fn dump_batch(content: &Bytes, position: usize, not_durable: &[Range<u64>]) -> R
     if end > content.len() {
         return Err(StorageError::Truncated("batch"));
     }
-    let (records, damage) = match RecordBatch::decode(content.slice(position..end)) {
+    let (records, corruption) = match RecordBatch::decode(content.slice(position..end)) {
         Ok(batch) => (batch.records, None),
-        Err(damage) => (Vec::new(), Some(damage)),
+        Err(corruption) => (Vec::new(), Some(corruption)),
     };
     let is_durable = !not_durable.iter().any(|range| range.start < end as u64 && range.end > position as u64);
-    Ok((BatchDump { position: position as u64, header, damage, is_durable, records }, end))
+    Ok((BatchDump { position: position as u64, header, damage: corruption, is_durable, records }, end))
 }
 
 fn offset_entries(base: Offset, bytes: &[u8]) -> Vec<OffsetEntryDump> {
@@ -253,3 +254,7 @@ fn time_entries(base: Offset, bytes: &[u8]) -> Vec<TimeEntryDump> {
     };
     bytes.as_chunks().0.iter().map(entry).collect()
 }
+
+// These former names remain available for existing programs.
+#[doc(hidden)]
+pub use self::TrailingBytesDump as RestDump;

@@ -102,8 +102,8 @@ impl EpochCache {
     pub(super) fn truncate_from_start(&mut self, start: Offset) -> bool {
         let below = self.entries.partition_point(|entry| entry.start < start);
         let Some(last_below) = below.checked_sub(1) else { return false };
-        let begins_there = self.entries.get(below).is_some_and(|next| next.start == start);
-        let removed = if begins_there { below } else { last_below };
+        let starts_at_offset = self.entries.get(below).is_some_and(|next| next.start == start);
+        let removed = if starts_at_offset { below } else { last_below };
         self.entries.drain(..removed);
         if let Some(first) = self.entries.first_mut() {
             first.start = start;
@@ -136,7 +136,7 @@ mod tests {
     }
 
     #[test]
-    fn an_epoch_ends_where_the_next_one_known_begins() {
+    fn epoch_ends_at_start_of_next_epoch() {
         let cache = cache(&[(2, 5), (4, 9), (7, 12)]);
         assert_eq!(epoch(&cache, 7), Some((7, 20)), "the latest ends with the log");
         assert_eq!(epoch(&cache, 4), Some((4, 12)));
@@ -147,7 +147,7 @@ mod tests {
     }
 
     #[test]
-    fn an_epoch_without_records_gives_way_to_the_next() {
+    fn empty_epoch_is_replaced_by_next_epoch() {
         let cache = cache(&[(1, 0), (2, 6), (3, 6)]);
         assert_eq!(
             cache.entries(),
@@ -156,7 +156,7 @@ mod tests {
     }
 
     #[test]
-    fn a_leader_that_wrote_nothing_leaves_an_older_epoch_in_its_place() {
+    fn older_epoch_replaces_empty_newer_epoch() {
         let mut cache = cache(&[(4, 3), (5, 10)]);
         let newest = cache.assign(LeaderEpoch(4), Offset(10));
         assert_eq!(newest, Some(EpochEntry { epoch: LeaderEpoch(4), start: Offset(3) }));
@@ -164,7 +164,7 @@ mod tests {
     }
 
     #[test]
-    fn moving_the_log_start_forgets_what_ended_before_it() {
+    fn truncate_from_start_removes_earlier_epochs() {
         let mut cache = cache(&[(1, 0), (2, 6), (3, 8)]);
         assert!(!cache.truncate_from_start(Offset(0)));
         assert!(cache.truncate_from_start(Offset(7)));
@@ -177,7 +177,7 @@ mod tests {
     }
 
     #[test]
-    fn cutting_the_log_forgets_what_began_beyond_the_cut() {
+    fn truncate_from_end_removes_later_epochs() {
         let mut cache = cache(&[(1, 0), (2, 6), (3, 8)]);
         assert!(cache.truncate_from_end(Offset(6)));
         assert_eq!(cache.latest(), Some(LeaderEpoch(1)));

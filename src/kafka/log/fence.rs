@@ -32,16 +32,16 @@ impl PartitionLog {
         if self.is_fenced() { Err(StorageError::Fenced(self.partition().to_string())) } else { Ok(()) }
     }
 
-    /// Fences the log if `done` is an error, and returns `done` unchanged.
-    pub(super) fn fencing<T>(&mut self, done: Result<T, StorageError>, cx: &mut Context<'_>) -> Result<T, StorageError> {
-        if let Err(fault) = &done
+    /// Fences the log if `result` is an error, and returns `result` unchanged.
+    pub(super) fn fence_on_error<T>(&mut self, result: Result<T, StorageError>, cx: &mut Context<'_>) -> Result<T, StorageError> {
+        if let Err(fault) = &result
             && !self.is_fenced()
         {
             self.fenced_by = Some(Arc::new(fault.clone()));
-            let why = Arc::new(fault.to_string());
-            cx.emit(LogFact::LogFenced { partition: self.partition(), end: self.end_offset(), why });
+            let reason = Arc::new(fault.to_string());
+            cx.emit(LogFact::LogFenced { partition: self.partition(), end: self.end_offset(), why: reason });
         }
-        done
+        result
     }
 }
 

@@ -44,14 +44,14 @@ impl PartitionLog {
     /// Flushes the log up to `to`, which must be the log end offset or the base offset of a segment. All flushes go through this
     /// method.
     fn flush_to(&mut self, to: Offset, cx: &mut Context<'_>) -> Result<(), StorageError> {
-        if to <= self.flushed && !self.is_folder_unsynced && !self.is_folder_new {
+        if to <= self.flushed && !self.is_directory_unsynced && !self.is_directory_new {
             return Ok(());
         }
         self.check_fence()?;
         // After a failed flush, the operating system may have discarded the unwritten data. A retry could then succeed even though
         // the data never reached the disk. Fence the log instead of retrying.
         let synced = self.sync_to(to, cx);
-        self.fencing(synced, cx)?;
+        self.fence_on_error(synced, cx)?;
         if to > self.flushed {
             self.flushed = to;
             self.flushed_at = cx.mono();
@@ -65,13 +65,13 @@ impl PartitionLog {
             segment.sync(segment.base() < self.active.base(), cx)?;
         }
         // A flushed file is still lost in a power failure if its directory entry has not been flushed (KAFKA-3968).
-        if self.is_folder_unsynced {
-            self.location.sync_folder(cx)?;
-            self.is_folder_unsynced = false;
+        if self.is_directory_unsynced {
+            self.location.sync_partition_dir(cx)?;
+            self.is_directory_unsynced = false;
         }
-        if self.is_folder_new {
-            self.location.sync_directory(cx)?;
-            self.is_folder_new = false;
+        if self.is_directory_new {
+            self.location.sync_log_dir(cx)?;
+            self.is_directory_new = false;
         }
         Ok(())
     }

@@ -70,11 +70,11 @@ impl OffsetIndex {
     }
 
     /// Removes the entries at or after offset `to`. Returns the new length of the file if any entry was removed.
-    pub(super) fn cut(&mut self, to: Offset) -> Option<u64> {
+    pub(super) fn truncate_to(&mut self, to: Offset) -> Option<u64> {
         let keep = self.entries.partition_point(|entry| entry.offset < to);
-        let is_cut = keep < self.entries.len();
+        let is_truncated = keep < self.entries.len();
         self.entries.truncate(keep);
-        is_cut.then(|| count(&self.entries) * OFFSET_ENTRY_BYTES)
+        is_truncated.then(|| count(&self.entries) * OFFSET_ENTRY_BYTES)
     }
 
     pub(super) fn size_bytes(&self) -> u64 {
@@ -116,11 +116,11 @@ impl TimeIndex {
     }
 
     /// Removes the entries at or after offset `to`. Returns the new length of the file if any entry was removed.
-    pub(super) fn cut(&mut self, to: Offset) -> Option<u64> {
+    pub(super) fn truncate_to(&mut self, to: Offset) -> Option<u64> {
         let keep = self.entries.partition_point(|entry| entry.offset < to);
-        let is_cut = keep < self.entries.len();
+        let is_truncated = keep < self.entries.len();
         self.entries.truncate(keep);
-        is_cut.then(|| count(&self.entries) * TIME_ENTRY_BYTES)
+        is_truncated.then(|| count(&self.entries) * TIME_ENTRY_BYTES)
     }
 
     pub(super) fn size_bytes(&self) -> u64 {

@@ -7,7 +7,7 @@
 use tribunal_model::config::Switch;
 use tribunal_model::context::Disk;
 use tribunal_model::error::StorageError;
-use tribunal_model::files::{FileName, FilePath, Folder};
+use tribunal_model::files::{DirectoryPath, FileName, FilePath};
 use tribunal_model::ids::{LogDirectory, TopicPartition};
 
 /// The location of a log on disk.
@@ -28,22 +28,22 @@ impl From<TopicPartition> for LogLocation {
 
 impl LogLocation {
     #[must_use]
-    pub fn folder(&self) -> Folder {
-        Folder::Log(self.directory, self.partition)
+    pub fn partition_dir(&self) -> DirectoryPath {
+        DirectoryPath::Log(self.directory, self.partition)
     }
 
     pub(super) fn file(&self, name: FileName) -> FilePath {
-        self.folder().file(name)
+        self.partition_dir().file(name)
     }
 
     /// Flushes the partition directory, which makes its file names durable. Returns an error if [`Disk::sync_folder`] fails.
-    pub(super) fn sync_folder(&self, disk: &mut dyn Disk) -> Result<(), StorageError> {
-        if self.folder_sync.is_on() { disk.sync_folder(self.folder()) } else { Ok(()) }
+    pub(super) fn sync_partition_dir(&self, disk: &mut dyn Disk) -> Result<(), StorageError> {
+        if self.folder_sync.is_on() { disk.sync_folder(self.partition_dir()) } else { Ok(()) }
     }
 
     /// Flushes the log directory, which makes the name of the partition directory durable. Returns an error if
     /// [`Disk::sync_folder`] fails.
-    pub(super) fn sync_directory(&self, disk: &mut dyn Disk) -> Result<(), StorageError> {
-        if self.folder_sync.is_on() { disk.sync_folder(Folder::Root(self.directory)) } else { Ok(()) }
+    pub(super) fn sync_log_dir(&self, disk: &mut dyn Disk) -> Result<(), StorageError> {
+        if self.folder_sync.is_on() { disk.sync_folder(DirectoryPath::Root(self.directory)) } else { Ok(()) }
     }
 }

@@ -55,7 +55,7 @@ mod epochs;
 mod fence;
 mod flushing;
 mod index;
-mod known;
+mod load_types;
 mod location;
 mod partition_log;
 mod probe;
@@ -72,10 +72,10 @@ mod transactions;
 mod truncation;
 mod validator;
 
-pub(crate) use aborted::misreported;
+pub(crate) use aborted::find_misreported_batch;
 pub use cleaner::{Candidate, CleanerRules, Cleaning, Progress, WhyDropped, why_dropped};
 pub use epochs::{EndOffsetFor, EpochCache, EpochEntry, end_offset_for};
-pub use known::{Known, LoadError};
+pub use load_types::{LoadError, LoadState};
 pub use location::LogLocation;
 pub use partition_log::{Appended, PartitionLog};
 pub use retention::RetentionView;
@@ -86,3 +86,7 @@ pub use transactions::TransactionEnd;
 #[deprecated(note = "renamed to `LogLocation`")]
 #[doc(hidden)]
 pub type LogPlace = LogLocation;
+
+// These former names remain available for existing programs.
+#[doc(hidden)]
+pub use self::LoadState as Known;

@@ -19,7 +19,7 @@ use super::checkpoint;
 use super::epochs::{EpochCache, end_offset_for};
 use super::fence::storage_error;
 use super::location::LogLocation;
-use super::producers::{Produced, Producers};
+use super::producers::{BatchMetadata, ProducerStates};
 use super::segment::Segment;
 use super::validator::{Origin, validate};
 use tribunal_model::config::{TimestampType, TopicConfig};
@@ -43,15 +43,15 @@ pub struct PartitionLog {
     pub(super) closed: Arc<Vec<Arc<Segment>>>,
     pub(super) active: Arc<Segment>,
     pub(super) epochs: EpochCache,
-    pub(super) producers: Arc<Producers>,
+    pub(super) producers: Arc<ProducerStates>,
     /// The offset below which all records have been flushed. Kafka calls this offset the recovery point.
     pub(super) flushed: Offset,
     /// The monotonic time at which the log was last flushed or opened.
     pub(super) flushed_at: Instant,
     /// Whether a file has been created or deleted since the partition directory was last flushed.
-    pub(super) is_folder_unsynced: bool,
+    pub(super) is_directory_unsynced: bool,
     /// Whether the partition directory has been created since the log directory was last flushed.
-    pub(super) is_folder_new: bool,
+    pub(super) is_directory_new: bool,
     /// The disk error that caused the log to reject further writes.
     pub(super) fenced_by: Option<Arc<StorageError>>,
     /// The end offset (exclusive) of the last cleaning pass, or `None` if the log has never been cleaned.
@@ -59,7 +59,7 @@ pub struct PartitionLog {
     /// The deletion time and base offset of each removed segment whose files still exist.
     pub(super) removed: Vec<(Instant, Offset)>,
     /// The number of truncations since the process started. A truncation invalidates any cleaning pass that is in progress.
-    pub(super) cuts: u64,
+    pub(super) truncations: u64,
     /// Whether the log is marked as sparse, which means that offsets may be missing.
     pub(super) is_sparse: bool,
 }
@@ -80,35 +80,35 @@ pub struct Appended {
 impl PartitionLog {
     /// Creates a log that starts at offset 0. Returns an error if [`Disk::append`] fails.
     pub fn create(location: impl Into<LogLocation>, config: TopicConfig, cx: &mut Context<'_>) -> Result<Self, StorageError> {
-        let log = Self::begin(location.into(), config, Offset::ZERO, cx)?;
+        let log = Self::create_at(location.into(), config, Offset::ZERO, cx)?;
         cx.emit(LogFact::LogCreated { partition: log.partition() });
         Ok(log)
     }
 
-    pub(super) fn begin(
+    pub(super) fn create_at(
         location: LogLocation,
         config: TopicConfig,
-        at: Offset,
+        start_offset: Offset,
         cx: &mut Context<'_>,
     ) -> Result<Self, StorageError> {
-        let active = Segment::new(location.folder(), at, cx.wall());
+        let active = Segment::new(location.partition_dir(), start_offset, cx.wall());
         active.create(cx)?;
         Ok(Self {
             location,
             config,
-            start: at,
+            start: start_offset,
             closed: Arc::default(),
             active: Arc::new(active),
             epochs: EpochCache::default(),
             producers: Arc::default(),
-            flushed: at,
+            flushed: start_offset,
             flushed_at: cx.mono(),
-            is_folder_unsynced: true,
-            is_folder_new: true,
+            is_directory_unsynced: true,
+            is_directory_new: true,
             fenced_by: None,
             first_dirty: None,
             removed: Vec::new(),
-            cuts: 0,
+            truncations: 0,
             is_sparse: false,
         })
     }
@@ -199,26 +199,26 @@ impl PartitionLog {
         );
         let partition = self.partition();
         let origin = if partition == TopicPartition::METADATA { Origin::RaftLeader } else { Origin::Client };
-        let valid = validate(batch, &self.config, origin, cx.wall())?;
-        let new = Produced::of(&valid.header, batch);
-        if let Some(repeated) = new.map_or(Ok(None), |new| self.producers.judge(&new))? {
-            return Ok(self.recognise(&repeated, cx));
+        let validated = validate(batch, &self.config, origin, cx.wall())?;
+        let producer_batch = BatchMetadata::from_batch(&validated.header, batch);
+        if let Some(duplicate) = producer_batch.map_or(Ok(None), |producer_batch| self.producers.check_sequence(&producer_batch))? {
+            return Ok(self.duplicate_result(&duplicate, cx));
         }
         let base = self.end_offset();
-        let (timestamp_type, max_timestamp) = (valid.timestamp_type, valid.max_timestamp);
+        let (timestamp_type, max_timestamp) = (validated.timestamp_type, validated.max_timestamp);
         // The checksum does not cover the base offset or the leader epoch, so the checksum is recomputed only if the timestamp
         // changes.
         let (header, bytes) =
-            stamp(&valid.header, batch, Stamp { base_offset: base, leader_epoch: epoch, timestamp_type, max_timestamp });
+            stamp(&validated.header, batch, Stamp { base_offset: base, leader_epoch: epoch, timestamp_type, max_timestamp });
         let facts = Arc::new(facts_of(&header, &bytes).map_err(|_| ErrorCode::InvalidRecord)?);
 
         // Ignore the producer epoch here. The producer may have an open transaction that its coordinator does not know about. Such
         // a hanging transaction stays open and includes the new batch.
         let is_open = |producer| self.producers.state(producer).is_some_and(|state| state.open_since.is_some());
-        let was_open = new.is_none_or(|new| is_open(new.id));
+        let was_open = producer_batch.is_none_or(|producer_batch| is_open(producer_batch.id));
         self.write(&header, bytes, LogFact::RecordsAppended { partition, batch: facts }, cx).map_err(storage_error)?;
-        if let Some(new) = new.filter(|new| new.is_transactional && !was_open) {
-            cx.emit(LogFact::TransactionBegan { partition, producer: new.id, epoch: new.epoch, first: base });
+        if let Some(producer_batch) = producer_batch.filter(|producer_batch| producer_batch.is_transactional && !was_open) {
+            cx.emit(LogFact::TransactionBegan { partition, producer: producer_batch.id, epoch: producer_batch.epoch, first: base });
         }
         self.flush_if_due(cx).map_err(storage_error)?;
         let log_append_time = (timestamp_type == TimestampType::LogAppendTime).then_some(max_timestamp);
@@ -226,16 +226,16 @@ impl PartitionLog {
     }
 
     /// Builds the append result for a duplicate batch, using the offsets of the original batch.
-    fn recognise(&self, repeated: &Produced, cx: &mut Context<'_>) -> Appended {
-        let Produced { base, last, timestamp, .. } = *repeated;
-        cx.emit(LogFact::BatchRecognised { partition: self.partition(), base, last, producer: repeated.id });
+    fn duplicate_result(&self, duplicate: &BatchMetadata, cx: &mut Context<'_>) -> Appended {
+        let BatchMetadata { base, last, timestamp, .. } = *duplicate;
+        cx.emit(LogFact::BatchRecognised { partition: self.partition(), base, last, producer: duplicate.id });
         let log_append_time = (self.config.message_timestamp_type == TimestampType::LogAppendTime).then_some(timestamp);
         Appended { base, last, log_append_time, is_repeated: true }
     }
 
     /// Removes the state of producers that have not written anything since `oldest`.
     pub fn expire_producers(&mut self, oldest: Timestamp, cx: &mut Context<'_>) {
-        let expired = self.producers.expired(oldest);
+        let expired = self.producers.expired_count(oldest);
         if expired > 0 {
             Arc::make_mut(&mut self.producers).expire(oldest);
             let producers = u32::try_from(expired).unwrap_or(u32::MAX);
@@ -245,9 +245,9 @@ impl PartitionLog {
 
     /// Rebuilds the producer state from the batches in the log. If all of a producer's batches have been deleted, its state is
     /// copied from the earlier state `before`.
-    pub(super) fn rebuild_producers(&mut self, before: &Producers) {
-        let mut producers = Producers::of(self.segments().flat_map(Segment::produced));
-        producers.complete(before, self.end_offset());
+    pub(super) fn rebuild_producers(&mut self, before: &ProducerStates) {
+        let mut producers = ProducerStates::from_batches(self.segments().flat_map(Segment::producer_batches));
+        producers.merge_missing(before, self.end_offset());
         self.producers = Arc::new(producers);
     }
 
@@ -269,7 +269,7 @@ impl PartitionLog {
             let batch = Arc::new(facts_of(&header, bytes).map_err(|_| ErrorCode::CorruptMessage)?);
             // Offsets may be missing because the leader's log has been compacted.
             if header.base_offset > self.end_offset() {
-                self.become_sparse(cx).map_err(storage_error)?;
+                self.mark_sparse(cx).map_err(storage_error)?;
             }
             let fact = LogFact::RecordsReplicated { partition: self.partition(), from, batch };
             self.write(&header, bytes.clone(), fact, cx).map_err(storage_error)?;
@@ -287,7 +287,7 @@ impl PartitionLog {
     ) -> Result<(), StorageError> {
         self.check_fence()?;
         let written = self.try_write(header, bytes, fact, cx);
-        self.fencing(written, cx)
+        self.fence_on_error(written, cx)
     }
 
     /// Persists a new epoch, rolls the segment if necessary, writes the batch, emits the event and updates the indexes, in that
@@ -303,11 +303,11 @@ impl PartitionLog {
         if self.active.should_roll(header, &self.config, cx.wall()) {
             self.roll(cx)?;
         }
-        let produced = Produced::of(header, &bytes);
+        let producer_batch = BatchMetadata::from_batch(header, &bytes);
         let entries = Arc::make_mut(&mut self.active).append(header, bytes, self.config.index_interval_bytes, cx)?;
         cx.emit(fact); // Emit the event first, because the batch is in the log even if writing the indexes fails.
-        if let Some(produced) = produced {
-            Arc::make_mut(&mut self.producers).note(produced);
+        if let Some(producer_batch) = producer_batch {
+            Arc::make_mut(&mut self.producers).update(producer_batch);
         }
         self.active.append_entries(entries, cx)
     }
@@ -316,13 +316,13 @@ impl PartitionLog {
     pub(super) fn roll(&mut self, cx: &mut Context<'_>) -> Result<(), StorageError> {
         let base = self.end_offset();
         assert!(base > self.active.base(), "an empty segment must not be rolled");
-        let next = Segment::new(self.location.folder(), base, cx.wall());
+        let next = Segment::new(self.location.partition_dir(), base, cx.wall());
         Arc::make_mut(&mut self.active).close(cx)?;
         next.create(cx)?;
         self.write_producer_snapshot(cx)?;
         // Fetches and retention need the files of both the closed segment and the new segment. Until the directory is flushed, a
         // power failure could lose those files.
-        self.is_folder_unsynced = true;
+        self.is_directory_unsynced = true;
         let closed = std::mem::replace(&mut self.active, Arc::new(next));
         closed.probe_indexes(self.partition(), cx);
         Arc::make_mut(&mut self.closed).push(closed);
@@ -337,7 +337,7 @@ impl PartitionLog {
     pub fn start_epoch(&mut self, epoch: LeaderEpoch, cx: &mut Context<'_>) -> Result<(), StorageError> {
         self.check_fence()?;
         let started = self.advance_epoch(epoch, self.end_offset(), cx);
-        self.fencing(started, cx)
+        self.fence_on_error(started, cx)
     }
 
     /// Adds an epoch to the leader epoch cache. All new epochs go through this method.
@@ -365,14 +365,14 @@ impl PartitionLog {
     /// Fences the log if the write fails.
     ///
     /// Kafka differs: Kafka allows missing offsets in every log.
-    pub(super) fn become_sparse(&mut self, cx: &mut Context<'_>) -> Result<(), StorageError> {
+    pub(super) fn mark_sparse(&mut self, cx: &mut Context<'_>) -> Result<(), StorageError> {
         if self.is_sparse {
             return Ok(());
         }
         self.check_fence()?;
         let file = self.location.file(FileName::Sparse);
-        let written = cx.append(file, Bytes::new()).and_then(|_| cx.sync(file)).and_then(|()| self.location.sync_folder(cx));
-        self.fencing(written, cx)?;
+        let written = cx.append(file, Bytes::new()).and_then(|_| cx.sync(file)).and_then(|()| self.location.sync_partition_dir(cx));
+        self.fence_on_error(written, cx)?;
         self.is_sparse = true;
         Ok(())
     }

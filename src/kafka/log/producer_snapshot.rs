@@ -19,7 +19,7 @@ use bytes::{Buf, BufMut, Bytes, BytesMut};
 use super::checkpoint::replace;
 use super::location::LogLocation;
 use super::partition_log::PartitionLog;
-use super::producers::{Produced, ProducerEntry, Producers};
+use super::producers::{BatchMetadata, ProducerEntry, ProducerStates};
 use tribunal_model::context::Disk;
 use tribunal_model::error::StorageError;
 use tribunal_model::files::FileName;
@@ -29,10 +29,10 @@ use tribunal_model::time::Timestamp;
 
 const VERSION: i16 = 1;
 /// The size of an entry in bytes.
-const ENTRY: usize = 46;
+const ENTRY_BYTES: usize = 46;
 /// The number of producer snapshots to retain. An older snapshot is kept because the latest snapshot becomes unusable if the end of
 /// the log is lost.
-const KEPT: usize = 2;
+const RETAINED_SNAPSHOTS: usize = 2;
 
 impl PartitionLog {
     /// Writes a snapshot of the producer state at the log end offset and deletes old snapshots. Returns an error if a [`Disk`]
@@ -43,8 +43,8 @@ impl PartitionLog {
         }
         let file = self.location.file(FileName::ProducerSnapshot(self.end_offset()));
         replace(file, encode(&self.producers), self.location.folder_sync, disk)?;
-        let snapshots = snapshots(&disk.list(self.location.folder()));
-        for old in snapshots.iter().rev().skip(KEPT) {
+        let snapshots = snapshots(&disk.list(self.location.partition_dir()));
+        for old in snapshots.iter().rev().skip(RETAINED_SNAPSHOTS) {
             disk.delete(self.location.file(FileName::ProducerSnapshot(*old)))?;
         }
         Ok(())
@@ -60,7 +60,7 @@ pub(super) fn read_newest(
     location: LogLocation,
     end: Offset,
     disk: &mut dyn Disk,
-) -> Result<Producers, StorageError> {
+) -> Result<ProducerStates, StorageError> {
     for offset in snapshots.iter().copied().rev() {
         let file = location.file(FileName::ProducerSnapshot(offset));
         if offset > end {
@@ -72,7 +72,7 @@ pub(super) fn read_newest(
             return Ok(producers);
         }
     }
-    Ok(Producers::default())
+    Ok(ProducerStates::default())
 }
 
 /// Returns the offsets of the snapshot files in `names`, in ascending order.
@@ -83,13 +83,13 @@ pub(super) fn snapshots(names: &[FileName]) -> Vec<Offset> {
     found
 }
 
-fn encode(producers: &Producers) -> Bytes {
+fn encode(producers: &ProducerStates) -> Bytes {
     let states = producers.states();
-    let mut entries = BytesMut::with_capacity(4 + ENTRY * states.len());
+    let mut entries = BytesMut::with_capacity(4 + ENTRY_BYTES * states.len());
     entries.put_i32(i32::try_from(states.len()).expect("a log has fewer than 2^31 producers"));
     for (id, state) in states {
         let last = state.batches.back();
-        let sequence = last.and_then(Produced::next).map_or(-1, |next| next.before().0.cast_signed());
+        let sequence = last.and_then(BatchMetadata::next_sequence).map_or(-1, |next| next.previous().0.cast_signed());
         let delta = last.map_or(0, |batch| batch.last.since(batch.base));
         entries.put_u64(id.0);
         entries.put_u16(state.epoch.0);
@@ -108,17 +108,17 @@ fn encode(producers: &Producers) -> Bytes {
 }
 
 /// Decodes a snapshot, or returns `None` if the bytes are not a valid snapshot.
-fn decode(mut bytes: Bytes) -> Option<Producers> {
+fn decode(mut bytes: Bytes) -> Option<ProducerStates> {
     let version = bytes.try_get_i16().ok()?;
     let checksum = bytes.try_get_u32().ok()?;
     if version != VERSION || checksum != crc32c::crc32c(&bytes) {
         return None;
     }
     let count = usize::try_from(bytes.try_get_i32().ok()?).ok()?;
-    if bytes.len() != count.checked_mul(ENTRY)? {
+    if bytes.len() != count.checked_mul(ENTRY_BYTES)? {
         return None;
     }
-    let mut producers = Producers::default();
+    let mut producers = ProducerStates::default();
     for _ in 0..count {
         let (id, epoch) = (ProducerId(bytes.get_u64()), ProducerEpoch(bytes.get_u16()));
         let (sequence, last, delta) = (bytes.get_i32(), bytes.get_i64(), bytes.get_i32());
@@ -127,12 +127,12 @@ fn decode(mut bytes: Bytes) -> Option<Producers> {
         let open_since = u64::try_from(bytes.get_i64()).ok().map(Offset);
         let batch = || {
             let (last, delta) = (u64::try_from(last).ok()?, u32::try_from(delta).ok()?);
-            let first = Sequence(u32::try_from(sequence).ok()?).back(delta);
+            let first = Sequence(u32::try_from(sequence).ok()?).minus(delta);
             let base = Offset(last.checked_sub(u64::from(delta))?);
             let (is_transactional, marker) = (false, None);
-            Some(Produced { id, epoch, first: Some(first), is_transactional, marker, base, last: Offset(last), timestamp })
+            Some(BatchMetadata { id, epoch, first: Some(first), is_transactional, marker, base, last: Offset(last), timestamp })
         };
-        let batches: VecDeque<Produced> = batch().into_iter().collect();
+        let batches: VecDeque<BatchMetadata> = batch().into_iter().collect();
         producers.insert(id, ProducerEntry { epoch, batches, timestamp, open_since, coordinator_epoch, last_marker: None });
     }
     Some(producers)
@@ -142,8 +142,8 @@ fn decode(mut bytes: Bytes) -> Option<Producers> {
 mod tests {
     use super::*;
 
-    fn producers() -> Producers {
-        let batch = |id, first, base, last| Produced {
+    fn producers() -> ProducerStates {
+        let batch = |id, first, base, last| BatchMetadata {
             id: ProducerId(id),
             epoch: ProducerEpoch(2),
             first: Some(Sequence(first)),
@@ -153,23 +153,23 @@ mod tests {
             last: Offset(last),
             timestamp: Timestamp(1_000),
         };
-        Producers::of([batch(7, 3, 10, 12), batch(9, Sequence::LAST.0, 13, 14)].iter())
+        ProducerStates::from_batches([batch(7, 3, 10, 12), batch(9, Sequence::LAST.0, 13, 14)].iter())
     }
 
     #[test]
-    fn a_snapshot_has_the_last_batch_of_each_producer() {
+    fn snapshot_keeps_last_batch_per_producer() {
         assert_eq!(decode(encode(&producers())), Some(producers()));
-        assert_eq!(decode(encode(&Producers::default())), Some(Producers::default()));
+        assert_eq!(decode(encode(&ProducerStates::default())), Some(ProducerStates::default()));
     }
 
     #[test]
-    fn a_damaged_snapshot_is_none() {
-        let whole = encode(&producers());
-        for cut in 0..whole.len() {
-            assert_eq!(decode(whole.slice(..cut)), None, "{cut} bytes");
-            let mut damaged = whole.to_vec();
-            damaged.iter_mut().skip(cut).take(1).for_each(|byte| *byte ^= 1);
-            assert_eq!(decode(Bytes::from(damaged)), None, "byte {cut} is wrong");
+    fn rejects_corrupt_snapshot() {
+        let encoded = encode(&producers());
+        for position in 0..encoded.len() {
+            assert_eq!(decode(encoded.slice(..position)), None, "{position} bytes");
+            let mut corrupted = encoded.to_vec();
+            corrupted.iter_mut().skip(position).take(1).for_each(|byte| *byte ^= 1);
+            assert_eq!(decode(Bytes::from(corrupted)), None, "byte {position} is wrong");
         }
     }
 }

@@ -35,11 +35,11 @@ use tribunal_model::time::Timestamp;
 
 /// The number of batches to retain per producer. An idempotent producer has at most this many requests in flight. The retained
 /// batches therefore include every batch that the producer might resend (`ProducerStateEntry.NUM_BATCHES_TO_RETAIN`).
-const KEPT_BATCHES: usize = 5;
+const RETAINED_BATCHES: usize = 5;
 
 /// The metadata of a batch that has a producer ID.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Produced {
+pub(super) struct BatchMetadata {
     pub(super) id: ProducerId,
     pub(super) epoch: ProducerEpoch,
     /// The sequence number of the first record, or `None` for a transaction marker.
@@ -66,7 +66,7 @@ pub(super) struct EndMarker {
 }
 
 impl EndMarker {
-    pub(super) fn of(header: &BatchHeader, batch: &Bytes) -> Option<Self> {
+    pub(super) fn from_batch(header: &BatchHeader, batch: &Bytes) -> Option<Self> {
         if !header.attributes.is_control() {
             return None;
         }
@@ -80,14 +80,14 @@ impl EndMarker {
     }
 }
 
-impl Produced {
-    pub(super) fn of(header: &BatchHeader, batch: &Bytes) -> Option<Self> {
+impl BatchMetadata {
+    pub(super) fn from_batch(header: &BatchHeader, batch: &Bytes) -> Option<Self> {
         Some(Self {
             id: header.producer_id?,
             epoch: header.producer_epoch.unwrap_or_default(),
             first: header.base_sequence,
             is_transactional: header.attributes.is_transactional() && !header.attributes.is_control(),
-            marker: EndMarker::of(header, batch),
+            marker: EndMarker::from_batch(header, batch),
             base: header.base_offset,
             last: header.last_offset(),
             timestamp: header.max_timestamp,
@@ -95,7 +95,7 @@ impl Produced {
     }
 
     /// Returns the sequence number that follows the batch's last record.
-    pub(super) fn next(&self) -> Option<Sequence> {
+    pub(super) fn next_sequence(&self) -> Option<Sequence> {
         let records = u32::try_from(self.last.since(self.base)).unwrap_or(u32::MAX).saturating_add(1);
         self.first.map(|first| first.plus(records))
     }
@@ -106,7 +106,7 @@ impl Produced {
 pub(super) struct ProducerEntry {
     pub(super) epoch: ProducerEpoch,
     /// The producer's latest batches in its current epoch, oldest first.
-    pub(super) batches: VecDeque<Produced>,
+    pub(super) batches: VecDeque<BatchMetadata>,
     /// The largest timestamp in the producer's latest batch. `producer.id.expiration.ms` is measured from this time.
     pub(super) timestamp: Timestamp,
     /// The first offset of the producer's open transaction.
@@ -135,13 +135,13 @@ impl ProducerEntry {
 
 /// The state of all producers that have written to a log.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct Producers {
+pub(super) struct ProducerStates {
     states: SortedMap<ProducerId, ProducerEntry>,
     /// The completed transactions, ordered by the offset of their markers.
-    ended: Vec<CompletedTransaction>,
+    completed: Vec<CompletedTransaction>,
 }
 
-impl Producers {
+impl ProducerStates {
     pub(super) fn is_empty(&self) -> bool {
         self.states.is_empty()
     }
@@ -151,10 +151,10 @@ impl Producers {
     }
 
     /// Builds the producer state from batches, which must be in log order.
-    pub(super) fn of<'a>(batches: impl Iterator<Item = &'a Produced>) -> Self {
+    pub(super) fn from_batches<'a>(batches: impl Iterator<Item = &'a BatchMetadata>) -> Self {
         let mut producers = Self::default();
         for produced in batches {
-            producers.note(*produced);
+            producers.update(*produced);
         }
         producers
     }
@@ -165,7 +165,7 @@ impl Producers {
     ///
     /// Returns `INVALID_PRODUCER_EPOCH` if the batch has an older epoch than the producer's current epoch, and
     /// `OUT_OF_ORDER_SEQUENCE_NUMBER` if the batch would leave a gap in the sequence.
-    pub(super) fn judge(&self, new: &Produced) -> Result<Option<Produced>, ErrorCode> {
+    pub(super) fn check_sequence(&self, new: &BatchMetadata) -> Result<Option<BatchMetadata>, ErrorCode> {
         // Accept any sequence number from an unknown producer, because retention may have deleted its earlier batches.
         let Some(state) = self.states.get(&new.id) else { return Ok(None) };
         if new.epoch < state.epoch {
@@ -179,18 +179,19 @@ impl Producers {
         if new.epoch > state.epoch {
             return if first == Sequence::FIRST { Ok(None) } else { Err(ErrorCode::OutOfOrderSequenceNumber) };
         }
-        let repeated = state.batches.iter().find(|kept| (kept.first, kept.next()) == (new.first, new.next()));
-        if repeated.is_some() {
-            return Ok(repeated.copied());
+        let duplicate =
+            state.batches.iter().find(|retained| (retained.first, retained.next_sequence()) == (new.first, new.next_sequence()));
+        if duplicate.is_some() {
+            return Ok(duplicate.copied());
         }
-        let expected = state.batches.back().and_then(Produced::next).unwrap_or(Sequence::FIRST);
+        let expected = state.batches.back().and_then(BatchMetadata::next_sequence).unwrap_or(Sequence::FIRST);
         if first == expected { Ok(None) } else { Err(ErrorCode::OutOfOrderSequenceNumber) }
     }
     // ANCHOR_END: judge-sequence
 
     /// Updates the state with a batch that has been appended. A follower does not validate batches, because the leader has already
     /// accepted them.
-    pub(super) fn note(&mut self, new: Produced) {
+    pub(super) fn update(&mut self, new: BatchMetadata) {
         let fresh = || ProducerEntry {
             epoch: new.epoch,
             batches: VecDeque::new(),
@@ -207,7 +208,7 @@ impl Producers {
         if let Some(marker) = new.marker {
             (state.coordinator_epoch, state.last_marker) = (marker.coordinator_epoch, Some(new.base));
             if let Some(first) = state.open_since.take() {
-                self.ended.push(CompletedTransaction { id: new.id, first, marker: new.base, is_aborted: !marker.is_commit });
+                self.completed.push(CompletedTransaction { id: new.id, first, marker: new.base, is_aborted: !marker.is_commit });
             }
         }
         if new.marker.is_none() && new.is_transactional && state.open_since.is_none() {
@@ -216,7 +217,7 @@ impl Producers {
         if new.first.is_none() {
             return;
         }
-        if state.batches.len() == KEPT_BATCHES {
+        if state.batches.len() == RETAINED_BATCHES {
             state.batches.pop_front();
         }
         state.batches.push_back(new);
@@ -224,7 +225,7 @@ impl Producers {
 
     /// Adds each producer that appears in `older` but is missing from this state. These producers must be remembered because they
     /// may resend batches that have been deleted from the log. Batches at or above offset `end` are ignored.
-    pub(super) fn complete(&mut self, older: &Self, end: Offset) {
+    pub(super) fn merge_missing(&mut self, older: &Self, end: Offset) {
         for (id, state) in &older.states {
             let mut state = ProducerEntry { open_since: None, ..state.clone() };
             state.batches.retain(|batch| batch.last < end);
@@ -239,8 +240,8 @@ impl Producers {
         self.states.retain(|_, state| !state.is_expired(oldest));
     }
 
-    /// Returns the number of producers that [`Producers::expire`] would remove.
-    pub(super) fn expired(&self, oldest: Timestamp) -> usize {
+    /// Returns the number of producers that [`ProducerStates::expire`] would remove.
+    pub(super) fn expired_count(&self, oldest: Timestamp) -> usize {
         self.states.values().filter(|state| state.is_expired(oldest)).count()
     }
 
@@ -253,17 +254,21 @@ impl Producers {
     /// uncommitted marker can still be lost, and the transaction could then end with a different outcome.
     pub(super) fn first_unstable(&self, high_watermark: Offset) -> Option<Offset> {
         let open = self.states.values().filter_map(|state| state.open_since);
-        let undecided = self.ended.iter().rev().take_while(|ended| ended.marker >= high_watermark).map(|ended| ended.first);
-        open.chain(undecided).min()
+        let unreplicated =
+            self.completed.iter().rev().take_while(|completed| completed.marker >= high_watermark).map(|completed| completed.first);
+        open.chain(unreplicated).min()
     }
     // ANCHOR_END: first-unstable
 
     /// Returns the producer ID and first offset of each aborted transaction that overlaps the offset range `from..to`.
     pub(super) fn aborted(&self, from: Offset, to: Offset) -> Vec<(ProducerId, Offset)> {
-        let begin = self.ended.partition_point(|ended| ended.marker < from);
-        let later = self.ended.get(begin..).unwrap_or_default();
-        let mut aborted: Vec<_> =
-            later.iter().filter(|ended| ended.is_aborted && ended.first < to).map(|ended| (ended.id, ended.first)).collect();
+        let begin = self.completed.partition_point(|completed| completed.marker < from);
+        let later = self.completed.get(begin..).unwrap_or_default();
+        let mut aborted: Vec<_> = later
+            .iter()
+            .filter(|completed| completed.is_aborted && completed.first < to)
+            .map(|completed| (completed.id, completed.first))
+            .collect();
         // Sort the aborted transactions by first offset, because consumers process them in log order.
         aborted.stable_sort_by_key(|(_, first)| *first);
         aborted
@@ -271,15 +276,15 @@ impl Producers {
 
     /// Forgets the transactions whose markers the cleaner has removed. `removed` lists the offsets of the removed records in
     /// ascending order.
-    pub(super) fn forget_markers(&mut self, removed: &[Offset]) {
-        self.ended.retain(|ended| removed.binary_search(&ended.marker).is_err());
+    pub(super) fn remove_markers(&mut self, removed: &[Offset]) {
+        self.completed.retain(|completed| removed.binary_search(&completed.marker).is_err());
     }
 
     /// Returns whether the producer's record at `offset` belongs to an aborted transaction.
     pub(super) fn is_aborted(&self, id: ProducerId, offset: Offset) -> bool {
-        let begin = self.ended.partition_point(|ended| ended.marker < offset);
-        let later = self.ended.get(begin..).unwrap_or_default();
-        later.iter().find(|ended| ended.id == id).is_some_and(|ended| ended.is_aborted && ended.first <= offset)
+        let begin = self.completed.partition_point(|completed| completed.marker < offset);
+        let later = self.completed.get(begin..).unwrap_or_default();
+        later.iter().find(|completed| completed.id == id).is_some_and(|completed| completed.is_aborted && completed.first <= offset)
     }
 
     pub(super) fn insert(&mut self, id: ProducerId, state: ProducerEntry) {
@@ -292,8 +297,8 @@ mod tests {
     use super::*;
 
     /// Returns a batch of `count` records that starts at sequence number `first` and offset `base`.
-    fn batch(epoch: u16, first: u32, count: u64, base: u64) -> Produced {
-        Produced {
+    fn batch(epoch: u16, first: u32, count: u64, base: u64) -> BatchMetadata {
+        BatchMetadata {
             id: ProducerId(7),
             epoch: ProducerEpoch(epoch),
             first: Some(Sequence(first)),
@@ -305,76 +310,76 @@ mod tests {
         }
     }
 
-    fn judged(producers: &Producers, epoch: u16, first: u32, count: u64) -> Result<Option<u64>, ErrorCode> {
-        producers.judge(&batch(epoch, first, count, 0)).map(|repeated| repeated.map(|batch| batch.base.0))
+    fn check_batch(producers: &ProducerStates, epoch: u16, first: u32, count: u64) -> Result<Option<u64>, ErrorCode> {
+        producers.check_sequence(&batch(epoch, first, count, 0)).map(|duplicate| duplicate.map(|batch| batch.base.0))
     }
 
     #[test]
-    fn a_repetition_is_recognised_and_a_gap_is_refused() {
+    fn detects_duplicate_and_rejects_sequence_gap() {
         let log = [batch(0, 0, 3, 10), batch(0, 3, 1, 13), batch(0, 4, 5, 20)];
-        let producers = Producers::of(log.iter());
-        assert_eq!(judged(&producers, 0, 3, 1), Ok(Some(13)));
-        assert_eq!(judged(&producers, 0, 0, 3), Ok(Some(10)));
-        assert_eq!(judged(&producers, 0, 9, 1), Ok(None));
-        assert_eq!(judged(&producers, 0, 10, 1), Err(ErrorCode::OutOfOrderSequenceNumber));
+        let producers = ProducerStates::from_batches(log.iter());
+        assert_eq!(check_batch(&producers, 0, 3, 1), Ok(Some(13)));
+        assert_eq!(check_batch(&producers, 0, 0, 3), Ok(Some(10)));
+        assert_eq!(check_batch(&producers, 0, 9, 1), Ok(None));
+        assert_eq!(check_batch(&producers, 0, 10, 1), Err(ErrorCode::OutOfOrderSequenceNumber));
         // A batch with the same first sequence number but a different record count is not a duplicate.
-        assert_eq!(judged(&producers, 0, 3, 2), Err(ErrorCode::OutOfOrderSequenceNumber));
+        assert_eq!(check_batch(&producers, 0, 3, 2), Err(ErrorCode::OutOfOrderSequenceNumber));
     }
 
     #[test]
-    fn five_batches_are_kept() {
-        let log: Vec<Produced> = (0..6).map(|number| batch(0, number, 1, u64::from(number))).collect();
-        let producers = Producers::of(log.iter());
-        assert_eq!(judged(&producers, 0, 1, 1), Ok(Some(1)));
-        assert_eq!(judged(&producers, 0, 0, 1), Err(ErrorCode::OutOfOrderSequenceNumber));
+    fn retains_last_five_batches() {
+        let log: Vec<BatchMetadata> = (0..6).map(|number| batch(0, number, 1, u64::from(number))).collect();
+        let producers = ProducerStates::from_batches(log.iter());
+        assert_eq!(check_batch(&producers, 0, 1, 1), Ok(Some(1)));
+        assert_eq!(check_batch(&producers, 0, 0, 1), Err(ErrorCode::OutOfOrderSequenceNumber));
     }
 
     #[test]
-    fn a_new_epoch_begins_at_sequence_0_and_fences_the_old_one() {
+    fn new_epoch_starts_at_zero_and_fences_old_epoch() {
         let log = [batch(0, 0, 1, 0), batch(1, 0, 1, 1)];
-        let producers = Producers::of(log.iter());
-        assert_eq!(judged(&producers, 0, 1, 1), Err(ErrorCode::InvalidProducerEpoch));
-        assert_eq!(judged(&producers, 2, 0, 1), Ok(None));
-        assert_eq!(judged(&producers, 2, 1, 1), Err(ErrorCode::OutOfOrderSequenceNumber));
+        let producers = ProducerStates::from_batches(log.iter());
+        assert_eq!(check_batch(&producers, 0, 1, 1), Err(ErrorCode::InvalidProducerEpoch));
+        assert_eq!(check_batch(&producers, 2, 0, 1), Ok(None));
+        assert_eq!(check_batch(&producers, 2, 1, 1), Err(ErrorCode::OutOfOrderSequenceNumber));
     }
 
     #[test]
-    fn sequences_begin_again_after_the_largest() {
-        let producers = Producers::of([batch(0, Sequence::LAST.0 - 1, 2, 0)].iter());
-        assert_eq!(judged(&producers, 0, 0, 1), Ok(None));
+    fn sequence_wraps_around() {
+        let producers = ProducerStates::from_batches([batch(0, Sequence::LAST.0 - 1, 2, 0)].iter());
+        assert_eq!(check_batch(&producers, 0, 0, 1), Ok(None));
     }
 
     #[test]
-    fn a_transaction_holds_readers_back_until_its_marker_is_committed() {
-        let write = |id, base| Produced { id: ProducerId(id), is_transactional: true, ..batch(0, 0, 1, base) };
+    fn transaction_is_unstable_until_marker_commits() {
+        let write = |id, base| BatchMetadata { id: ProducerId(id), is_transactional: true, ..batch(0, 0, 1, base) };
         let end = |id, is_commit, base| {
             let marker = Some(EndMarker { is_commit, coordinator_epoch: 0 });
-            Produced { first: None, marker, ..write(id, base) }
+            BatchMetadata { first: None, marker, ..write(id, base) }
         };
         let log = [write(7, 0), write(8, 1), end(7, false, 2), write(9, 3), end(8, true, 4), end(9, false, 5)];
         let unstable = |records: usize, high_watermark| {
-            Producers::of(log.iter().take(records)).first_unstable(Offset(high_watermark)).map(|first| first.0)
+            ProducerStates::from_batches(log.iter().take(records)).first_unstable(Offset(high_watermark)).map(|first| first.0)
         };
         assert_eq!(unstable(2, 2), Some(0));
         assert_eq!(unstable(3, 2), Some(0), "the marker may be lost");
         assert_eq!(unstable(3, 3), Some(1));
         assert_eq!(unstable(6, 6), None);
-        let producers = Producers::of(log.iter());
+        let producers = ProducerStates::from_batches(log.iter());
         let aborted = |from, to| producers.aborted(Offset(from), Offset(to)).into_iter().map(|(id, _)| id.0).collect::<Vec<_>>();
         assert_eq!((aborted(0, 6), aborted(3, 6), aborted(0, 3)), (vec![7, 9], vec![9], vec![7]));
         assert!(producers.is_aborted(ProducerId(7), Offset(0)) && !producers.is_aborted(ProducerId(8), Offset(1)));
     }
 
     #[test]
-    fn a_producer_whose_batches_were_deleted_is_still_known() {
-        let old = Producers::of([batch(0, 0, 1, 3)].iter());
-        let mut producers = Producers::default();
-        producers.complete(&old, Offset(3));
+    fn producer_state_survives_batch_deletion() {
+        let old = ProducerStates::from_batches([batch(0, 0, 1, 3)].iter());
+        let mut producers = ProducerStates::default();
+        producers.merge_missing(&old, Offset(3));
         assert!(producers.is_empty(), "the batch itself was truncated");
-        producers.complete(&old, Offset(4));
-        assert_eq!(judged(&producers, 0, 0, 1), Ok(Some(3)));
-        assert_eq!((producers.expired(Timestamp(3)), producers.expired(Timestamp(2))), (1, 0));
+        producers.merge_missing(&old, Offset(4));
+        assert_eq!(check_batch(&producers, 0, 0, 1), Ok(Some(3)));
+        assert_eq!((producers.expired_count(Timestamp(3)), producers.expired_count(Timestamp(2))), (1, 0));
         producers.expire(Timestamp(3));
-        assert_eq!(judged(&producers, 0, 5, 1), Ok(None), "without a state any sequence is accepted");
+        assert_eq!(check_batch(&producers, 0, 5, 1), Ok(None), "without a state any sequence is accepted");
     }
 }

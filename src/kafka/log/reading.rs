@@ -39,18 +39,18 @@ impl PartitionLog {
             return Err(ErrorCode::OffsetOutOfRange);
         }
         let mut found = Vec::new();
-        let mut room = max_bytes;
+        let mut remaining_bytes = max_bytes;
         for segment in self.segments_from(from) {
             for batch in segment.batches_from(from) {
                 let is_first = found.is_empty();
                 // Return the first batch regardless of its size. Otherwise a consumer could never get past an oversized batch
                 // (KIP-74).
-                if batch.last() >= end || (batch.size > room && !is_first) {
+                if batch.last() >= end || (batch.size > remaining_bytes && !is_first) {
                     return Ok(found);
                 }
-                room = room.saturating_sub(batch.size);
+                remaining_bytes = remaining_bytes.saturating_sub(batch.size);
                 let bytes = segment.read(batch, cx).map_err(storage_error)?;
-                if is_another(batch, &bytes) {
+                if is_different_batch(batch, &bytes) {
                     return if is_first { Err(ErrorCode::CorruptMessage) } else { Ok(found) };
                 }
                 found.push(bytes);
@@ -68,10 +68,10 @@ impl PartitionLog {
         let mut records = Vec::new();
         for segment in self.segments() {
             let content = disk.content(segment.file()).unwrap_or_default();
-            let within = |position: u64| usize::try_from(position).unwrap_or(usize::MAX).min(content.len());
+            let to_index = |position: u64| usize::try_from(position).unwrap_or(usize::MAX).min(content.len());
             for stored in segment.batches().iter().take_while(|stored| stored.last() < end) {
                 let start = u64::from(stored.position);
-                let batch = RecordBatch::decode(content.slice(within(start)..within(start + u64::from(stored.size))))?;
+                let batch = RecordBatch::decode(content.slice(to_index(start)..to_index(start + u64::from(stored.size))))?;
                 if !(batch.header.attributes.is_control() || is_read_committed && self.is_aborted(&batch.header)) {
                     records.extend(batch.records.into_iter().filter(|record| record.offset >= self.start));
                 }
@@ -97,12 +97,12 @@ impl PartitionLog {
         timestamp: Timestamp,
         cx: &mut Context<'_>,
     ) -> Result<Option<(Offset, Timestamp, LeaderEpoch)>, StorageError> {
-        let may_hold_it = |segment: &&Segment| segment.largest_timestamp().is_some_and(|largest| largest >= timestamp);
-        for segment in self.segments().filter(may_hold_it) {
-            let is_young = |batch: &&StoredBatch| batch.max_timestamp >= timestamp && batch.last() >= self.start;
-            for stored in segment.batches_since(timestamp).iter().filter(is_young) {
+        let may_contain = |segment: &&Segment| segment.largest_timestamp().is_some_and(|largest| largest >= timestamp);
+        for segment in self.segments().filter(may_contain) {
+            let is_match = |batch: &&StoredBatch| batch.max_timestamp >= timestamp && batch.last() >= self.start;
+            for stored in segment.batches_since(timestamp).iter().filter(is_match) {
                 let bytes = segment.read(stored, cx)?;
-                if is_another(stored, &bytes) {
+                if is_different_batch(stored, &bytes) {
                     return Err(StorageError::Corrupt {
                         what: "batch",
                         why: format!("the batch does not start at the expected offset {}", stored.base),
@@ -111,8 +111,8 @@ impl PartitionLog {
                 let batch = RecordBatch::decode(bytes)?;
                 let epoch = batch.header.leader_epoch.unwrap_or_default();
                 // The batch header only gives the largest timestamp, so scan the records to find the first match.
-                let is_young = |record: &&Record| record.timestamp >= timestamp && record.offset >= self.start;
-                if let Some(record) = batch.records.iter().find(is_young) {
+                let is_match = |record: &&Record| record.timestamp >= timestamp && record.offset >= self.start;
+                if let Some(record) = batch.records.iter().find(is_match) {
                     return Ok(Some((record.offset, record.timestamp, epoch)));
                 }
             }
@@ -123,7 +123,7 @@ impl PartitionLog {
 
 /// Returns whether `bytes` holds a batch whose base offset or leader epoch differs from `stored`. Returns `false` if the header
 /// cannot be parsed, because the receiver detects that kind of corruption.
-pub(super) fn is_another(stored: &StoredBatch, bytes: &[u8]) -> bool {
+pub(super) fn is_different_batch(stored: &StoredBatch, bytes: &[u8]) -> bool {
     let found = BatchHeader::parse(bytes);
     found.is_ok_and(|header| (header.base_offset, header.leader_epoch) != (stored.base, Some(stored.epoch)))
 }

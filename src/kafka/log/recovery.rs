@@ -14,7 +14,7 @@ use std::sync::Arc;
 
 use super::checkpoint;
 use super::epochs::EpochCache;
-use super::known::{Known, LoadError};
+use super::load_types::{LoadError, LoadState};
 use super::location::LogLocation;
 use super::partition_log::PartitionLog;
 use super::producer_snapshot;
@@ -37,9 +37,9 @@ impl PartitionLog {
         was_clean: bool,
         cx: &mut Context<'_>,
     ) -> Result<Self, StorageError> {
-        let known = Known { high_watermark, was_clean, ..Known::default() };
-        Self::load(location, config, known, cx).map_err(|error| match error {
-            LoadError::Refused(why) => StorageError::Corrupt { what: "log", why: why.to_string() },
+        let load_state = LoadState { high_watermark, was_clean, ..LoadState::default() };
+        Self::load(location, config, load_state, cx).map_err(|error| match error {
+            LoadError::Refused(reason) => StorageError::Corrupt { what: "log", why: reason.to_string() },
             LoadError::Failed(fault) => fault,
         })
     }
@@ -51,52 +51,57 @@ impl PartitionLog {
     pub fn load(
         location: impl Into<LogLocation>,
         config: TopicConfig,
-        known: Known,
+        load_state: LoadState,
         cx: &mut Context<'_>,
     ) -> Result<Self, LoadError> {
         let location = location.into();
-        let loaded = Self::try_load(location, config, known, cx);
-        if let Err(LoadError::Refused(why)) = &loaded {
-            cx.emit(LogFact::LogRefused { partition: location.partition, why: Arc::clone(why) });
+        let loaded = Self::try_load(location, config, load_state, cx);
+        if let Err(LoadError::Refused(reason)) = &loaded {
+            cx.emit(LogFact::LogRefused { partition: location.partition, why: Arc::clone(reason) });
         }
         loaded
     }
 
-    fn try_load(location: LogLocation, config: TopicConfig, known: Known, cx: &mut Context<'_>) -> Result<Self, LoadError> {
-        let mut scan = Scan::new(location, config.index_interval_bytes, &known);
-        scan.read_folder(cx)?;
-        if scan.end().is_some_and(|end| end < known.log_start) {
+    fn try_load(
+        location: LogLocation,
+        config: TopicConfig,
+        load_state: LoadState,
+        cx: &mut Context<'_>,
+    ) -> Result<Self, LoadError> {
+        let mut scan = Scan::new(location, config.index_interval_bytes, &load_state);
+        scan.read_directory(cx)?;
+        if scan.end().is_some_and(|end| end < load_state.log_start) {
             scan.drop_all(cx)?; // Every record is below the log start offset.
         }
-        let is_whole = known.was_clean && scan.torn_bytes == 0;
-        if !is_whole {
+        let is_intact = load_state.was_clean && scan.torn_bytes == 0;
+        if !is_intact {
             // Flush the directory so that deleted segments cannot reappear after new records have been appended. The flush also
             // persists any segment deletions that happened just before the crash.
-            location.sync_folder(cx)?;
+            location.sync_partition_dir(cx)?;
         }
         let (batches, torn_bytes) = (std::mem::take(&mut scan.batches), scan.torn_bytes);
         let mut log = match scan.segments.pop() {
-            None => Self::begin(location, config, known.log_start, cx)?,
+            None => Self::create_at(location, config, load_state.log_start, cx)?,
             Some(active) => {
                 let (base, end) = (scan.segments.first().unwrap_or(&active).base(), active.end());
                 Self {
                     location,
                     config,
-                    start: known.log_start.max(base),
+                    start: load_state.log_start.max(base),
                     closed: Arc::new(scan.segments.into_iter().map(Arc::new).collect()),
                     active: Arc::new(active),
                     epochs: EpochCache::default(),
                     producers: Arc::default(),
                     // Only a flush may advance the recovery point. If log recovery advanced the recovery point and the broker
                     // crashed before the next flush, the unflushed segments would never be verified (`LogLoader.recoverLog`).
-                    flushed: if is_whole { end } else { known.recovery_point.max(base).min(end) },
+                    flushed: if is_intact { end } else { load_state.recovery_point.max(base).min(end) },
                     flushed_at: cx.mono(),
-                    is_folder_unsynced: false,
-                    is_folder_new: !is_whole,
+                    is_directory_unsynced: false,
+                    is_directory_new: !is_intact,
                     fenced_by: None,
-                    first_dirty: known.cleaned,
+                    first_dirty: load_state.cleaned,
                     removed: Vec::new(),
-                    cuts: 0,
+                    truncations: 0,
                     is_sparse: scan.is_sparse,
                 }
             }
@@ -108,8 +113,8 @@ impl PartitionLog {
             partition: location.partition,
             start: log.start_offset(),
             end: log.end_offset(),
-            high_watermark: known.high_watermark.clamp(log.start_offset(), log.end_offset()),
-            was_clean: known.was_clean,
+            high_watermark: load_state.high_watermark.clamp(log.start_offset(), log.end_offset()),
+            was_clean: load_state.was_clean,
             torn_bytes,
             epochs: log.epochs.entries().iter().map(|entry| (entry.epoch, entry.start)).collect(),
             batches,
@@ -131,12 +136,12 @@ impl PartitionLog {
         for entry in &stored {
             epochs.assign(entry.epoch, entry.start);
         }
-        self.complete(&mut epochs, batches);
+        self.reconcile_epochs(&mut epochs, batches);
         // If a batch's epoch does not match the checkpoint, the checkpoint is wrong, for example because a rename was lost.
         let is_in_cache = |batch: &Arc<BatchFacts>| epochs.epoch_at(batch.base) == Some(batch.leader_epoch);
         if !batches.iter().filter(|batch| batch.base >= self.start).all(is_in_cache) {
             epochs = EpochCache::default();
-            self.complete(&mut epochs, batches);
+            self.reconcile_epochs(&mut epochs, batches);
         }
         if epochs.entries() != stored {
             return self.write_epochs(epochs, cx);
@@ -146,7 +151,7 @@ impl PartitionLog {
     }
 
     /// Updates `epochs` by removing the epochs that lie outside the log and adding the epochs that appear in `batches`.
-    fn complete(&self, epochs: &mut EpochCache, batches: &[Arc<BatchFacts>]) {
+    fn reconcile_epochs(&self, epochs: &mut EpochCache, batches: &[Arc<BatchFacts>]) {
         epochs.truncate_from_end(self.end_offset());
         for batch in batches {
             if epochs.latest().is_none_or(|latest| batch.leader_epoch > latest) {

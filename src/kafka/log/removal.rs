@@ -17,7 +17,7 @@ use super::location::LogLocation;
 use super::partition_log::PartitionLog;
 use tribunal_model::context::{Context, Disk};
 use tribunal_model::error::StorageError;
-use tribunal_model::files::{FileName, Part};
+use tribunal_model::files::{FileName, SegmentFile};
 use tribunal_model::ids::Offset;
 use tribunal_model::time::Instant;
 
@@ -30,28 +30,32 @@ impl PartitionLog {
 
     /// Deletes the files of removed segments whose delay has elapsed. If [`Disk::delete`] fails, fences the log and returns the
     /// error.
-    pub fn remove_set_aside(&mut self, cx: &mut Context<'_>) -> Result<(), StorageError> {
+    pub fn delete_removed_segments(&mut self, cx: &mut Context<'_>) -> Result<(), StorageError> {
         let now = cx.mono();
         let due: Vec<Offset> = self.removed.extract_if(.., |(at, _)| *at <= now).map(|(_, base)| base).collect();
         if due.is_empty() || self.is_fenced() {
             return Ok(());
         }
         let removed = due.into_iter().try_for_each(|base| remove(self.location, base, cx));
-        self.fencing(removed, cx)
+        self.fence_on_error(removed, cx)
     }
 
     /// Removes closed segments from the log and renames their files for later deletion.
-    pub(super) fn set_aside(&mut self, positions: Range<usize>, cx: &mut Context<'_>) -> Result<(), StorageError> {
+    pub(super) fn schedule_deletion(&mut self, positions: Range<usize>, cx: &mut Context<'_>) -> Result<(), StorageError> {
         let removed_segments: Vec<_> = Arc::make_mut(&mut self.closed).drain(positions).collect();
         for segment in removed_segments {
-            self.set_aside_one(&segment, cx)?;
+            self.schedule_segment_deletion(&segment, cx)?;
         }
         Ok(())
     }
 
     /// Renames the files of one segment and schedules their deletion.
-    pub(super) fn set_aside_one(&mut self, segment: &super::segment::Segment, cx: &mut Context<'_>) -> Result<(), StorageError> {
-        segment.set_aside(cx)?;
+    pub(super) fn schedule_segment_deletion(
+        &mut self,
+        segment: &super::segment::Segment,
+        cx: &mut Context<'_>,
+    ) -> Result<(), StorageError> {
+        segment.mark_deleted(cx)?;
         let at = cx.mono().plus(self.config.file_delete_delay);
         self.removed.retain(|(_, base)| *base != segment.base()); // The rename replaced any older files of that name.
         self.removed.push((at, segment.base()));
@@ -60,5 +64,5 @@ impl PartitionLog {
 }
 
 fn remove(location: LogLocation, base: Offset, disk: &mut dyn Disk) -> Result<(), StorageError> {
-    Part::ALL.into_iter().try_for_each(|part| disk.delete(location.file(FileName::Removed(part, base))))
+    SegmentFile::ALL.into_iter().try_for_each(|part| disk.delete(location.file(FileName::Removed(part, base))))
 }

@@ -48,7 +48,7 @@ struct SegmentAge {
     end: Offset,
     size: u64,
     /// The timestamp from which the segment's age is measured.
-    mark: Timestamp,
+    retention_timestamp: Timestamp,
     has_next: bool,
 }
 
@@ -59,109 +59,109 @@ impl PartitionLog {
     ///
     /// Tests: `tests/machines/golden/retention/the_youngest_record_counts.script`,
     /// `tests/machines/golden/retention/uncommitted_segments_are_not_deleted.script`.
-    pub fn delete_due_segments(&mut self, view: RetentionView, cx: &mut Context<'_>) -> Result<bool, StorageError> {
+    pub fn delete_expired_segments(&mut self, view: RetentionView, cx: &mut Context<'_>) -> Result<bool, StorageError> {
         let start = self.start;
         // Keep the active segment even if it is below the log start offset, because the next records are appended to it.
         let below_start = |segment: &SegmentAge| segment.has_next && segment.end <= start;
-        let mut any = self.delete_while(view, RetentionReason::BelowLogStart, below_start, cx)?;
+        let mut any_deleted = self.delete_while(view, RetentionReason::BelowLogStart, below_start, cx)?;
         if !self.config.cleanup_policy.delete {
-            return Ok(any);
+            return Ok(any_deleted);
         }
         if let Some(limit) = self.config.retention_bytes.0 {
             let mut excess = self.size_bytes().saturating_sub(limit);
             let is_excess = |segment: &SegmentAge| {
-                let fits = excess.checked_sub(segment.size);
-                excess = fits.unwrap_or(excess);
-                fits.is_some()
+                let remaining_excess = excess.checked_sub(segment.size);
+                excess = remaining_excess.unwrap_or(excess);
+                remaining_excess.is_some()
             };
             let is_too_large = self.size_bytes() >= limit;
-            any |= is_too_large && self.delete_while(view, RetentionReason::Size, is_excess, cx)?;
+            any_deleted |= is_too_large && self.delete_while(view, RetentionReason::Size, is_excess, cx)?;
         }
         // ANCHOR: due-by-time
-        let kept = self.config.retention_ms;
-        if kept != Duration::MAX {
-            let (now, retention_ms) = (cx.wall(), i64::try_from(kept.as_millis()).unwrap_or(i64::MAX));
-            let is_old = |segment: &SegmentAge| now.0.saturating_sub(segment.mark.0) > retention_ms;
-            any |= self.delete_while(view, RetentionReason::Time, is_old, cx)?;
+        let retention = self.config.retention_ms;
+        if retention != Duration::MAX {
+            let (now, retention_ms) = (cx.wall(), i64::try_from(retention.as_millis()).unwrap_or(i64::MAX));
+            let is_old = |segment: &SegmentAge| now.0.saturating_sub(segment.retention_timestamp.0) > retention_ms;
+            any_deleted |= self.delete_while(view, RetentionReason::Time, is_old, cx)?;
         }
         // ANCHOR_END: due-by-time
-        Ok(any)
+        Ok(any_deleted)
     }
 
-    /// Removes segments, oldest first, for as long as `is_due` returns true.
+    /// Removes segments, oldest first, for as long as `is_deletable` returns true.
     fn delete_while(
         &mut self,
         view: RetentionView,
-        why: RetentionReason,
-        mut is_due: impl FnMut(&SegmentAge) -> bool,
+        reason: RetentionReason,
+        mut is_deletable: impl FnMut(&SegmentAge) -> bool,
         cx: &mut Context<'_>,
     ) -> Result<bool, StorageError> {
         // ANCHOR: delete-while
-        let mut due = Vec::new();
-        for (nth, segment) in self.segments().enumerate() {
-            let segment_age = self.segment_age(nth, segment, view.by_record_time, cx);
+        let mut deletable = Vec::new();
+        for (index, segment) in self.segments().enumerate() {
+            let segment_age = self.segment_age(index, segment, view.by_record_time, cx);
             // Rolling an empty active segment would only recreate the same segment.
             let is_empty_active = !segment_age.has_next && segment_age.size == 0;
             // Uncommitted records may still need to be fetched, and the log start offset must not exceed the high watermark
             // (`UnifiedLog.deletableSegments`).
-            if is_empty_active || segment_age.end > view.high_watermark || !is_due(&segment_age) {
+            if is_empty_active || segment_age.end > view.high_watermark || !is_deletable(&segment_age) {
                 break;
             }
-            due.push(segment_age);
+            deletable.push(segment_age);
         }
         // ANCHOR_END: delete-while
-        if due.is_empty() {
+        if deletable.is_empty() {
             return Ok(false);
         }
         self.check_fence()?;
-        let done = self.drop_due(&due, view.high_watermark, why, cx);
-        self.fencing(done, cx)?;
+        let result = self.delete_segments(&deletable, view.high_watermark, reason, cx);
+        self.fence_on_error(result, cx)?;
         Ok(true)
     }
 
-    fn segment_age(&self, nth: usize, segment: &Segment, by_record_time: Switch, cx: &mut Context<'_>) -> SegmentAge {
-        let next = self.closed.get(nth + 1).map(|next| next.base());
-        let is_active = nth == self.closed.len();
+    fn segment_age(&self, index: usize, segment: &Segment, by_record_time: Switch, cx: &mut Context<'_>) -> SegmentAge {
+        let next = self.closed.get(index + 1).map(|next| next.base());
+        let is_active = index == self.closed.len();
         let end = next.unwrap_or(if is_active { self.end_offset() } else { self.active.base() });
-        let mark = if by_record_time.is_on() { segment.age_mark(cx) } else { segment.modified(cx) };
-        SegmentAge { base: segment.base(), end, size: u64::from(segment.size()), mark, has_next: !is_active }
+        let retention_timestamp = if by_record_time.is_on() { segment.retention_timestamp(cx) } else { segment.modified(cx) };
+        SegmentAge { base: segment.base(), end, size: u64::from(segment.size()), retention_timestamp, has_next: !is_active }
     }
 
     /// Emits events for the deletion and for the new log start offset, and then removes the segments.
-    fn drop_due(
+    fn delete_segments(
         &mut self,
-        due: &[SegmentAge],
+        deletable: &[SegmentAge],
         high_watermark: Offset,
-        why: RetentionReason,
+        reason: RetentionReason,
         cx: &mut Context<'_>,
     ) -> Result<(), StorageError> {
-        if due.len() > self.closed.len() {
+        if deletable.len() > self.closed.len() {
             self.roll(cx)?; // The active segment is due too, so the log needs a new active segment.
         }
         let partition = self.partition();
         let mut log_size = self.size_bytes();
-        for SegmentAge { base, end, size, mark, .. } in due {
+        for SegmentAge { base, end, size, retention_timestamp, .. } in deletable {
             let segment = RetentionFacts {
                 partition,
                 base: *base,
                 end: *end,
                 size: *size,
-                largest_timestamp: *mark,
+                largest_timestamp: *retention_timestamp,
                 wall: cx.wall(),
                 log_size,
                 high_watermark,
-                why,
+                why: reason,
             };
             cx.emit(LogFact::SegmentDeleted { segment: Arc::new(segment) });
             log_size -= size;
         }
-        let end = due.last().map_or(self.start, |last| last.end);
+        let end = deletable.last().map_or(self.start, |last| last.end);
         assert!(end <= high_watermark, "retention must not delete uncommitted records");
         // Advance the log start offset before removing the segments, so that a read below that offset fails with
         // OFFSET_OUT_OF_RANGE rather than with a missing-file error.
         self.move_start(end, cx)?;
-        self.set_aside(0..due.len(), cx)?;
+        self.schedule_deletion(0..deletable.len(), cx)?;
         self.flushed = self.flushed.max(end);
-        self.location.sync_folder(cx)
+        self.location.sync_partition_dir(cx)
     }
 }

@@ -26,10 +26,10 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use super::cleaner::finish_swaps;
-use super::known::{Known, LoadError};
+use super::load_types::{LoadError, LoadState};
 use super::location::LogLocation;
 use super::producer_snapshot::snapshots;
-use super::producers::Produced;
+use super::producers::BatchMetadata;
 use super::segment::Segment;
 use tribunal_model::context::{Context, Disk};
 use tribunal_model::error::StorageError;
@@ -39,14 +39,14 @@ use tribunal_model::ids::{Digest, Offset};
 use tribunal_model::record::{BatchHeader, HEADER_BYTES, facts_of, verify_body, with_records};
 
 /// An offset beyond the end of any log.
-const EVERYTHING: Offset = Offset(u64::MAX);
+const MAX_OFFSET: Offset = Offset(u64::MAX);
 
 /// The result of reading a partition directory.
 pub(super) struct Scan {
     location: LogLocation,
     interval_bytes: u64,
     /// The offset below which all records are known to have been flushed.
-    trusted: Offset,
+    recovery_point: Offset,
     /// Whether offsets may be missing within a segment.
     pub(super) is_sparse: bool,
     pub(super) segments: Vec<Segment>,
@@ -66,20 +66,20 @@ struct ReadMode {
 
 /// The result of reading at a position where a batch should start.
 enum NextBatch {
-    Batch(BatchHeader, BatchFacts, Option<Produced>),
+    Batch(BatchHeader, BatchFacts, Option<BatchMetadata>),
     /// A valid batch with an unexpected base offset.
-    Stray(Offset),
+    UnexpectedOffset(Offset),
     /// The batch is missing, incomplete or corrupt.
-    Nothing(StorageError),
+    Invalid(StorageError),
 }
 
 impl Scan {
-    pub(super) fn new(location: LogLocation, interval_bytes: u64, known: &Known) -> Self {
-        let trusted = if known.was_clean { EVERYTHING } else { known.recovery_point };
+    pub(super) fn new(location: LogLocation, interval_bytes: u64, load_state: &LoadState) -> Self {
+        let recovery_point = if load_state.was_clean { MAX_OFFSET } else { load_state.recovery_point };
         Self {
             location,
             interval_bytes,
-            trusted,
+            recovery_point,
             is_sparse: false,
             segments: Vec::new(),
             batches: Vec::new(),
@@ -95,27 +95,28 @@ impl Scan {
 
     /// Reads the segments in order. Unless the log is rejected as inconsistent, this method also truncates any unreadable data and
     /// repairs the indexes.
-    pub(super) fn read_folder(&mut self, cx: &mut Context<'_>) -> Result<(), LoadError> {
+    pub(super) fn read_directory(&mut self, cx: &mut Context<'_>) -> Result<(), LoadError> {
         // An unfinished swap would leave the same offsets in two segments.
         finish_swaps(self.location, cx)?;
-        let names = cx.list(self.location.folder());
+        let names = cx.list(self.location.partition_dir());
         self.is_sparse = names.contains(&FileName::Sparse);
         self.producer_snapshots = snapshots(&names);
         let bases: Vec<Offset> = names.iter().filter_map(|name| name.segment_base()).collect();
-        let mut beyond = Vec::new();
+        let mut trailing = Vec::new();
         let mut torn = 0;
-        for (nth, base) in bases.iter().enumerate() {
-            let segment = Segment::new(self.location.folder(), *base, cx.wall());
+        for (index, base) in bases.iter().enumerate() {
+            let segment = Segment::new(self.location.partition_dir(), *base, cx.wall());
             let length = cx.len(segment.file()).unwrap_or(0);
             // The log ends at the first corrupt batch or gap, so all later segments are discarded.
-            let is_over = torn > 0 || !beyond.is_empty();
-            if is_over || !self.follows(*base)? {
-                refuse_stray(&segment, length, cx)?;
+            let reached_end = torn > 0 || !trailing.is_empty();
+            if reached_end || !self.is_contiguous(*base)? {
+                reject_misnamed_segment(&segment, length, cx)?;
                 self.torn_bytes += length;
-                beyond.push(segment);
+                trailing.push(segment);
                 continue;
             }
-            let is_trusted = self.trusted == EVERYTHING || bases.get(nth + 1).is_some_and(|next| *next <= self.trusted);
+            let is_trusted =
+                self.recovery_point == MAX_OFFSET || bases.get(index + 1).is_some_and(|next| *next <= self.recovery_point);
             torn = self.read_segment(segment, length, is_trusted, cx)?;
         }
         self.torn_bytes += torn;
@@ -125,14 +126,14 @@ impl Scan {
         if let Some(last) = self.segments.last().filter(|_| torn > 0) {
             cx.truncate(last.file(), u64::from(last.size()))?;
         }
-        for segment in beyond {
+        for segment in trailing {
             segment.delete(cx)?;
         }
         for segment in self.segments.iter().filter(|segment| stale.contains(&segment.base())) {
             segment.rebuild_indexes(cx)?;
             cx.emit(LogFact::IndexesRebuilt { partition: self.location.partition, base: segment.base() });
         }
-        self.remove_strays(&names, cx)?;
+        self.remove_orphan_files(&names, cx)?;
         Ok(())
     }
 
@@ -147,10 +148,10 @@ impl Scan {
 
     /// Returns whether a segment with this base offset continues the log without a gap. Rejects the log if there is a gap in data
     /// that should have been flushed.
-    fn follows(&self, base: Offset) -> Result<bool, LoadError> {
+    fn is_contiguous(&self, base: Offset) -> Result<bool, LoadError> {
         match self.end() {
-            Some(end) if end != base && base <= self.trusted => {
-                Err(refused(format!("a flushed segment ends at offset {end}, but the next segment starts at offset {base}")))
+            Some(end) if end != base && base <= self.recovery_point => {
+                Err(load_error(format!("a flushed segment ends at offset {end}, but the next segment starts at offset {base}")))
             }
             Some(end) => Ok(end == base),
             None => Ok(true),
@@ -168,16 +169,19 @@ impl Scan {
     ) -> Result<u64, LoadError> {
         while u64::from(segment.size()) < length {
             match next_batch(&segment, ReadMode { length, is_trusted, is_sparse: self.is_sparse }, cx)? {
-                NextBatch::Batch(header, facts, produced) => {
-                    segment.add(&header, produced, self.interval_bytes);
+                NextBatch::Batch(header, facts, producer_batch) => {
+                    segment.add(&header, producer_batch, self.interval_bytes);
                     self.batches.push(Arc::new(facts));
                 }
-                NextBatch::Stray(first) => return Err(stray(&segment, first)),
-                NextBatch::Nothing(why) if is_trusted => {
+                NextBatch::UnexpectedOffset(first) => return Err(misnamed_segment_error(&segment, first)),
+                NextBatch::Invalid(reason) if is_trusted => {
                     let at = segment.size();
-                    return Err(refused(format!("the flushed file {} has no valid batch at byte {at}: {why}", segment.file())));
+                    return Err(load_error(format!(
+                        "the flushed file {} has no valid batch at byte {at}: {reason}",
+                        segment.file()
+                    )));
                 }
-                NextBatch::Nothing(_) => break,
+                NextBatch::Invalid(_) => break,
             }
         }
         let torn = length - u64::from(segment.size());
@@ -190,16 +194,16 @@ impl Scan {
     fn find_stale_indexes(&mut self, cx: &mut Context<'_>) -> Result<Vec<Offset>, LoadError> {
         let last = self.segments.len().saturating_sub(1);
         let mut stale = Vec::new();
-        for (nth, segment) in self.segments.iter_mut().enumerate() {
-            if nth < last {
-                segment.note_closed();
+        for (index, segment) in self.segments.iter_mut().enumerate() {
+            if index < last {
+                segment.close_in_memory();
             }
             if !segment.has_stale_index(cx)? {
                 continue;
             }
             stale.push(segment.base());
             // Invalid indexes suggest that the segment's flush did not complete, so the batches may be corrupt too.
-            if segment.end() <= self.trusted {
+            if segment.end() <= self.recovery_point {
                 verify_all(segment, cx)?;
             }
         }
@@ -207,7 +211,7 @@ impl Scan {
     }
 
     /// Deletes index files that have no segment, and temporary checkpoint files that were never renamed.
-    fn remove_strays(&self, names: &[FileName], cx: &mut Context<'_>) -> Result<(), StorageError> {
+    fn remove_orphan_files(&self, names: &[FileName], cx: &mut Context<'_>) -> Result<(), StorageError> {
         for name in names {
             let is_orphan = |base| self.segments.binary_search_by_key(&base, Segment::base).is_err();
             if name.index_base().is_some_and(is_orphan) || matches!(name, FileName::Temporary(_)) {
@@ -224,45 +228,45 @@ fn next_batch(segment: &Segment, mode: ReadMode, cx: &mut Context<'_>) -> Result
     let at = u64::from(segment.size());
     let header_bytes = u64::try_from(HEADER_BYTES).expect("the header size fits in 64 bits");
     if length - at < header_bytes {
-        return Ok(NextBatch::Nothing(StorageError::Truncated("batch header")));
+        return Ok(NextBatch::Invalid(StorageError::Truncated("batch header")));
     }
     let header = match BatchHeader::parse(&cx.read(segment.file(), at, header_bytes)?) {
         Ok(header) => header,
-        Err(why) => return Ok(NextBatch::Nothing(why)),
+        Err(reason) => return Ok(NextBatch::Invalid(reason)),
     };
     let end = at + u64::from(header.size);
     if end > length || u32::try_from(end).is_err() {
-        return Ok(NextBatch::Nothing(StorageError::Truncated("batch")));
+        return Ok(NextBatch::Invalid(StorageError::Truncated("batch")));
     }
     let bytes = cx.read(segment.file(), at, u64::from(header.size))?;
-    let damage = verify_body(&header, &bytes).err();
+    let corruption = verify_body(&header, &bytes).err();
     let is_next = header.base_offset == segment.end() || is_sparse && header.base_offset > segment.end();
     if !is_next || header.leader_epoch.is_none() {
-        let is_first = at == 0 && damage.is_none();
-        let why = StorageError::Corrupt {
+        let is_first = at == 0 && corruption.is_none();
+        let reason = StorageError::Corrupt {
             what: "batch",
             why: format!("the base offset is {}, but {} was expected", header.base_offset, segment.end()),
         };
-        return Ok(if is_first { NextBatch::Stray(header.base_offset) } else { NextBatch::Nothing(why) });
+        return Ok(if is_first { NextBatch::UnexpectedOffset(header.base_offset) } else { NextBatch::Invalid(reason) });
     }
-    let produced = Produced::of(&header, &bytes);
+    let producer_batch = BatchMetadata::from_batch(&header, &bytes);
     // Do not truncate a trusted segment because of an invalid checksum. The records were acknowledged, and a consumer or follower
     // will detect the corruption.
-    match damage {
-        Some(why) if !is_trusted => Ok(NextBatch::Nothing(why)),
+    match corruption {
+        Some(reason) if !is_trusted => Ok(NextBatch::Invalid(reason)),
         // A batch's record count cannot exceed its size in bytes, so the header itself must be corrupt.
-        Some(why) if u64::from(header.last_offset_delta) > bytes.len() as u64 => Ok(NextBatch::Nothing(why)),
-        Some(_) => Ok(NextBatch::Batch(header, read_damaged(&header, &bytes, is_sparse), produced)),
+        Some(reason) if u64::from(header.last_offset_delta) > bytes.len() as u64 => Ok(NextBatch::Invalid(reason)),
+        Some(_) => Ok(NextBatch::Batch(header, describe_corrupt_batch(&header, &bytes, is_sparse), producer_batch)),
         None => match facts_of(&header, &bytes) {
-            Ok(facts) => Ok(NextBatch::Batch(header, facts, produced)),
-            Err(why) => Ok(NextBatch::Nothing(why)),
+            Ok(facts) => Ok(NextBatch::Batch(header, facts, producer_batch)),
+            Err(reason) => Ok(NextBatch::Invalid(reason)),
         },
     }
 }
 
 /// Describes a batch that has an invalid checksum. The result lists the batch's records if they can be decoded. If the records
 /// cannot be decoded, the result lists a placeholder without a digest for each offset in the batch.
-fn read_damaged(header: &BatchHeader, bytes: &Bytes, is_sparse: bool) -> BatchFacts {
+fn describe_corrupt_batch(header: &BatchHeader, bytes: &Bytes, is_sparse: bool) -> BatchFacts {
     let offsets = (0..=u64::from(header.last_offset_delta)).map(|delta| header.base_offset.plus(delta));
     if let Ok(facts) = facts_of(header, bytes)
         && (is_sparse || facts.records.iter().map(|record| record.offset).eq(offsets.clone()))
@@ -281,10 +285,10 @@ fn read_damaged(header: &BatchHeader, bytes: &Bytes, is_sparse: bool) -> BatchFa
 
 /// Rejects the log if the segment starts with a valid batch that does not match the file name. Recovery performs no other check on
 /// a segment that it is about to delete.
-fn refuse_stray(segment: &Segment, length: u64, cx: &mut Context<'_>) -> Result<(), LoadError> {
+fn reject_misnamed_segment(segment: &Segment, length: u64, cx: &mut Context<'_>) -> Result<(), LoadError> {
     match next_batch(segment, ReadMode { length, is_trusted: false, is_sparse: false }, cx)? {
-        NextBatch::Stray(first) => Err(stray(segment, first)),
-        NextBatch::Batch(..) | NextBatch::Nothing(_) => Ok(()),
+        NextBatch::UnexpectedOffset(first) => Err(misnamed_segment_error(segment, first)),
+        NextBatch::Batch(..) | NextBatch::Invalid(_) => Ok(()),
     }
 }
 
@@ -292,19 +296,19 @@ fn refuse_stray(segment: &Segment, length: u64, cx: &mut Context<'_>) -> Result<
 fn verify_all(segment: &Segment, cx: &mut Context<'_>) -> Result<(), LoadError> {
     for batch in segment.batches() {
         let bytes = segment.read(batch, cx)?;
-        let sound = BatchHeader::parse(&bytes).and_then(|header| verify_body(&header, &bytes));
-        if let Err(why) = sound {
+        let verified = BatchHeader::parse(&bytes).and_then(|header| verify_body(&header, &bytes));
+        if let Err(reason) = verified {
             let (file, at) = (segment.file(), batch.position);
-            return Err(refused(format!("the flushed file {file} is damaged at byte {at}: {why}")));
+            return Err(load_error(format!("the flushed file {file} is damaged at byte {at}: {reason}")));
         }
     }
     Ok(())
 }
 
-fn stray(segment: &Segment, first: Offset) -> LoadError {
-    refused(format!("{} unexpectedly starts at offset {first}", segment.file()))
+fn misnamed_segment_error(segment: &Segment, first: Offset) -> LoadError {
+    load_error(format!("{} unexpectedly starts at offset {first}", segment.file()))
 }
 
-fn refused(why: String) -> LoadError {
-    LoadError::Refused(Arc::new(why))
+fn load_error(reason: String) -> LoadError {
+    LoadError::Refused(Arc::new(reason))
 }

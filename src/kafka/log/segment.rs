@@ -20,12 +20,12 @@ mod files;
 use bytes::Bytes;
 
 use super::index::{OffsetEntry, OffsetIndex, TimeEntry, TimeIndex};
-use super::producers::Produced;
+use super::producers::BatchMetadata;
 pub(super) use files::complete_swap;
 use tribunal_model::config::TopicConfig;
 use tribunal_model::context::Disk;
 use tribunal_model::error::StorageError;
-use tribunal_model::files::Folder;
+use tribunal_model::files::DirectoryPath;
 use tribunal_model::ids::{LeaderEpoch, Offset};
 use tribunal_model::record::BatchHeader;
 use tribunal_model::time::{Duration, Timestamp};
@@ -66,7 +66,7 @@ enum FileNames {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Segment {
-    folder: Folder,
+    dir: DirectoryPath,
     file_names: FileNames,
     base: Offset,
     /// The time at which the segment was created or loaded.
@@ -74,7 +74,7 @@ pub(super) struct Segment {
     size: u32,
     batches: Vec<StoredBatch>,
     /// The batches that have a producer ID, in log order.
-    produced: Vec<Produced>,
+    producer_batches: Vec<BatchMetadata>,
     offset_index: OffsetIndex,
     time_index: TimeIndex,
     /// The largest timestamp in the segment, and the last offset of the batch that contains that timestamp.
@@ -83,24 +83,24 @@ pub(super) struct Segment {
 
 impl Segment {
     /// Creates an empty segment in memory, without creating its file.
-    pub(super) fn new(folder: Folder, base: Offset, now: Timestamp) -> Self {
-        Self::with_file_names(FileNames::Live, folder, base, now)
+    pub(super) fn new(dir: DirectoryPath, base: Offset, now: Timestamp) -> Self {
+        Self::with_file_names(FileNames::Live, dir, base, now)
     }
 
     /// Creates an empty segment that uses the cleaner's temporary file names.
-    pub(super) fn cleaned(folder: Folder, base: Offset, now: Timestamp) -> Self {
-        Self::with_file_names(FileNames::Cleaned, folder, base, now)
+    pub(super) fn cleaned(dir: DirectoryPath, base: Offset, now: Timestamp) -> Self {
+        Self::with_file_names(FileNames::Cleaned, dir, base, now)
     }
 
-    fn with_file_names(file_names: FileNames, folder: Folder, base: Offset, created: Timestamp) -> Self {
+    fn with_file_names(file_names: FileNames, dir: DirectoryPath, base: Offset, created: Timestamp) -> Self {
         Self {
-            folder,
+            dir,
             file_names,
             base,
             created,
             size: 0,
             batches: Vec::new(),
-            produced: Vec::new(),
+            producer_batches: Vec::new(),
             offset_index: OffsetIndex::default(),
             time_index: TimeIndex::default(),
             largest: None,
@@ -132,9 +132,9 @@ impl Segment {
     }
 
     /// Returns the largest record timestamp, or the file's modification time if no record has a timestamp.
-    pub(super) fn age_mark(&self, disk: &mut dyn Disk) -> Timestamp {
-        let of_records = self.largest_timestamp().filter(|largest| largest.0 >= 0);
-        of_records.unwrap_or_else(|| self.modified(disk))
+    pub(super) fn retention_timestamp(&self, disk: &mut dyn Disk) -> Timestamp {
+        let record_timestamp = self.largest_timestamp().filter(|largest| largest.0 >= 0);
+        record_timestamp.unwrap_or_else(|| self.modified(disk))
     }
 
     /// Returns the modification time of the log file.
@@ -148,8 +148,8 @@ impl Segment {
     }
 
     /// Returns the batches that have a producer ID, in log order.
-    pub(super) fn produced(&self) -> &[Produced] {
-        &self.produced
+    pub(super) fn producer_batches(&self) -> &[BatchMetadata] {
+        &self.producer_batches
     }
 
     /// Returns all batches in the segment.
@@ -189,7 +189,7 @@ impl Segment {
     pub(super) fn should_roll(&self, next: &BatchHeader, config: &TopicConfig, now: Timestamp) -> bool {
         // An empty segment accepts any batch, because rolling would only recreate the same segment.
         let Some(first) = self.batches.first() else { return false };
-        let size_then = u64::from(self.size) + u64::from(next.size);
+        let new_size = u64::from(self.size) + u64::from(next.size);
         // Measure the age by record timestamps, so that every replica rolls at the same offsets regardless of when it fetches the
         // records (KIP-33).
         let age_ms = match first.max_timestamp.0 {
@@ -202,7 +202,7 @@ impl Segment {
             config.segment_ms
         };
         let is_too_old = limit != Duration::MAX && u64::try_from(age_ms).unwrap_or(0) > limit.as_millis();
-        size_then > config.segment_bytes.min(u64::from(i32::MAX.cast_unsigned()))
+        new_size > config.segment_bytes.min(u64::from(i32::MAX.cast_unsigned()))
             || is_too_old
             || self.offset_index.is_full(config.segment_index_bytes)
             || self.time_index.is_full(config.segment_index_bytes)
@@ -225,9 +225,9 @@ impl Segment {
             Some(u64::from(header.size)),
             "the batch length must match the size in its header"
         );
-        let produced = Produced::of(header, &batch);
+        let producer_batch = BatchMetadata::from_batch(header, &batch);
         disk.append(self.file(), batch)?;
-        Ok(self.add(header, produced, interval_bytes))
+        Ok(self.add(header, producer_batch, interval_bytes))
     }
 
     /// Appends entries to the index files. Returns an error if [`Disk::append`] fails, in which case recovery rebuilds the missing
@@ -244,37 +244,37 @@ impl Segment {
 
     /// Updates the segment's in-memory state with the last batch in the file. Returns new index entries if more than
     /// `index.interval.bytes` bytes have been written since the last entry.
-    pub(super) fn add(&mut self, header: &BatchHeader, produced: Option<Produced>, interval_bytes: u64) -> IndexEntries {
+    pub(super) fn add(&mut self, header: &BatchHeader, producer_batch: Option<BatchMetadata>, interval_bytes: u64) -> IndexEntries {
         assert!(header.base_offset >= self.end(), "segment offsets must be increasing");
         let (position, batch, last) = (self.size, self.batches.len(), header.last_offset());
         let (last_delta, max_timestamp) = (header.last_offset_delta, header.max_timestamp);
         let (base, epoch) = (header.base_offset, header.leader_epoch.unwrap_or_default());
         self.batches.push(StoredBatch { base, last_delta, position, size: header.size, epoch, max_timestamp });
-        self.produced.extend(produced);
+        self.producer_batches.extend(producer_batch);
         self.size = position.checked_add(header.size).expect("a segment is rolled before its size exceeds 32 bits");
-        self.note_timestamp(TimeEntry { timestamp: max_timestamp, offset: last });
+        self.update_largest_timestamp(TimeEntry { timestamp: max_timestamp, offset: last });
         // The index is sparse, so a lookup starts at the preceding entry and scans forward (`LogSegment.append`).
         if u64::from(position).saturating_sub(self.offset_index.last_position()) <= interval_bytes {
             return (None, None);
         }
         let offset_bytes = self.offset_index.push(self.base, OffsetEntry { offset: last, position, batch });
-        (Some(offset_bytes), self.index_largest())
+        (Some(offset_bytes), self.index_largest_timestamp())
     }
 
-    fn note_timestamp(&mut self, entry: TimeEntry) {
+    fn update_largest_timestamp(&mut self, entry: TimeEntry) {
         if self.largest.is_none_or(|largest| largest.timestamp < entry.timestamp) {
             self.largest = Some(entry);
         }
     }
 
-    fn index_largest(&mut self) -> Option<[u8; 12]> {
+    fn index_largest_timestamp(&mut self) -> Option<[u8; 12]> {
         let largest = self.largest?;
         self.time_index.push_if_later(self.base, largest)
     }
 
     /// Closes the segment by appending its largest timestamp to the time index. Returns an error if [`Disk::append`] fails.
     pub(super) fn close(&mut self, disk: &mut dyn Disk) -> Result<(), StorageError> {
-        match self.index_largest() {
+        match self.index_largest_timestamp() {
             Some(bytes) => disk.append(self.time_index_file(), Bytes::copy_from_slice(&bytes)).map(|_| ()),
             None => Ok(()),
         }
@@ -282,13 +282,13 @@ impl Segment {
 
     /// Adds the final entry to the in-memory time index without writing to the index file. This method is meant for a segment that
     /// was closed before the process started.
-    pub(super) fn note_closed(&mut self) {
-        self.index_largest();
+    pub(super) fn close_in_memory(&mut self) {
+        self.index_largest_timestamp();
     }
 
     /// Returns the end offset that the segment would have after a truncation to `to`, which removes every batch that contains an
     /// offset at or above `to`.
-    pub(super) fn end_cut_at(&self, to: Offset) -> Offset {
+    pub(super) fn end_after_truncation(&self, to: Offset) -> Offset {
         let keep = self.batches.partition_point(|batch| batch.last() < to);
         let last_kept = keep.checked_sub(1).and_then(|index| self.batches.get(index));
         last_kept.map_or(self.base, |batch| batch.last().next())
@@ -298,22 +298,22 @@ impl Segment {
     /// [`Disk::truncate`] fails.
     pub(super) fn truncate_to(&mut self, to: Offset, disk: &mut dyn Disk) -> Result<(), StorageError> {
         let keep = self.batches.partition_point(|batch| batch.last() < to);
-        let Some(cut) = self.batches.get(keep).copied() else { return Ok(()) };
-        disk.truncate(self.file(), u64::from(cut.position))?;
+        let Some(first_removed) = self.batches.get(keep).copied() else { return Ok(()) };
+        disk.truncate(self.file(), u64::from(first_removed.position))?;
         self.batches.truncate(keep);
         let end = self.end();
-        self.produced.truncate(self.produced.partition_point(|batch| batch.last < end));
-        self.size = cut.position;
+        self.producer_batches.truncate(self.producer_batches.partition_point(|batch| batch.last < end));
+        self.size = first_removed.position;
         self.largest = None;
         // The largest timestamp may have been in a removed batch.
         for index in 0..keep {
             let batch = self.batches.get(index).copied().expect("the index is below the number of retained batches");
-            self.note_timestamp(TimeEntry { timestamp: batch.max_timestamp, offset: batch.last() });
+            self.update_largest_timestamp(TimeEntry { timestamp: batch.max_timestamp, offset: batch.last() });
         }
-        if let Some(length) = self.offset_index.cut(to) {
+        if let Some(length) = self.offset_index.truncate_to(to) {
             disk.truncate(self.offset_index_file(), length)?;
         }
-        if let Some(length) = self.time_index.cut(to) {
+        if let Some(length) = self.time_index.truncate_to(to) {
             disk.truncate(self.time_index_file(), length)?;
         }
         Ok(())
@@ -335,7 +335,7 @@ impl Segment {
 
     /// Writes the bytes of batches that have already been registered with [`Segment::add`]. Returns an error if [`Disk::append`]
     /// fails.
-    pub(super) fn write_noted(&self, batches: Bytes, disk: &mut dyn Disk) -> Result<(), StorageError> {
+    pub(super) fn write_registered(&self, batches: Bytes, disk: &mut dyn Disk) -> Result<(), StorageError> {
         disk.append(self.file(), batches).map(|_| ())
     }
 }

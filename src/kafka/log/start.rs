@@ -17,7 +17,7 @@ use super::partition_log::PartitionLog;
 use tribunal_model::context::{Context, Disk};
 use tribunal_model::error::StorageError;
 use tribunal_model::event::LogFact;
-use tribunal_model::files::Folder;
+use tribunal_model::files::DirectoryPath;
 use tribunal_model::ids::Offset;
 
 impl PartitionLog {
@@ -32,7 +32,7 @@ impl PartitionLog {
         assert!(to <= self.end_offset(), "the log start offset must not exceed the log end offset");
         self.check_fence()?;
         let moved = self.move_start(to, cx);
-        self.fencing(moved, cx)?;
+        self.fence_on_error(moved, cx)?;
         Ok(true)
     }
 
@@ -55,9 +55,9 @@ impl PartitionLog {
     /// Returns an error if a [`Disk`] operation fails. If the log directory cannot be flushed, the old directory name may reappear
     /// after a power failure.
     pub fn delete(self, cx: &mut Context<'_>) -> Result<(), StorageError> {
-        cx.rename_folder(self.location.folder(), Folder::Deleted(self.location.directory, self.location.partition))?;
+        cx.rename_folder(self.location.partition_dir(), DirectoryPath::Deleted(self.location.directory, self.location.partition))?;
         cx.emit(LogFact::LogDeleted { partition: self.partition() }); // The log is gone even if the remaining steps fail.
-        self.location.sync_directory(cx)?;
+        self.location.sync_log_dir(cx)?;
         remove_deleted(self.location, cx)
     }
 }
@@ -65,11 +65,11 @@ impl PartitionLog {
 /// Removes the files of a deleted log, either immediately or, after a crash, at the next startup. Returns an error if
 /// [`Disk::delete`] fails.
 fn remove_deleted(location: LogLocation, disk: &mut dyn Disk) -> Result<(), StorageError> {
-    let folder = Folder::Deleted(location.directory, location.partition);
-    for name in disk.list(folder) {
-        disk.delete(folder.file(name))?;
+    let dir = DirectoryPath::Deleted(location.directory, location.partition);
+    for name in disk.list(dir) {
+        disk.delete(dir.file(name))?;
     }
-    if location.folder_sync.is_on() { disk.sync_folder(folder) } else { Ok(()) }
+    if location.folder_sync.is_on() { disk.sync_folder(dir) } else { Ok(()) }
 }
 
 /// Completes an interrupted log deletion at startup. Returns an error if [`Disk::delete`] fails.

@@ -21,7 +21,7 @@ use std::sync::Arc;
 
 use super::fence::storage_error;
 use super::partition_log::{Appended, PartitionLog};
-use super::producers::{Produced, ProducerEntry};
+use super::producers::{BatchMetadata, ProducerEntry};
 use tribunal_model::config::TimestampType;
 use tribunal_model::context::Context;
 use tribunal_model::error::ErrorCode;
@@ -73,14 +73,14 @@ impl PartitionLog {
     /// Describes the known producers for a DescribeProducers response.
     #[must_use]
     pub fn describe_producers(&self) -> Vec<DescribedProducer> {
-        let described = |(id, state): (&ProducerId, &ProducerEntry)| DescribedProducer {
+        let describe = |(id, state): (&ProducerId, &ProducerEntry)| DescribedProducer {
             producer: ProducerIdentity { id: *id, epoch: state.epoch },
-            last_sequence: state.batches.back().and_then(Produced::next).map(Sequence::before),
+            last_sequence: state.batches.back().and_then(BatchMetadata::next_sequence).map(Sequence::previous),
             last_timestamp: state.timestamp,
             coordinator_epoch: state.coordinator_epoch,
             open_since: state.open_since,
         };
-        self.producers.states().iter().map(described).collect()
+        self.producers.states().iter().map(describe).collect()
     }
 
     /// Ends a producer's transaction by appending a marker as the leader of `epoch`.

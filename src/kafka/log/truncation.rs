@@ -31,26 +31,32 @@ impl PartitionLog {
     /// If `to` is below the log start offset, the log ends at its start offset.
     ///
     /// If a disk operation fails, fences the log and returns the error.
-    pub fn truncate_to(&mut self, to: Offset, why: TruncationReason, cx: &mut Context<'_>) -> Result<(), StorageError> {
+    pub fn truncate_to(&mut self, to: Offset, reason: TruncationReason, cx: &mut Context<'_>) -> Result<(), StorageError> {
         self.check_fence()?;
-        let done = self.try_truncate(to, why, cx);
-        self.fencing(done, cx)
+        let result = self.try_truncate(to, reason, cx);
+        self.fence_on_error(result, cx)
     }
 
-    fn try_truncate(&mut self, to: Offset, why: TruncationReason, cx: &mut Context<'_>) -> Result<(), StorageError> {
+    fn try_truncate(&mut self, to: Offset, reason: TruncationReason, cx: &mut Context<'_>) -> Result<(), StorageError> {
         let from = self.end_offset();
         if to < from {
-            self.cut(from, to.max(self.start_offset()), why, cx)?;
+            self.truncate_segments(from, to.max(self.start_offset()), reason, cx)?;
         }
         let mut epochs = self.epochs.clone();
         if epochs.truncate_from_end(to.min(self.end_offset())) { self.write_epochs(epochs, cx) } else { Ok(()) }
     }
 
     /// Removes the end of the log. All partial truncations go through this method.
-    fn cut(&mut self, from: Offset, to: Offset, why: TruncationReason, cx: &mut Context<'_>) -> Result<(), StorageError> {
-        let end = self.end_if_cut_at(to);
+    fn truncate_segments(
+        &mut self,
+        from: Offset,
+        to: Offset,
+        reason: TruncationReason,
+        cx: &mut Context<'_>,
+    ) -> Result<(), StorageError> {
+        let end = self.end_after_truncation(to);
         assert!(end < from, "a truncation must remove at least one record");
-        cx.emit(LogFact::LogTruncated { partition: self.partition(), from, to: end, why });
+        cx.emit(LogFact::LogTruncated { partition: self.partition(), from, to: end, why: reason });
         let drops_segments = self.active.base() > to;
         while self.active.base() > to {
             self.active.delete(cx)?;
@@ -59,8 +65,8 @@ impl PartitionLog {
         }
         Arc::make_mut(&mut self.active).truncate_to(to, cx)?;
         if drops_segments {
-            self.location.sync_folder(cx)?;
-            self.is_folder_unsynced = false;
+            self.location.sync_partition_dir(cx)?;
+            self.is_directory_unsynced = false;
         }
         assert_eq!(self.end_offset(), end, "the log must end at the reported offset");
         if !self.producers.is_empty() {
@@ -69,26 +75,26 @@ impl PartitionLog {
         }
         // Any new records at the truncated offsets will need to be flushed.
         self.flushed = self.flushed.min(end);
-        self.note_cut(end);
+        self.on_truncated(end);
         self.start = self.start.min(end); // Truncation removes whole batches, even one that contains the log start offset.
         Ok(())
     }
 
     /// Updates the compaction state after a truncation, because new records that reuse the truncated offsets have not been cleaned.
-    fn note_cut(&mut self, end: Offset) {
-        self.cuts += 1;
+    fn on_truncated(&mut self, end: Offset) {
+        self.truncations += 1;
         self.first_dirty = self.first_dirty.map(|first| first.min(end));
     }
 
     /// Returns the end offset that the log would have after a truncation to `to`.
     #[must_use]
-    pub fn end_if_cut_at(&self, to: Offset) -> Offset {
+    pub fn end_after_truncation(&self, to: Offset) -> Offset {
         if to >= self.end_offset() {
             return self.end_offset();
         }
         let to = to.max(self.start_offset());
-        let holder = self.segments().rev().find(|segment| segment.base() <= to);
-        holder.map_or(self.start_offset(), |segment| segment.end_cut_at(to))
+        let containing_segment = self.segments().rev().find(|segment| segment.base() <= to);
+        containing_segment.map_or(self.start_offset(), |segment| segment.end_after_truncation(to))
     }
 
     /// Deletes the closed segments that lie entirely below `start`, because a snapshot has replaced them. Returns whether any
@@ -97,8 +103,8 @@ impl PartitionLog {
     /// If a disk operation fails, fences the log and returns the error.
     pub fn drop_segments_below(&mut self, start: Offset, cx: &mut Context<'_>) -> Result<bool, StorageError> {
         self.check_fence()?;
-        let done = self.try_drop_segments_below(start, cx);
-        self.fencing(done, cx)
+        let result = self.try_drop_segments_below(start, cx);
+        self.fence_on_error(result, cx)
     }
 
     fn try_drop_segments_below(&mut self, start: Offset, cx: &mut Context<'_>) -> Result<bool, StorageError> {
@@ -110,8 +116,8 @@ impl PartitionLog {
         for segment in Arc::make_mut(&mut self.closed).drain(..count) {
             segment.delete(cx)?;
         }
-        self.location.sync_folder(cx)?;
-        self.is_folder_unsynced = false;
+        self.location.sync_partition_dir(cx)?;
+        self.is_directory_unsynced = false;
         self.flushed = self.flushed.max(self.start_offset());
         Ok(true)
     }
@@ -123,8 +129,8 @@ impl PartitionLog {
     /// the log and returns the error.
     pub fn restart_at(&mut self, offset: Offset, cx: &mut Context<'_>) -> Result<(), StorageError> {
         self.check_fence()?;
-        let done = self.try_restart(offset, cx);
-        self.fencing(done, cx)
+        let result = self.try_restart(offset, cx);
+        self.fence_on_error(result, cx)
     }
 
     fn try_restart(&mut self, offset: Offset, cx: &mut Context<'_>) -> Result<(), StorageError> {
@@ -135,16 +141,16 @@ impl PartitionLog {
         for segment in self.segments().rev() {
             segment.delete(cx)?;
         }
-        let fresh = Segment::new(self.location.folder(), offset, cx.wall());
+        let fresh = Segment::new(self.location.partition_dir(), offset, cx.wall());
         fresh.create(cx)?;
-        self.location.sync_folder(cx)?;
+        self.location.sync_partition_dir(cx)?;
         self.closed = Arc::default();
         self.active = Arc::new(fresh);
         self.start = offset;
         self.producers = Arc::default();
         self.flushed = offset;
-        self.note_cut(offset);
-        self.is_folder_unsynced = false;
+        self.on_truncated(offset);
+        self.is_directory_unsynced = false;
         if start != offset {
             cx.emit(LogFact::LogStartAdvanced { partition, old: start, new: offset });
         }

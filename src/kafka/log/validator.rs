@@ -11,7 +11,7 @@ use bytes::Bytes;
 
 use tribunal_model::config::{TimestampType, TopicConfig};
 use tribunal_model::error::ErrorCode;
-use tribunal_model::record::{BatchHeader, each_record, unpack, verify_body};
+use tribunal_model::record::{BatchHeader, decompress_batch, each_record, verify_body};
 use tribunal_model::time::{Duration, Timestamp};
 
 /// The origin of a batch.
@@ -26,7 +26,7 @@ pub(super) enum Origin {
 
 /// A batch that has passed validation.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Valid {
+pub(super) struct ValidatedBatch {
     /// The batch header as it was received.
     pub header: BatchHeader,
     /// The timestamp type to store in the batch.
@@ -44,7 +44,7 @@ pub(super) struct Valid {
 /// * `INVALID_RECORD` if the records, offsets or attributes are not valid for a client, or if a record for a compacted topic has no
 ///   key.
 /// * `INVALID_TIMESTAMP` if a `CreateTime` timestamp is further from `now` than the topic allows.
-pub(super) fn validate(batch: &Bytes, config: &TopicConfig, origin: Origin, now: Timestamp) -> Result<Valid, ErrorCode> {
+pub(super) fn validate(batch: &Bytes, config: &TopicConfig, origin: Origin, now: Timestamp) -> Result<ValidatedBatch, ErrorCode> {
     let header = BatchHeader::parse(batch).map_err(|_| ErrorCode::CorruptMessage)?;
     if origin == Origin::Client && header.size > config.max_message_bytes {
         return Err(ErrorCode::MessageTooLarge);
@@ -62,8 +62,8 @@ pub(super) fn validate(batch: &Bytes, config: &TopicConfig, origin: Origin, now:
     let max_timestamp = check_records(&header, batch, config, origin, now)?;
     Ok(match config.message_timestamp_type {
         // Every record gets the leader's current time, so that time is also the maximum timestamp.
-        TimestampType::LogAppendTime => Valid { header, timestamp_type: TimestampType::LogAppendTime, max_timestamp: now },
-        TimestampType::CreateTime => Valid { header, timestamp_type: TimestampType::CreateTime, max_timestamp },
+        TimestampType::LogAppendTime => ValidatedBatch { header, timestamp_type: TimestampType::LogAppendTime, max_timestamp: now },
+        TimestampType::CreateTime => ValidatedBatch { header, timestamp_type: TimestampType::CreateTime, max_timestamp },
     })
 }
 
@@ -75,22 +75,22 @@ fn check_records(
     origin: Origin,
     now: Timestamp,
 ) -> Result<Timestamp, ErrorCode> {
-    let unpacked = unpack(header, batch).map_err(|_| ErrorCode::CorruptMessage)?;
-    let wants_keys = origin == Origin::Client && config.cleanup_policy.compact;
-    let guards = origin == Origin::Client && config.message_timestamp_type == TimestampType::CreateTime;
-    let (mut is_in_time, mut has_keys) = (true, true);
+    let unpacked = decompress_batch(header, batch).map_err(|_| ErrorCode::CorruptMessage)?;
+    let requires_keys = origin == Origin::Client && config.cleanup_policy.compact;
+    let checks_timestamps = origin == Origin::Client && config.message_timestamp_type == TimestampType::CreateTime;
+    let (mut has_valid_timestamps, mut has_keys) = (true, true);
     let mut max_timestamp = Timestamp::NONE;
     let read = each_record(header, &unpacked, |record| {
-        is_in_time &= !guards || is_near(record.timestamp, now, config);
+        has_valid_timestamps &= !checks_timestamps || is_timestamp_in_range(record.timestamp, now, config);
         // Compaction is based on keys, so the cleaner would remove a record that has no key.
-        has_keys &= !wants_keys || record.key.is_some();
+        has_keys &= !requires_keys || record.key.is_some();
         max_timestamp = max_timestamp.max(record.timestamp);
         Ok(())
     });
     match read {
         // If every record was read, the batch has no offset gaps: its offsets are increasing, and it has one record per offset.
         Ok(()) if !has_keys => Err(ErrorCode::InvalidRecord),
-        Ok(()) if is_in_time => Ok(max_timestamp),
+        Ok(()) if has_valid_timestamps => Ok(max_timestamp),
         Ok(()) => Err(ErrorCode::InvalidTimestamp),
         Err(_) => Err(ErrorCode::InvalidRecord),
     }
@@ -99,7 +99,7 @@ fn check_records(
 // ANCHOR: timestamp-guard
 /// Returns whether a `CreateTime` timestamp differs from the leader's clock by no more than the topic allows. A record without a
 /// timestamp always passes.
-fn is_near(timestamp: Timestamp, now: Timestamp, config: &TopicConfig) -> bool {
+fn is_timestamp_in_range(timestamp: Timestamp, now: Timestamp, config: &TopicConfig) -> bool {
     let behind = now.0.saturating_sub(timestamp.0);
     timestamp == Timestamp::NONE
         || (is_within(behind, config.message_timestamp_before_max)

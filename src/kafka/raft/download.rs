@@ -25,9 +25,9 @@ pub(super) struct SnapshotDownload {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum DownloadStep {
     /// More chunks remain to be fetched.
-    More,
+    InProgress,
     /// The download is complete, and this variant holds the bytes of the whole snapshot.
-    Last(Bytes),
+    Complete(Bytes),
     /// The response contains an error or is not the expected next chunk, so the download must restart.
     Interrupted,
 }
@@ -42,14 +42,15 @@ impl SnapshotDownload {
         FetchSnapshotRequest { snapshot: self.id, position: self.bytes.len() as u64, max_bytes, current_leader_epoch }
     }
 
-    pub(super) fn take(&mut self, response: &FetchSnapshotResponse) -> DownloadStep {
+    pub(super) fn add_chunk(&mut self, response: &FetchSnapshotResponse) -> DownloadStep {
         // A chunk at the wrong position, such as the response to a retried request, would corrupt the file.
-        let fits = response.snapshot == self.id && response.position == self.bytes.len() as u64 && !response.bytes.is_empty();
-        if response.error.is_some() || !fits {
+        let is_expected =
+            response.snapshot == self.id && response.position == self.bytes.len() as u64 && !response.bytes.is_empty();
+        if response.error.is_some() || !is_expected {
             return DownloadStep::Interrupted;
         }
         self.bytes.extend_from_slice(&response.bytes);
         let length = self.bytes.len() as u64;
-        if length < response.size { DownloadStep::More } else { DownloadStep::Last(self.bytes.split().freeze()) }
+        if length < response.size { DownloadStep::InProgress } else { DownloadStep::Complete(self.bytes.split().freeze()) }
     }
 }

@@ -16,7 +16,7 @@
 //! server. A simulated follower votes immediately.
 
 use super::leader::LeaderState;
-use super::member::{Ballot, QuorumMember, ResignedState, RoleState};
+use super::member::{QuorumMember, ResignedState, RoleState, VoteTally};
 use super::quorum::{self, Election};
 use tribunal_model::context::{Context, ReplyTo};
 use tribunal_model::error::{ErrorCode, StorageError};
@@ -29,9 +29,9 @@ use tribunal_model::protocol::{
 
 impl QuorumMember {
     /// Handles the expiry of the election timeout.
-    pub(super) fn end_election_wait(&mut self, cx: &mut Context<'_>) -> Result<(), StorageError> {
+    pub(super) fn handle_election_timeout(&mut self, cx: &mut Context<'_>) -> Result<(), StorageError> {
         match &self.role {
-            RoleState::Prospective(_) => self.lose_pre_vote(cx),
+            RoleState::Prospective(_) => self.handle_pre_vote_loss(cx),
             // This server has already been the leader in the current epoch, so it must move to a new epoch.
             RoleState::Resigned(_) => self.become_unattached(self.state.epoch.next(), cx),
             RoleState::Unattached(_) | RoleState::Candidate(_) if self.is_voter() => self.start_election(cx),
@@ -43,21 +43,21 @@ impl QuorumMember {
     /// Counts the votes or pre-votes received so far, and changes the role if the result requires it.
     pub(super) fn count_votes(&mut self, cx: &mut Context<'_>) -> Result<(), StorageError> {
         let voters = &self.log.voters().voters;
-        let count = |ballot: &Ballot| {
-            let of = |side: &tribunal_model::sorted::SortedSet<ProcessId>| {
-                side.iter().filter(|voter| voters.get(**voter).is_some()).count()
+        let count = |tally: &VoteTally| {
+            let count_voters = |votes: &tribunal_model::sorted::SortedSet<ProcessId>| {
+                votes.iter().filter(|voter| voters.get(**voter).is_some()).count()
             };
-            quorum::election(voters.len(), of(&ballot.granted), of(&ballot.refused))
+            quorum::election(voters.len(), count_voters(&tally.granted), count_voters(&tally.rejected))
         };
         match &self.role {
-            RoleState::Prospective(ballot) => match count(ballot) {
+            RoleState::Prospective(tally) => match count(tally) {
                 Election::Won => self.become_candidate(cx),
-                Election::Lost => self.lose_pre_vote(cx),
+                Election::Lost => self.handle_pre_vote_loss(cx),
                 Election::Open => Ok(()),
             },
-            RoleState::Candidate(ballot) => match count(ballot) {
+            RoleState::Candidate(tally) => match count(tally) {
                 Election::Won => {
-                    let granted = ballot.granted.clone();
+                    let granted = tally.granted.clone();
                     self.become_leader(&granted, cx)
                 }
                 // The candidate waits out the election timeout, during which another candidate may win. The timeout is randomized,
@@ -69,8 +69,8 @@ impl QuorumMember {
     }
 
     /// Handles a failed pre-vote. The server follows its last known leader, or waits for a leader if none is known.
-    fn lose_pre_vote(&mut self, cx: &mut Context<'_>) -> Result<(), StorageError> {
-        match self.state.leader.filter(|leader| *leader != self.me.voter) {
+    fn handle_pre_vote_loss(&mut self, cx: &mut Context<'_>) -> Result<(), StorageError> {
+        match self.state.leader.filter(|leader| *leader != self.local_key.voter) {
             // The other voters probably rejected the pre-vote because they can still reach the leader. This server therefore tries
             // to reach the leader again (KIP-996).
             Some(leader) => self.become_follower(self.state.epoch, leader, cx),
@@ -78,14 +78,14 @@ impl QuorumMember {
         }
     }
 
-    pub(super) fn vote_requests(&self, ballot: &Ballot, pre_vote: bool) -> Vec<(ProcessId, Request)> {
-        let (last_epoch, last_offset) = self.log.log_length();
-        let unanswered = |voter: &VoterKey| !ballot.granted.contains(&voter.voter) && !ballot.refused.contains(&voter.voter);
-        let ask = |voter: VoterKey| {
+    pub(super) fn vote_requests(&self, tally: &VoteTally, pre_vote: bool) -> Vec<(ProcessId, Request)> {
+        let (last_epoch, last_offset) = self.log.last_epoch_and_end();
+        let is_pending = |voter: &VoterKey| !tally.granted.contains(&voter.voter) && !tally.rejected.contains(&voter.voter);
+        let build_request = |voter: VoterKey| {
             let epoch = self.state.epoch;
-            (voter.voter, VoteRequest { epoch, candidate: self.me, voter, last_epoch, last_offset, pre_vote }.into())
+            (voter.voter, VoteRequest { epoch, candidate: self.local_key, voter, last_epoch, last_offset, pre_vote }.into())
         };
-        self.log.voters().voters.iter().filter(unanswered).map(ask).collect()
+        self.log.voters().voters.iter().filter(is_pending).map(build_request).collect()
     }
 
     /// Handles a Vote request, which asks for either a vote or a pre-vote.
@@ -107,13 +107,13 @@ impl QuorumMember {
         // stored vote, so it must not vote under its old identity (KIP-853).
         let error = if epoch < self.state.epoch {
             Some(ErrorCode::FencedLeaderEpoch)
-        } else if is_same(request.voter, self.me) {
+        } else if is_addressed_to(request.voter, self.local_key) {
             None
         } else {
             Some(ErrorCode::InvalidVoterKey)
         };
-        let is_up_to_date = quorum::is_up_to_date((request.last_epoch, request.last_offset), self.log.log_length());
-        let granted = error.is_none() && self.would_vote_for(candidate, is_up_to_date, pre_vote);
+        let is_up_to_date = quorum::is_up_to_date((request.last_epoch, request.last_offset), self.log.last_epoch_and_end());
+        let granted = error.is_none() && self.can_grant_vote(candidate, is_up_to_date, pre_vote);
         if granted && !pre_vote {
             self.vote_for(candidate, cx)?;
         }
@@ -127,12 +127,12 @@ impl QuorumMember {
 
     // ANCHOR: would-vote-for
     /// Returns whether this server's role allows it to vote for `candidate` in the current epoch.
-    fn would_vote_for(&self, candidate: VoterKey, is_up_to_date: bool, pre_vote: bool) -> bool {
+    fn can_grant_vote(&self, candidate: VoterKey, is_up_to_date: bool, pre_vote: bool) -> bool {
         match &self.role {
             RoleState::Unattached(_) | RoleState::Prospective(_) if pre_vote => is_up_to_date,
             RoleState::Unattached(_) | RoleState::Prospective(_) => match self.state.voted_for {
                 // A voter has one vote per epoch, so a retried request gets the same response.
-                Some(chosen) => chosen == candidate,
+                Some(voted_for) => voted_for == candidate,
                 None => self.state.leader.is_none() && is_up_to_date,
             },
             // A candidate has already voted for itself. A pre-vote is not binding, so the server grants it if the sender's log is
@@ -166,28 +166,28 @@ impl QuorumMember {
         response: VoteResponse,
         cx: &mut Context<'_>,
     ) -> Result<(), StorageError> {
-        self.peers.succeed(from);
+        self.peers.record_success(from);
         // Check the epoch first, because a higher epoch or a known leader ends the election whether or not the vote was granted.
-        if self.learn(response.epoch, response.leader, cx)? {
+        if self.maybe_transition(response.epoch, response.leader, cx)? {
             return Ok(());
         }
-        if let RoleState::Prospective(ballot) | RoleState::Candidate(ballot) = &mut self.role {
-            let side = if response.granted && response.error.is_none() { &mut ballot.granted } else { &mut ballot.refused };
-            side.insert(from);
+        if let RoleState::Prospective(tally) | RoleState::Candidate(tally) = &mut self.role {
+            let votes = if response.granted && response.error.is_none() { &mut tally.granted } else { &mut tally.rejected };
+            votes.insert(from);
             return self.count_votes(cx);
         }
         Ok(())
     }
 
     /// Builds a BeginQuorumEpoch request for each voter that has not yet fetched or responded.
-    pub(super) fn begin_requests(&self, leader: &LeaderState) -> Vec<(ProcessId, Request)> {
+    pub(super) fn begin_quorum_epoch_requests(&self, leader: &LeaderState) -> Vec<(ProcessId, Request)> {
         // Kafka differs: Kafka resends the request to all voters at intervals of half of `controller.quorum.fetch.timeout.ms`
         // (`LeaderState.beginQuorumEpochTimer`).
         let request = |voter: VoterKey| {
-            let request = BeginQuorumEpochRequest { leader: self.me.voter, epoch: self.state.epoch, voter };
+            let request = BeginQuorumEpochRequest { leader: self.local_key.voter, epoch: self.state.epoch, voter };
             (voter.voter, request.into())
         };
-        self.log.voters().voters.iter().filter(|voter| leader.unconfirmed.contains(&voter.voter)).map(request).collect()
+        self.log.voters().voters.iter().filter(|voter| leader.unacknowledged.contains(&voter.voter)).map(request).collect()
     }
 
     pub(super) fn handle_begin_quorum_epoch(
@@ -196,25 +196,26 @@ impl QuorumMember {
         request: BeginQuorumEpochRequest,
         cx: &mut Context<'_>,
     ) -> Result<(), StorageError> {
-        let error = self.refuse_leader(request.epoch, request.leader).or_else(|| {
-            let is_addressed = is_same(request.voter, self.me);
+        let error = self.check_leader_epoch(request.epoch, request.leader).or_else(|| {
+            let is_addressed = is_addressed_to(request.voter, self.local_key);
             (!is_addressed).then_some(ErrorCode::InvalidVoterKey)
         });
         if error.is_none() {
-            self.learn(request.epoch, Some(request.leader), cx)?;
+            self.maybe_transition(request.epoch, Some(request.leader), cx)?;
         }
         cx.reply(reply_to, BeginQuorumEpochResponse(self.epoch_response(error)).into());
         Ok(())
     }
 
     /// Returns an error code if `epoch` is stale or if the current epoch already has a different leader.
-    fn refuse_leader(&self, epoch: LeaderEpoch, leader: ProcessId) -> Option<ErrorCode> {
+    fn check_leader_epoch(&self, epoch: LeaderEpoch, leader: ProcessId) -> Option<ErrorCode> {
         // A voter set elects at most one leader per epoch, so a second leader in the same epoch must have been elected by a
         // different voter set.
-        let is_second = epoch == self.state.epoch && self.state.leader.is_some_and(|known| known != leader);
+        let has_other_leader =
+            epoch == self.state.epoch && self.state.leader.is_some_and(|current_leader| current_leader != leader);
         if epoch < self.state.epoch {
             Some(ErrorCode::FencedLeaderEpoch)
-        } else if is_second {
+        } else if has_other_leader {
             Some(ErrorCode::InconsistentVoterSet)
         } else {
             None
@@ -233,24 +234,24 @@ impl QuorumMember {
         response: QuorumEpochResponse,
         cx: &mut Context<'_>,
     ) -> Result<(), StorageError> {
-        self.peers.succeed(from);
-        if !self.learn(response.epoch, response.leader, cx)? {
+        self.peers.record_success(from);
+        if !self.maybe_transition(response.epoch, response.leader, cx)? {
             match &mut self.role {
-                RoleState::Leader(leader) => leader.unconfirmed.remove(&from),
-                RoleState::Resigned(resigned) => resigned.unconfirmed.remove(&from),
+                RoleState::Leader(leader) => leader.unacknowledged.remove(&from),
+                RoleState::Resigned(resigned) => resigned.unacknowledged.remove(&from),
                 _ => false,
             };
         }
         Ok(())
     }
 
-    pub(super) fn end_requests(&self, resigned: &ResignedState) -> Vec<(ProcessId, Request)> {
+    pub(super) fn end_quorum_epoch_requests(&self, resigned: &ResignedState) -> Vec<(ProcessId, Request)> {
         let request = |voter: &ProcessId| {
             let preferred_successors = resigned.successors.clone();
-            let request = EndQuorumEpochRequest { leader: self.me.voter, epoch: self.state.epoch, preferred_successors };
+            let request = EndQuorumEpochRequest { leader: self.local_key.voter, epoch: self.state.epoch, preferred_successors };
             (*voter, request.into())
         };
-        resigned.unconfirmed.iter().map(request).collect()
+        resigned.unacknowledged.iter().map(request).collect()
     }
 
     /// Handles the leader's resignation. The first preferred successor starts an election immediately, and each later successor
@@ -261,19 +262,19 @@ impl QuorumMember {
         request: &EndQuorumEpochRequest,
         cx: &mut Context<'_>,
     ) -> Result<(), StorageError> {
-        let error = self.refuse_leader(request.epoch, request.leader);
+        let error = self.check_leader_epoch(request.epoch, request.leader);
         if error.is_none() {
-            self.learn(request.epoch, Some(request.leader), cx)?;
-            let me = self.me.voter;
+            self.maybe_transition(request.epoch, Some(request.leader), cx)?;
+            let local = self.local_key.voter;
             if let RoleState::Follower(follower) = &mut self.role {
                 // The leader has resigned, so allow this follower to grant pre-votes even if its last fetch succeeded.
                 follower.has_fetched = false;
                 let successors = &request.preferred_successors;
                 // A leader that restarted in the Resigned role sends no successor list. In that case, no voter backs off.
-                let index = successors.iter().position(|successor| *successor == me).unwrap_or(0);
-                let longest = self.setup.config.quorum_election_backoff_max;
+                let index = successors.iter().position(|successor| *successor == local).unwrap_or(0);
+                let max_backoff = self.setup.config.quorum_election_backoff_max;
                 // Stagger the elections to avoid a split vote (KIP-595).
-                self.arm_fetch_timer(quorum::successor_backoff(index, successors.len(), longest), cx);
+                self.arm_fetch_timer(quorum::successor_backoff(index, successors.len(), max_backoff), cx);
             }
         }
         cx.reply(reply_to, EndQuorumEpochResponse(self.epoch_response(error)).into());
@@ -282,7 +283,8 @@ impl QuorumMember {
 }
 
 /// Returns whether a request is addressed to this voter. The node IDs must match, and so must the directory IDs if both are known.
-fn is_same(addressed: VoterKey, me: VoterKey) -> bool {
-    let is_other_directory = addressed.directory.zip(me.directory).is_some_and(|(addressed, own)| addressed != own);
-    addressed.voter == me.voter && !is_other_directory
+fn is_addressed_to(addressed: VoterKey, local: VoterKey) -> bool {
+    let is_other_directory =
+        addressed.directory.zip(local.directory).is_some_and(|(addressed, local_directory)| addressed != local_directory);
+    addressed.voter == local.voter && !is_other_directory
 }

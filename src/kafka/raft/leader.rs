@@ -23,7 +23,7 @@ use tribunal_model::context::ReplyTo;
 use tribunal_model::event::ConnectionNumber;
 use tribunal_model::ids::{Offset, ProcessId, Step, VoterKey};
 use tribunal_model::protocol::FetchPartition;
-use tribunal_model::time::{Instant, Trail};
+use tribunal_model::time::{CausalContext, Instant};
 
 /// The state of a server in the Leader role.
 #[derive(Clone, Debug, Default)]
@@ -37,11 +37,11 @@ pub(super) struct LeaderState {
     /// The exclusive end offset of the committed log, or `None` until a record is committed in this epoch.
     pub high_watermark: Option<Offset>,
     /// The voters that have not yet acknowledged this leader.
-    pub unconfirmed: SortedSet<ProcessId>,
+    pub unacknowledged: SortedSet<ProcessId>,
     /// The voters that have fetched since the check-quorum timer was last reset. The timer is reset whenever a majority has
     /// fetched.
     pub fetchers: SortedSet<ProcessId>,
-    pub parked: SortedMap<FollowerConnection, ParkedMetadataFetch>,
+    pub delayed_fetches: SortedMap<FollowerConnection, DelayedMetadataFetch>,
     /// The high watermark most recently sent to each follower, and the connection on which it was sent.
     pub sent_high_watermarks: SortedMap<ProcessId, (ConnectionNumber, Option<Offset>)>,
     /// The replica that will be added as a voter once it catches up.
@@ -71,7 +71,7 @@ pub(super) struct ReplicaProgress {
     /// The time of the replica's last fetch.
     pub fetched_at: Instant,
     /// The leader's log end offset at the time of the replica's last fetch.
-    pub leader_end_then: Offset,
+    pub leader_end_at_fetch: Offset,
     /// Whether the replica has ever caught up. A replica catches up when it fetches from at least the log end offset that the
     /// leader had at the previous fetch.
     pub is_caught_up: bool,
@@ -79,7 +79,7 @@ pub(super) struct ReplicaProgress {
 
 /// A fetch request that is waiting for new records.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct ParkedMetadataFetch {
+pub(super) struct DelayedMetadataFetch {
     pub reply_to: ReplyTo,
     pub item: FetchPartition,
     pub max_bytes: u32,
@@ -90,7 +90,7 @@ pub(super) struct ParkedMetadataFetch {
 pub(super) struct JoiningVoter {
     pub voter: VoterKey,
     pub reply_to: ReplyTo,
-    pub trail: Trail,
+    pub causal_context: CausalContext,
 }
 
 /// An uncommitted change to the voter set.
@@ -113,28 +113,28 @@ pub(super) enum ChangeKind {
 impl LeaderState {
     /// Creates the leader state for a new epoch that starts at `epoch_start`. The epoch must already be persisted.
     pub(super) fn new(epoch_start: Offset, others: SortedSet<ProcessId>) -> Self {
-        Self { epoch_start, unconfirmed: others, ..Self::default() }
+        Self { epoch_start, unacknowledged: others, ..Self::default() }
     }
 
     /// Updates a replica's progress after a fetch at `offset`, which acknowledges all earlier records. Returns `true` if the
     /// replica has just caught up for the first time.
-    pub(super) fn note_fetch(&mut self, replica: VoterKey, offset: Offset, log_end: Offset, now: Instant) -> bool {
-        let fresh = ReplicaProgress { end: Offset::ZERO, fetched_at: now, leader_end_then: log_end, is_caught_up: false };
+    pub(super) fn record_fetch(&mut self, replica: VoterKey, offset: Offset, log_end: Offset, now: Instant) -> bool {
+        let fresh = ReplicaProgress { end: Offset::ZERO, fetched_at: now, leader_end_at_fetch: log_end, is_caught_up: false };
         let progress = self.replicas.entry(replica).or_insert(fresh);
         let had_caught_up = progress.is_caught_up;
         // Compare against the leader's log end offset at the previous fetch, because under continuous appends no replica ever
         // reaches the current log end offset.
-        progress.is_caught_up |= offset >= progress.leader_end_then;
+        progress.is_caught_up |= offset >= progress.leader_end_at_fetch;
         progress.end = offset;
         progress.fetched_at = now;
-        progress.leader_end_then = log_end;
+        progress.leader_end_at_fetch = log_end;
         progress.is_caught_up && !had_caught_up
     }
 
     /// Notes that `voter` is following this leader. Once a majority of the voters has fetched, clears `fetchers` and returns
     /// `true`.
-    pub(super) fn note_follower(&mut self, voter: ProcessId, needed: usize) -> bool {
-        self.unconfirmed.remove(&voter);
+    pub(super) fn record_fetching_voter(&mut self, voter: ProcessId, needed: usize) -> bool {
+        self.unacknowledged.remove(&voter);
         self.fetchers.insert(voter);
         let is_majority = self.fetchers.len() >= needed;
         if is_majority {
@@ -143,21 +143,21 @@ impl LeaderState {
         is_majority
     }
 
-    /// Computes the high watermark from the voters' progress. `own` is the end offset that the leader has flushed.
-    pub(super) fn committed_end(&self, voters: &VoterSet, me: VoterKey, own: Offset) -> Option<Offset> {
-        let of_voter = |voter: VoterKey| match self.replicas.get(&voter) {
+    /// Computes the high watermark from the voters' progress. `local_end` is the end offset that the leader has flushed.
+    pub(super) fn committed_end(&self, voters: &VoterSet, local: VoterKey, local_end: Offset) -> Option<Offset> {
+        let voter_end = |voter: VoterKey| match self.replicas.get(&voter) {
             // A leader that is being removed is no longer in the voter set, so its own log does not count (Raft, section 6).
-            _ if voter == me => own,
+            _ if voter == local => local_end,
             Some(progress) => progress.end,
             None => Offset::ZERO,
         };
-        quorum::committed_end(voters.iter().map(of_voter).collect(), self.epoch_start)
+        quorum::committed_end(voters.iter().map(voter_end).collect(), self.epoch_start)
     }
 
     /// Returns the other voters in descending order of log end offset.
-    pub(super) fn successors(&self, voters: &VoterSet, me: ProcessId) -> Vec<ProcessId> {
+    pub(super) fn successors(&self, voters: &VoterSet, local: ProcessId) -> Vec<ProcessId> {
         let end = |voter: &VoterKey| self.replicas.get(voter).map(|progress| progress.end).unwrap_or_default();
-        let mut others: Vec<VoterKey> = voters.iter().filter(|voter| voter.voter != me).collect();
+        let mut others: Vec<VoterKey> = voters.iter().filter(|voter| voter.voter != local).collect();
         others.stable_sort_by_key(|voter| (std::cmp::Reverse(end(voter)), voter.voter));
         others.into_iter().map(|voter| voter.voter).collect()
     }

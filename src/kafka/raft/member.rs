@@ -4,7 +4,7 @@
 //! the requests and timers of the old role, and starts the timers of the new role. This module corresponds to Kafka's `QuorumState`
 //! and `KafkaRaftClient`.
 //!
-//! Invariant: only `enter` changes the role and the quorum state. If the state has changed, `enter` writes it to disk before
+//! Invariant: only `transition_to` changes the role and the quorum state. If the state has changed, `transition_to` writes it to disk before
 //! emitting an event. The epoch never decreases.
 
 use std::mem;
@@ -14,13 +14,13 @@ use tribunal_model::sorted::SortedSet;
 use bytes::Bytes;
 
 use super::download::SnapshotDownload;
+use super::interface::{RaftNotification, RaftSetup};
 use super::leader::{Commit, FollowerConnection, LeaderState};
 use super::metadata_log::MetadataLog;
-use super::outside::{RaftNews, RaftSetup};
 use super::peers::QuorumPeers;
 use super::state::{QuorumState, directory_id};
 use super::voters::VoterSet;
-use tribunal_model::choice::{ChoiceKind, Odds, Subject};
+use tribunal_model::choice::{ChoiceKind, Distribution, Subject};
 use tribunal_model::context::Context;
 use tribunal_model::error::StorageError;
 use tribunal_model::event::{QuorumRole, RaftFact, ResignReason};
@@ -32,7 +32,7 @@ use tribunal_model::time::{Duration, Timers};
 pub(super) struct QuorumMember {
     pub setup: Arc<RaftSetup>,
     /// This server's node ID, plus its directory ID if the quorum uses directory IDs to identify voters.
-    pub me: VoterKey,
+    pub local_key: VoterKey,
     /// The quorum state, which matches the copy on disk.
     pub state: QuorumState,
     pub role: RoleState,
@@ -41,7 +41,7 @@ pub(super) struct QuorumMember {
     pub high_watermark: Offset,
     pub peers: QuorumPeers,
     pub timers: Timers<RaftTimer>,
-    pub news: Vec<RaftNews>,
+    pub notifications: Vec<RaftNotification>,
     pub is_snapshot_due: bool,
 }
 
@@ -50,9 +50,9 @@ pub(super) struct QuorumMember {
 pub(super) enum RoleState {
     Unattached(UnattachedState),
     /// The server is requesting pre-votes (KIP-996).
-    Prospective(Ballot),
+    Prospective(VoteTally),
     /// The server is requesting votes.
-    Candidate(Ballot),
+    Candidate(VoteTally),
     Leader(Box<LeaderState>),
     Follower(FollowerState),
     /// The server has resigned as leader.
@@ -67,9 +67,9 @@ pub(super) struct UnattachedState {
 
 /// The votes or pre-votes received so far.
 #[derive(Clone, Debug)]
-pub(super) struct Ballot {
+pub(super) struct VoteTally {
     pub granted: SortedSet<ProcessId>,
-    pub refused: SortedSet<ProcessId>,
+    pub rejected: SortedSet<ProcessId>,
 }
 
 /// The state of a follower. The leader's ID is also stored in the quorum state.
@@ -90,7 +90,7 @@ pub(super) struct ResignedState {
     /// The preferred successors, in descending order of log end offset.
     pub successors: Vec<ProcessId>,
     /// The voters that have not yet acknowledged the EndQuorumEpoch request.
-    pub unconfirmed: SortedSet<ProcessId>,
+    pub unacknowledged: SortedSet<ProcessId>,
 }
 
 /// The timers of a quorum server.
@@ -105,13 +105,13 @@ pub(super) enum RaftTimer {
     /// Fires when the linger time of the buffered records expires.
     Write,
     /// Fires when the maximum wait of a delayed fetch expires.
-    Parked(FollowerConnection),
+    DelayedFetch(FollowerConnection),
     /// Fires when a voter change times out.
     VoterChange,
     /// Fires when the snapshot interval elapses.
     Snapshot,
     /// Fires when a request to a peer times out.
-    Answer(ProcessId),
+    RequestTimeout(ProcessId),
     /// Fires when the retry backoff for a peer expires.
     Retry(ProcessId),
 }
@@ -129,24 +129,24 @@ impl RoleState {
     }
 }
 
-impl Ballot {
+impl VoteTally {
     /// Creates a ballot that contains only this server's own vote.
-    fn of(me: ProcessId) -> Self {
-        Self { granted: SortedSet::from([me]), refused: SortedSet::new() }
+    fn with_self_vote(local: ProcessId) -> Self {
+        Self { granted: SortedSet::from([local]), rejected: SortedSet::new() }
     }
 }
 
 impl QuorumMember {
     /// Reads the log and the quorum state from disk. Returns an error if the disk fails.
     pub(super) fn open(setup: Arc<RaftSetup>, cx: &mut Context<'_>) -> Result<Self, StorageError> {
-        let by_directory = setup.variants.voter_uuid.is_on();
+        let uses_directory_ids = setup.variants.voter_uuid.is_on();
         let directory = directory_id(setup.variants.folder_sync, cx)?;
-        let me = VoterKey { voter: setup.me, directory: by_directory.then_some(directory) };
+        let local = VoterKey { voter: setup.me, directory: uses_directory_ids.then_some(directory) };
         let mut state = QuorumState::read(cx)?;
-        let initial = VoterSet::initial(&setup.voters, by_directory);
+        let initial = VoterSet::initial(&setup.voters, uses_directory_ids);
         let mut log = MetadataLog::open(initial, &setup.config, setup.variants.folder_sync, cx)?;
         log.flush(cx)?; // Persist unflushed records from the previous incarnation before other servers see them.
-        let last_epoch = log.log_length().0.unwrap_or_default();
+        let last_epoch = log.last_epoch_and_end().0.unwrap_or_default();
         // The quorum state file was lost or is older than the log. A leader was already elected for the log's last epoch, so
         // another vote in that epoch cannot change the outcome (`QuorumState.initialize`).
         if state.epoch < last_epoch {
@@ -155,14 +155,14 @@ impl QuorumMember {
         let committed = log.newest_snapshot().map_or(Offset::ZERO, |newest| newest.end);
         Ok(Self {
             setup,
-            me,
+            local_key: local,
             state,
             role: RoleState::Unattached(UnattachedState::default()),
             log,
             high_watermark: committed,
             peers: QuorumPeers::default(),
             timers: Timers::default(),
-            news: Vec::new(),
+            notifications: Vec::new(),
             is_snapshot_due: false,
         })
     }
@@ -171,7 +171,7 @@ impl QuorumMember {
     pub(super) fn begin(&mut self, cx: &mut Context<'_>) -> Result<(), StorageError> {
         cx.emit(RaftFact::VotersChanged { voters: Arc::new(self.log.voters().facts()) });
         if let Some(newest) = self.log.newest_snapshot() {
-            self.news.push(RaftNews::SnapshotLoaded { end: newest.end });
+            self.notifications.push(RaftNotification::SnapshotLoaded { end: newest.end });
         }
         self.arm_snapshot_timer(cx);
         let QuorumState { epoch, leader, voted_for } = self.state;
@@ -183,19 +183,19 @@ impl QuorumMember {
             // This server was the leader of the current epoch when it stopped. The server starts in the Resigned role so that it
             // cannot vote or append in that epoch. Otherwise, if unflushed records were lost, the same offset and epoch could
             // identify two different records (`QuorumState.initialize`).
-            Some(leader) if leader == self.me.voter && self.is_voter() => {
-                self.enter(
-                    RoleState::Resigned(ResignedState { successors: Vec::new(), unconfirmed: self.other_voters() }),
+            Some(leader) if leader == self.local_key.voter && self.is_voter() => {
+                self.transition_to(
+                    RoleState::Resigned(ResignedState { successors: Vec::new(), unacknowledged: self.other_voters() }),
                     self.state,
                     cx,
                 )?;
                 self.arm_election_timer(cx);
                 Ok(())
             }
-            Some(leader) if leader != self.me.voter => self.become_follower(epoch, leader, cx),
+            Some(leader) if leader != self.local_key.voter => self.become_follower(epoch, leader, cx),
             // Resume the interrupted election. Voters that already voted for this server will grant their votes again.
-            Some(_) | None if voted_for == Some(self.me) && self.is_voter() => {
-                self.enter(RoleState::Candidate(Ballot::of(self.me.voter)), self.state, cx)?;
+            Some(_) | None if voted_for == Some(self.local_key) && self.is_voter() => {
+                self.transition_to(RoleState::Candidate(VoteTally::with_self_vote(self.local_key.voter)), self.state, cx)?;
                 self.arm_election_timer(cx);
                 Ok(())
             }
@@ -205,11 +205,11 @@ impl QuorumMember {
 
     /// Returns whether this server is a voter according to its local log.
     pub(super) fn is_voter(&self) -> bool {
-        self.log.voters().voters.contains(self.me)
+        self.log.voters().voters.contains(self.local_key)
     }
 
     pub(super) fn other_voters(&self) -> SortedSet<ProcessId> {
-        self.log.voters().voters.iter().map(|key| key.voter).filter(|voter| *voter != self.me.voter).collect()
+        self.log.voters().voters.iter().map(|key| key.voter).filter(|voter| *voter != self.local_key.voter).collect()
     }
 
     /// Returns the leader of the current epoch, if known.
@@ -239,7 +239,7 @@ impl QuorumMember {
     }
 
     /// Persists the new state, applies it and emits an event, in that order. Every role change goes through this function.
-    fn enter(&mut self, role: RoleState, state: QuorumState, cx: &mut Context<'_>) -> Result<(), StorageError> {
+    fn transition_to(&mut self, role: RoleState, state: QuorumState, cx: &mut Context<'_>) -> Result<(), StorageError> {
         assert!(state.epoch >= self.state.epoch, "the quorum epoch must not decrease");
         if state != self.state {
             state.write(self.setup.variants.folder_sync, cx)?;
@@ -248,7 +248,7 @@ impl QuorumMember {
         let old_epoch = mem::replace(&mut self.state, state).epoch;
         let old_role = mem::replace(&mut self.role, role);
         // Ignore responses to requests that were sent in the old role. For example, a granted pre-vote must not count as a vote.
-        self.peers.forget_requests();
+        self.peers.clear_requests();
         self.timers = Timers::default();
         self.arm_snapshot_timer(cx);
         let now = (self.role.kind(), self.state.epoch, self.leader());
@@ -258,8 +258,8 @@ impl QuorumMember {
         // Respond to waiting fetches immediately, so that the followers can look for the next leader without waiting for a timeout
         // (KAFKA-10677).
         if let RoleState::Leader(leader) = old_role {
-            self.news.push(RaftNews::StoppedLeading { epoch: old_epoch });
-            self.answer_waiting(*leader, cx);
+            self.notifications.push(RaftNotification::StoppedLeading { epoch: old_epoch });
+            self.fail_waiting_requests(*leader, cx);
         }
         Ok(())
     }
@@ -269,11 +269,11 @@ impl QuorumMember {
         // A higher epoch does not reset the election timeout. Otherwise, a candidate with a stale log could keep incrementing the
         // epoch and prevent the other voters from ever starting an election (`QuorumState.transitionToUnattached`).
         let left = self.timers.due(&RaftTimer::Election).filter(|_| epoch > self.state.epoch);
-        let same = QuorumState { leader: None, ..self.state };
-        let state = if epoch > self.state.epoch { QuorumState { epoch, leader: None, voted_for: None } } else { same };
-        self.enter(RoleState::Unattached(UnattachedState::default()), state, cx)?;
+        let same_epoch_state = QuorumState { leader: None, ..self.state };
+        let state = if epoch > self.state.epoch { QuorumState { epoch, leader: None, voted_for: None } } else { same_epoch_state };
+        self.transition_to(RoleState::Unattached(UnattachedState::default()), state, cx)?;
         match left {
-            Some(due) if self.is_voter() => self.timers.set(RaftTimer::Election, due, cx.trail()),
+            Some(due) if self.is_voter() => self.timers.set(RaftTimer::Election, due, cx.causal_context()),
             Some(_) | None => self.arm_election_timer(cx),
         }
         Ok(())
@@ -285,11 +285,11 @@ impl QuorumMember {
         leader: ProcessId,
         cx: &mut Context<'_>,
     ) -> Result<(), StorageError> {
-        assert!(leader != self.me.voter, "a server cannot follow itself");
+        assert!(leader != self.local_key.voter, "a server cannot follow itself");
         // Keep the vote if the epoch is unchanged, so that this server cannot vote twice after losing the leader.
         let voted_for = self.state.voted_for.filter(|_| epoch == self.state.epoch);
         let role = FollowerState { leader, has_fetched: false, download: None, next_voter: 0 };
-        self.enter(RoleState::Follower(role), QuorumState { epoch, leader: Some(leader), voted_for }, cx)?;
+        self.transition_to(RoleState::Follower(role), QuorumState { epoch, leader: Some(leader), voted_for }, cx)?;
         self.arm_fetch_timer(self.setup.config.quorum_fetch_timeout, cx);
         Ok(())
     }
@@ -303,7 +303,7 @@ impl QuorumMember {
     fn become_prospective(&mut self, cx: &mut Context<'_>) -> Result<(), StorageError> {
         // Do not increment the epoch yet. Otherwise, a partitioned server would rejoin with a higher epoch and force a healthy
         // leader to step down (KIP-996).
-        self.enter(RoleState::Prospective(Ballot::of(self.me.voter)), self.state, cx)?;
+        self.transition_to(RoleState::Prospective(VoteTally::with_self_vote(self.local_key.voter)), self.state, cx)?;
         self.arm_election_timer(cx);
         // A sole voter already has a majority.
         self.count_votes(cx)
@@ -312,9 +312,9 @@ impl QuorumMember {
     /// Transitions to Candidate, which increments the epoch and casts this server's vote for itself.
     pub(super) fn become_candidate(&mut self, cx: &mut Context<'_>) -> Result<(), StorageError> {
         let epoch = self.state.epoch.next();
-        let state = QuorumState { epoch, leader: None, voted_for: Some(self.me) };
-        self.enter(RoleState::Candidate(Ballot::of(self.me.voter)), state, cx)?;
-        cx.emit(RaftFact::VoteCast { epoch, candidate: self.me });
+        let state = QuorumState { epoch, leader: None, voted_for: Some(self.local_key) };
+        self.transition_to(RoleState::Candidate(VoteTally::with_self_vote(self.local_key.voter)), state, cx)?;
+        cx.emit(RaftFact::VoteCast { epoch, candidate: self.local_key });
         self.arm_election_timer(cx);
         self.count_votes(cx)
     }
@@ -324,37 +324,37 @@ impl QuorumMember {
         assert!(matches!(self.role, RoleState::Candidate(_)), "only a candidate can become the leader");
         let epoch = self.state.epoch;
         let leader = LeaderState::new(self.log.end(), self.other_voters());
-        let state = QuorumState { leader: Some(self.me.voter), ..self.state };
-        self.enter(RoleState::Leader(Box::new(leader)), state, cx)?;
+        let state = QuorumState { leader: Some(self.local_key.voter), ..self.state };
+        self.transition_to(RoleState::Leader(Box::new(leader)), state, cx)?;
         cx.emit(RaftFact::QuorumLeaderElected { epoch });
         // Queue this notification before appending the epoch's first record. A sole voter commits that record immediately, and the
         // controller must see the election before the commit.
-        self.news.push(RaftNews::BecameLeader { epoch, epoch_start: self.log.end() });
+        self.notifications.push(RaftNotification::BecameLeader { epoch, epoch_start: self.log.end() });
         self.arm_check_quorum(cx);
         self.begin_epoch(granted, cx)
     }
 
-    pub(super) fn become_resigned(&mut self, why: ResignReason, cx: &mut Context<'_>) -> Result<(), StorageError> {
+    pub(super) fn become_resigned(&mut self, reason: ResignReason, cx: &mut Context<'_>) -> Result<(), StorageError> {
         let RoleState::Leader(leader) = &self.role else { return Ok(()) };
         // The voter with the longest log starts the next election first, because every other voter can vote for it (KIP-595).
-        let successors = leader.successors(&self.log.voters().voters, self.me.voter);
-        cx.emit(RaftFact::QuorumLeaderResigned { epoch: self.state.epoch, why });
+        let successors = leader.successors(&self.log.voters().voters, self.local_key.voter);
+        cx.emit(RaftFact::QuorumLeaderResigned { epoch: self.state.epoch, why: reason });
         // The resignation is not persisted, because a former leader always restarts as Resigned
         // (`QuorumState.transitionToResigned`).
-        self.enter(RoleState::Resigned(ResignedState { successors, unconfirmed: self.other_voters() }), self.state, cx)?;
+        self.transition_to(RoleState::Resigned(ResignedState { successors, unacknowledged: self.other_voters() }), self.state, cx)?;
         self.arm_election_timer(cx);
         Ok(())
     }
 
     /// Applies an epoch and optional leader reported by another server. Returns whether the role changed.
-    pub(super) fn learn(
+    pub(super) fn maybe_transition(
         &mut self,
         epoch: LeaderEpoch,
         leader: Option<ProcessId>,
         cx: &mut Context<'_>,
     ) -> Result<bool, StorageError> {
         // After this server resigns, other servers may still report it as the leader.
-        let leader = leader.filter(|leader| *leader != self.me.voter);
+        let leader = leader.filter(|leader| *leader != self.local_key.voter);
         match leader {
             Some(leader) if epoch > self.state.epoch => self.become_follower(epoch, leader, cx)?,
             None if epoch > self.state.epoch => self.become_unattached(epoch, cx)?,
@@ -374,28 +374,28 @@ impl QuorumMember {
         }
         let low = self.setup.config.quorum_election_timeout.0;
         let voters = &self.log.voters().voters;
-        let rank = voters.iter().take_while(|key| key.voter != self.me.voter).count() as u64;
-        let quiet = low + low * rank / (voters.len() as u64 + 1);
+        let rank = voters.iter().take_while(|key| key.voter != self.local_key.voter).count() as u64;
+        let default_timeout = low + low * rank / (voters.len() as u64 + 1);
         // Randomize the timeout so that the voters do not start elections simultaneously and split the vote (Raft, section 5.2).
-        let odds = Odds::Range { low, high: (low * 2).saturating_sub(1).max(low), quiet };
-        let wait = cx.choose(ChoiceKind::QuorumJitter, Subject::of(self.me.voter), odds);
-        self.timers.set(RaftTimer::Election, cx.mono().plus(Duration(wait)), cx.trail());
+        let distribution = Distribution::Range { low, high: (low * 2).saturating_sub(1).max(low), quiet: default_timeout };
+        let wait = cx.choose(ChoiceKind::QuorumJitter, Subject::for_process(self.local_key.voter), distribution);
+        self.timers.set(RaftTimer::Election, cx.mono().plus(Duration(wait)), cx.causal_context());
     }
 
     /// Starts or restarts the fetch timer.
-    pub(super) fn arm_fetch_timer(&mut self, span: Duration, cx: &mut Context<'_>) {
-        self.timers.set(RaftTimer::Fetch, cx.mono().plus(span), cx.trail());
+    pub(super) fn arm_fetch_timer(&mut self, timeout: Duration, cx: &mut Context<'_>) {
+        self.timers.set(RaftTimer::Fetch, cx.mono().plus(timeout), cx.causal_context());
     }
 
     fn arm_snapshot_timer(&mut self, cx: &mut Context<'_>) {
         let interval = self.setup.config.snapshot_interval;
         if interval > Duration::ZERO && self.timers.due(&RaftTimer::Snapshot).is_none() {
-            self.timers.set(RaftTimer::Snapshot, cx.mono().plus(interval), cx.trail());
+            self.timers.set(RaftTimer::Snapshot, cx.mono().plus(interval), cx.causal_context());
         }
     }
 
     /// Handles a change to the voter set.
-    pub(super) fn adopt_voters(&mut self, cx: &mut Context<'_>) {
+    pub(super) fn on_voters_changed(&mut self, cx: &mut Context<'_>) {
         cx.emit(RaftFact::VotersChanged { voters: Arc::new(self.log.voters().facts()) });
         // An observer that has just become a voter must be able to start an election.
         if matches!(self.role, RoleState::Follower(_)) {
@@ -404,14 +404,14 @@ impl QuorumMember {
     }
 
     /// Applies the high watermark received from the leader.
-    pub(super) fn follow_high_watermark(&mut self, end: Offset, cx: &mut Context<'_>) {
+    pub(super) fn update_high_watermark(&mut self, end: Offset, cx: &mut Context<'_>) {
         if end > self.high_watermark {
             self.high_watermark = end;
-            self.news.push(RaftNews::Committed(Commit { end, step: cx.trail().cause }));
+            self.notifications.push(RaftNotification::Committed(Commit { end, step: cx.causal_context().cause }));
         }
     }
 
-    pub(super) fn wants_snapshot(&self) -> bool {
+    pub(super) fn needs_snapshot(&self) -> bool {
         let covered = self.log.newest_snapshot().map_or(Offset::ZERO, |newest| newest.end);
         let is_large = self.log.new_bytes() >= self.setup.config.snapshot_record_bytes;
         // The size threshold limits how much of the log a server must replay after a restart (KIP-630). The time threshold ensures

@@ -38,7 +38,7 @@ use tribunal_model::protocol::{
     AddRaftVoterRequest, AddRaftVoterResponse, RemoveRaftVoterRequest, RemoveRaftVoterResponse, Response, UpdateRaftVoterRequest,
     UpdateRaftVoterResponse, VoterChangeResponse,
 };
-use tribunal_model::time::Trail;
+use tribunal_model::time::CausalContext;
 
 impl QuorumMember {
     /// Handles an AddRaftVoter request, which can fail with NOT_LEADER_OR_FOLLOWER or DUPLICATE_VOTER. The request fails with
@@ -52,49 +52,50 @@ impl QuorumMember {
         // Compare only node IDs. A voter whose disk was replaced must be removed under its old directory ID before it is added
         // again (KIP-853).
         let is_duplicate = self.log.voters().voters.get(request.voter.voter).is_some();
-        let refusal = self.check_leading(None).or_else(|| self.refuse_change());
-        let error = refusal.or(is_duplicate.then_some(ErrorCode::DuplicateVoter));
+        let rejection = self.check_leadership(None).or_else(|| self.check_voter_change());
+        let error = rejection.or(is_duplicate.then_some(ErrorCode::DuplicateVoter));
         if error.is_some() {
-            cx.reply(reply_to, answer(ChangeKind::Add, error));
+            cx.reply(reply_to, voter_change_response(ChangeKind::Add, error));
             return Ok(());
         }
-        let by_directory = self.setup.variants.voter_uuid.is_on();
+        let uses_directory_ids = self.setup.variants.voter_uuid.is_on();
         let RoleState::Leader(leader) = &mut self.role else { return Ok(()) };
-        let new_voter = VoterKey { directory: request.voter.directory.filter(|_| by_directory), ..request.voter };
-        let fits = |key: &VoterKey| {
+        let new_voter = VoterKey { directory: request.voter.directory.filter(|_| uses_directory_ids), ..request.voter };
+        let is_match = |key: &VoterKey| {
             key.voter == new_voter.voter && (new_voter.directory.is_none() || key.directory == new_voter.directory)
         };
         // A new voter counts toward the majority immediately, so a lagging voter could delay every commit until it catches up
         // (KIP-853).
         //
         // Kafka differs: Kafka also requires the replica to have fetched within the last hour (`LeaderState.isReplicaCaughtUp`).
-        let ready = leader.replicas.iter().find(|(key, progress)| fits(key) && progress.is_caught_up).map(|(key, _)| *key);
+        let ready = leader.replicas.iter().find(|(key, progress)| is_match(key) && progress.is_caught_up).map(|(key, _)| *key);
         // A second concurrent AddRaftVoter request can reach this point only with `reconfig-guard = off`.
-        if let Some(old) = leader.joining.replace(JoiningVoter { voter: new_voter, reply_to, trail: cx.trail() }) {
-            cx.reply(old.reply_to, answer(ChangeKind::Add, Some(ErrorCode::RequestTimedOut)));
+        if let Some(old) = leader.joining.replace(JoiningVoter { voter: new_voter, reply_to, causal_context: cx.causal_context() })
+        {
+            cx.reply(old.reply_to, voter_change_response(ChangeKind::Add, Some(ErrorCode::RequestTimedOut)));
         }
-        self.timers.set(RaftTimer::VoterChange, cx.mono().plus(self.setup.config.quorum_request_timeout), cx.trail());
+        self.timers.set(RaftTimer::VoterChange, cx.mono().plus(self.setup.config.quorum_request_timeout), cx.causal_context());
         match ready {
-            Some(key) => self.admit(key, cx),
+            Some(key) => self.maybe_promote(key, cx),
             None => Ok(()),
         }
     }
 
     /// Promotes a caught-up replica to voter if an AddRaftVoter request is waiting for that replica.
-    pub(super) fn admit(&mut self, replica: VoterKey, cx: &mut Context<'_>) -> Result<(), StorageError> {
+    pub(super) fn maybe_promote(&mut self, replica: VoterKey, cx: &mut Context<'_>) -> Result<(), StorageError> {
         let RoleState::Leader(leader) = &mut self.role else { return Ok(()) };
-        let fits = |joining: &mut JoiningVoter| {
+        let is_match = |joining: &mut JoiningVoter| {
             let directory = joining.voter.directory;
             joining.voter.voter == replica.voter && (directory.is_none() || directory == replica.directory)
         };
-        let Some(joining) = leader.joining.take_if(fits) else { return Ok(()) };
+        let Some(joining) = leader.joining.take_if(is_match) else { return Ok(()) };
         // In the trace, record the fetch as the immediate cause of the voter change, and the AddRaftVoter request as its origin.
-        let here = cx.trail();
-        cx.resume(Trail { cause: here.cause, origin: joining.trail.origin });
+        let current_context = cx.causal_context();
+        cx.resume(CausalContext { cause: current_context.cause, origin: joining.causal_context.origin });
         cx.emit(RaftFact::VoterCaughtUp { voter: replica });
         let voters = self.log.voters().voters.with(replica);
         self.change_voters(voters, ChangeKind::Add, joining.reply_to, cx)?;
-        cx.resume(here);
+        cx.resume(current_context);
         Ok(())
     }
 
@@ -107,16 +108,16 @@ impl QuorumMember {
         cx: &mut Context<'_>,
     ) -> Result<(), StorageError> {
         let voters = &self.log.voters().voters;
-        let known = voters.get(request.voter.voter);
-        let is_known = known.is_some_and(|key| refers_to(request.voter, key));
-        let refusal = self.check_leading(None).or_else(|| self.refuse_change());
-        let error = refusal.or((!is_known || voters.len() == 1).then_some(ErrorCode::VoterNotFound));
+        let existing = voters.get(request.voter.voter);
+        let is_known = existing.is_some_and(|key| refers_to(request.voter, key));
+        let rejection = self.check_leadership(None).or_else(|| self.check_voter_change());
+        let error = rejection.or((!is_known || voters.len() == 1).then_some(ErrorCode::VoterNotFound));
         if error.is_some() {
-            cx.reply(reply_to, answer(ChangeKind::Remove, error));
+            cx.reply(reply_to, voter_change_response(ChangeKind::Remove, error));
             return Ok(());
         }
-        let without = voters.without(request.voter.voter);
-        self.change_voters(without, ChangeKind::Remove, reply_to, cx)
+        let remaining = voters.without(request.voter.voter);
+        self.change_voters(remaining, ChangeKind::Remove, reply_to, cx)
     }
 
     /// Handles an UpdateRaftVoter request, in which a voter reports its previously unknown directory ID. The request can fail with
@@ -129,22 +130,22 @@ impl QuorumMember {
         cx: &mut Context<'_>,
     ) -> Result<(), StorageError> {
         let voters = &self.log.voters().voters;
-        let known = voters.get(request.voter.voter).filter(|key| refers_to(request.voter, *key));
-        let refusal = self.check_leading(Some(request.current_leader_epoch)).or_else(|| self.refuse_change());
-        let error = refusal.or(known.is_none().then_some(ErrorCode::VoterNotFound));
-        let is_unknown_directory = known.is_some_and(|key| key.directory.is_none() && request.voter.directory.is_some());
+        let existing = voters.get(request.voter.voter).filter(|key| refers_to(request.voter, *key));
+        let rejection = self.check_leadership(Some(request.current_leader_epoch)).or_else(|| self.check_voter_change());
+        let error = rejection.or(existing.is_none().then_some(ErrorCode::VoterNotFound));
+        let is_unknown_directory = existing.is_some_and(|key| key.directory.is_none() && request.voter.directory.is_some());
         // No record is needed if the voter's directory ID is already known.
         if error.is_some() || !is_unknown_directory {
-            cx.reply(reply_to, answer(ChangeKind::Update, error));
+            cx.reply(reply_to, voter_change_response(ChangeKind::Update, error));
             return Ok(());
         }
-        let renewed = voters.with(request.voter);
-        self.change_voters(renewed, ChangeKind::Update, reply_to, cx)
+        let updated = voters.with(request.voter);
+        self.change_voters(updated, ChangeKind::Update, reply_to, cx)
     }
 
     /// Implements the reconfiguration guard. Returns an error code if the leader has not yet committed a record in its own epoch,
     /// or if another change is uncommitted.
-    fn refuse_change(&self) -> Option<ErrorCode> {
+    fn check_voter_change(&self) -> Option<ErrorCode> {
         let RoleState::Leader(leader) = &self.role else { return Some(ErrorCode::NotLeaderOrFollower) };
         if !self.setup.variants.voter_changes.is_on() {
             return Some(ErrorCode::UnsupportedVersion);
@@ -155,8 +156,8 @@ impl QuorumMember {
         let newest = self.log.voters().offset;
         // The initial voter set at offset 0 was never appended to the log, so it does not need to be committed.
         let is_uncommitted = leader.high_watermark.is_none_or(|end| newest > Offset::ZERO && newest >= end);
-        let is_under_way = leader.joining.is_some() || !leader.changes.is_empty();
-        (is_uncommitted || is_under_way).then_some(ErrorCode::RequestTimedOut)
+        let is_in_progress = leader.joining.is_some() || !leader.changes.is_empty();
+        (is_uncommitted || is_in_progress).then_some(ErrorCode::RequestTimedOut)
     }
 
     /// Appends the new voter set after any buffered records. The new set takes effect immediately.
@@ -169,36 +170,36 @@ impl QuorumMember {
     ) -> Result<(), StorageError> {
         assert!(!voters.is_empty(), "the last voter cannot be removed");
         // The buffered records have already been assigned offsets, so they must be written first.
-        self.write_collected(cx)?;
+        self.write_buffered(cx)?;
         self.log.append_voters(voters, self.state.epoch, cx)?;
-        self.adopt_voters(cx);
+        self.on_voters_changed(cx);
         let others = self.other_voters();
         let RoleState::Leader(leader) = &mut self.role else { return Ok(()) };
         match kind {
             ChangeKind::Add | ChangeKind::Remove => leader.changes.push(VoterChange { end: self.log.end(), kind, reply_to }),
             // Respond immediately. The voter waits for this response before its next fetch, and that fetch may be needed to commit
             // the change (KAFKA-16534).
-            ChangeKind::Update => cx.reply(reply_to, answer(kind, None)),
+            ChangeKind::Update => cx.reply(reply_to, voter_change_response(kind, None)),
         }
-        leader.unconfirmed.retain(|voter| others.contains(voter));
+        leader.unacknowledged.retain(|voter| others.contains(voter));
         leader.fetchers.retain(|voter| others.contains(voter));
         if !leader.changes.is_empty() {
-            self.timers.set(RaftTimer::VoterChange, cx.mono().plus(self.setup.config.quorum_request_timeout), cx.trail());
+            self.timers.set(RaftTimer::VoterChange, cx.mono().plus(self.setup.config.quorum_request_timeout), cx.causal_context());
         }
         self.arm_check_quorum(cx);
         self.after_append(cx)
     }
 
     /// Responds to the requests whose voter changes are now committed. If the leader itself was removed, it then resigns.
-    pub(super) fn end_voter_changes(&mut self, end: Offset, step: Step, cx: &mut Context<'_>) -> Result<(), StorageError> {
+    pub(super) fn complete_voter_changes(&mut self, end: Offset, step: Step, cx: &mut Context<'_>) -> Result<(), StorageError> {
         let is_voter = self.is_voter();
         let is_committed = self.log.voters().offset < end;
         let RoleState::Leader(leader) = &mut self.role else { return Ok(()) };
-        let (done, open): (Vec<VoterChange>, Vec<VoterChange>) =
+        let (committed, pending): (Vec<VoterChange>, Vec<VoterChange>) =
             leader.changes.iter().copied().partition(|change| change.end <= end);
-        leader.changes = open;
-        for change in done {
-            cx.reply_released(change.reply_to, answer(change.kind, None), step);
+        leader.changes = pending;
+        for change in committed {
+            cx.reply_released(change.reply_to, voter_change_response(change.kind, None), step);
         }
         if leader.changes.is_empty() && leader.joining.is_none() {
             self.timers.cancel(RaftTimer::VoterChange);
@@ -210,39 +211,39 @@ impl QuorumMember {
     }
 
     /// Fails the pending voter changes with REQUEST_TIMED_OUT. A change that is already in the log may still be committed.
-    pub(super) fn give_up_voter_change(&mut self, cx: &mut Context<'_>) {
+    pub(super) fn time_out_voter_changes(&mut self, cx: &mut Context<'_>) {
         let RoleState::Leader(leader) = &mut self.role else { return };
         let error = Some(ErrorCode::RequestTimedOut);
         // The leader has not appended a record for a replica that is still catching up, so that replica has definitely not become a
         // voter.
         if let Some(joining) = leader.joining.take() {
-            cx.reply(joining.reply_to, answer(ChangeKind::Add, error));
+            cx.reply(joining.reply_to, voter_change_response(ChangeKind::Add, error));
         }
         for change in leader.changes.drain(..) {
-            cx.reply(change.reply_to, answer(change.kind, error));
+            cx.reply(change.reply_to, voter_change_response(change.kind, error));
         }
     }
 
     /// Fails the pending voter changes after a loss of leadership. The next leader determines whether the appended changes are
     /// committed.
-    pub(super) fn refuse_voter_changes(joining: Option<JoiningVoter>, changes: Vec<VoterChange>, cx: &mut Context<'_>) {
+    pub(super) fn fail_voter_changes(joining: Option<JoiningVoter>, changes: Vec<VoterChange>, cx: &mut Context<'_>) {
         let error = Some(ErrorCode::NotLeaderOrFollower);
         if let Some(joining) = joining {
-            cx.reply_released(joining.reply_to, answer(ChangeKind::Add, error), cx.latest());
+            cx.reply_released(joining.reply_to, voter_change_response(ChangeKind::Add, error), cx.latest());
         }
         for change in changes {
-            cx.reply_released(change.reply_to, answer(change.kind, error), cx.latest());
+            cx.reply_released(change.reply_to, voter_change_response(change.kind, error), cx.latest());
         }
     }
 }
 
 /// Returns whether the voter named in a request, which may omit the directory ID, matches `key`.
-fn refers_to(named: VoterKey, key: VoterKey) -> bool {
-    let is_other_disk = named.directory.zip(key.directory).is_some_and(|(named, known)| named != known);
-    named.voter == key.voter && !is_other_disk
+fn refers_to(requested: VoterKey, key: VoterKey) -> bool {
+    let is_other_directory = requested.directory.zip(key.directory).is_some_and(|(requested, existing)| requested != existing);
+    requested.voter == key.voter && !is_other_directory
 }
 
-fn answer(kind: ChangeKind, error: Option<ErrorCode>) -> Response {
+fn voter_change_response(kind: ChangeKind, error: Option<ErrorCode>) -> Response {
     let response = VoterChangeResponse { error };
     match kind {
         ChangeKind::Add => AddRaftVoterResponse(response).into(),

@@ -16,17 +16,17 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use super::quorum::LogLength;
+use super::quorum::EpochAndOffset;
 use super::reading::metadata_records;
 use super::snapshot::{self, Snapshot};
 use super::voters::{VoterEntry, VoterHistory, VoterSet};
-use super::{log_config, refused, voter_number};
+use super::{log_config, node_id_of, to_storage_error};
 use crate::log::PartitionLog;
 use tribunal_model::config::{BrokerConfig, IsolationLevel, Switch};
 use tribunal_model::context::{Context, Disk};
 use tribunal_model::error::{ErrorCode, StorageError};
 use tribunal_model::event::{LogFact, RaftFact, TruncationReason};
-use tribunal_model::files::Folder;
+use tribunal_model::files::DirectoryPath;
 use tribunal_model::ids::{LeaderEpoch, LogDirectory, Offset, ProcessId, TopicPartition};
 use tribunal_model::protocol::{DivergingEpoch, FetchPartition, FetchRequest, ReplicaState, Request, SnapshotId};
 use tribunal_model::record::control::ControlRecord;
@@ -34,7 +34,7 @@ use tribunal_model::record::{BatchHeader, RecordBatch};
 use tribunal_model::time::Duration;
 
 /// The number of snapshots to retain.
-const SNAPSHOTS_KEPT: usize = 2;
+const RETAINED_SNAPSHOTS: usize = 2;
 /// The number of bytes per read when scanning the log for voter records.
 const READ_BYTES: u32 = 1 << 20;
 
@@ -48,7 +48,7 @@ pub(super) struct MetadataLog {
     voters: VoterHistory,
     /// The number of bytes appended since the newest snapshot, or the size of the log if no snapshot has been taken since startup.
     new_bytes: u64,
-    folder_sync: Switch,
+    directory_sync: Switch,
 }
 
 /// The result of validating a follower's fetch offset and epoch.
@@ -67,9 +67,9 @@ pub(super) enum AppendResult {
     /// All batches were appended, and the voter set changed.
     VotersChanged,
     /// All batches were appended.
-    Whole,
+    Appended,
     /// At least one batch was rejected.
-    Refused,
+    Rejected,
 }
 
 impl MetadataLog {
@@ -78,11 +78,11 @@ impl MetadataLog {
     pub(super) fn open(
         initial: VoterSet,
         config: &BrokerConfig,
-        folder_sync: Switch,
+        directory_sync: Switch,
         cx: &mut Context<'_>,
     ) -> Result<Self, StorageError> {
         let partition = TopicPartition::METADATA;
-        let mut log = if cx.list(Folder::Log(LogDirectory::FIRST, partition)).is_empty() {
+        let mut log = if cx.list(DirectoryPath::Log(LogDirectory::FIRST, partition)).is_empty() {
             PartitionLog::create(partition, log_config(config), cx)?
         } else {
             PartitionLog::recover(partition, log_config(config), Offset::ZERO, false, cx)?
@@ -106,7 +106,7 @@ impl MetadataLog {
         }
         // The log start offset is derived from the snapshots rather than stored. While only one snapshot exists, the whole log is
         // kept. Once a second snapshot exists, the log starts at the end offset of the older snapshot.
-        let is_trimmed = first > Offset::ZERO || snapshots.len() >= SNAPSHOTS_KEPT;
+        let is_trimmed = first > Offset::ZERO || snapshots.len() >= RETAINED_SNAPSHOTS;
         let start = oldest.filter(|_| is_trimmed).map_or(first, |id| id.end);
         if start > first {
             cx.emit(LogFact::LogStartAdvanced { partition, old: first, new: start });
@@ -116,7 +116,8 @@ impl MetadataLog {
             None => VoterEntry::initial(initial),
         };
         let new_bytes = log.size_bytes();
-        let mut opened = Self { log: Arc::new(log), start, snapshots, voters: VoterHistory::new(voters), new_bytes, folder_sync };
+        let mut opened =
+            Self { log: Arc::new(log), start, snapshots, voters: VoterHistory::new(voters), new_bytes, directory_sync };
         opened.find_voters(cx)?;
         Ok(opened)
     }
@@ -125,11 +126,11 @@ impl MetadataLog {
     fn find_voters(&mut self, cx: &mut Context<'_>) -> Result<(), StorageError> {
         let mut next = self.start;
         while next < self.end() {
-            let batches = self.log.read(next, self.end(), READ_BYTES, cx).map_err(|code| refused(&self.log, code))?;
+            let batches = self.log.read(next, self.end(), READ_BYTES, cx).map_err(|code| to_storage_error(&self.log, code))?;
             let Some(last) = batches.last() else { return Err(StorageError::Truncated("metadata log")) };
             next = BatchHeader::parse(last)?.last_offset().next();
             for batch in &batches {
-                self.note_voters(batch)?;
+                self.apply_voter_records(batch)?;
             }
         }
         Ok(())
@@ -145,10 +146,10 @@ impl MetadataLog {
     }
 
     /// Returns the epoch of the last record and the log end offset, which elections use to compare logs.
-    pub(super) fn log_length(&self) -> LogLength {
+    pub(super) fn last_epoch_and_end(&self) -> EpochAndOffset {
         // If the log is empty after a snapshot, use the epoch of the last record in the snapshot.
-        let of_snapshot = self.snapshots.last().filter(|id| id.end == self.end()).map(|id| id.epoch);
-        (self.log.latest_epoch().or(of_snapshot), self.end())
+        let snapshot_epoch = self.snapshots.last().filter(|id| id.end == self.end()).map(|id| id.epoch);
+        (self.log.latest_epoch().or(snapshot_epoch), self.end())
     }
 
     pub(super) fn voters(&self) -> &Arc<VoterEntry> {
@@ -170,7 +171,7 @@ impl MetadataLog {
 
     /// Builds the next Fetch request, which starts at the local log end offset.
     pub(super) fn next_fetch(&self, replica: ReplicaState, epoch: LeaderEpoch, config: &BrokerConfig) -> Request {
-        let (last_fetched_epoch, fetch_offset) = self.log_length();
+        let (last_fetched_epoch, fetch_offset) = self.last_epoch_and_end();
         let max_bytes = config.quorum_fetch_max_bytes;
         let partitions = vec![FetchPartition {
             partition: TopicPartition::METADATA,
@@ -192,7 +193,7 @@ impl MetadataLog {
     /// Appends and flushes a batch as the leader of `epoch`. Returns an error if the disk fails.
     pub(super) fn append_as_leader(&mut self, batch: &Bytes, epoch: LeaderEpoch, cx: &mut Context<'_>) -> Result<(), StorageError> {
         let log = Arc::make_mut(&mut self.log);
-        log.append_as_leader(batch, epoch, cx).map_err(|code| refused(log, code))?;
+        log.append_as_leader(batch, epoch, cx).map_err(|code| to_storage_error(log, code))?;
         self.new_bytes += batch.len() as u64;
         log.flush(cx)
     }
@@ -200,7 +201,7 @@ impl MetadataLog {
     /// Appends a voter set as the leader of `epoch`. The new set takes effect immediately. Returns an error if the disk fails.
     pub(super) fn append_voters(&mut self, voters: VoterSet, epoch: LeaderEpoch, cx: &mut Context<'_>) -> Result<(), StorageError> {
         let offset = self.end();
-        let batch = voters.record().batch(cx.wall());
+        let batch = voters.to_record().batch(cx.wall());
         self.append_as_leader(&batch, epoch, cx)?;
         self.voters.push(VoterEntry { offset, epoch, voters });
         Ok(())
@@ -216,24 +217,24 @@ impl MetadataLog {
     ) -> Result<AppendResult, StorageError> {
         let before = self.voters.latest().offset;
         let mut next = self.end();
-        let appended = Arc::make_mut(&mut self.log).append_as_follower(batches, voter_number(from), cx);
+        let appended = Arc::make_mut(&mut self.log).append_as_follower(batches, node_id_of(from), cx);
         for batch in batches {
             if next >= self.end() {
                 break; // The log rejected this batch, so its header cannot be trusted.
             }
             next = BatchHeader::parse(batch)?.last_offset().next();
             self.new_bytes += batch.len() as u64;
-            self.note_voters(batch)?;
+            self.apply_voter_records(batch)?;
         }
         match appended {
-            Err(ErrorCode::KafkaStorageError) => Err(refused(&self.log, ErrorCode::KafkaStorageError)),
-            Err(_) => Ok(AppendResult::Refused),
+            Err(ErrorCode::KafkaStorageError) => Err(to_storage_error(&self.log, ErrorCode::KafkaStorageError)),
+            Err(_) => Ok(AppendResult::Rejected),
             Ok(()) if self.voters.latest().offset > before => Ok(AppendResult::VotersChanged),
-            Ok(()) => Ok(AppendResult::Whole),
+            Ok(()) => Ok(AppendResult::Appended),
         }
     }
 
-    fn note_voters(&mut self, batch: &Bytes) -> Result<(), StorageError> {
+    fn apply_voter_records(&mut self, batch: &Bytes) -> Result<(), StorageError> {
         if !BatchHeader::parse(batch)?.attributes.is_control() {
             return Ok(());
         }
@@ -241,7 +242,7 @@ impl MetadataLog {
         for record in &batch.records {
             if let ControlRecord::Voters { voters } = ControlRecord::decode(record)? {
                 let epoch = batch.header.leader_epoch.unwrap_or_default();
-                let entry = VoterEntry { offset: record.offset, epoch, voters: VoterSet::of_record(&voters)? };
+                let entry = VoterEntry { offset: record.offset, epoch, voters: VoterSet::from_record(&voters)? };
                 // The voter set that was loaded from the snapshot may also appear in the log.
                 if entry.offset > self.voters.latest().offset || self.voters.latest().offset == Offset::ZERO {
                     self.voters.push(entry);
@@ -266,9 +267,9 @@ impl MetadataLog {
         if let (Some(oldest), Some(newest)) = (self.snapshots.first(), self.snapshots.last()) {
             // The records before the oldest snapshot have been deleted. The leader therefore cannot check a follower's log for
             // divergence at the log start offset or in an epoch older than that snapshot (`ReplicatedLog.validateOffsetAndEpoch`).
-            let lacks_the_beginning =
+            let needs_snapshot =
                 offset < self.start || (offset == self.start && requested != oldest.epoch) || requested < oldest.epoch;
-            if lacks_the_beginning {
+            if needs_snapshot {
                 return OffsetValidation::Snapshot(*newest);
             }
         }
@@ -285,7 +286,7 @@ impl MetadataLog {
             // The requested epoch predates the whole log, so use the epoch and end offset of the oldest snapshot.
             (Some((epoch, end)), Some(oldest)) if end == oldest.end && epoch == requested => (oldest.epoch, oldest.end),
             (Some(found), _) => found,
-            (None, _) => (self.log_length().0.unwrap_or_default(), self.end()),
+            (None, _) => (self.last_epoch_and_end().0.unwrap_or_default(), self.end()),
         }
     }
 
@@ -308,12 +309,13 @@ impl MetadataLog {
         // Committed records were replicated to a majority of the voters, so every elected leader must have them. Truncating these
         // committed records would spread the data loss to this server (`KafkaMetadataLog.truncateTo`).
         if to < committed {
-            let why = format!("the leader requires a truncation to offset {to}, but the log is committed up to offset {committed}");
-            return Err(StorageError::Corrupt { what: "metadata log", why });
+            let reason =
+                format!("the leader requires a truncation to offset {to}, but the log is committed up to offset {committed}");
+            return Err(StorageError::Corrupt { what: "metadata log", why: reason });
         }
         // This truncation would remove nothing, so the follower would repeat the same fetch forever.
         if to >= self.end() && self.log.latest_epoch() <= Some(diverging.epoch) {
-            return Err(refused(&self.log, ErrorCode::InvalidRequest));
+            return Err(to_storage_error(&self.log, ErrorCode::InvalidRequest));
         }
         Arc::make_mut(&mut self.log).truncate_to(to, TruncationReason::DivergingEpoch, cx)?;
         let before = self.voters.latest().offset;
@@ -323,7 +325,7 @@ impl MetadataLog {
 
     /// Reads whole batches starting at `from`. Returns an error if the disk fails.
     pub(super) fn read(&self, from: Offset, max_bytes: u32, cx: &mut Context<'_>) -> Result<Vec<Bytes>, StorageError> {
-        self.log.read(from, self.end(), max_bytes, cx).map_err(|code| refused(&self.log, code))
+        self.log.read(from, self.end(), max_bytes, cx).map_err(|code| to_storage_error(&self.log, code))
     }
 
     /// Returns the metadata records in `from..to`, or an error if the disk fails.
@@ -349,17 +351,17 @@ impl MetadataLog {
         let id = SnapshotId { end, epoch: last.unwrap_or_default() };
         let bytes = snapshot::encode(self.voters.at(end), records, cx.wall());
         let size = bytes.len() as u64;
-        snapshot::write(id, bytes, self.folder_sync, cx)?;
+        snapshot::write(id, bytes, self.directory_sync, cx)?;
         cx.emit(RaftFact::SnapshotTaken { end, epoch: id.epoch, bytes: size });
         self.snapshots.push(id);
         self.new_bytes = 0;
         // Keep the whole log after the first snapshot, so that slightly lagging followers can still fetch records.
-        if self.snapshots.len() >= SNAPSHOTS_KEPT { self.trim(cx) } else { Ok(()) }
+        if self.snapshots.len() >= RETAINED_SNAPSHOTS { self.trim(cx) } else { Ok(()) }
     }
 
     /// Deletes all but the newest snapshots, along with the records covered by the oldest remaining snapshot.
     fn trim(&mut self, cx: &mut Context<'_>) -> Result<(), StorageError> {
-        while self.snapshots.len() > SNAPSHOTS_KEPT {
+        while self.snapshots.len() > RETAINED_SNAPSHOTS {
             cx.delete(snapshot::file(self.snapshots.remove(0)))?;
         }
         let Some(oldest) = self.snapshots.first().copied() else { return Ok(()) };
@@ -386,7 +388,7 @@ impl MetadataLog {
         let Ok(Snapshot { voters, .. }) = snapshot::decode(bytes.clone()) else { return Ok(false) };
         // Write the snapshot before replacing the log. If the process stops between the two steps, `open` completes the
         // replacement.
-        snapshot::write(id, bytes, self.folder_sync, cx)?;
+        snapshot::write(id, bytes, self.directory_sync, cx)?;
         for old in std::mem::replace(&mut self.snapshots, vec![id]) {
             if old != id {
                 cx.delete(snapshot::file(old))?;

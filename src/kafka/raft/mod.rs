@@ -40,13 +40,13 @@
 //! | `metadata_log` | the local log, including its snapshots and voter sets |
 //! | `snapshot`, `download` | the snapshot file format and snapshot downloads |
 //! | [`node`] | the public interface of a quorum server, and the table of role transitions |
-//! | `outside` | the server's configuration and its notifications to the controller |
+//! | `interface` | the server's configuration and its notifications to the controller |
 //! | `member` | the state shared by all roles, and the role transitions |
-//! | `post` | dispatch of timers, requests and responses |
+//! | `dispatch` | dispatch of timers, requests and responses |
 //! | `election` | leader election |
-//! | `leader`, `leading` | appending, flushing, committing and serving fetches on the leader |
+//! | `leader`, `leader_replication` | appending, flushing, committing and serving fetches on the leader |
 //! | `membership` | adding, removing and updating voters |
-//! | `following` | fetching from the leader |
+//! | `follower_replication` | fetching from the leader |
 //! | `peers` | in-flight requests, timeouts and backoff for each peer |
 //! | [`observer`] | a broker's replica of the log |
 //! | `reading` | reading the metadata records between two offsets |
@@ -54,29 +54,29 @@
 //! Tests: golden scripts in `tests/machines/golden/raft`; property tests in `tests/machines/properties/raft.rs`,
 //! `tests/machines/properties/metadata_log.rs`.
 
+mod dispatch;
 mod download;
 mod election;
-mod following;
+mod follower_replication;
+mod interface;
 mod leader;
-mod leading;
+mod leader_replication;
 mod member;
 mod membership;
 mod metadata_log;
 pub mod node;
 pub mod observer;
-mod outside;
 mod peers;
-mod post;
 pub mod quorum;
 mod reading;
 mod snapshot;
 pub mod state;
 pub mod voters;
 
+pub use interface::{RaftNotification, RaftSetup};
 pub use leader::Commit;
 pub use node::RaftNode;
-pub use observer::{Drained, Observer, ObserverSetup};
-pub use outside::{RaftNews, RaftSetup};
+pub use observer::{CommittedMetadata, Observer, ObserverSetup};
 
 use crate::log::PartitionLog;
 use tribunal_model::config::{BrokerConfig, Profile, TopicConfig};
@@ -98,8 +98,8 @@ fn log_config(config: &BrokerConfig) -> TopicConfig {
 }
 
 /// Returns the node ID that identifies a server in requests and logs.
-fn voter_number(voter: ProcessId) -> BrokerId {
-    BrokerId::of(voter).expect("a voter must be a broker or a controller")
+fn node_id_of(voter: ProcessId) -> BrokerId {
+    BrokerId::from_process(voter).expect("a voter must be a broker or a controller")
 }
 
 /// Returns the server with the given node ID, or [`StorageError::Corrupt`] if the ID is out of range.
@@ -114,9 +114,13 @@ fn or_halt<T>(result: Result<T, StorageError>, cx: &mut Context<'_>) -> Option<T
 }
 
 /// Converts an error code from the log into the underlying storage error. The metadata log is expected to accept every record.
-fn refused(log: &PartitionLog, code: ErrorCode) -> StorageError {
+fn to_storage_error(log: &PartitionLog, code: ErrorCode) -> StorageError {
     match code {
         ErrorCode::KafkaStorageError => log.fenced_by().cloned().unwrap_or_else(|| StorageError::Io(log.partition().to_string())),
         code => StorageError::Corrupt { what: "metadata log", why: code.to_string() },
     }
 }
+
+// These former names remain available for existing programs.
+#[doc(hidden)]
+pub use self::{CommittedMetadata as Drained, RaftNotification as RaftNews};

@@ -40,9 +40,9 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
+use super::interface::{RaftNotification, RaftSetup};
 use super::member::QuorumMember;
 use super::or_halt;
-use super::outside::{RaftNews, RaftSetup};
 use tribunal_model::context::{Context, ReplyTo};
 use tribunal_model::error::StorageError;
 use tribunal_model::event::QuorumRole;
@@ -55,14 +55,14 @@ pub struct RaftNode {
     setup: Arc<RaftSetup>,
     /// The running server, or `None` before startup or if the disk failed during startup.
     member: Option<Box<QuorumMember>>,
-    news: VecDeque<RaftNews>,
+    notifications: VecDeque<RaftNotification>,
 }
 
 impl RaftNode {
     #[must_use]
     pub fn new(setup: RaftSetup) -> Self {
         assert!(!setup.voters.is_empty(), "a quorum must have at least one voter");
-        Self { setup: Arc::new(setup), member: None, news: VecDeque::new() }
+        Self { setup: Arc::new(setup), member: None, notifications: VecDeque::new() }
     }
 
     /// Loads the persisted state from disk and enters the corresponding role.
@@ -100,8 +100,8 @@ impl RaftNode {
 
     /// Returns the next notification for the controller. After calling any other method of [`RaftNode`], call this method
     /// repeatedly until it returns `None`.
-    pub fn take_news(&mut self) -> Option<RaftNews> {
-        self.news.pop_front()
+    pub fn take_notification(&mut self) -> Option<RaftNotification> {
+        self.notifications.pop_front()
     }
 
     #[must_use]
@@ -159,13 +159,13 @@ impl RaftNode {
     /// consecutive offsets starting at [`RaftNode::next_offset`]. Only the leader may call this method.
     pub fn append(&mut self, records: impl IntoIterator<Item = Bytes>, cx: &mut Context<'_>) {
         let records: Vec<Bytes> = records.into_iter().collect();
-        self.member.as_mut().expect("only the leader can append records").collect_records(records, cx);
+        self.member.as_mut().expect("only the leader can append records").buffer_records(records, cx);
     }
 
-    /// Responds to the waiting fetches that can now receive new records or a new high watermark. The `because` argument is the
+    /// Responds to the waiting fetches that can now receive new records or a new high watermark. The `cause` argument is the
     /// event to record as the cause.
-    pub fn release_fetches(&mut self, because: Step, cx: &mut Context<'_>) {
-        self.act(cx, |member, cx| member.release_fetches(because, cx));
+    pub fn complete_delayed_fetches(&mut self, cause: Step, cx: &mut Context<'_>) {
+        self.act(cx, |member, cx| member.complete_delayed_fetches(cause, cx));
     }
 
     /// Resigns as leader and sends the voters the list of preferred successors. Does nothing if this server is not the leader.
@@ -188,8 +188,8 @@ impl RaftNode {
 
     /// Returns whether a new snapshot is due, based on the bytes appended or the time elapsed since the last snapshot.
     #[must_use]
-    pub fn wants_snapshot(&self) -> bool {
-        self.member.as_ref().is_some_and(|member| member.wants_snapshot())
+    pub fn needs_snapshot(&self) -> bool {
+        self.member.as_ref().is_some_and(|member| member.needs_snapshot())
     }
 
     /// Writes `records` as a snapshot of the committed log up to `end` (exclusive), and trims the log.
@@ -200,8 +200,8 @@ impl RaftNode {
     /// Calls the `act` closure, then sends any resulting requests and collects any notifications.
     fn act(&mut self, cx: &mut Context<'_>, act: impl FnOnce(&mut QuorumMember, &mut Context<'_>) -> Result<(), StorageError>) {
         let Some(member) = &mut self.member else { return };
-        let done = act(member, cx).and_then(|()| member.send_requests(cx));
-        or_halt(done, cx);
-        self.news.extend(member.news.drain(..));
+        let result = act(member, cx).and_then(|()| member.send_requests(cx));
+        or_halt(result, cx);
+        self.notifications.extend(member.notifications.drain(..));
     }
 }

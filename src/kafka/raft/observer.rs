@@ -28,18 +28,18 @@ use super::metadata_log::{AppendResult, MetadataLog};
 use super::or_halt;
 use super::state::QuorumState;
 use super::voters::VoterSet;
-use tribunal_model::choice::{ChoiceKind, Odds, Subject};
+use tribunal_model::choice::{ChoiceKind, Distribution, Subject};
 use tribunal_model::config::{BrokerConfig, Switch};
 use tribunal_model::context::{Context, Disk};
 use tribunal_model::error::StorageError;
 use tribunal_model::event::{LogFact, Purpose};
-use tribunal_model::files::Folder;
+use tribunal_model::files::DirectoryPath;
 use tribunal_model::ids::{BrokerId, CorrelationId, LeaderEpoch, LogDirectory, Offset, ProcessId, TopicPartition};
 use tribunal_model::protocol::{FetchResponse, FetchSnapshotResponse, FetchedPartition, ReplicaState, Request, Response};
 use tribunal_model::time::{Duration, Instant, Timers};
 
 /// The backoff stops doubling after this many consecutive failures.
-const DOUBLINGS: u32 = 5;
+const MAX_BACKOFF_DOUBLINGS: u32 = 5;
 
 /// The delay before reconnecting after a request timeout closed the connection (`KafkaRaftManager.buildNetworkClient`).
 const RECONNECT_BACKOFF: Duration = Duration::from_millis(50);
@@ -61,7 +61,7 @@ pub struct Observer {
     log: Option<MetadataLog>,
     quorum: QuorumState,
     high_watermark: Offset,
-    handed_out: Offset,
+    delivered_end: Offset,
     /// Whether a leader has sent the high watermark during the current incarnation.
     knows_high_watermark: bool,
     download: Option<SnapshotDownload>,
@@ -74,7 +74,7 @@ pub struct Observer {
 
 /// The metadata committed since the previous call to [`Observer::drain_committed`].
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Drained {
+pub struct CommittedMetadata {
     /// The end offset and records of a snapshot that replaces all earlier metadata.
     pub snapshot: Option<(Offset, Vec<Bytes>)>,
     /// The committed records, in offset order. If `snapshot` is set, these records must be applied after the snapshot.
@@ -91,14 +91,14 @@ struct InFlightFetch {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum ObserverTimer {
     /// Fires when the request times out.
-    Answer,
+    RequestTimeout,
     /// Fires when the retry backoff expires.
     Retry,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum NextFetch {
-    AtOnce,
+    Immediately,
     AfterBackoff,
 }
 
@@ -110,7 +110,7 @@ impl Observer {
             log: None,
             quorum: QuorumState::default(),
             high_watermark: Offset::ZERO,
-            handed_out: Offset::ZERO,
+            delivered_end: Offset::ZERO,
             knows_high_watermark: false,
             download: None,
             in_flight: None,
@@ -143,18 +143,18 @@ impl Observer {
         // precedence. In Kafka, Java's NIO selector reports no ready sockets if its timeout elapsed during the pause, so
         // `NetworkClient` times out the request and closes the connection. Until the broker reconnects, it keeps leading the
         // partitions that it led before the pause.
-        if self.timers.due(&ObserverTimer::Answer).is_some_and(|at| at <= cx.mono()) {
+        if self.timers.due(&ObserverTimer::RequestTimeout).is_some_and(|at| at <= cx.mono()) {
             return self.handle_deadline(cx);
         }
         self.in_flight = None;
-        self.timers.cancel(ObserverTimer::Answer);
-        let taken = match response {
-            Response::Fetch(fetched) => self.handle_fetched(from, fetched, cx),
-            Response::FetchSnapshot(piece) => self.add_snapshot_part(from, &piece, cx),
+        self.timers.cancel(ObserverTimer::RequestTimeout);
+        let result = match response {
+            Response::Fetch(fetched) => self.handle_fetch_response(from, fetched, cx),
+            Response::FetchSnapshot(chunk) => self.add_snapshot_chunk(from, &chunk, cx),
             other => panic!("unexpected response from {from} to a fetch: {:?}", other.api()),
         };
-        match or_halt(taken, cx) {
-            Some(NextFetch::AtOnce) => {
+        match or_halt(result, cx) {
+            Some(NextFetch::Immediately) => {
                 self.failures = 0;
                 self.fetch(cx);
             }
@@ -167,23 +167,23 @@ impl Observer {
     pub fn handle_disconnect(&mut self, from: ProcessId, cx: &mut Context<'_>) {
         if self.in_flight.is_some_and(|in_flight| in_flight.server == from) {
             self.in_flight = None;
-            self.timers.cancel(ObserverTimer::Answer);
+            self.timers.cancel(ObserverTimer::RequestTimeout);
             self.back_off(cx);
         }
     }
 
     /// Handles all expired timers.
     pub fn handle_deadline(&mut self, cx: &mut Context<'_>) {
-        while let Some((timer, trail)) = self.timers.pop_due(cx.mono()) {
-            cx.resume(trail);
+        while let Some((timer, causal_context)) = self.timers.pop_due(cx.mono()) {
+            cx.resume(causal_context);
             match timer {
-                ObserverTimer::Answer => {
-                    let late = self.in_flight.take().expect("the request timer runs only while a fetch is in flight");
-                    cx.close(late.server, Purpose::MetadataFetcher);
+                ObserverTimer::RequestTimeout => {
+                    let timed_out = self.in_flight.take().expect("the request timer runs only while a fetch is in flight");
+                    cx.close(timed_out.server, Purpose::MetadataFetcher);
                     self.back_off(cx);
-                    let connects = cx.mono().plus(RECONNECT_BACKOFF);
-                    if self.timers.due(&ObserverTimer::Retry).is_some_and(|at| at < connects) {
-                        self.timers.set(ObserverTimer::Retry, connects, cx.trail());
+                    let reconnect_at = cx.mono().plus(RECONNECT_BACKOFF);
+                    if self.timers.due(&ObserverTimer::Retry).is_some_and(|at| at < reconnect_at) {
+                        self.timers.set(ObserverTimer::Retry, reconnect_at, cx.causal_context());
                     }
                 }
                 ObserverTimer::Retry => self.fetch(cx),
@@ -200,31 +200,31 @@ impl Observer {
     /// Returns the metadata committed since the previous call, in order (see `controller::records`). After a restart, this method
     /// returns nothing until a leader has sent the high watermark. It then starts from the newest snapshot, or from the start of
     /// the log if there is no snapshot.
-    pub fn drain_committed(&mut self, cx: &mut Context<'_>) -> Drained {
+    pub fn drain_committed(&mut self, cx: &mut Context<'_>) -> CommittedMetadata {
         let drained = self.try_drain(cx);
         or_halt(drained, cx).unwrap_or_default()
     }
 
-    fn try_drain(&mut self, cx: &mut Context<'_>) -> Result<Drained, StorageError> {
-        let mut drained = Drained::default();
-        let Some(log) = self.log.as_ref().filter(|_| self.knows_high_watermark && self.handed_out < self.high_watermark) else {
+    fn try_drain(&mut self, cx: &mut Context<'_>) -> Result<CommittedMetadata, StorageError> {
+        let mut drained = CommittedMetadata::default();
+        let Some(log) = self.log.as_ref().filter(|_| self.knows_high_watermark && self.delivered_end < self.high_watermark) else {
             return Ok(drained);
         };
-        let is_behind = log.newest_snapshot().is_some_and(|newest| newest.end > self.handed_out);
+        let is_behind = log.newest_snapshot().is_some_and(|newest| newest.end > self.delivered_end);
         // The records covered by the snapshot may already have been deleted from the log.
         if is_behind && let Some((id, snapshot)) = log.load_snapshot(cx)? {
             drained.snapshot = Some((id.end, snapshot.records));
-            self.handed_out = id.end;
+            self.delivered_end = id.end;
         }
-        drained.records = log.records(self.handed_out, self.high_watermark, cx)?;
-        self.handed_out = self.high_watermark;
+        drained.records = log.records(self.delivered_end, self.high_watermark, cx)?;
+        self.delivered_end = self.high_watermark;
         Ok(drained)
     }
 
     /// Returns the exclusive offset up to which [`Observer::drain_committed`] has consumed the log, including control records.
     #[must_use]
-    pub fn handed_out(&self) -> Offset {
-        self.handed_out
+    pub fn delivered_end(&self) -> Offset {
+        self.delivered_end
     }
 
     /// Returns the last known leader of the metadata quorum. The broker sends heartbeats, AlterPartition requests and forwarded
@@ -237,7 +237,7 @@ impl Observer {
     /// Returns whether every record known to be committed has been delivered to the broker.
     #[must_use]
     pub fn is_up_to_date(&self) -> bool {
-        self.knows_high_watermark && self.handed_out >= self.high_watermark
+        self.knows_high_watermark && self.delivered_end >= self.high_watermark
     }
 
     /// Returns the exclusive end offset of the metadata that this broker knows to be committed.
@@ -261,11 +261,11 @@ impl Observer {
 
     /// Deletes an unreadable local log so that it can be fetched again. No other server depends on an observer's log.
     fn discard(cx: &mut Context<'_>) -> Result<(), StorageError> {
-        let folder = Folder::Log(LogDirectory::FIRST, TopicPartition::METADATA);
-        for name in cx.list(folder) {
-            cx.delete(folder.file(name))?;
+        let directory = DirectoryPath::Log(LogDirectory::FIRST, TopicPartition::METADATA);
+        for name in cx.list(directory) {
+            cx.delete(directory.file(name))?;
         }
-        cx.sync_folder(folder)?;
+        cx.sync_folder(directory)?;
         cx.emit(LogFact::LogDeleted { partition: TopicPartition::METADATA });
         Ok(())
     }
@@ -282,7 +282,11 @@ impl Observer {
         let correlation = self.next_correlation;
         self.next_correlation = CorrelationId(correlation.0.wrapping_add(1));
         self.in_flight = Some(InFlightFetch { server, correlation });
-        self.timers.set(ObserverTimer::Answer, cx.mono().plus(self.setup.config.quorum_request_timeout), cx.trail());
+        self.timers.set(
+            ObserverTimer::RequestTimeout,
+            cx.mono().plus(self.setup.config.quorum_request_timeout),
+            cx.causal_context(),
+        );
         cx.request(server, Purpose::MetadataFetcher, correlation, request);
     }
 
@@ -307,15 +311,19 @@ impl Observer {
     /// `controller.quorum.retry.backoff.ms`.
     fn back_off(&mut self, cx: &mut Context<'_>) {
         self.download = None;
-        let longest = self.setup.config.quorum_retry_backoff.0 << self.failures.min(DOUBLINGS);
+        let max_backoff = self.setup.config.quorum_retry_backoff.0 << self.failures.min(MAX_BACKOFF_DOUBLINGS);
         self.failures += 1;
         // Add jitter so that the brokers do not all retry at the same time (KIP-580).
-        let odds = Odds::Range { low: longest - longest / 5, high: longest, quiet: longest };
-        let wait = cx.choose(ChoiceKind::Backoff, Subject::of(cx.process()).about(Purpose::MetadataFetcher.number()), odds);
-        self.timers.set(ObserverTimer::Retry, cx.mono().plus(Duration(wait)), cx.trail());
+        let distribution = Distribution::Range { low: max_backoff - max_backoff / 5, high: max_backoff, quiet: max_backoff };
+        let wait = cx.choose(
+            ChoiceKind::Backoff,
+            Subject::for_process(cx.process()).with_detail(Purpose::MetadataFetcher.number()),
+            distribution,
+        );
+        self.timers.set(ObserverTimer::Retry, cx.mono().plus(Duration(wait)), cx.causal_context());
     }
 
-    fn handle_fetched(
+    fn handle_fetch_response(
         &mut self,
         from: ProcessId,
         response: FetchResponse,
@@ -326,23 +334,23 @@ impl Observer {
         let Some(item) = item.filter(|_| response.error.is_none()) else { return Ok(NextFetch::AfterBackoff) };
         if item.error.is_some() {
             let Some(hint) = item.current_leader else { return Ok(NextFetch::AfterBackoff) };
-            return self.follow_hint(hint.epoch, Some(hint.leader.process()), cx);
+            return self.apply_leader_hint(hint.epoch, Some(hint.leader.process()), cx);
         }
         let log = self.log.as_mut().expect("the log is opened before the first fetch");
         // A former leader appended records that were never committed.
         if let Some(diverging) = item.diverging_epoch {
             log.truncate(diverging, self.high_watermark, cx)?;
-            return Ok(NextFetch::AtOnce);
+            return Ok(NextFetch::Immediately);
         }
         if let Some(id) = item.snapshot {
             self.download = Some(SnapshotDownload::new(id));
-            return Ok(NextFetch::AtOnce);
+            return Ok(NextFetch::Immediately);
         }
         self.append_batches(from, &item, cx)
     }
 
     /// Switches to the leader reported in an error response, if that information is newer than the observer's quorum state.
-    fn follow_hint(
+    fn apply_leader_hint(
         &mut self,
         epoch: LeaderEpoch,
         leader: Option<ProcessId>,
@@ -357,7 +365,7 @@ impl Observer {
         self.quorum = QuorumState { epoch, leader: Some(leader), voted_for: None };
         self.quorum.write(Switch::On, cx)?;
         self.download = None;
-        Ok(NextFetch::AtOnce)
+        Ok(NextFetch::Immediately)
     }
 
     fn append_batches(
@@ -367,27 +375,27 @@ impl Observer {
         cx: &mut Context<'_>,
     ) -> Result<NextFetch, StorageError> {
         let log = self.log.as_mut().expect("the log is opened before the first fetch");
-        if !item.batches.is_empty() && log.append_fetched(&item.batches, from, cx)? == AppendResult::Refused {
+        if !item.batches.is_empty() && log.append_fetched(&item.batches, from, cx)? == AppendResult::Rejected {
             return Ok(NextFetch::AfterBackoff);
         }
         // A new leader reports a high watermark of 0 until it has committed a record in its own epoch.
         self.knows_high_watermark |= item.high_watermark > Offset::ZERO;
         self.high_watermark = self.high_watermark.max(item.high_watermark.min(log.end()));
-        Ok(NextFetch::AtOnce)
+        Ok(NextFetch::Immediately)
     }
 
     /// Adds a chunk to the snapshot download. When the download is complete, the snapshot replaces the log.
-    fn add_snapshot_part(
+    fn add_snapshot_chunk(
         &mut self,
         from: ProcessId,
         response: &FetchSnapshotResponse,
         cx: &mut Context<'_>,
     ) -> Result<NextFetch, StorageError> {
         let Some(mut download) = self.download.take() else { return Ok(NextFetch::AfterBackoff) };
-        match download.take(response) {
-            DownloadStep::More => self.download = Some(download),
-            DownloadStep::Interrupted => return self.follow_hint(response.epoch, response.leader, cx),
-            DownloadStep::Last(bytes) => {
+        match download.add_chunk(response) {
+            DownloadStep::InProgress => self.download = Some(download),
+            DownloadStep::Interrupted => return self.apply_leader_hint(response.epoch, response.leader, cx),
+            DownloadStep::Complete(bytes) => {
                 let log = self.log.as_mut().expect("the log is opened before the first fetch");
                 if !log.install(download.id, bytes, from, cx)? {
                     return Ok(NextFetch::AfterBackoff);
@@ -395,6 +403,10 @@ impl Observer {
                 self.high_watermark = self.high_watermark.max(download.id.end);
             }
         }
-        Ok(NextFetch::AtOnce)
+        Ok(NextFetch::Immediately)
     }
 }
+
+// These former names remain available for existing programs.
+#[doc(hidden)]
+pub use self::CommittedMetadata as Drained;

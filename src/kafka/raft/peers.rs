@@ -15,7 +15,7 @@ use tribunal_model::ids::{CorrelationId, ProcessId};
 use tribunal_model::time::{Duration, Instant};
 
 /// The backoff stops doubling after this many consecutive failures.
-const DOUBLINGS: u32 = 5;
+const MAX_BACKOFF_DOUBLINGS: u32 = 5;
 
 /// The state of this server's requests to the other servers in the quorum.
 #[derive(Clone, Debug, Default)]
@@ -23,7 +23,7 @@ pub(super) struct QuorumPeers {
     busy: SortedMap<ProcessId, PeerState>,
     failures: SortedMap<ProcessId, u32>,
     /// The send time of the oldest unanswered request on each connection, including requests sent in earlier roles.
-    silent: SortedMap<ProcessId, Instant>,
+    awaiting_since: SortedMap<ProcessId, Instant>,
     next_correlation: CorrelationId,
 }
 
@@ -46,7 +46,7 @@ impl QuorumPeers {
     /// Marks a request as in flight and returns its correlation ID.
     pub(super) fn begin(&mut self, peer: ProcessId, now: Instant) -> CorrelationId {
         // Keep the time of the oldest unanswered request, so that later requests do not extend the timeout.
-        self.silent.entry(peer).or_insert(now);
+        self.awaiting_since.entry(peer).or_insert(now);
         let correlation = self.next_correlation;
         self.next_correlation = CorrelationId(correlation.0.wrapping_add(1));
         self.busy.insert(peer, PeerState::Awaiting(correlation));
@@ -56,17 +56,17 @@ impl QuorumPeers {
     /// Returns whether a request to `peer` has timed out, even if it was sent in an earlier role. Kafka's `NetworkClient` closes a
     /// connection after a timeout, because later requests on that connection would also be lost.
     pub(super) fn is_unresponsive(&self, peer: ProcessId, now: Instant, timeout: Duration) -> bool {
-        self.silent.get(&peer).is_some_and(|since| since.plus(timeout) <= now)
+        self.awaiting_since.get(&peer).is_some_and(|since| since.plus(timeout) <= now)
     }
 
     /// Notes that the connection to `peer` was closed and any request on it was lost.
     pub(super) fn disconnect(&mut self, peer: ProcessId) {
-        self.silent.remove(&peer);
+        self.awaiting_since.remove(&peer);
     }
 
     /// Marks a request as complete when its response arrives. Returns `false` if that request is not in flight.
-    pub(super) fn take_answer(&mut self, peer: ProcessId, correlation: CorrelationId) -> bool {
-        self.silent.remove(&peer);
+    pub(super) fn complete_request(&mut self, peer: ProcessId, correlation: CorrelationId) -> bool {
+        self.awaiting_since.remove(&peer);
         let is_awaited = self.busy.get(&peer) == Some(&PeerState::Awaiting(correlation));
         if is_awaited {
             self.busy.remove(&peer);
@@ -75,15 +75,15 @@ impl QuorumPeers {
     }
 
     /// Resets the failure count of `peer` after a successful response.
-    pub(super) fn succeed(&mut self, peer: ProcessId) {
+    pub(super) fn record_success(&mut self, peer: ProcessId) {
         self.failures.remove(&peer);
     }
 
-    /// Counts a failed request to `peer` and returns the backoff, which starts at `shortest`.
-    pub(super) fn fail(&mut self, peer: ProcessId, shortest: Duration) -> Duration {
+    /// Counts a failed request to `peer` and returns the backoff, which starts at `initial_backoff`.
+    pub(super) fn record_failure(&mut self, peer: ProcessId, initial_backoff: Duration) -> Duration {
         self.busy.insert(peer, PeerState::BackingOff);
         let failures = self.failures.entry(peer).or_insert(0);
-        let wait = Duration(shortest.0 << (*failures).min(DOUBLINGS));
+        let wait = Duration(initial_backoff.0 << (*failures).min(MAX_BACKOFF_DOUBLINGS));
         *failures = failures.saturating_add(1);
         wait
     }
@@ -100,7 +100,7 @@ impl QuorumPeers {
     }
 
     /// Discards all in-flight requests and backoffs.
-    pub(super) fn forget_requests(&mut self) {
+    pub(super) fn clear_requests(&mut self) {
         self.busy.clear();
     }
 }

@@ -23,9 +23,9 @@ pub fn majority(voters: usize) -> usize {
 /// Returns the largest end offset that a majority of the voters has reached, or `None` if there are no voters. `ends` contains each
 /// voter's flushed end offset, in any order.
 #[must_use]
-pub fn held_by_majority(mut ends: Vec<Offset>) -> Option<Offset> {
+pub fn majority_end_offset(mut ends: Vec<Offset>) -> Option<Offset> {
     let majority = majority(ends.len());
-    ends.stable_sort_by(|one, other| other.cmp(one));
+    ends.stable_sort_by(|left, right| right.cmp(left));
     // The end offsets are sorted in descending order, so the first `majority` entries belong to a majority of the voters. The
     // smallest of those entries is the highest offset that a majority has reached.
     ends.get(majority - 1).copied()
@@ -37,7 +37,7 @@ pub fn held_by_majority(mut ends: Vec<Offset>) -> Option<Offset> {
 /// majority has it (Raft, figure 8).
 #[must_use]
 pub fn committed_end(ends: Vec<Offset>, epoch_start: Offset) -> Option<Offset> {
-    held_by_majority(ends).filter(|end| *end > epoch_start)
+    majority_end_offset(ends).filter(|end| *end > epoch_start)
 }
 // ANCHOR_END: committed-end
 
@@ -53,10 +53,10 @@ pub enum Election {
 
 /// Returns the state of an election among `voters`, given the number of granted and rejected votes.
 #[must_use]
-pub fn election(voters: usize, granted: usize, refused: usize) -> Election {
+pub fn election(voters: usize, granted: usize, rejected: usize) -> Election {
     if granted >= majority(voters) {
         Election::Won
-    } else if voters.saturating_sub(refused) < majority(voters) {
+    } else if voters.saturating_sub(rejected) < majority(voters) {
         Election::Lost
     } else {
         Election::Open
@@ -71,21 +71,25 @@ pub fn followers_needed(voters: usize, leader_is_voter: bool) -> usize {
 
 /// A pair that holds the epoch of a log's last record and the log end offset. Elections compare logs by these two values, in that
 /// order.
-pub type LogLength = (Option<LeaderEpoch>, Offset);
+pub type EpochAndOffset = (Option<LeaderEpoch>, Offset);
 
 /// Returns whether the candidate's log is at least as up to date as the voter's log. If so, the candidate has every record that the
 /// voter may have helped commit.
 #[must_use]
-pub fn is_up_to_date(candidate: LogLength, voter: LogLength) -> bool {
+pub fn is_up_to_date(candidate: EpochAndOffset, voter: EpochAndOffset) -> bool {
     candidate >= voter
 }
 
 /// Returns the delay before the successor at zero-based `index` starts an election after the leader resigns. The first successor
-/// does not wait. The delay then doubles with each position in the successor list, up to `longest`.
+/// does not wait. The delay then doubles with each position in the successor list, up to `max_backoff`.
 #[must_use]
-pub fn successor_backoff(index: usize, successors: usize, longest: Duration) -> Duration {
+pub fn successor_backoff(index: usize, successors: usize, max_backoff: Duration) -> Duration {
     let Some(doublings) = index.checked_sub(1) else { return Duration::ZERO };
-    let least = longest.0 >> successors.saturating_sub(1).min(63);
+    let min_backoff = max_backoff.0 >> successors.saturating_sub(1).min(63);
     let factor = 1_u64.checked_shl(u32::try_from(doublings).unwrap_or(u32::MAX)).unwrap_or(u64::MAX);
-    Duration(least.saturating_mul(factor).min(longest.0))
+    Duration(min_backoff.saturating_mul(factor).min(max_backoff.0))
 }
+
+// These former names remain available for existing programs.
+#[doc(hidden)]
+pub use self::{EpochAndOffset as LogLength, majority_end_offset as held_by_majority};

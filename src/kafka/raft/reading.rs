@@ -4,7 +4,7 @@
 
 use bytes::Bytes;
 
-use super::refused;
+use super::to_storage_error;
 use crate::log::PartitionLog;
 use tribunal_model::context::Context;
 use tribunal_model::error::StorageError;
@@ -26,7 +26,7 @@ pub(super) fn metadata_records(
     let mut read = Vec::new();
     let mut next = from;
     while next < end {
-        let batches = log.read(next, end, READ_BYTES, cx).map_err(|code| refused(log, code))?;
+        let batches = log.read(next, end, READ_BYTES, cx).map_err(|code| to_storage_error(log, code))?;
         let before = next;
         for bytes in batches {
             let batch = RecordBatch::decode(bytes)?;

@@ -16,7 +16,7 @@ use super::voters::{VoterEntry, VoterSet};
 use tribunal_model::config::Switch;
 use tribunal_model::context::{Context, Disk};
 use tribunal_model::error::StorageError;
-use tribunal_model::files::{FileName, FilePath, Folder};
+use tribunal_model::files::{DirectoryPath, FileName, FilePath};
 use tribunal_model::ids::{LogDirectory, Offset, TopicPartition};
 use tribunal_model::protocol::SnapshotId;
 use tribunal_model::record::control::ControlRecord;
@@ -42,7 +42,7 @@ pub(super) fn file(id: SnapshotId) -> FilePath {
 
 /// Lists the snapshots on this disk, oldest first.
 pub(super) fn list(cx: &mut Context<'_>) -> Vec<SnapshotId> {
-    let names = cx.list(Folder::Log(LogDirectory::FIRST, TopicPartition::METADATA));
+    let names = cx.list(DirectoryPath::Log(LogDirectory::FIRST, TopicPartition::METADATA));
     let mut found: Vec<SnapshotId> = names.into_iter().filter_map(id_of).collect();
     found.stable_sort();
     found
@@ -59,7 +59,7 @@ fn id_of(name: FileName) -> Option<SnapshotId> {
 pub(super) fn encode(voters: &VoterEntry, records: Vec<Bytes>, now: Timestamp) -> Bytes {
     let mut out = BytesMut::new();
     out.extend_from_slice(&ControlRecord::SnapshotHeader { last_contained_log_timestamp: now.0 }.batch(now));
-    out.extend_from_slice(&restamp(&voters.voters.record().batch(now), voters.offset, voters.epoch, None));
+    out.extend_from_slice(&restamp(&voters.voters.to_record().batch(now), voters.offset, voters.epoch, None));
     let mut batch = BatchBuilder::new(now);
     for record in records {
         if !batch.is_empty() && batch.size_with(now, None, Some(&record), &[]) > BATCH_BYTES {
@@ -76,7 +76,7 @@ pub(super) fn encode(voters: &VoterEntry, records: Vec<Bytes>, now: Timestamp) -
 
 /// Decodes a snapshot. Returns [`StorageError::Corrupt`] if the bytes are corrupt or the footer is missing.
 pub(super) fn decode(bytes: Bytes) -> Result<Snapshot, StorageError> {
-    let (mut voters, mut records, mut is_whole) = (None, Vec::new(), false);
+    let (mut voters, mut records, mut is_complete) = (None, Vec::new(), false);
     for bytes in batches_of(bytes) {
         let batch = RecordBatch::decode(bytes?)?;
         if !batch.header.attributes.is_control() {
@@ -85,12 +85,12 @@ pub(super) fn decode(bytes: Bytes) -> Result<Snapshot, StorageError> {
         }
         for record in &batch.records {
             match ControlRecord::decode(record)? {
-                ControlRecord::Voters { voters: named } => {
+                ControlRecord::Voters { voters: listed } => {
                     let epoch = batch.header.leader_epoch.unwrap_or_default();
-                    voters = Some(VoterEntry { offset: batch.header.base_offset, epoch, voters: VoterSet::of_record(&named)? });
+                    voters = Some(VoterEntry { offset: batch.header.base_offset, epoch, voters: VoterSet::from_record(&listed)? });
                 }
                 // The footer is the last record, so a file without a footer has been truncated (KIP-630).
-                ControlRecord::SnapshotFooter => is_whole = true,
+                ControlRecord::SnapshotFooter => is_complete = true,
                 ControlRecord::SnapshotHeader { .. }
                 | ControlRecord::LeaderChange { .. }
                 | ControlRecord::Abort { .. }
@@ -99,7 +99,7 @@ pub(super) fn decode(bytes: Bytes) -> Result<Snapshot, StorageError> {
         }
     }
     match voters {
-        Some(voters) if is_whole => Ok(Snapshot { voters, records }),
+        Some(voters) if is_complete => Ok(Snapshot { voters, records }),
         Some(_) | None => Err(StorageError::Corrupt { what: "snapshot", why: "the footer or the voter set is missing".to_owned() }),
     }
 }
@@ -112,7 +112,7 @@ pub(super) fn read(id: SnapshotId, cx: &mut Context<'_>) -> Result<Bytes, Storag
 }
 
 /// Writes a snapshot durably, so that it survives a power failure. Returns an error if the disk fails.
-pub(super) fn write(id: SnapshotId, bytes: Bytes, folder_sync: Switch, cx: &mut Context<'_>) -> Result<(), StorageError> {
+pub(super) fn write(id: SnapshotId, bytes: Bytes, directory_sync: Switch, cx: &mut Context<'_>) -> Result<(), StorageError> {
     assert!(id.end > Offset::ZERO, "a snapshot must cover at least one record");
-    replace(file(id), bytes, folder_sync, cx)
+    replace(file(id), bytes, directory_sync, cx)
 }

@@ -44,23 +44,23 @@ impl QuorumState {
     }
 
     /// Replaces the quorum state file durably, so that the new state survives a power failure. Returns an error if the disk fails.
-    pub fn write(&self, folder_sync: Switch, cx: &mut Context<'_>) -> Result<(), StorageError> {
+    pub fn write(&self, directory_sync: Switch, cx: &mut Context<'_>) -> Result<(), StorageError> {
         let mut out = vec![VERSION];
         self.put(&mut out);
-        replace(FilePath::root(FileName::QuorumState), Bytes::from(out), folder_sync, cx)
+        replace(FilePath::root(FileName::QuorumState), Bytes::from(out), directory_sync, cx)
     }
 }
 
 /// Returns the ID of this log directory. An empty disk is assigned an ID derived from the server's current incarnation. Returns
 /// [`StorageError::Corrupt`] or [`StorageError::Truncated`] if the file is damaged, or another error if the disk fails.
-pub(super) fn directory_id(folder_sync: Switch, cx: &mut Context<'_>) -> Result<DirectoryId, StorageError> {
-    if let Some(known) = read(FileName::MetaProperties, cx)? {
-        return Ok(known);
+pub(super) fn directory_id(directory_sync: Switch, cx: &mut Context<'_>) -> Result<DirectoryId, StorageError> {
+    if let Some(stored) = read(FileName::MetaProperties, cx)? {
+        return Ok(stored);
     }
     let fresh = DirectoryId(cx.incarnation().0);
     let mut out = vec![VERSION];
     fresh.put(&mut out);
-    replace(FilePath::root(FileName::MetaProperties), Bytes::from(out), folder_sync, cx)?;
+    replace(FilePath::root(FileName::MetaProperties), Bytes::from(out), directory_sync, cx)?;
     Ok(fresh)
 }
 
@@ -76,7 +76,7 @@ fn read<T: Field>(name: FileName, cx: &mut Context<'_>) -> Result<Option<T>, Sto
 }
 
 /// Replaces a file atomically by writing, flushing and renaming a temporary file. Returns an error if the disk fails.
-pub(super) fn replace(file: FilePath, bytes: Bytes, folder_sync: Switch, cx: &mut Context<'_>) -> Result<(), StorageError> {
+pub(super) fn replace(file: FilePath, bytes: Bytes, directory_sync: Switch, cx: &mut Context<'_>) -> Result<(), StorageError> {
     // A temporary file may remain if the process stopped during an earlier write.
     cx.delete(file.temporary())?;
     cx.append(file.temporary(), bytes)?;
@@ -84,5 +84,5 @@ pub(super) fn replace(file: FilePath, bytes: Bytes, folder_sync: Switch, cx: &mu
     cx.rename(file.temporary(), file)?;
     // Unless the directory is flushed, a power failure could undo the rename. The voter would then lose its vote and could vote for
     // a second candidate in the same epoch.
-    if folder_sync.is_on() { cx.sync_folder(file.folder) } else { Ok(()) }
+    if directory_sync.is_on() { cx.sync_folder(file.folder) } else { Ok(()) }
 }

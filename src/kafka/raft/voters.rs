@@ -14,7 +14,7 @@ use tribunal_model::ids::{DirectoryId, LeaderEpoch, Offset, ProcessId, VoterKey}
 use tribunal_model::record::control::{ControlRecord, ControlVoter};
 use tribunal_model::sorted::StableSort;
 
-use super::{server, voter_number};
+use super::{node_id_of, server};
 
 /// The directory ID that all initial voters have. A directory ID is derived from the incarnation that formatted the disk, and every
 /// initial voter formats its disk in its first incarnation.
@@ -25,10 +25,10 @@ const FIRST_DIRECTORY: DirectoryId = DirectoryId(1);
 pub struct VoterSet(Vec<VoterKey>);
 
 impl VoterSet {
-    /// Creates the initial voter set. The voters have directory IDs only if `by_directory` is true.
+    /// Creates the initial voter set. The voters have directory IDs only if `uses_directory_ids` is true.
     #[must_use]
-    pub fn initial(voters: &[ProcessId], by_directory: bool) -> Self {
-        let directory = by_directory.then_some(FIRST_DIRECTORY);
+    pub fn initial(voters: &[ProcessId], uses_directory_ids: bool) -> Self {
+        let directory = uses_directory_ids.then_some(FIRST_DIRECTORY);
         let mut voters: Vec<VoterKey> = voters.iter().map(|voter| VoterKey { voter: *voter, directory }).collect();
         voters.stable_sort();
         Self(voters)
@@ -78,18 +78,18 @@ impl VoterSet {
 
     /// Encodes the set as a control record.
     #[must_use]
-    pub(super) fn record(&self) -> ControlRecord {
-        let of = |key: &VoterKey| ControlVoter {
-            id: i32::from(voter_number(key.voter).0),
+    pub(super) fn to_record(&self) -> ControlRecord {
+        let convert = |key: &VoterKey| ControlVoter {
+            id: i32::from(node_id_of(key.voter).0),
             directory: key.directory.map(|directory| directory.0),
         };
-        ControlRecord::Voters { voters: self.0.iter().map(of).collect() }
+        ControlRecord::Voters { voters: self.0.iter().map(convert).collect() }
     }
 
     /// Decodes the voters in a control record. Returns [`StorageError::Corrupt`] if a node ID is out of range.
-    pub(super) fn of_record(voters: &[ControlVoter]) -> Result<Self, StorageError> {
-        let of = |voter: &ControlVoter| Ok(VoterKey { voter: server(voter.id)?, directory: voter.directory.map(DirectoryId) });
-        let mut voters: Vec<VoterKey> = voters.iter().map(of).collect::<Result<_, StorageError>>()?;
+    pub(super) fn from_record(voters: &[ControlVoter]) -> Result<Self, StorageError> {
+        let convert = |voter: &ControlVoter| Ok(VoterKey { voter: server(voter.id)?, directory: voter.directory.map(DirectoryId) });
+        let mut voters: Vec<VoterKey> = voters.iter().map(convert).collect::<Result<_, StorageError>>()?;
         voters.stable_sort();
         Ok(Self(voters))
     }

@@ -12,7 +12,7 @@
 
 use bytes::Bytes;
 
-use super::Alignment;
+use super::TruncationProtocol;
 use super::partition::{Partition, Role};
 use tribunal_model::config::{EpochFencing, Truncation};
 use tribunal_model::context::Context;
@@ -29,7 +29,7 @@ pub struct Follower {
     pub leader: Option<BrokerId>,
     /// The last leader that this replica followed. The value is kept while the partition has no leader, so that the replica can
     /// detect whether the next leader is a different broker.
-    pub(super) followed: Option<BrokerId>,
+    pub(super) last_leader: Option<BrokerId>,
 }
 
 /// The leader's offsets, which are included in every fetch response.
@@ -55,20 +55,20 @@ impl Partition {
         let from = self.followed_leader().ok_or(ErrorCode::NotLeaderOrFollower)?;
         // Kafka differs: Kafka appends the batches up to the first batch with a later epoch and skips the rest (KAFKA-18723). This
         // follower rejects all of the batches and fetches them again.
-        if batches.iter().any(|batch| self.is_of_a_later_epoch(batch)) {
+        if batches.iter().any(|batch| self.has_newer_epoch(batch)) {
             return Err(ErrorCode::CorruptMessage);
         }
-        if let Some(base) = batches.first().and_then(|batch| self.base_around_empty_log(batch)) {
+        if let Some(base) = batches.first().and_then(|batch| self.straddling_batch_base(batch)) {
             self.restart_log(base, cx);
         }
         if !batches.is_empty() {
-            self.log.append_as_follower(batches, from, cx).map_err(|code| self.refuse(code, cx))?;
+            self.log.append_as_follower(batches, from, cx).map_err(|code| self.handle_log_error(code, cx))?;
         }
         // The order matters, because the high watermark is capped by the log end offset, and the log start offset is capped by the
         // high watermark.
-        let moved = self.learn_high_watermark(leader.high_watermark, cx);
+        let hw_advanced = self.update_high_watermark(leader.high_watermark, cx);
         self.advance_log_start(leader.log_start.min(self.high_watermark), cx)?;
-        Ok(moved)
+        Ok(hw_advanced)
     }
 
     /// Returns the base offset of `batch` if this log is empty and its log start offset falls inside that batch.
@@ -76,7 +76,7 @@ impl Partition {
     /// DeleteRecords can move the leader's log start offset into the middle of a batch. A follower that resets its log to that
     /// offset receives the whole batch, so its log must start at the batch's first record
     /// (`Partition.appendRecordsToFollowerOrFutureReplica`).
-    fn base_around_empty_log(&self, batch: &Bytes) -> Option<Offset> {
+    fn straddling_batch_base(&self, batch: &Bytes) -> Option<Offset> {
         let header = BatchHeader::parse(batch).ok()?;
         let (start, end) = (self.log.start_offset(), self.log.end_offset());
         (start == end && header.base_offset < end && header.last_offset() >= end).then_some(header.base_offset)
@@ -84,16 +84,16 @@ impl Partition {
 
     /// Returns whether the batch's leader epoch is newer than any epoch known to this replica. With
     /// `epoch-fencing = off`, always returns `false`, because the replica may then be following the leader of a later epoch.
-    fn is_of_a_later_epoch(&self, batch: &Bytes) -> bool {
+    fn has_newer_epoch(&self, batch: &Bytes) -> bool {
         let epoch = BatchHeader::parse(batch).ok().and_then(|header| header.leader_epoch);
         self.setup.variants.epoch_fencing == EpochFencing::Kip320 && epoch > self.epoch
     }
 
     /// Adopts the leader's high watermark, capped at the local log end offset. The follower's high watermark may decrease, because
     /// a new leader's high watermark can lag behind that of the previous leader.
-    fn learn_high_watermark(&mut self, leaders: Offset, cx: &mut Context<'_>) -> Option<Step> {
+    fn update_high_watermark(&mut self, leader_hw: Offset, cx: &mut Context<'_>) -> Option<Step> {
         assert!(!self.is_leader(), "a leader must not adopt another replica's high watermark");
-        self.set_learned(leaders.min(self.log.end_offset()).max(self.log.start_offset()), cx)
+        self.set_follower_high_watermark(leader_hw.min(self.log.end_offset()).max(self.log.start_offset()), cx)
     }
 
     // Tests: `tests/machines/golden/replica/truncation_by_diverging_epoch.script`,
@@ -106,22 +106,22 @@ impl Partition {
     /// truncates to the end of the closest older epoch in its own log and repeats the check with the next fetch (KIP-279).
     ///
     /// Returns `true` if the divergence point has been found and no further check is needed.
-    pub fn truncate_to_divergence(&mut self, leaders: DivergingEpoch, cx: &mut Context<'_>) -> bool {
+    pub fn truncate_to_divergence(&mut self, leader_epoch_end: DivergingEpoch, cx: &mut Context<'_>) -> bool {
         assert!(matches!(self.role, Role::Follower(_)), "only a follower may truncate to match the leader");
         let end = self.log.end_offset();
-        let (to, is_shared) = match self.end_offset_for_epoch(leaders.epoch) {
+        let (to, is_common_epoch) = match self.end_offset_for_epoch(leader_epoch_end.epoch) {
             // Both logs contain this epoch, and a single leader wrote all of the epoch's records, so the logs agree up to the lower
             // of the two end offsets.
-            Some((epoch, own_end)) if epoch == leaders.epoch => (own_end.min(leaders.end_offset), true),
+            Some((epoch, local_end)) if epoch == leader_epoch_end.epoch => (local_end.min(leader_epoch_end.end_offset), true),
             // This log does not contain the epoch that the leader reported, and the leader's log does not contain this log's later
             // epochs. Remove the records of those later epochs, and check the preceding epoch with the next fetch.
-            Some((_, own_end)) => (own_end, false),
+            Some((_, local_end)) => (local_end, false),
             // The local log has no epoch at or before the one that the leader reported, so truncate to the end offset that the
             // leader reported.
-            None => (leaders.end_offset, true),
+            None => (leader_epoch_end.end_offset, true),
         };
         self.truncate(to.min(end), TruncationReason::DivergingEpoch, cx);
-        is_shared
+        is_common_epoch
     }
     // ANCHOR_END: truncate-to-divergence
 
@@ -148,7 +148,7 @@ impl Partition {
             self.become_offline(&fault, cx);
             return;
         }
-        self.set_learned(at, cx);
+        self.set_follower_high_watermark(at, cx);
     }
 
     // ANCHOR: fetch-position
@@ -160,11 +160,11 @@ impl Partition {
     #[must_use]
     pub fn fetch_position(&self) -> (Offset, Option<LeaderEpoch>) {
         let end = self.log.end_offset();
-        match self.setup.alignment() {
+        match self.setup.truncation_protocol() {
             // Without an epoch, the leader cannot detect divergence, so in the older truncation protocols the follower truncates
             // its log before its first fetch.
-            Alignment::OwnHighWatermark | Alignment::EndOfLastEpoch => (end, None),
-            Alignment::FetchResponse => (end, self.epoch_of_last_record()),
+            TruncationProtocol::OwnHighWatermark | TruncationProtocol::EndOfLastEpoch => (end, None),
+            TruncationProtocol::FetchResponse => (end, self.epoch_of_last_record()),
         }
     }
     // ANCHOR_END: fetch-position
@@ -172,10 +172,10 @@ impl Partition {
     /// Returns the epoch to look up on the leader before the follower starts fetching, or `None` if the follower does not need that
     /// epoch's end offset.
     #[must_use]
-    pub fn epoch_to_ask_about(&self) -> Option<LeaderEpoch> {
-        match self.setup.alignment() {
-            Alignment::OwnHighWatermark | Alignment::FetchResponse => None,
-            Alignment::EndOfLastEpoch => self.epoch_of_last_record(),
+    pub fn epoch_to_query(&self) -> Option<LeaderEpoch> {
+        match self.setup.truncation_protocol() {
+            TruncationProtocol::OwnHighWatermark | TruncationProtocol::FetchResponse => None,
+            TruncationProtocol::EndOfLastEpoch => self.epoch_of_last_record(),
         }
     }
 
@@ -193,25 +193,25 @@ impl Partition {
     /// Under KIP-101, the leader reports the start offset of its first epoch after the requested epoch. The follower truncates to
     /// that offset without checking the epochs of its earlier records. The logs can therefore diverge if the leader never had the
     /// requested epoch. If the leader cannot report an end offset at all, the follower truncates to its own high watermark.
-    pub fn truncate_to_end_of_epoch(&mut self, answer: Option<DivergingEpoch>, cx: &mut Context<'_>) -> bool {
+    pub fn truncate_to_end_of_epoch(&mut self, response: Option<DivergingEpoch>, cx: &mut Context<'_>) -> bool {
         // If the leader cannot report an end offset, the follower can assume only that the leader has the records below the high
         // watermark. A follower's high watermark may lag, so this truncation can delete committed records (KAFKA-7415).
-        let Some(leaders) = answer else {
+        let Some(leader_epoch_end) = response else {
             self.truncate(self.high_watermark, TruncationReason::HighWatermark, cx);
             return true;
         };
         let end = self.log.end_offset();
         match self.setup.variants.truncation {
             Truncation::HighWatermark | Truncation::Kip101 => {
-                self.truncate(leaders.end_offset.min(end), TruncationReason::DivergingEpoch, cx);
+                self.truncate(leader_epoch_end.end_offset.min(end), TruncationReason::DivergingEpoch, cx);
                 true
             }
-            Truncation::Kip279 => self.truncate_to_divergence(leaders, cx),
+            Truncation::Kip279 => self.truncate_to_divergence(leader_epoch_end, cx),
         }
     }
     // ANCHOR_END: truncate-to-end-of-epoch
 
-    pub(super) fn set_learned(&mut self, new: Offset, cx: &mut Context<'_>) -> Option<Step> {
+    pub(super) fn set_follower_high_watermark(&mut self, new: Offset, cx: &mut Context<'_>) -> Option<Step> {
         let old = self.high_watermark;
         if new == old {
             return None;

@@ -29,13 +29,13 @@ pub(crate) struct ReplicaOffsets {
 
 impl ReplicaOffsets {
     /// Returns whether applying the leader's response would leave this follower unchanged.
-    pub(crate) fn is_unchanged_by(&self, part: &FetchedPartition) -> bool {
+    pub(crate) fn is_unchanged_by(&self, fetched: &FetchedPartition) -> bool {
         self.is_following
-            && part.error.is_none()
-            && part.diverging_epoch.is_none()
-            && part.batches.is_empty()
-            && part.high_watermark == self.high_watermark
-            && part.log_start_offset <= self.log_start
+            && fetched.error.is_none()
+            && fetched.diverging_epoch.is_none()
+            && fetched.batches.is_empty()
+            && fetched.high_watermark == self.high_watermark
+            && fetched.log_start_offset <= self.log_start
     }
 }
 
@@ -78,20 +78,21 @@ impl ReplicaSummary {
         let (Some(ReplicaOffsets { end, .. }), Role::Leader(leader)) = (self.offsets.take(), &mut replica.role) else { return };
         for (from, fetched_at) in self.idle.drain(..) {
             if let Some((follower, at)) = leader.follower_mut(from.broker).zip(fetched_at) {
-                follower.note_fetch(end, end, from.epoch, at);
+                follower.record_fetch(end, end, from.epoch, at);
             }
         }
     }
 
     fn compute(&mut self, replica: &Partition) -> ReplicaOffsets {
         let (log_start, (end, last_epoch)) = (replica.log.start_offset(), replica.fetch_position());
-        let matches_log = |last| replica.end_offset_for_epoch(last).is_some_and(|(epoch, until)| epoch >= last && until >= end);
+        let matches_log =
+            |last| replica.end_offset_for_epoch(last).is_some_and(|(epoch, epoch_end)| epoch >= last && epoch_end >= end);
         if let Role::Leader(leader) = &replica.role
             && last_epoch.is_none_or(matches_log)
         {
-            let level = leader.followers.iter().filter(|follower| follower.end == Some(end) && follower.log_start == log_start);
+            let caught_up = leader.followers.iter().filter(|follower| follower.end == Some(end) && follower.log_start == log_start);
             // A follower outside the ISR is never idle, because each of its fetches can cause an ISR expansion.
-            for follower in level.filter(|follower| leader.isr.committed.contains(follower.broker)) {
+            for follower in caught_up.filter(|follower| leader.isr.committed.contains(follower.broker)) {
                 self.idle.push((ReplicaState { broker: follower.broker, epoch: follower.broker_epoch, directory: None }, None));
             }
         }

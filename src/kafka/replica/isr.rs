@@ -53,7 +53,7 @@ impl Isr {
     }
 
     /// Returns the replicas that must have a record before the high watermark can pass it, according to `rule`.
-    pub(super) fn counted(&self, rule: HwIsr) -> BrokerSet {
+    pub(super) fn required_replicas(&self, rule: HwIsr) -> BrokerSet {
         match rule {
             HwIsr::Committed => self.committed,
             HwIsr::Maximal => self.maximal(),
@@ -89,7 +89,7 @@ impl Proposal {
 
 /// The result of handling the controller's response to a proposal.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Answered {
+pub struct ProposalOutcome {
     /// The event that reported an advance of the high watermark, if any.
     pub high_watermark: Option<Step>,
     /// Whether the proposal must be resent.
@@ -142,19 +142,19 @@ impl Partition {
     }
 
     /// Handles the controller's response to a proposal. Ignores the response if the proposal is no longer in flight.
-    pub fn handle_proposal_answer(
+    pub fn handle_proposal_response(
         &mut self,
         proposal: &Proposal,
-        answer: Result<AlteredState, ErrorCode>,
+        response: Result<AlteredState, ErrorCode>,
         members: &Membership,
         cx: &mut Context<'_>,
-    ) -> Answered {
+    ) -> ProposalOutcome {
         if !self.is_in_flight(proposal) {
-            return Answered::default();
+            return ProposalOutcome::default();
         }
-        match answer {
-            Ok(state) => self.adopt_altered(state, members, cx),
-            Err(code) => self.handle_refusal(code, cx),
+        match response {
+            Ok(state) => self.apply_isr_update(state, members, cx),
+            Err(code) => self.handle_rejection(code, cx),
         }
     }
 
@@ -168,14 +168,14 @@ impl Partition {
     }
 
     fn propose(&mut self, isr: BrokerSet, members: &Membership, cx: &mut Context<'_>) -> Option<Proposal> {
-        let (partition, partition_epoch, me) = (self.partition(), self.partition_epoch, self.setup.me);
+        let (partition, partition_epoch, local_id) = (self.partition(), self.partition_epoch, self.setup.me);
         let leader_epoch = self.epoch?;
         let Role::Leader(leader) = &mut self.role else { return None };
-        assert!(isr.contains(me), "a proposed ISR must include the leader");
+        assert!(isr.contains(local_id), "a proposed ISR must include the leader");
         assert!(leader.isr.proposed.is_none(), "only one ISR proposal may be in flight");
         // Before KIP-903, proposals carried no broker epochs, so the controller could not detect a member with a stale epoch.
-        let names_epochs = self.setup.variants.isr_eligibility == IsrEligibility::BrokerEpoch;
-        let epoch_of = |broker| if names_epochs { leader.fetched_epoch(broker, me, members) } else { None };
+        let includes_epochs = self.setup.variants.isr_eligibility == IsrEligibility::BrokerEpoch;
+        let epoch_of = |broker| if includes_epochs { leader.fetched_epoch(broker, local_id, members) } else { None };
         let member_of = |broker| IsrMember { broker, broker_epoch: epoch_of(broker) };
         let proposed_members = isr.iter().map(member_of).collect();
         // While the proposal is in flight, the high watermark must be safe whether the controller accepts or rejects it
@@ -185,21 +185,21 @@ impl Partition {
         Some(Proposal { partition, leader_epoch, partition_epoch, isr, members: proposed_members, event })
     }
 
-    fn adopt_altered(&mut self, state: AlteredState, members: &Membership, cx: &mut Context<'_>) -> Answered {
+    fn apply_isr_update(&mut self, state: AlteredState, members: &Membership, cx: &mut Context<'_>) -> ProposalOutcome {
         // The metadata log may have delivered a newer state before this response arrived.
         if self.epoch != Some(state.leader_epoch) || state.partition_epoch < self.partition_epoch {
-            return Answered::default();
+            return ProposalOutcome::default();
         }
-        let Role::Leader(leader) = &mut self.role else { return Answered::default() };
+        let Role::Leader(leader) = &mut self.role else { return ProposalOutcome::default() };
         leader.isr = Isr::committed(state.isr);
         self.partition_epoch = state.partition_epoch;
         self.emit_isr_adopted(cx);
         // If the ISR shrank, the removed replica may have been the only one holding back the high watermark.
-        Answered { high_watermark: self.advance_high_watermark(members, cx), retry: false }
+        ProposalOutcome { high_watermark: self.advance_high_watermark(members, cx), retry: false }
     }
 
-    fn handle_refusal(&mut self, code: ErrorCode, cx: &mut Context<'_>) -> Answered {
-        let Role::Leader(leader) = &mut self.role else { return Answered::default() };
+    fn handle_rejection(&mut self, code: ErrorCode, cx: &mut Context<'_>) -> ProposalOutcome {
+        let Role::Leader(leader) = &mut self.role else { return ProposalOutcome::default() };
         // Only INELIGIBLE_REPLICA shows that the controller's state is unchanged. As in Kafka, the leader does not consider that an
         // earlier attempt can still arrive (see `scenarios/found/late-isr-change.toml`).
         let is_unchanged = code == ErrorCode::IneligibleReplica;
@@ -224,7 +224,7 @@ impl Partition {
         // Any other error, such as a timeout or a controller failover, leaves the outcome unknown. Resend the same proposal.
         // If the first attempt succeeded, the controller rejects the retry because its partition epoch is stale. The leader then
         // learns the outcome of the proposal from the metadata log.
-        Answered { high_watermark: None, retry: !is_unchanged && !is_outdated }
+        ProposalOutcome { high_watermark: None, retry: !is_unchanged && !is_outdated }
     }
 
     /// Returns whether any ISR member has failed to catch up within `replica.lag.time.max.ms`.
@@ -256,7 +256,11 @@ impl Partition {
 impl Leader {
     /// Returns the broker epoch to include in a proposal. The leader's own entry uses the broker epoch from its registration. For a
     /// follower, the leader uses the broker epoch from that follower's latest fetch.
-    fn fetched_epoch(&self, broker: BrokerId, me: BrokerId, members: &Membership) -> Option<BrokerEpoch> {
-        if broker == me { members.registered_epoch(me) } else { self.follower(broker)?.broker_epoch }
+    fn fetched_epoch(&self, broker: BrokerId, local_id: BrokerId, members: &Membership) -> Option<BrokerEpoch> {
+        if broker == local_id { members.registered_epoch(local_id) } else { self.follower(broker)?.broker_epoch }
     }
 }
+
+// These former names remain available for existing programs.
+#[doc(hidden)]
+pub use self::ProposalOutcome as Answered;

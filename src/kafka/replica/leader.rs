@@ -126,8 +126,8 @@ impl Partition {
         if old == end {
             return None;
         }
-        let counting = leader.counting(end, cx.mono(), &self.setup, members);
-        let new = (self.setup.rules.high_watermark)(end, &leader.followers, counting);
+        let required = leader.high_watermark_replicas(end, cx.mono(), &self.setup, members);
+        let new = (self.setup.rules.high_watermark)(end, &leader.followers, required);
         assert!(new <= end, "the high watermark must not exceed the leader's log end offset");
         // The followers of a new leader may not have fetched yet. In that case, keep the current high watermark instead of lowering
         // it.
@@ -137,7 +137,7 @@ impl Partition {
         self.high_watermark = new;
         let epoch = self.epoch.expect("a leader has an epoch");
         let advanced = cx.emit(ReplicaFact::HighWatermarkAdvanced { partition: self.partition(), old, new, epoch });
-        self.tell_stable_offset(cx);
+        self.emit_stable_offset(cx);
         Some(advanced)
     }
     // ANCHOR_END: advance-high-watermark
@@ -149,7 +149,7 @@ impl Partition {
     /// Returns NOT_LEADER_OR_FOLLOWER if this replica is not the leader. With `acks=all`, returns NOT_ENOUGH_REPLICAS without
     /// writing anything if the ISR is too small. Errors from the log are passed through.
     pub fn append(&mut self, batch: &Bytes, acks: Acks, members: &Membership, cx: &mut Context<'_>) -> Result<Appended, ErrorCode> {
-        let isr = self.leading(None)?.isr.committed;
+        let isr = self.leader_state(None)?.isr.committed;
         // Check before appending. A batch that was rejected after the append would stay in the log, and the producer would still
         // retry it.
         if acks == Acks::All && isr.len() < self.effective_min_isr() {
@@ -157,7 +157,7 @@ impl Partition {
         }
         let epoch = self.epoch.expect("a leader has an epoch");
         let appended = self.log.append_as_leader(batch, epoch, cx);
-        let appended = appended.map_err(|code| self.refuse(code, cx))?;
+        let appended = appended.map_err(|code| self.handle_log_error(code, cx))?;
         let event = cx.latest();
         // If the leader is the only replica or the only ISR member, commit the records now. The leader cannot wait for a follower's
         // fetch to trigger the commit, because that fetch may never arrive.
@@ -176,13 +176,13 @@ impl Partition {
         members: &Membership,
         cx: &mut Context<'_>,
     ) -> Result<Appended, ErrorCode> {
-        let isr = self.leading(None)?.isr.committed;
+        let isr = self.leader_state(None)?.isr.committed;
         if isr.len() < self.effective_min_isr() {
             return Err(ErrorCode::NotEnoughReplicas);
         }
         let epoch = self.epoch.expect("a leader has an epoch");
         let appended = self.log.append_marker(end, epoch, cx);
-        let appended = appended.map_err(|code| self.refuse(code, cx))?;
+        let appended = appended.map_err(|code| self.handle_log_error(code, cx))?;
         let event = cx.latest();
         let high_watermark = self.advance_high_watermark(members, cx);
         Ok(Appended { event, base: appended.base, last: appended.last, log_append_time: None, high_watermark })
@@ -206,14 +206,14 @@ impl Partition {
         let Role::Leader(leader) = &mut self.role else { return Err(ErrorCode::NotLeaderOrFollower) };
         // The follower may have seen a newer assignment than this leader, and will retry until the leader's metadata catches up.
         let follower = leader.follower_mut(from.broker).ok_or(ErrorCode::UnknownLeaderEpoch)?;
-        let known = members.unfenced_epoch(from.broker);
+        let registered_epoch = members.unfenced_epoch(from.broker);
         let checks_epochs = self.setup.variants.isr_eligibility == IsrEligibility::BrokerEpoch;
         // A delayed fetch from before the follower restarted says nothing about the follower's current log (KIP-903).
-        if checks_epochs && from.epoch.is_some() && known > from.epoch {
+        if checks_epochs && from.epoch.is_some() && registered_epoch > from.epoch {
             return Err(ErrorCode::NotLeaderOrFollower);
         }
         let moved = follower.end != Some(end);
-        follower.note_fetch(end, leader_end, from.epoch, cx.mono());
+        follower.record_fetch(end, leader_end, from.epoch, cx.mono());
         let log_start_moved = item.log_start_offset > follower.log_start;
         follower.log_start = item.log_start_offset;
         if moved {
@@ -235,12 +235,12 @@ impl Partition {
     ///
     /// Tests: `tests/machines/golden/replica/min_isr_is_checked_again_before_the_response.script`.
     #[must_use]
-    pub fn commitment(&self, required: Offset) -> Option<Result<BrokerSet, ErrorCode>> {
+    pub fn check_enough_replicas(&self, required: Offset) -> Option<Result<BrokerSet, ErrorCode>> {
         let Role::Leader(leader) = &self.role else { return Some(Err(ErrorCode::NotLeaderOrFollower)) };
         if self.high_watermark < required {
             return None;
         }
-        let counted = leader.isr.counted(self.setup.variants.hw_isr);
+        let counted = leader.isr.required_replicas(self.setup.variants.hw_isr);
         // Check the ISR size again, because the ISR may have shrunk while the request was waiting. In that case, the records are
         // committed on fewer replicas than the topic requires, and the producer decides whether to retry.
         let is_enough = counted.len() >= self.effective_min_isr();
@@ -256,18 +256,20 @@ impl Leader {
     /// last of those epochs. The broker then keeps its followers' progress, even if another broker was the leader in between
     /// (`Replica.resetReplicaState`). If a follower truncated its log to match the intermediate leader, Kafka then assumes that the
     /// follower still has the truncated records.
-    pub(super) fn new(me: BrokerId, now: &PartitionFacts, end: Offset, before: Option<&Self>, at: Instant) -> Self {
-        let followers = now.replicas.iter().filter(|replica| **replica != me);
+    pub(super) fn new(local_id: BrokerId, state: &PartitionFacts, end: Offset, before: Option<&Self>, at: Instant) -> Self {
+        let followers = state.replicas.iter().filter(|replica| **replica != local_id);
         let followers = followers.map(|broker| {
             // A follower outside the ISR must fetch before it counts as caught up. Otherwise the high watermark would wait for a
             // replica that may be dead (`Replica.resetReplicaState`).
-            let in_sync = now.isr.contains(*broker).then_some(at);
+            let in_sync = state.isr.contains(*broker).then_some(at);
             match before.and_then(|leader| leader.follower(*broker)) {
-                Some(known) => FollowerProgress { caught_up_at: in_sync, fetched_at: in_sync, leader_end_at_fetch: end, ..*known },
+                Some(existing) => {
+                    FollowerProgress { caught_up_at: in_sync, fetched_at: in_sync, leader_end_at_fetch: end, ..*existing }
+                }
                 None => FollowerProgress { caught_up_at: in_sync, ..FollowerProgress::unknown(*broker) },
             }
         });
-        Self { epoch_start: end, followers: followers.collect(), isr: Isr::committed(now.isr) }
+        Self { epoch_start: end, followers: followers.collect(), isr: Isr::committed(state.isr) }
     }
 
     #[must_use]
@@ -286,10 +288,10 @@ impl Leader {
     }
 
     /// Updates the list of followers after a reassignment, and keeps the progress of the followers that remain.
-    pub(super) fn follow_replicas(&mut self, me: BrokerId, replicas: &[BrokerId]) {
+    pub(super) fn update_followers(&mut self, local_id: BrokerId, replicas: &[BrokerId]) {
         self.followers.retain(|follower| replicas.contains(&follower.broker));
         for broker in replicas {
-            if *broker != me && self.follower(*broker).is_none() {
+            if *broker != local_id && self.follower(*broker).is_none() {
                 self.followers.push(FollowerProgress::unknown(*broker));
             }
         }
@@ -297,12 +299,12 @@ impl Leader {
 
     /// Returns the replicas that determine the high watermark: the ISR members and any caught-up replicas that are eligible to join
     /// the ISR.
-    fn counting(&self, end: Offset, now: Instant, setup: &ReplicaSetup, members: &Membership) -> BrokerSet {
+    fn high_watermark_replicas(&self, end: Offset, now: Instant, setup: &ReplicaSetup, members: &Membership) -> BrokerSet {
         let (lag_max, eligibility) = (setup.lag_time_max, setup.variants.isr_eligibility);
-        let counted = self.isr.counted(setup.variants.hw_isr);
+        let counted = self.isr.required_replicas(setup.variants.hw_isr);
         let joining = self.followers.iter().filter(|follower| {
-            let is_outside = !counted.contains(follower.broker);
-            is_outside && follower.is_caught_up(end, now, lag_max) && follower.may_join(members, eligibility)
+            let is_outside_isr = !counted.contains(follower.broker);
+            is_outside_isr && follower.is_caught_up(end, now, lag_max) && follower.may_join(members, eligibility)
         });
         joining.map(|follower| follower.broker).fold(counted, BrokerSet::with)
     }
@@ -326,7 +328,7 @@ impl FollowerProgress {
     /// The follower counts as caught up at the current time if it has reached the leader's log end offset. If the follower has only
     /// reached the leader's log end offset as of the previous fetch, the time of that fetch becomes its last caught-up time. This
     /// rule prevents a steady stream of appends from making a healthy follower appear to lag.
-    pub(super) fn note_fetch(&mut self, end: Offset, leader_end: Offset, epoch: Option<BrokerEpoch>, now: Instant) {
+    pub(super) fn record_fetch(&mut self, end: Offset, leader_end: Offset, epoch: Option<BrokerEpoch>, now: Instant) {
         if end >= leader_end {
             self.caught_up_at = self.caught_up_at.max(Some(now));
         } else if self.fetched_at.is_some() && end >= self.leader_end_at_fetch {

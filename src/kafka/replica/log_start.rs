@@ -20,7 +20,7 @@ impl Partition {
     /// Returns POLICY_VIOLATION if `compact` is the topic's only cleanup policy, and OFFSET_OUT_OF_RANGE if `to` is above the high
     /// watermark. Returns NOT_LEADER_OR_FOLLOWER if this replica is not the leader, and KAFKA_STORAGE_ERROR if the disk has failed.
     pub fn delete_records(&mut self, to: Option<Offset>, cx: &mut Context<'_>) -> Result<Offset, ErrorCode> {
-        self.leading(None)?;
+        self.leader_state(None)?;
         let policy = self.log.config().cleanup_policy;
         // Compaction guarantees that the latest record for each key is retained, and deleting by offset would break that guarantee.
         // An empty cleanup policy (allowed since KAFKA-19112) permits DeleteRecords, which is then the only way to delete records.
@@ -41,7 +41,7 @@ impl Partition {
     ///
     /// Returns NOT_LEADER_OR_FOLLOWER if this replica is not the leader, and KAFKA_STORAGE_ERROR if the disk has failed.
     pub fn low_watermark(&self, members: &Membership) -> Result<Offset, ErrorCode> {
-        let leader = self.leading(None)?;
+        let leader = self.leader_state(None)?;
         // Skip dead replicas, which would block the request until it times out. A dead replica adopts the leader's log start offset
         // when it resumes fetching.
         //
@@ -56,7 +56,7 @@ impl Partition {
         assert!(to <= self.high_watermark, "uncommitted records must not be deleted");
         match self.log.advance_start(to, cx) {
             Ok(_) => {
-                self.tell_stable_offset(cx);
+                self.emit_stable_offset(cx);
                 Ok(())
             }
             Err(fault) => {

@@ -100,7 +100,7 @@
 //! * [`leader`] appends records, tracks the followers and **advances the high watermark** in [`Partition::advance_high_watermark`].
 //! * [`read`] serves fetches and offset lookups, validates leader epochs and detects diverging logs.
 //! * [`follower`] appends fetched batches, learns the high watermark and truncates diverging logs.
-//! * `keeping` applies retention and compaction to the log.
+//! * `cleanup` applies retention and compaction to the log.
 //! * `log_start` deletes records on request and propagates the log start offset to the followers.
 //! * `preferred` selects the follower that a consumer should read from (KIP-392).
 //! * [`isr`] proposes ISR changes and handles the controller's responses.
@@ -110,10 +110,10 @@
 //! Tests: golden scripts in `tests/machines/golden/replica`, `tests/machines/golden/replica-cluster`. The simulator's checks verify
 //! the invariants during runs of `scenarios/chaos/storm.toml`.
 
+mod cleanup;
 pub mod follower;
 mod idle;
 pub mod isr;
-mod keeping;
 pub mod leader;
 mod log_start;
 pub mod partition;
@@ -127,12 +127,12 @@ use tribunal_model::ids::{BrokerEpoch, BrokerId};
 use tribunal_model::time::Duration;
 
 pub use follower::LeaderOffsets;
-pub use isr::{Answered, Proposal};
+pub use isr::{Proposal, ProposalOutcome};
 pub use leader::{Appended, FollowerProgress, Progress, Rules};
 pub use partition::{Partition, Role, RoleChange};
 pub use partitions::Partitions;
-pub use purgatory::{OpenDelete, ParkedDelete, ParkedFetch, ParkedId, ParkedProduce, Purgatory, Waiting};
-pub use read::{Found, Reader};
+pub use purgatory::{DelayedDelete, DelayedFetch, DelayedId, DelayedProduce, PendingDelete, Purgatory, Watchers};
+pub use read::{FetchOrigin, ReadResult};
 
 /// The configuration that all replicas of a broker share.
 #[derive(Clone, Debug)]
@@ -149,7 +149,7 @@ pub struct ReplicaSetup {
 impl ReplicaSetup {
     /// Returns whether the leader epoch in requests is validated (KIP-320).
     #[must_use]
-    pub fn is_fencing(&self) -> bool {
+    pub fn validates_leader_epoch(&self) -> bool {
         self.variants.epoch_fencing == EpochFencing::Kip320
     }
 
@@ -158,18 +158,18 @@ impl ReplicaSetup {
     /// Truncating based on a Fetch response requires leader epoch fencing. Without epoch fencing, the follower falls back to the
     /// earlier protocol, in which it requests the end offset of its last epoch as described in KIP-279.
     #[must_use]
-    pub fn alignment(&self) -> Alignment {
+    pub fn truncation_protocol(&self) -> TruncationProtocol {
         match (self.variants.truncation, self.variants.epoch_fencing) {
-            (Truncation::HighWatermark, _) => Alignment::OwnHighWatermark,
-            (Truncation::Kip101, _) | (Truncation::Kip279, EpochFencing::Off) => Alignment::EndOfLastEpoch,
-            (Truncation::Kip279, EpochFencing::Kip320) => Alignment::FetchResponse,
+            (Truncation::HighWatermark, _) => TruncationProtocol::OwnHighWatermark,
+            (Truncation::Kip101, _) | (Truncation::Kip279, EpochFencing::Off) => TruncationProtocol::EndOfLastEpoch,
+            (Truncation::Kip279, EpochFencing::Kip320) => TruncationProtocol::FetchResponse,
         }
     }
 }
 
 /// The protocol that a new follower uses to find its truncation offset.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Alignment {
+pub enum TruncationProtocol {
     /// The follower truncates to its own high watermark, as it did before KIP-101.
     OwnHighWatermark,
     /// The follower sends an OffsetForLeaderEpoch request before it starts fetching (KIP-101, KIP-279).
@@ -196,21 +196,21 @@ pub struct Registration {
 impl Membership {
     /// Stores a broker's latest registration.
     pub fn set(&mut self, broker: BrokerId, registration: Registration) {
-        match self.brokers.iter_mut().find(|(known, _)| *known == broker) {
+        match self.brokers.iter_mut().find(|(id, _)| *id == broker) {
             Some((_, old)) => *old = registration,
             None => self.brokers.push((broker, registration)),
         }
     }
 
     pub fn set_rack(&mut self, broker: BrokerId, rack: Option<Rack>) {
-        self.racks.retain(|(known, _)| *known != broker);
+        self.racks.retain(|(id, _)| *id != broker);
         self.racks.extend(rack.map(|rack| (broker, rack)));
     }
 
     /// Returns a broker's rack, if it has one.
     #[must_use]
     pub fn rack(&self, broker: BrokerId) -> Option<&Rack> {
-        self.racks.iter().find(|(known, _)| *known == broker).map(|(_, rack)| rack)
+        self.racks.iter().find(|(id, _)| *id == broker).map(|(_, rack)| rack)
     }
 
     /// Returns whether a broker is registered and unfenced.
@@ -222,13 +222,21 @@ impl Membership {
     /// Returns the epoch of a broker's latest registration, even if the broker is fenced.
     #[must_use]
     pub fn registered_epoch(&self, broker: BrokerId) -> Option<BrokerEpoch> {
-        self.brokers.iter().find(|(known, _)| *known == broker).map(|(_, registration)| registration.epoch)
+        self.brokers.iter().find(|(id, _)| *id == broker).map(|(_, registration)| registration.epoch)
     }
 
     /// Returns a broker's epoch if the broker is registered and unfenced.
     #[must_use]
     pub fn unfenced_epoch(&self, broker: BrokerId) -> Option<BrokerEpoch> {
-        let (_, registration) = self.brokers.iter().find(|(known, _)| *known == broker)?;
+        let (_, registration) = self.brokers.iter().find(|(id, _)| *id == broker)?;
         (!registration.fenced).then_some(registration.epoch)
     }
 }
+
+// These former names remain available for existing programs.
+#[doc(hidden)]
+pub use self::{
+    DelayedDelete as ParkedDelete, DelayedFetch as ParkedFetch, DelayedId as ParkedId, DelayedProduce as ParkedProduce,
+    FetchOrigin as Reader, PendingDelete as OpenDelete, ProposalOutcome as Answered, ReadResult as Found,
+    TruncationProtocol as Alignment, Watchers as Waiting,
+};

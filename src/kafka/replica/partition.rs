@@ -20,7 +20,7 @@ use std::sync::Arc;
 use super::follower::Follower;
 use super::isr::Isr;
 use super::leader::Leader;
-use super::purgatory::Waiting;
+use super::purgatory::Watchers;
 use super::{Membership, ReplicaSetup};
 use crate::log::PartitionLog;
 use tribunal_model::config::{TopicConfig, Truncation};
@@ -37,13 +37,13 @@ pub struct Partition {
     pub(super) high_watermark: Offset,
     /// The last stable offset that was most recently reported in a
     /// [`ReplicaFact::StableOffsetHeld`] event.
-    pub(super) held_at: Option<Offset>,
+    pub(super) reported_lso: Option<Offset>,
     pub(super) epoch: Option<LeaderEpoch>,
     pub(super) partition_epoch: PartitionEpoch,
     pub(super) replicas: Vec<BrokerId>,
     pub(super) role: Role,
     /// The delayed requests that are waiting on this partition.
-    pub waiting: Waiting,
+    pub waiting: Watchers,
 }
 
 /// The role of a replica.
@@ -86,8 +86,8 @@ impl Partition {
             partition_epoch: PartitionEpoch::default(),
             replicas: Vec::new(),
             role: Role::Idle,
-            held_at: None,
-            waiting: Waiting::default(),
+            reported_lso: None,
+            waiting: Watchers::default(),
         }
     }
 
@@ -95,39 +95,39 @@ impl Partition {
     ///
     /// A new leader persists its epoch before the first append (KAFKA-7415), and does not know the followers' offsets until they
     /// fetch. Metadata that is older than the replica's current state is ignored.
-    pub fn become_leader(&mut self, now: &PartitionFacts, members: &Membership, cx: &mut Context<'_>) -> RoleChange {
+    pub fn become_leader(&mut self, state: &PartitionFacts, members: &Membership, cx: &mut Context<'_>) -> RoleChange {
         // An AlterPartition response also updates the partition epoch, and that response may arrive before the metadata record
         // (`Partition.makeLeader`).
-        if self.is_offline() || now.partition_epoch < self.partition_epoch {
+        if self.is_offline() || state.partition_epoch < self.partition_epoch {
             return RoleChange::default();
         }
-        if self.epoch == Some(now.epoch) {
-            return self.follow_metadata_as_leader(now, members, cx);
+        if self.epoch == Some(state.epoch) {
+            return self.update_leader_state(state, members, cx);
         }
-        assert!(self.epoch.is_none_or(|epoch| now.epoch > epoch), "a partition's leader epoch must not decrease");
-        if let Err(fault) = self.log.start_epoch(now.epoch, cx) {
+        assert!(self.epoch.is_none_or(|epoch| state.epoch > epoch), "a partition's leader epoch must not decrease");
+        if let Err(fault) = self.log.start_epoch(state.epoch, cx) {
             return self.become_offline(&fault, cx);
         }
         // If epochs were skipped, other brokers may have led in between, and the followers may have truncated their logs to match
         // those leaders.
-        let led_before = self.epoch.is_some_and(|before| before.next() == now.epoch);
+        let led_before = self.epoch.is_some_and(|before| before.next() == state.epoch);
         let before = match &self.role {
             Role::Leader(leader) => Some(leader).filter(|_| led_before),
             Role::Idle | Role::Follower(_) | Role::Offline => None,
         };
-        let leader = Leader::new(self.setup.me, now, self.log.end_offset(), before, cx.mono());
-        self.adopt(now);
+        let leader = Leader::new(self.setup.me, state, self.log.end_offset(), before, cx.mono());
+        self.apply_state(state);
         self.role = Role::Leader(leader);
-        let announced = cx.emit(ReplicaFact::BecameLeader {
+        let role_changed = cx.emit(ReplicaFact::BecameLeader {
             partition: self.partition(),
-            epoch: now.epoch,
+            epoch: state.epoch,
             end: self.log.end_offset(),
             high_watermark: self.high_watermark,
-            isr: now.isr,
+            isr: state.isr,
         });
         // If the leader is the only ISR member, it cannot rely on a follower fetch to advance the high watermark.
         let high_watermark = self.advance_high_watermark(members, cx);
-        RoleChange { announced: Some(announced), stopped_leading: false, high_watermark }
+        RoleChange { announced: Some(role_changed), stopped_leading: false, high_watermark }
     }
 
     // ANCHOR: become-follower
@@ -135,38 +135,38 @@ impl Partition {
     ///
     /// With the old protocol (`truncation = high-watermark`), a follower of a new leader first truncates its log to its own high
     /// watermark.
-    pub fn become_follower(&mut self, now: &PartitionFacts, cx: &mut Context<'_>) -> RoleChange {
-        if self.is_offline() || now.partition_epoch < self.partition_epoch {
+    pub fn become_follower(&mut self, state: &PartitionFacts, cx: &mut Context<'_>) -> RoleChange {
+        if self.is_offline() || state.partition_epoch < self.partition_epoch {
             return RoleChange::default();
         }
-        let (stopped_leading, followed) = match &self.role {
-            Role::Follower(follower) => (false, follower.followed),
+        let (stopped_leading, last_leader) = match &self.role {
+            Role::Follower(follower) => (false, follower.last_leader),
             Role::Leader(_) => (true, None),
             Role::Idle | Role::Offline => (false, None),
         };
-        let is_new_epoch = self.epoch != Some(now.epoch);
+        let is_new_epoch = self.epoch != Some(state.epoch);
         assert!(is_new_epoch || !stopped_leading, "a leader can become a follower only in a new epoch");
         // Always apply the new partition state, because a reassignment may have changed the replicas. Fetching restarts only when
         // the leader epoch changes, regardless of whether the leader is a different broker (`Partition.makeFollower`).
-        self.adopt(now);
+        self.apply_state(state);
         if !is_new_epoch {
             return RoleChange::default();
         }
-        self.role = Role::Follower(Follower { leader: now.leader, followed: now.leader.or(followed) });
-        let announced = cx.emit(ReplicaFact::BecameFollower {
+        self.role = Role::Follower(Follower { leader: state.leader, last_leader: state.leader.or(last_leader) });
+        let role_changed = cx.emit(ReplicaFact::BecameFollower {
             partition: self.partition(),
-            epoch: now.epoch,
-            leader: now.leader,
+            epoch: state.epoch,
+            leader: state.leader,
             end: self.log.end_offset(),
             high_watermark: self.high_watermark,
         });
         // Before KIP-101, a follower truncated its log only when it started following a different broker
         // (`ReplicaManager.makeFollowers`).
-        let has_new_leader = now.leader.is_some() && now.leader != followed;
+        let has_new_leader = state.leader.is_some() && state.leader != last_leader;
         if has_new_leader && self.setup.variants.truncation == Truncation::HighWatermark {
             self.truncate(self.high_watermark, TruncationReason::HighWatermark, cx);
         }
-        RoleChange { announced: Some(announced), stopped_leading, high_watermark: None }
+        RoleChange { announced: Some(role_changed), stopped_leading, high_watermark: None }
     }
     // ANCHOR_END: become-follower
 
@@ -174,8 +174,8 @@ impl Partition {
     ///
     /// The log is deleted along with the replica. If the partition is later assigned to this broker again, the new replica starts
     /// with an empty log.
-    pub fn resign(&mut self, now: Option<&PartitionFacts>, cx: &mut Context<'_>) {
-        let epoch = now.map(|now| now.epoch).or(self.epoch).filter(|_| !matches!(self.role, Role::Idle));
+    pub fn resign(&mut self, state: Option<&PartitionFacts>, cx: &mut Context<'_>) {
+        let epoch = state.map(|state| state.epoch).or(self.epoch).filter(|_| !matches!(self.role, Role::Idle));
         self.role = Role::Idle;
         if let Some(epoch) = epoch {
             cx.emit(ReplicaFact::ReplicaResigned { partition: self.partition(), epoch });
@@ -196,9 +196,9 @@ impl Partition {
         }
         let stopped_leading = self.is_leader();
         self.role = Role::Offline;
-        let why = Arc::new(fault.to_string());
-        let announced = cx.emit(ReplicaFact::ReplicaOffline { partition: self.partition(), why });
-        RoleChange { announced: Some(announced), stopped_leading, high_watermark: None }
+        let reason = Arc::new(fault.to_string());
+        let role_changed = cx.emit(ReplicaFact::ReplicaOffline { partition: self.partition(), why: reason });
+        RoleChange { announced: Some(role_changed), stopped_leading, high_watermark: None }
     }
 
     #[must_use]
@@ -263,8 +263,8 @@ impl Partition {
     /// a value above the replication factor caused every `acks=all` request to be rejected.
     #[must_use]
     pub fn effective_min_isr(&self) -> usize {
-        let wanted = usize::try_from(self.log.config().min_insync_replicas).unwrap_or(usize::MAX);
-        if self.setup.variants.min_isr_hw.is_on() { wanted.min(self.replicas.len()) } else { wanted }
+        let configured = usize::try_from(self.log.config().min_insync_replicas).unwrap_or(usize::MAX);
+        if self.setup.variants.min_isr_hw.is_on() { configured.min(self.replicas.len()) } else { configured }
     }
 
     /// Flushes the whole log to disk. If the disk fails, the replica goes offline.
@@ -291,29 +291,29 @@ impl Partition {
 
     /// Truncates the log to `to`. If necessary, the high watermark is lowered first, so that it never exceeds the log end offset.
     /// If `to` is below the log start offset, resets the log to start at `to`.
-    pub(super) fn truncate(&mut self, to: Offset, why: TruncationReason, cx: &mut Context<'_>) {
-        let end = if to < self.log.start_offset() { to } else { self.log.end_if_cut_at(to) };
-        self.set_learned(self.high_watermark.min(to).min(end), cx);
+    pub(super) fn truncate(&mut self, to: Offset, reason: TruncationReason, cx: &mut Context<'_>) {
+        let end = if to < self.log.start_offset() { to } else { self.log.end_after_truncation(to) };
+        self.set_follower_high_watermark(self.high_watermark.min(to).min(end), cx);
         let is_below_start = to < self.log.start_offset();
-        let cut = if is_below_start { self.log.restart_at(to, cx) } else { self.log.truncate_to(to, why, cx) };
-        if let Err(fault) = cut {
+        let truncated = if is_below_start { self.log.restart_at(to, cx) } else { self.log.truncate_to(to, reason, cx) };
+        if let Err(fault) = truncated {
             self.become_offline(&fault, cx);
         }
     }
 
     /// Returns the log's error code unchanged, and takes the replica offline if the code indicates a disk failure.
-    pub(super) fn refuse(&mut self, code: ErrorCode, cx: &mut Context<'_>) -> ErrorCode {
+    pub(super) fn handle_log_error(&mut self, code: ErrorCode, cx: &mut Context<'_>) -> ErrorCode {
         if code == ErrorCode::KafkaStorageError {
-            let why = self.log.fenced_by().cloned().unwrap_or_else(|| StorageError::Io(self.partition().to_string()));
-            self.become_offline(&why, cx);
+            let reason = self.log.fenced_by().cloned().unwrap_or_else(|| StorageError::Io(self.partition().to_string()));
+            self.become_offline(&reason, cx);
         }
         code
     }
 
-    fn adopt(&mut self, now: &PartitionFacts) {
-        self.epoch = Some(now.epoch);
-        self.partition_epoch = now.partition_epoch;
-        self.replicas.clone_from(&now.replicas);
+    fn apply_state(&mut self, state: &PartitionFacts) {
+        self.epoch = Some(state.epoch);
+        self.partition_epoch = state.partition_epoch;
+        self.replicas.clone_from(&state.replicas);
     }
 
     /// Applies metadata that changes the ISR or the replicas without changing the leader epoch.
@@ -321,18 +321,18 @@ impl Partition {
     /// Kafka differs: Kafka applies a metadata record even if the AlterPartition response for the same change arrived first.
     /// Applying the record discards any newer in-flight ISR proposal and its maximal ISR. In the simulator, the leader ignores a
     /// metadata record whose partition epoch it has already seen.
-    fn follow_metadata_as_leader(&mut self, now: &PartitionFacts, members: &Membership, cx: &mut Context<'_>) -> RoleChange {
-        if now.partition_epoch == self.partition_epoch {
+    fn update_leader_state(&mut self, state: &PartitionFacts, members: &Membership, cx: &mut Context<'_>) -> RoleChange {
+        if state.partition_epoch == self.partition_epoch {
             return RoleChange::default();
         }
-        self.adopt(now);
+        self.apply_state(state);
         let Role::Leader(leader) = &mut self.role else {
             panic!("the leader cannot change within a leader epoch");
         };
-        leader.follow_replicas(self.setup.me, &now.replicas);
+        leader.update_followers(self.setup.me, &state.replicas);
         // A newer partition epoch resolves any in-flight proposal. Either the new state includes the proposal, or the controller
         // will reject the proposal as stale (KIP-497).
-        leader.isr = Isr::committed(now.isr);
+        leader.isr = Isr::committed(state.isr);
         self.emit_isr_adopted(cx);
         RoleChange { high_watermark: self.advance_high_watermark(members, cx), ..RoleChange::default() }
     }

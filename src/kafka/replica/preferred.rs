@@ -24,16 +24,16 @@ impl Partition {
         if members.rack(self.setup.me) == Some(rack) {
             return None;
         }
-        let is_near = |follower: &&FollowerProgress| members.rack(follower.broker) == Some(rack);
+        let is_same_rack = |follower: &&FollowerProgress| members.rack(follower.broker) == Some(rack);
         // Exclude followers outside the ISR. A consumer reading from a lagging follower would also fall behind. The leader would
         // also keep selecting that follower, because the consumer's offset stays within that follower's log (KAFKA-14372).
         let may_serve = |follower: &&FollowerProgress| {
-            let holds = follower.log_start <= offset && follower.end.is_some_and(|end| end >= offset);
-            holds && leader.isr.committed.contains(follower.broker) && members.is_alive(follower.broker)
+            let has_offset = follower.log_start <= offset && follower.end.is_some_and(|end| end >= offset);
+            has_offset && leader.isr.committed.contains(follower.broker) && members.is_alive(follower.broker)
         };
-        let near = leader.followers.iter().filter(is_near).filter(may_serve);
+        let same_rack = leader.followers.iter().filter(is_same_rack).filter(may_serve);
         // Use the same ordering as `ReplicaView.comparator`, with the broker ID as the tiebreaker.
-        let best = near.max_by_key(|follower| (follower.end, follower.caught_up_at, follower.broker));
+        let best = same_rack.max_by_key(|follower| (follower.end, follower.caught_up_at, follower.broker));
         best.map(|follower| follower.broker)
     }
 }

@@ -7,11 +7,11 @@
 //! consumer fetches. Follower fetches are not completed when the high watermark advances. A follower therefore learns the new high
 //! watermark only when records arrive or its fetch times out (KAFKA-9952). A role change completes all kinds of delayed requests.
 //!
-//! The purgatory stores the requests, and each partition stores lists of their IDs ([`Waiting`]). The requests and the lists are
+//! The purgatory stores the requests, and each partition stores lists of their IDs ([`Watchers`]). The requests and the lists are
 //! always updated together. Follower fetches are not in those lists, because a broker has only a few of them and each can cover
 //! thousands of partitions.
 //!
-//! Invariant: a delayed request gets exactly one response. Unless the request is a follower fetch, it appears in the `Waiting`
+//! Invariant: a delayed request gets exactly one response. Unless the request is a follower fetch, it appears in the `Watchers`
 //! lists of every partition that it depends on.
 //!
 //! Source: Kafka's `DelayedProduce`, `DelayedFetch`, `DelayedDeleteRecords`.
@@ -26,42 +26,42 @@ use tribunal_model::ids::{Offset, TopicPartition};
 use tribunal_model::protocol::{
     FetchRequest, NamedPartition, ProduceResponse, ProducedPartition, Response, WriteTxnMarkersResponse,
 };
-use tribunal_model::time::{Duration, Instant, Timers, Trail};
+use tribunal_model::time::{CausalContext, Duration, Instant, Timers};
 
 /// The ID of a delayed request on a broker. IDs are assigned in arrival order.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub struct ParkedId(u64);
+pub struct DelayedId(u64);
 
 /// The delayed requests that are waiting on one partition.
 #[derive(Clone, Debug, Default)]
-pub struct Waiting {
+pub struct Watchers {
     /// The consumer fetches that are waiting for the high watermark to advance.
-    pub consumers: Vec<ParkedId>,
+    pub consumers: Vec<DelayedId>,
     /// The Produce requests that are waiting for the high watermark to reach an offset.
-    pub produces: Vec<ParkedId>,
+    pub produces: Vec<DelayedId>,
     /// The DeleteRecords requests that are waiting for the low watermark to reach an offset.
-    pub deletes: Vec<ParkedId>,
+    pub deletes: Vec<DelayedId>,
 }
 
 /// A Fetch request that is waiting because fewer than `fetch.min.bytes` bytes were available.
 #[derive(Clone, Debug)]
-pub struct ParkedFetch {
+pub struct DelayedFetch {
     pub reply_to: ReplyTo,
     pub request: FetchRequest,
 }
 
 /// A Produce (`acks=all`) or WriteTxnMarkers request that is waiting for its appended records to be committed.
 #[derive(Clone, Debug)]
-pub struct ParkedProduce {
+pub struct DelayedProduce {
     pub reply_to: ReplyTo,
     /// Whether the request is a WriteTxnMarkers request.
     pub is_markers: bool,
     /// The partially built response. The entry for a pending partition holds the result to return if the records are committed.
     pub answer: Vec<ProducedPartition>,
-    pub open: Vec<OpenProduce>,
+    pub open: Vec<PendingProduce>,
 }
 
-impl ParkedProduce {
+impl DelayedProduce {
     /// Builds the Produce or WriteTxnMarkers response, depending on the request type.
     #[must_use]
     pub fn into_response(self) -> Response {
@@ -74,7 +74,7 @@ impl ParkedProduce {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct OpenProduce {
+pub struct PendingProduce {
     /// The index of the partition's entry in the response.
     pub place: usize,
     pub partition: TopicPartition,
@@ -84,18 +84,18 @@ pub struct OpenProduce {
 
 /// A DeleteRecords request that the leader has applied but some followers have not.
 #[derive(Clone, Debug)]
-pub struct ParkedDelete {
+pub struct DelayedDelete {
     pub reply_to: ReplyTo,
     /// The partially built response.
     pub answer: Vec<(NamedPartition, Result<Offset, ErrorCode>)>,
-    pub open: Vec<OpenDelete>,
-    /// The partitions whose `Waiting` lists contain this request.
+    pub open: Vec<PendingDelete>,
+    /// The partitions whose `Watchers` lists contain this request.
     pub waited: Vec<TopicPartition>,
 }
 
 /// A partition in which some replica has not yet deleted the requested records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct OpenDelete {
+pub struct PendingDelete {
     /// The index of the partition's entry in the response.
     pub place: usize,
     pub partition: TopicPartition,
@@ -107,29 +107,29 @@ pub struct OpenDelete {
 #[derive(Clone, Debug, Default)]
 pub struct Purgatory {
     next: u64,
-    fetches: SortedMap<ParkedId, Arc<ParkedFetch>>,
+    fetches: SortedMap<DelayedId, Arc<DelayedFetch>>,
     /// The follower fetches among `fetches`, in arrival order.
-    followers: Vec<ParkedId>,
-    produces: SortedMap<ParkedId, Arc<ParkedProduce>>,
-    deletes: SortedMap<ParkedId, Arc<ParkedDelete>>,
-    timers: Timers<ParkedId>,
+    followers: Vec<DelayedId>,
+    produces: SortedMap<DelayedId, Arc<DelayedProduce>>,
+    deletes: SortedMap<DelayedId, Arc<DelayedDelete>>,
+    timers: Timers<DelayedId>,
 }
 
 /// A request that has timed out.
 #[derive(Clone, Debug)]
 pub enum Expired {
     /// A Fetch request, which is completed with the available records.
-    Fetch(ParkedFetch),
+    Fetch(DelayedFetch),
     /// A Produce request, whose pending partitions fail with REQUEST_TIMED_OUT.
-    Produce(ParkedProduce),
+    Produce(DelayedProduce),
     /// A DeleteRecords request, whose pending partitions fail with REQUEST_TIMED_OUT.
-    Delete(ParkedDelete),
+    Delete(DelayedDelete),
 }
 
 impl Purgatory {
     /// Delays a Fetch request for at most its `max_wait`.
-    pub fn park_fetch(&mut self, fetch: ParkedFetch, partitions: &mut Partitions, cx: &Context<'_>) {
-        let id = self.park_until(fetch.request.max_wait, cx);
+    pub fn delay_fetch(&mut self, fetch: DelayedFetch, partitions: &mut Partitions, cx: &Context<'_>) {
+        let id = self.start_timer(fetch.request.max_wait, cx);
         // List follower and consumer fetches separately, because only consumer fetches complete when the high watermark advances
         // (KAFKA-9952).
         if fetch.request.replica.is_some() {
@@ -145,18 +145,18 @@ impl Purgatory {
     }
 
     /// Delays a Produce request for at most `timeout`.
-    pub fn park_produce(&mut self, produce: ParkedProduce, timeout: Duration, partitions: &mut Partitions, cx: &Context<'_>) {
-        let id = self.park_until(timeout, cx);
-        for open in &produce.open {
-            let replica = partitions.get_mut(open.partition).expect("the replica was just appended to");
+    pub fn delay_produce(&mut self, produce: DelayedProduce, timeout: Duration, partitions: &mut Partitions, cx: &Context<'_>) {
+        let id = self.start_timer(timeout, cx);
+        for pending in &produce.open {
+            let replica = partitions.get_mut(pending.partition).expect("the replica was just appended to");
             replica.waiting.produces.push(id);
         }
         self.produces.insert(id, Arc::new(produce));
     }
 
     /// Delays a DeleteRecords request for at most `timeout`.
-    pub fn park_delete(&mut self, delete: ParkedDelete, timeout: Duration, partitions: &mut Partitions, cx: &Context<'_>) {
-        let id = self.park_until(timeout, cx);
+    pub fn delay_delete(&mut self, delete: DelayedDelete, timeout: Duration, partitions: &mut Partitions, cx: &Context<'_>) {
+        let id = self.start_timer(timeout, cx);
         for partition in &delete.waited {
             if let Some(replica) = partitions.get_mut(*partition) {
                 replica.waiting.deletes.push(id);
@@ -165,47 +165,47 @@ impl Purgatory {
         self.deletes.insert(id, Arc::new(delete));
     }
 
-    pub fn delete_mut(&mut self, id: ParkedId) -> Option<&mut ParkedDelete> {
+    pub fn delete_mut(&mut self, id: DelayedId) -> Option<&mut DelayedDelete> {
         self.deletes.get_mut(&id).map(Arc::make_mut)
     }
 
     /// Removes and returns a delayed DeleteRecords request.
-    pub fn take_delete(&mut self, id: ParkedId, partitions: &mut Partitions) -> Option<ParkedDelete> {
+    pub fn take_delete(&mut self, id: DelayedId, partitions: &mut Partitions) -> Option<DelayedDelete> {
         let delete = Arc::unwrap_or_clone(self.deletes.remove(&id)?);
         self.timers.cancel(id);
-        for open in &delete.waited {
-            if let Some(replica) = partitions.get_mut(*open) {
-                replica.waiting.deletes.retain(|parked| *parked != id);
+        for pending in &delete.waited {
+            if let Some(replica) = partitions.get_mut(*pending) {
+                replica.waiting.deletes.retain(|delayed| *delayed != id);
             }
         }
         Some(delete)
     }
 
     #[must_use]
-    pub fn fetch(&self, id: ParkedId) -> Option<&Arc<ParkedFetch>> {
+    pub fn fetch(&self, id: DelayedId) -> Option<&Arc<DelayedFetch>> {
         self.fetches.get(&id)
     }
 
     /// Returns all delayed follower fetches, whichever partitions they cover.
     #[must_use]
-    pub fn follower_fetches(&self) -> &[ParkedId] {
+    pub fn follower_fetches(&self) -> &[DelayedId] {
         &self.followers
     }
 
-    pub fn produce_mut(&mut self, id: ParkedId) -> Option<&mut ParkedProduce> {
+    pub fn produce_mut(&mut self, id: DelayedId) -> Option<&mut DelayedProduce> {
         self.produces.get_mut(&id).map(Arc::make_mut)
     }
 
     /// Removes and returns a delayed Fetch request.
-    pub fn take_fetch(&mut self, id: ParkedId, partitions: &mut Partitions) -> Option<ParkedFetch> {
+    pub fn take_fetch(&mut self, id: DelayedId, partitions: &mut Partitions) -> Option<DelayedFetch> {
         let fetch = Arc::unwrap_or_clone(self.fetches.remove(&id)?);
         self.timers.cancel(id);
         if fetch.request.replica.is_some() {
-            unpark(&mut self.followers, id);
+            remove_watcher(&mut self.followers, id);
         } else {
             for item in &fetch.request.partitions {
                 if let Some(replica) = partitions.get_mut(item.partition) {
-                    unpark(&mut replica.waiting.consumers, id);
+                    remove_watcher(&mut replica.waiting.consumers, id);
                 }
             }
         }
@@ -213,24 +213,24 @@ impl Purgatory {
     }
 
     /// Removes and returns a delayed Produce request.
-    pub fn take_produce(&mut self, id: ParkedId, partitions: &mut Partitions) -> Option<ParkedProduce> {
+    pub fn take_produce(&mut self, id: DelayedId, partitions: &mut Partitions) -> Option<DelayedProduce> {
         let produce = Arc::unwrap_or_clone(self.produces.remove(&id)?);
         self.timers.cancel(id);
         for entry in &produce.answer {
             if let Some(replica) = partitions.get_mut(entry.partition) {
-                replica.waiting.produces.retain(|parked| *parked != id);
+                replica.waiting.produces.retain(|delayed| *delayed != id);
             }
         }
         Some(produce)
     }
 
-    /// Removes the next request that has timed out and returns it together with its cause (a `Trail`).
-    pub fn pop_expired(&mut self, now: Instant, partitions: &mut Partitions) -> Option<(Expired, Trail)> {
-        let (id, trail) = self.timers.pop_due(now)?;
+    /// Removes the next request that has timed out and returns it together with its cause (a `CausalContext`).
+    pub fn pop_expired(&mut self, now: Instant, partitions: &mut Partitions) -> Option<(Expired, CausalContext)> {
+        let (id, causal_context) = self.timers.pop_due(now)?;
         let fetch = self.take_fetch(id, partitions).map(Expired::Fetch);
         let expired = fetch.or_else(|| self.take_produce(id, partitions).map(Expired::Produce));
         let expired = expired.or_else(|| self.take_delete(id, partitions).map(Expired::Delete));
-        Some((expired.expect("every timer belongs to a delayed request"), trail))
+        Some((expired.expect("every timer belongs to a delayed request"), causal_context))
     }
 
     /// Returns the time at which the next request times out.
@@ -249,16 +249,23 @@ impl Purgatory {
         self.len() == 0
     }
 
-    fn park_until(&mut self, wait: Duration, cx: &Context<'_>) -> ParkedId {
-        let id = ParkedId(self.next);
+    fn start_timer(&mut self, wait: Duration, cx: &Context<'_>) -> DelayedId {
+        let id = DelayedId(self.next);
         self.next += 1;
-        self.timers.set(id, cx.mono().plus(wait), cx.trail());
+        self.timers.set(id, cx.mono().plus(wait), cx.causal_context());
         id
     }
 }
 
 /// Removes a request from a list. Uses binary search, because thousands of consumers may be waiting on one partition.
-fn unpark(list: &mut Vec<ParkedId>, id: ParkedId) {
-    let (first, end) = (list.partition_point(|parked| *parked < id), list.partition_point(|parked| *parked <= id));
+fn remove_watcher(list: &mut Vec<DelayedId>, id: DelayedId) {
+    let (first, end) = (list.partition_point(|delayed| *delayed < id), list.partition_point(|delayed| *delayed <= id));
     list.drain(first..end);
 }
+
+// These former names remain available for existing programs.
+#[doc(hidden)]
+pub use self::{
+    DelayedDelete as ParkedDelete, DelayedFetch as ParkedFetch, DelayedId as ParkedId, DelayedProduce as ParkedProduce,
+    PendingDelete as OpenDelete, PendingProduce as OpenProduce, Watchers as Waiting,
+};

@@ -27,7 +27,7 @@ use tribunal_model::time::Timestamp;
 
 /// The kind of client that is fetching. The kind of client determines which replicas it may read from and how far it may read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Reader {
+pub enum FetchOrigin {
     /// A consumer that reads from the leader, up to the high watermark.
     ///
     /// Kafka differs: Kafka also lets a consumer without a rack read from a follower. In practice, a consumer without a rack reads
@@ -41,7 +41,7 @@ pub enum Reader {
 
 /// The result of a read.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct Found {
+pub struct ReadResult {
     /// Whole batches in offset order.
     pub batches: Vec<Bytes>,
     /// The high watermark at the time of the read, before this fetch is counted as an acknowledgment.
@@ -57,7 +57,7 @@ pub struct Found {
 
 /// The result of a ListOffsets lookup.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Listed {
+pub struct OffsetLookup {
     /// The offset that was found, or `None` if no record is at or after the requested timestamp.
     pub offset: Option<Offset>,
     /// The timestamp of the matching record, for a lookup by timestamp.
@@ -71,7 +71,7 @@ impl Partition {
     ///
     /// Unless `epoch-fencing = off`, returns FENCED_LEADER_EPOCH if the client's epoch is older and UNKNOWN_LEADER_EPOCH if it is
     /// newer (KIP-320). Returns NOT_LEADER_OR_FOLLOWER if this replica is not the leader, and KAFKA_STORAGE_ERROR if it is offline.
-    pub fn leading(&self, leader_epoch: Option<LeaderEpoch>) -> Result<&Leader, ErrorCode> {
+    pub fn leader_state(&self, leader_epoch: Option<LeaderEpoch>) -> Result<&Leader, ErrorCode> {
         self.check_epoch(leader_epoch)?;
         match &self.role {
             Role::Leader(leader) => Ok(leader),
@@ -79,11 +79,11 @@ impl Partition {
         }
     }
 
-    /// Checks whether this replica may serve the given kind of client. Returns the same errors as [`Partition::leading`].
-    pub fn check_reader(&self, leader_epoch: Option<LeaderEpoch>, reader: Reader) -> Result<(), ErrorCode> {
-        match reader {
-            Reader::Consumer | Reader::Replica => self.leading(leader_epoch).map(|_| ()),
-            Reader::ConsumerWithRack => self.check_epoch(leader_epoch),
+    /// Checks whether this replica may serve the given kind of client. Returns the same errors as [`Partition::leader_state`].
+    pub fn check_fetch_origin(&self, leader_epoch: Option<LeaderEpoch>, origin: FetchOrigin) -> Result<(), ErrorCode> {
+        match origin {
+            FetchOrigin::Consumer | FetchOrigin::Replica => self.leader_state(leader_epoch).map(|_| ()),
+            FetchOrigin::ConsumerWithRack => self.check_epoch(leader_epoch),
         }
     }
 
@@ -96,7 +96,7 @@ impl Partition {
             (Role::Leader(_) | Role::Follower(_), Some(epoch)) => epoch,
         };
         // Accept requests without an epoch, which come from clients that predate KIP-320 or have no epochs in their metadata.
-        let leader_epoch = leader_epoch.filter(|_| self.setup.is_fencing());
+        let leader_epoch = leader_epoch.filter(|_| self.setup.validates_leader_epoch());
         match leader_epoch.map_or(Ordering::Equal, |leader_epoch| leader_epoch.cmp(&epoch)) {
             // The client has stale metadata and must refresh it.
             Ordering::Less => Err(ErrorCode::FencedLeaderEpoch),
@@ -108,10 +108,10 @@ impl Partition {
 
     /// Returns the offset (exclusive) up to which the given kind of client may read.
     #[must_use]
-    pub fn readable_end(&self, reader: Reader) -> Offset {
-        match reader {
-            Reader::Consumer | Reader::ConsumerWithRack => self.high_watermark,
-            Reader::Replica => self.log.end_offset(),
+    pub fn readable_end(&self, origin: FetchOrigin) -> Offset {
+        match origin {
+            FetchOrigin::Consumer | FetchOrigin::ConsumerWithRack => self.high_watermark,
+            FetchOrigin::Replica => self.log.end_offset(),
         }
     }
 
@@ -123,10 +123,10 @@ impl Partition {
 
     /// Emits an event if an open transaction keeps the last stable offset below the high watermark. The event is not repeated for
     /// the same offset.
-    pub(super) fn tell_stable_offset(&mut self, cx: &mut Context<'_>) {
+    pub(super) fn emit_stable_offset(&mut self, cx: &mut Context<'_>) {
         let stable = self.last_stable_offset();
-        if self.is_leader() && stable != self.high_watermark && self.held_at != Some(stable) {
-            self.held_at = Some(stable);
+        if self.is_leader() && stable != self.high_watermark && self.reported_lso != Some(stable) {
+            self.reported_lso = Some(stable);
             cx.emit(ReplicaFact::StableOffsetHeld { partition: self.partition(), offset: stable });
         }
     }
@@ -138,16 +138,19 @@ impl Partition {
     pub fn read_committed(
         &self,
         item: &FetchPartition,
-        reader: Reader,
+        origin: FetchOrigin,
         max_bytes: u32,
         cx: &mut Context<'_>,
-    ) -> Result<Found, ErrorCode> {
-        let found = self.read_below(self.last_stable_offset(), item, reader, max_bytes, cx)?;
+    ) -> Result<ReadResult, ErrorCode> {
+        let found = self.read_below(self.last_stable_offset(), item, origin, max_bytes, cx)?;
         let last = found.batches.last().and_then(|batch| BatchHeader::parse(batch).ok()).map(|header| header.last_offset());
         let aborted = last.map(|last| self.log.aborted_transactions(item.fetch_offset, last.next())).unwrap_or_default();
-        let wrong = crate::log::misreported(&found.batches, &aborted);
-        assert_eq!(wrong, None, "the aborted transactions in a fetch response must match the abort markers in the log");
-        Ok(Found { aborted, ..found })
+        let misreported_offset = crate::log::find_misreported_batch(&found.batches, &aborted);
+        assert_eq!(
+            misreported_offset, None,
+            "the aborted transactions in a fetch response must match the abort markers in the log"
+        );
+        Ok(ReadResult { aborted, ..found })
     }
 
     // ANCHOR: read
@@ -155,21 +158,28 @@ impl Partition {
     /// regardless of its size.
     ///
     /// Returns OFFSET_OUT_OF_RANGE if the fetch offset is outside the log, KAFKA_STORAGE_ERROR if the disk fails, or any error from
-    /// [`Partition::check_reader`].
-    pub fn read(&self, item: &FetchPartition, reader: Reader, max_bytes: u32, cx: &mut Context<'_>) -> Result<Found, ErrorCode> {
-        self.read_below(self.readable_end(reader), item, reader, max_bytes, cx)
+    /// [`Partition::check_fetch_origin`].
+    pub fn read(
+        &self,
+        item: &FetchPartition,
+        origin: FetchOrigin,
+        max_bytes: u32,
+        cx: &mut Context<'_>,
+    ) -> Result<ReadResult, ErrorCode> {
+        self.read_below(self.readable_end(origin), item, origin, max_bytes, cx)
     }
 
     fn read_below(
         &self,
         end: Offset,
         item: &FetchPartition,
-        reader: Reader,
+        origin: FetchOrigin,
         max_bytes: u32,
         cx: &mut Context<'_>,
-    ) -> Result<Found, ErrorCode> {
-        self.check_reader(item.current_leader_epoch, reader)?;
-        let found = Found { high_watermark: self.high_watermark, log_start_offset: self.log.start_offset(), ..Found::default() };
+    ) -> Result<ReadResult, ErrorCode> {
+        self.check_fetch_origin(item.current_leader_epoch, origin)?;
+        let found =
+            ReadResult { high_watermark: self.high_watermark, log_start_offset: self.log.start_offset(), ..ReadResult::default() };
         let (from, log_end) = (item.fetch_offset, self.log.end_offset());
         // Check the log start offset before comparing epochs, because a divergence point below that offset would be useless to the
         // client (KAFKA-12996).
@@ -178,11 +188,11 @@ impl Partition {
         }
         // Compare epochs before checking the log end offset, because a client with a longer log has diverged and needs the
         // divergence point.
-        if let Some(leader_epoch) = item.last_fetched_epoch.filter(|_| self.setup.is_fencing()) {
-            let shared = self.shared_epoch(leader_epoch).ok_or(ErrorCode::OffsetOutOfRange)?;
+        if let Some(leader_epoch) = item.last_fetched_epoch.filter(|_| self.setup.validates_leader_epoch()) {
+            let epoch_end = self.last_common_epoch(leader_epoch).ok_or(ErrorCode::OffsetOutOfRange)?;
             // The client has records from an epoch that this log lacks, or has more records in the shared epoch than this log has.
-            if shared.epoch < leader_epoch || shared.end_offset < from {
-                return Ok(Found { diverging: Some(shared), ..found });
+            if epoch_end.epoch < leader_epoch || epoch_end.end_offset < from {
+                return Ok(ReadResult { diverging: Some(epoch_end), ..found });
             }
         }
         if from > log_end {
@@ -193,35 +203,37 @@ impl Partition {
         if from >= end {
             return Ok(found);
         }
-        Ok(Found { batches: self.log.read(from, end, max_bytes, cx)?, ..found })
+        Ok(ReadResult { batches: self.log.read(from, end, max_bytes, cx)?, ..found })
     }
     // ANCHOR_END: read
 
     /// Looks up an offset by timestamp or by a special value such as earliest or latest, for a consumer or a follower.
     ///
     /// Returns OFFSET_NOT_AVAILABLE while a new leader's high watermark is below the start of its epoch. The result could otherwise
-    /// be lower than an offset that consumers have already read (KIP-207). Also returns the errors of [`Partition::leading`].
+    /// be lower than an offset that consumers have already read (KIP-207). Also returns the errors of [`Partition::leader_state`].
     pub fn list_offset(
         &self,
         leader_epoch: Option<LeaderEpoch>,
         spec: OffsetSpec,
         cx: &mut Context<'_>,
-    ) -> Result<Listed, ErrorCode> {
-        let is_lagging = self.leading(leader_epoch)?.epoch_start > self.high_watermark;
+    ) -> Result<OffsetLookup, ErrorCode> {
+        let is_lagging = self.leader_state(leader_epoch)?.epoch_start > self.high_watermark;
         match spec {
             // The log start offset is safe to return even if the high watermark lags, because only committed records are ever
             // deleted.
             OffsetSpec::Earliest => {
                 let start = self.log.start_offset();
-                Ok(Listed { offset: Some(start), timestamp: None, epoch: self.log.epochs().epoch_at(start) })
+                Ok(OffsetLookup { offset: Some(start), timestamp: None, epoch: self.log.epochs().epoch_at(start) })
             }
             OffsetSpec::LogEnd => {
-                Ok(Listed { offset: Some(self.log.end_offset()), timestamp: None, epoch: self.log.latest_epoch() })
+                Ok(OffsetLookup { offset: Some(self.log.end_offset()), timestamp: None, epoch: self.log.latest_epoch() })
             }
             OffsetSpec::Latest | OffsetSpec::LastStable if is_lagging => Err(ErrorCode::OffsetNotAvailable),
-            OffsetSpec::LastStable => Ok(Listed { offset: Some(self.last_stable_offset()), timestamp: None, epoch: self.epoch }),
-            OffsetSpec::Latest => Ok(Listed { offset: Some(self.high_watermark), timestamp: None, epoch: self.epoch }),
-            OffsetSpec::MaxTimestamp if self.log.largest_timestamp().is_none() => Ok(Listed::default()),
+            OffsetSpec::LastStable => {
+                Ok(OffsetLookup { offset: Some(self.last_stable_offset()), timestamp: None, epoch: self.epoch })
+            }
+            OffsetSpec::Latest => Ok(OffsetLookup { offset: Some(self.high_watermark), timestamp: None, epoch: self.epoch }),
+            OffsetSpec::MaxTimestamp if self.log.largest_timestamp().is_none() => Ok(OffsetLookup::default()),
             OffsetSpec::Timestamp(_) | OffsetSpec::StableTimestamp(_) | OffsetSpec::MaxTimestamp => {
                 let at = match spec {
                     OffsetSpec::Timestamp(at) | OffsetSpec::StableTimestamp(at) => at,
@@ -233,16 +245,16 @@ impl Partition {
                 // Do not reveal an offset that the consumer is not yet allowed to read.
                 match found.filter(|(offset, ..)| *offset < end) {
                     Some((offset, timestamp, epoch)) => {
-                        Ok(Listed { offset: Some(offset), timestamp: Some(timestamp), epoch: Some(epoch) })
+                        Ok(OffsetLookup { offset: Some(offset), timestamp: Some(timestamp), epoch: Some(epoch) })
                     }
                     None if is_lagging => Err(ErrorCode::OffsetNotAvailable),
-                    None => Ok(Listed::default()),
+                    None => Ok(OffsetLookup::default()),
                 }
             }
         }
     }
 
-    /// Computes the result of an OffsetForLeaderEpoch request, normally with [`Partition::shared_epoch`]. With
+    /// Computes the result of an OffsetForLeaderEpoch request, normally with [`Partition::last_common_epoch`]. With
     /// `truncation = kip-101`, returns the start offset of the first epoch after the requested epoch, even if this log never
     /// contained the requested epoch.
     ///
@@ -262,7 +274,7 @@ impl Partition {
                 let larger = entries.iter().find(|entry| entry.epoch > leader_epoch).filter(|_| !is_older_than_all);
                 larger.map(|entry| DivergingEpoch { epoch: leader_epoch, end_offset: entry.start })
             }
-            Truncation::HighWatermark | Truncation::Kip279 => self.shared_epoch(leader_epoch),
+            Truncation::HighWatermark | Truncation::Kip279 => self.last_common_epoch(leader_epoch),
         }
     }
 
@@ -270,9 +282,9 @@ impl Partition {
     ///
     /// An epoch that is older than every epoch in this log is reported as ending at the log start offset, because none of its
     /// records remain.
-    fn shared_epoch(&self, leader_epoch: LeaderEpoch) -> Option<DivergingEpoch> {
-        let known = self.end_offset_for_epoch(leader_epoch);
-        known.map(|(epoch, end_offset)| DivergingEpoch { epoch, end_offset })
+    fn last_common_epoch(&self, leader_epoch: LeaderEpoch) -> Option<DivergingEpoch> {
+        let epoch_end = self.end_offset_for_epoch(leader_epoch);
+        epoch_end.map(|(epoch, end_offset)| DivergingEpoch { epoch, end_offset })
     }
 
     /// Looks up the end offset of an epoch in this log, using the configured rule.
@@ -280,3 +292,7 @@ impl Partition {
         (self.setup.rules.end_offset_for)(self.log.epochs().entries(), epoch, self.log.end_offset())
     }
 }
+
+// These former names remain available for existing programs.
+#[doc(hidden)]
+pub use self::{FetchOrigin as Reader, OffsetLookup as Listed, ReadResult as Found};

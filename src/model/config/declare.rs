@@ -40,8 +40,8 @@ pub const LONG: i64 = i64::MAX;
 pub const SHORT: i64 = i16::MAX as i64;
 
 /// Returns the range given in a key's declaration, if any.
-pub(super) const fn bounds(given: &[(i64, i64)]) -> Option<(i64, i64)> {
-    match given {
+pub(super) const fn bounds(declared: &[(i64, i64)]) -> Option<(i64, i64)> {
+    match declared {
         [range, ..] => Some(*range),
         [] => None,
     }

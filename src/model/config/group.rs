@@ -18,17 +18,17 @@ impl GroupTimings {
     pub const KEYS: [&str; 3] =
         ["consumer.session.timeout.ms", "consumer.heartbeat.interval.ms", "consumer.assignment.interval.ms"];
 
-    /// Applies the group's configuration overrides to the broker's defaults. `own` yields the overrides, with values in whole
+    /// Applies the group's configuration overrides to the broker's defaults. `overrides` yields the overrides, with values in whole
     /// milliseconds.
     #[must_use]
-    pub fn new<'a>(config: &BrokerConfig, own: impl Iterator<Item = (&'a str, &'a str)>) -> Self {
+    pub fn new<'a>(config: &BrokerConfig, overrides: impl Iterator<Item = (&'a str, &'a str)>) -> Self {
         let mut timings = Self {
             session_timeout: config.group_consumer_session_timeout,
             heartbeat_interval: config.group_consumer_heartbeat_interval,
             assignment_interval: config.group_consumer_assignment_interval,
         };
         let [session, heartbeat, assignment] = Self::KEYS;
-        for (key, value) in own {
+        for (key, value) in overrides {
             let Ok(time) = value.parse().map(Duration::from_millis) else { continue };
             match key {
                 _ if key == session => timings.session_timeout = time,

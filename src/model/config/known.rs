@@ -21,16 +21,16 @@ use super::{Lookup, Owner};
 const TABLE: &str = include_str!("kafka-4.3.0.tsv");
 
 /// The server configuration keys that have no effect in the simulator, sorted by name.
-pub static BROKER: LazyLock<Vec<&str>> = LazyLock::new(|| without_effect(Owner::Broker));
+pub static BROKER: LazyLock<Vec<&str>> = LazyLock::new(|| ignored_keys(Owner::Broker));
 /// The topic configuration keys that have no effect in the simulator, sorted by name.
-pub static TOPIC: LazyLock<Vec<&str>> = LazyLock::new(|| without_effect(Owner::Topic));
+pub static TOPIC: LazyLock<Vec<&str>> = LazyLock::new(|| ignored_keys(Owner::Topic));
 /// The producer configuration keys that have no effect in the simulator, sorted by name.
-pub static PRODUCER: LazyLock<Vec<&str>> = LazyLock::new(|| without_effect(Owner::Producer));
+pub static PRODUCER: LazyLock<Vec<&str>> = LazyLock::new(|| ignored_keys(Owner::Producer));
 /// The consumer configuration keys that have no effect in the simulator, sorted by name.
-pub static CONSUMER: LazyLock<Vec<&str>> = LazyLock::new(|| without_effect(Owner::Consumer));
+pub static CONSUMER: LazyLock<Vec<&str>> = LazyLock::new(|| ignored_keys(Owner::Consumer));
 /// The group configuration keys other than [`GroupTimings::KEYS`](super::GroupTimings::KEYS). Only the keys of
 /// [`ShareGroupConfig`](super::ShareGroupConfig) have an effect in the simulator.
-pub static GROUP: LazyLock<Vec<&str>> = LazyLock::new(|| rows_of("group").map(|row| row.name).collect());
+pub static GROUP: LazyLock<Vec<&str>> = LazyLock::new(|| rows_for("group").map(|row| row.name).collect());
 
 /// One row of the table of configuration keys.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -56,7 +56,7 @@ impl Row {
 
 /// Returns all configuration keys of the component `owner`, including keys that the simulator does not model.
 pub fn rows(owner: Owner) -> impl Iterator<Item = Row> {
-    rows_of(owner.word())
+    rows_for(owner.as_str())
 }
 
 /// The text that is stored in place of a sensitive value. Kafka prints the same text in its logs.
@@ -85,7 +85,7 @@ pub const AUTHORIZER: [&str; 2] = ["allow.everyone.if.no.acl.found", "super.user
 #[must_use]
 pub fn is_sensitive(key: &str) -> bool {
     let is_for_listener =
-        |row: &Row| key.starts_with("listener.name.") && key.strip_suffix(row.name).is_some_and(|it| it.ends_with('.'));
+        |row: &Row| key.starts_with("listener.name.") && key.strip_suffix(row.name).is_some_and(|prefix| prefix.ends_with('.'));
     match rows(Owner::Broker).filter(|row| row.name == key || is_for_listener(row)).max_by_key(|row| row.name.len()) {
         Some(row) => row.kind == "password" || AUTHORIZER.contains(&row.name),
         None => matches!(Owner::Broker.lookup(key), Lookup::Unknown(_)),
@@ -106,16 +106,16 @@ pub fn storable<'v>(owner: Owner, key: &str, value: &'v str) -> &'v str {
     if owner == Owner::Broker && is_sensitive(key) { HIDDEN } else { value }
 }
 
-fn rows_of(owner: &'static str) -> impl Iterator<Item = Row> {
+fn rows_for(owner: &'static str) -> impl Iterator<Item = Row> {
     TABLE.lines().filter_map(move |line| {
         let mut fields = line.split('\t');
-        fields.next().filter(|word| *word == owner)?;
+        fields.next().filter(|field| *field == owner)?;
         let (name, kind, default, range) = (fields.next()?, fields.next()?, fields.next()?, fields.next()?);
         Some(Row { name, kind, default, range, is_internal: fields.next() == Some("yes") })
     })
 }
 
-fn without_effect(owner: Owner) -> Vec<&'static str> {
+fn ignored_keys(owner: Owner) -> Vec<&'static str> {
     let has_effect = |name: &str| {
         owner.keys().iter().any(|key| key.name == name) || owner.synonyms().iter().any(|synonym| synonym.server == name)
     };

@@ -91,7 +91,7 @@ impl Owner {
 
     /// Returns the name used in scenario files.
     #[must_use]
-    pub fn word(self) -> &'static str {
+    pub fn as_str(self) -> &'static str {
         match self {
             Self::Broker => "broker",
             Self::Topic => "topic",
@@ -113,7 +113,7 @@ impl Owner {
 
     /// Returns the configuration keys that have no effect in the simulator.
     #[must_use]
-    pub fn known(self) -> &'static [&'static str] {
+    pub fn ignored_keys(self) -> &'static [&'static str] {
         match self {
             Self::Broker => &known::BROKER,
             Self::Topic => &known::TOPIC,
@@ -130,8 +130,8 @@ impl Owner {
 
     /// Returns the names of all configuration keys, starting with those that the simulator models.
     pub fn names(self) -> impl Iterator<Item = &'static str> {
-        let modelled = self.keys().iter().map(|key| key.name);
-        modelled.chain(self.synonyms().iter().map(|synonym| synonym.server)).chain(self.known().iter().copied())
+        let modeled = self.keys().iter().map(|key| key.name);
+        modeled.chain(self.synonyms().iter().map(|synonym| synonym.server)).chain(self.ignored_keys().iter().copied())
     }
 
     #[must_use]
@@ -142,7 +142,7 @@ impl Owner {
         if let Some(synonym) = self.synonyms().iter().find(|synonym| synonym.server == name) {
             return Lookup::TopicDefault(synonym);
         }
-        if self.known().contains(&name) { Lookup::Known } else { Lookup::Unknown(self.hint(name)) }
+        if self.ignored_keys().contains(&name) { Lookup::Known } else { Lookup::Unknown(self.hint(name)) }
     }
 
     fn hint(self, name: &str) -> Hint {
@@ -175,22 +175,22 @@ mod tests {
     use crate::config::{Profile, Value};
 
     #[test]
-    fn no_key_stands_twice_and_no_modelled_key_is_listed_as_without_effect() {
+    fn keys_are_unique_across_modeled_and_ignored() {
         for owner in Owner::ALL {
             let mut seen = BTreeSet::new();
             for name in owner.names() {
-                assert!(seen.insert(name), "{name} stands twice among the keys of a {}", owner.word());
+                assert!(seen.insert(name), "{name} stands twice among the keys of a {}", owner.as_str());
             }
-            assert!(owner.known().is_sorted(), "the known keys of a {} are not sorted", owner.word());
+            assert!(owner.ignored_keys().is_sorted(), "the known keys of a {} are not sorted", owner.as_str());
         }
     }
 
     #[test]
-    fn every_default_parses_in_both_profiles_and_passes_its_own_checks() {
+    fn defaults_are_valid_in_both_profiles() {
         for profile in [Profile::Kafka, Profile::Fast] {
             BrokerConfig::of(profile).check().expect("the defaults of brokers agree with each other");
             let mut producer = ProducerConfig::of(profile);
-            producer.settle(true).expect("the defaults of producers agree with each other");
+            producer.resolve_delivery_timeout(true).expect("the defaults of producers agree with each other");
             assert_eq!(producer, ProducerConfig::of(profile));
             let _ = (TopicConfig::of(profile), ConsumerConfig::of(profile));
         }
@@ -213,7 +213,7 @@ mod tests {
     }
 
     #[test]
-    fn synonyms_lead_to_topic_keys() {
+    fn synonyms_map_to_topic_keys() {
         for synonym in SYNONYMS {
             assert!(matches!(Owner::Topic.lookup(synonym.topic), Lookup::Modelled(_)), "{}", synonym.topic);
             assert!(matches!(Owner::Broker.lookup(synonym.server), Lookup::TopicDefault(_)), "{}", synonym.server);
@@ -226,7 +226,7 @@ mod tests {
     }
 
     #[test]
-    fn an_unknown_key_gets_a_hint() {
+    fn unknown_key_gets_hint() {
         let hint = |owner: Owner, name| match owner.lookup(name) {
             Lookup::Unknown(hint) => hint,
             found => panic!("{name} is {found:?}"),
@@ -244,7 +244,7 @@ mod tests {
     /// This test deliberately duplicates the defaults in section 5 of KAFKA.md. For any key that the test does not list, the `fast`
     /// default must equal Kafka's default or one tenth of it.
     #[test]
-    fn the_profile_fast_is_exactly_what_the_design_says() {
+    fn fast_profile_matches_design() {
         let fast: &[(Owner, &str, &str)] = &[
             (Owner::Broker, "broker.heartbeat.interval.ms", "200"),
             (Owner::Broker, "broker.session.timeout.ms", "900"),
@@ -285,13 +285,14 @@ mod tests {
         ];
         for owner in Owner::ALL {
             for key in owner.keys() {
-                let listed = fast.iter().find(|(whose, name, _)| *whose == owner && *name == key.name).map(|(_, _, value)| *value);
+                let listed =
+                    fast.iter().find(|(key_owner, name, _)| *key_owner == owner && *name == key.name).map(|(_, _, value)| *value);
                 let tenth = key.kafka.parse::<i64>().map(|value| (value / 10).to_string());
                 let is_expected = match listed {
                     Some(value) => key.fast == value,
                     None => key.fast == key.kafka || tenth.as_deref() == Ok(key.fast),
                 };
-                assert!(is_expected, "{} of a {} is {} in fast", key.name, owner.word(), key.fast);
+                assert!(is_expected, "{} of a {} is {} in fast", key.name, owner.as_str(), key.fast);
             }
         }
         let names: Vec<_> = fast.iter().filter(|(owner, name, _)| !owner.keys().iter().any(|key| key.name == *name)).collect();

@@ -1,6 +1,6 @@
 //! Configuration value types for consumer groups, retention and compaction.
 
-use super::value::{Value, words};
+use super::value::{Value, string_enum};
 use crate::ids::{BrokerId, PartitionIndex};
 use crate::time::Duration;
 
@@ -30,17 +30,17 @@ pub struct Ratio(pub u32);
 impl Ratio {
     pub const ONE: Self = Self(1_000_000);
 
-    /// Returns whether `part` divided by `whole` is greater than this ratio.
+    /// Returns whether `part` divided by `total` is greater than this ratio.
     #[must_use]
-    pub fn is_exceeded_by(self, part: u64, whole: u64) -> bool {
+    pub fn is_exceeded_by(self, part: u64, total: u64) -> bool {
         // Cross-multiply instead of dividing to avoid rounding.
-        u128::from(part) * u128::from(Self::ONE.0) > u128::from(whole) * u128::from(self.0)
+        u128::from(part) * u128::from(Self::ONE.0) > u128::from(total) * u128::from(self.0)
     }
 
-    /// Multiplies `whole` by this ratio and rounds down.
+    /// Multiplies `total` by this ratio and rounds down.
     #[must_use]
-    pub fn of(self, whole: u64) -> u64 {
-        let share = u128::from(whole) * u128::from(self.0) / u128::from(Self::ONE.0);
+    pub fn scale(self, total: u64) -> u64 {
+        let share = u128::from(total) * u128::from(self.0) / u128::from(Self::ONE.0);
         u64::try_from(share).expect("a ratio is at most 1")
     }
 }
@@ -48,15 +48,15 @@ impl Ratio {
 /// Parses Kafka's `double` type, with at most six decimal places.
 impl Value for Ratio {
     fn parse(text: &str) -> Result<Self, String> {
-        let wrong = || "expected a ratio between 0 and 1 with at most six decimal places".to_owned();
-        let (whole, part) = text.split_once('.').unwrap_or((text, "0"));
-        if part.is_empty() || part.len() > 6 || !part.bytes().all(|digit| digit.is_ascii_digit()) {
-            return Err(wrong());
+        let invalid = || "expected a ratio between 0 and 1 with at most six decimal places".to_owned();
+        let (integer, fraction) = text.split_once('.').unwrap_or((text, "0"));
+        if fraction.is_empty() || fraction.len() > 6 || !fraction.bytes().all(|digit| digit.is_ascii_digit()) {
+            return Err(invalid());
         }
-        let whole: u32 = whole.parse().map_err(|_| wrong())?;
-        let part: u32 = format!("{part:0<6}").parse().map_err(|_| wrong())?;
-        let millionths = whole.checked_mul(Self::ONE.0).and_then(|whole| whole.checked_add(part)).ok_or_else(wrong)?;
-        if millionths > Self::ONE.0 { Err(wrong()) } else { Ok(Self(millionths)) }
+        let integer: u32 = integer.parse().map_err(|_| invalid())?;
+        let fraction: u32 = format!("{fraction:0<6}").parse().map_err(|_| invalid())?;
+        let millionths = integer.checked_mul(Self::ONE.0).and_then(|integer| integer.checked_add(fraction)).ok_or_else(invalid)?;
+        if millionths > Self::ONE.0 { Err(invalid()) } else { Ok(Self(millionths)) }
     }
     fn text(&self) -> String {
         let digits = format!("{}.{:06}", self.0 / Self::ONE.0, self.0 % Self::ONE.0);
@@ -77,8 +77,8 @@ pub struct CleanupPolicy {
 impl Value for CleanupPolicy {
     fn parse(text: &str) -> Result<Self, String> {
         let mut policy = Self { delete: false, compact: false };
-        for word in text.split(',').map(str::trim).filter(|word| !word.is_empty()) {
-            match word {
+        for item in text.split(',').map(str::trim).filter(|item| !item.is_empty()) {
+            match item {
                 "delete" => policy.delete = true,
                 "compact" => policy.compact = true,
                 _ => return Err("expected `delete`, `compact` or `compact,delete`".to_owned()),
@@ -120,7 +120,7 @@ pub enum ThrottledReplicas {
 
 impl ThrottledReplicas {
     #[must_use]
-    pub fn has(&self, partition: PartitionIndex, broker: BrokerId) -> bool {
+    pub fn contains(&self, partition: PartitionIndex, broker: BrokerId) -> bool {
         match self {
             Self::All => true,
             Self::Of(replicas) => replicas.contains(&(partition, broker)),
@@ -153,7 +153,7 @@ impl Value for ThrottledReplicas {
     }
 }
 
-words! {
+string_enum! {
     /// The assignors of the classic protocol.
     Strategy {
         /// Assigns each member a contiguous range of each topic's partitions.
@@ -175,28 +175,28 @@ pub struct Strategies(pub Vec<Strategy>);
 /// Accepts Kafka's assignor class names, with or without the package, and their short names.
 impl Value for Strategies {
     fn parse(text: &str) -> Result<Self, String> {
-        let mut all = Vec::new();
-        for word in text.split(',').map(str::trim).filter(|word| !word.is_empty()) {
-            let strategy = match word.strip_prefix("org.apache.kafka.clients.consumer.").unwrap_or(word) {
+        let mut strategies = Vec::new();
+        for item in text.split(',').map(str::trim).filter(|item| !item.is_empty()) {
+            let strategy = match item.strip_prefix("org.apache.kafka.clients.consumer.").unwrap_or(item) {
                 "RangeAssignor" => Strategy::Range,
                 "RoundRobinAssignor" => Strategy::RoundRobin,
                 "StickyAssignor" => Strategy::Sticky,
                 "CooperativeStickyAssignor" => Strategy::CooperativeSticky,
-                word => Strategy::parse(word)?,
+                item => Strategy::parse(item)?,
             };
-            if all.contains(&strategy) {
-                return Err(format!("`{word}` is listed twice"));
+            if strategies.contains(&strategy) {
+                return Err(format!("`{item}` is listed twice"));
             }
-            all.push(strategy);
+            strategies.push(strategy);
         }
-        if all.is_empty() { Err("expected at least one assignor".to_owned()) } else { Ok(Self(all)) }
+        if strategies.is_empty() { Err("expected at least one assignor".to_owned()) } else { Ok(Self(strategies)) }
     }
     fn text(&self) -> String {
         self.0.iter().map(|strategy| strategy.word()).collect::<Vec<_>>().join(",")
     }
 }
 
-words! {
+string_enum! {
     /// The protocol between consumers and their coordinator.
     GroupProtocol {
         /// The protocol based on JoinGroup and SyncGroup requests.
@@ -206,7 +206,7 @@ words! {
     }
 }
 
-words! {
+string_enum! {
     /// The isolation level, which determines the records that a consumer receives (KIP-98).
     IsolationLevel {
         /// The consumer receives all records below the high watermark.
@@ -216,7 +216,7 @@ words! {
     }
 }
 
-words! {
+string_enum! {
     /// The protocol migrations allowed for a non-empty group (KIP-848).
     MigrationPolicy {
         /// No migration is allowed.
@@ -252,8 +252,8 @@ impl Value for AutoOffsetReset {
             "none" => return Ok(Self::None),
             _ => {}
         }
-        let wrong = || "expected `earliest`, `latest`, `none` or a duration such as `by_duration:PT1H`".to_owned();
-        text.strip_prefix("by_duration:").and_then(iso_duration).map(Self::ByDuration).ok_or_else(wrong)
+        let invalid = || "expected `earliest`, `latest`, `none` or a duration such as `by_duration:PT1H`".to_owned();
+        text.strip_prefix("by_duration:").and_then(iso_duration).map(Self::ByDuration).ok_or_else(invalid)
     }
     fn text(&self) -> String {
         match self {
@@ -262,8 +262,8 @@ impl Value for AutoOffsetReset {
             Self::None => "none".to_owned(),
             Self::ByDuration(Duration(us)) => {
                 let (seconds, ms) = (us / 1_000_000, us / 1_000 % 1_000);
-                let part = if ms == 0 { String::new() } else { format!(".{ms:03}") };
-                format!("by_duration:PT{seconds}{part}S")
+                let fraction = if ms == 0 { String::new() } else { format!(".{ms:03}") };
+                format!("by_duration:PT{seconds}{fraction}S")
             }
         }
     }
@@ -279,7 +279,7 @@ pub fn iso_duration(text: &str) -> Option<Duration> {
         if let Some(time) = rest.strip_prefix('T').filter(|_| !in_time) {
             (in_time, rest) = (true, time);
         }
-        let end = rest.find(|letter: char| letter.is_ascii_alphabetic())?;
+        let end = rest.find(|character: char| character.is_ascii_alphabetic())?;
         let (number, tail) = rest.split_at_checked(end)?;
         let unit = tail.chars().next()?;
         rest = tail.get(1..)?;
@@ -290,13 +290,13 @@ pub fn iso_duration(text: &str) -> Option<Duration> {
             ('S', true) => 1,
             _ => return None,
         };
-        let (whole, part) = number.split_once('.').unwrap_or((number, "0"));
-        if part.is_empty() || part.len() > 3 || (part != "0" && unit != 'S') {
+        let (integer, fraction) = number.split_once('.').unwrap_or((number, "0"));
+        if fraction.is_empty() || fraction.len() > 3 || (fraction != "0" && unit != 'S') {
             return None;
         }
-        let ms: u64 = format!("{part:0<3}").parse().ok()?;
-        let whole: u64 = whole.parse().ok()?;
-        total = total.checked_add(whole.checked_mul(seconds)?.checked_mul(1_000_000)?)?.checked_add(ms * 1_000)?;
+        let ms: u64 = format!("{fraction:0<3}").parse().ok()?;
+        let integer: u64 = integer.parse().ok()?;
+        total = total.checked_add(integer.checked_mul(seconds)?.checked_mul(1_000_000)?)?.checked_add(ms * 1_000)?;
     }
     Some(Duration(total))
 }
@@ -306,37 +306,37 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_ratio_is_read_and_written_without_fractions() {
-        for (text, millionths, back) in [("0.5", 500_000, "0.5"), ("1", 1_000_000, "1.0"), ("0.000001", 1, "0.000001")] {
+    fn ratio_round_trips_exactly() {
+        for (text, millionths, formatted) in [("0.5", 500_000, "0.5"), ("1", 1_000_000, "1.0"), ("0.000001", 1, "0.000001")] {
             let ratio = Ratio::parse(text).expect("a share");
-            assert_eq!((ratio.0, ratio.text().as_str()), (millionths, back));
+            assert_eq!((ratio.0, ratio.text().as_str()), (millionths, formatted));
         }
-        for wrong in ["1.1", "-0.5", ".5x", "0.", "0.1234567"] {
-            assert!(Ratio::parse(wrong).is_err(), "{wrong}");
+        for invalid in ["1.1", "-0.5", ".5x", "0.", "0.1234567"] {
+            assert!(Ratio::parse(invalid).is_err(), "{invalid}");
         }
         assert!(Ratio(500_000).is_exceeded_by(51, 100) && !Ratio(500_000).is_exceeded_by(50, 100));
     }
 
     #[test]
-    fn a_reset_by_duration_is_read_and_written() {
-        let read = |text: &str| AutoOffsetReset::parse(text);
-        assert_eq!(read("by_duration:P1DT2H"), Ok(AutoOffsetReset::ByDuration(Duration(93_600_000_000))));
-        assert_eq!(read("by_duration:PT0.25S"), Ok(AutoOffsetReset::ByDuration(Duration(250_000))));
-        for wrong in ["by_duration:1H", "by_duration:P", "by_duration:PT", "by_duration:PT1D", "sometimes"] {
-            assert!(read(wrong).is_err(), "{wrong}");
+    fn by_duration_reset_round_trips() {
+        let parse = |text: &str| AutoOffsetReset::parse(text);
+        assert_eq!(parse("by_duration:P1DT2H"), Ok(AutoOffsetReset::ByDuration(Duration(93_600_000_000))));
+        assert_eq!(parse("by_duration:PT0.25S"), Ok(AutoOffsetReset::ByDuration(Duration(250_000))));
+        for invalid in ["by_duration:1H", "by_duration:P", "by_duration:PT", "by_duration:PT1D", "sometimes"] {
+            assert!(parse(invalid).is_err(), "{invalid}");
         }
-        let kept = AutoOffsetReset::ByDuration(Duration(3_600_500_000));
-        assert_eq!(read(&kept.text()), Ok(kept));
+        let reset = AutoOffsetReset::ByDuration(Duration(3_600_500_000));
+        assert_eq!(parse(&reset.text()), Ok(reset));
     }
 
     #[test]
-    fn cleanup_policies_and_assignors_are_lists() {
+    fn parses_list_values() {
         assert_eq!(CleanupPolicy::parse("delete, compact").map(|policy| policy.text()), Ok("compact,delete".to_owned()));
         assert!(CleanupPolicy::parse("forget").is_err());
-        let kafkas = "org.apache.kafka.clients.consumer.RangeAssignor,CooperativeStickyAssignor";
-        assert_eq!(Strategies::parse(kafkas).map(|all| all.text()), Ok("range,cooperative-sticky".to_owned()));
+        let class_names = "org.apache.kafka.clients.consumer.RangeAssignor,CooperativeStickyAssignor";
+        assert_eq!(Strategies::parse(class_names).map(|strategies| strategies.text()), Ok("range,cooperative-sticky".to_owned()));
         let throttled = ThrottledReplicas::parse("0:2, 1:3").expect("two replicas");
-        assert!(throttled.has(PartitionIndex(1), BrokerId(3)) && !throttled.has(PartitionIndex(1), BrokerId(2)));
+        assert!(throttled.contains(PartitionIndex(1), BrokerId(3)) && !throttled.contains(PartitionIndex(1), BrokerId(2)));
         assert_eq!(throttled.text(), "0:2,1:3");
         assert!(ThrottledReplicas::parse("0").is_err());
         assert!(Strategies::parse("range,RangeAssignor").is_err() && Strategies::parse("").is_err());

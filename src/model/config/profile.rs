@@ -1,8 +1,8 @@
 //! The two profiles of defaults: Kafka's real values, and scaled-down values that keep a run short enough to follow on screen.
 
-use super::value::words;
+use super::value::string_enum;
 
-words! {
+string_enum! {
     /// A set of configuration defaults.
     Profile {
         /// Kafka's defaults.

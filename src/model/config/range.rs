@@ -16,7 +16,7 @@ impl Owner {
     /// Returns the inclusive bounds of a numeric key.
     #[must_use]
     pub fn range(self, key: &str) -> Option<(i64, i64)> {
-        self.keys().iter().find(|known| known.name == key)?.range
+        self.keys().iter().find(|entry| entry.name == key)?.range
     }
 
     /// Checks a value against the range of its key, and describes the violated bound on failure. Non-numeric values pass this check
@@ -55,20 +55,20 @@ impl ProducerConfig {
     /// (`KafkaProducer.configureDeliveryTimeout`).
     ///
     /// If the timeout is too low, this method raises a default value but rejects an explicit value with [`ConfigError::BadValue`].
-    pub fn settle(&mut self, is_delivery_timeout_set: bool) -> Result<(), ConfigError> {
+    pub fn resolve_delivery_timeout(&mut self, is_delivery_timeout_set: bool) -> Result<(), ConfigError> {
         // With a lower timeout, a batch could expire before the response to its first request arrives (KIP-91).
-        let least = self.linger.plus(self.request_timeout);
-        if self.delivery_timeout >= least {
+        let min = self.linger.plus(self.request_timeout);
+        if self.delivery_timeout >= min {
             return Ok(());
         }
         if !is_delivery_timeout_set {
-            self.delivery_timeout = least;
+            self.delivery_timeout = min;
             return Ok(());
         }
         Err(ConfigError::BadValue {
             key: "delivery.timeout.ms",
             value: self.delivery_timeout.as_millis().to_string(),
-            why: format!("the value must be at least linger.ms + request.timeout.ms, which is {}", least.as_millis()),
+            why: format!("the value must be at least linger.ms + request.timeout.ms, which is {}", min.as_millis()),
         })
     }
 }
@@ -83,7 +83,7 @@ impl ProducerConfig {
     /// If idempotence is enabled only by default, a conflicting `acks` or `retries` setting disables it. Before Kafka 4.0
     /// (`is_lenient`), a conflicting `max.in.flight.requests.per.connection` also disables idempotence. In all other cases, the
     /// method returns [`ConfigError::BadValue`] for the conflicting key.
-    pub fn settle_idempotence(&mut self, is_set: bool, is_lenient: bool) -> Result<(), ConfigError> {
+    pub fn resolve_idempotence(&mut self, is_set: bool, is_lenient: bool) -> Result<(), ConfigError> {
         // A transactional producer is always idempotent, regardless of the default, and rejects conflicting settings.
         let is_transactional = self.transactional_id.is_some();
         if is_transactional && is_set && !self.enable_idempotence {
@@ -98,13 +98,13 @@ impl ProducerConfig {
         if !self.enable_idempotence {
             return Ok(());
         }
-        let wrong = |key: &'static str, value: String, needed: &str| {
+        let invalid = |key: &'static str, value: String, needed: &str| {
             // Do not suggest `enable.idempotence=false` to a transactional producer, because that setting is also rejected.
-            let why = match is_transactional {
+            let reason = match is_transactional {
                 true => format!("a transactional producer requires {needed}"),
                 false => format!("an idempotent producer requires {needed} (or set `enable.idempotence` to false)"),
             };
-            Err(ConfigError::BadValue { key, value, why })
+            Err(ConfigError::BadValue { key, value, why: reason })
         };
         let has_too_many = self.max_in_flight > IDEMPOTENT_IN_FLIGHT;
         let is_excluded = self.retries == 0 || self.acks != Acks::All || (has_too_many && is_lenient);
@@ -113,24 +113,24 @@ impl ProducerConfig {
             return Ok(());
         }
         if self.retries == 0 {
-            return wrong("retries", "0".to_owned(), "at least 1");
+            return invalid("retries", "0".to_owned(), "at least 1");
         }
         if self.acks != Acks::All {
-            return wrong("acks", if self.acks == Acks::None { "0" } else { "1" }.to_owned(), "`all`");
+            return invalid("acks", if self.acks == Acks::None { "0" } else { "1" }.to_owned(), "`all`");
         }
         if has_too_many {
-            return wrong("max.in.flight.requests.per.connection", self.max_in_flight.to_string(), "at most 5");
+            return invalid("max.in.flight.requests.per.connection", self.max_in_flight.to_string(), "at most 5");
         }
         Ok(())
     }
 }
 
-fn at_most(key: &'static str, span: Duration, bound: &'static str, most: Duration) -> Result<(), ConfigError> {
-    if span <= most {
+fn at_most(key: &'static str, span: Duration, bound: &'static str, max: Duration) -> Result<(), ConfigError> {
+    if span <= max {
         return Ok(());
     }
-    let why = format!("the value must be at most {bound}, which is {}", most.as_millis());
-    Err(ConfigError::BadValue { key, value: span.as_millis().to_string(), why })
+    let reason = format!("the value must be at most {bound}, which is {}", max.as_millis());
+    Err(ConfigError::BadValue { key, value: span.as_millis().to_string(), why: reason })
 }
 
 #[cfg(test)]
@@ -139,7 +139,7 @@ mod tests {
     use crate::config::Profile;
 
     #[test]
-    fn values_out_of_bounds_are_refused() {
+    fn rejects_out_of_range_values() {
         assert_eq!(Owner::Topic.check_range("segment.bytes", "0"), Err("the value must be at least 1024".to_owned()));
         assert_eq!(Owner::Topic.check_range("segment.bytes", "4096"), Ok(()));
         assert_eq!(
@@ -151,32 +151,32 @@ mod tests {
     }
 
     #[test]
-    fn a_delivery_timeout_that_was_set_too_short_is_refused_and_a_default_is_raised() {
+    fn short_delivery_timeout_is_rejected_unless_default() {
         let mut config = ProducerConfig::of(Profile::Kafka);
         config.set("request.timeout.ms", "200000").expect("a time");
-        assert!(config.clone().settle(true).is_err());
-        config.settle(false).expect("a default gives way");
+        assert!(config.clone().resolve_delivery_timeout(true).is_err());
+        config.resolve_delivery_timeout(false).expect("a default gives way");
         assert_eq!(config.delivery_timeout, Duration::from_millis(200_005));
     }
 
     #[test]
-    fn other_keys_switch_idempotence_off_or_are_refused_with_it() {
-        let with = |key: &str, value: &str| {
+    fn conflicting_keys_disable_idempotence_or_fail() {
+        let config_with = |key: &str, value: &str| {
             let mut config = ProducerConfig::of(Profile::Kafka);
             config.set(key, value).expect("a valid value");
             config
         };
         for (key, value) in [("acks", "1"), ("retries", "0"), ("max.in.flight.requests.per.connection", "6")] {
-            let mut by_default = with(key, value);
-            by_default.settle_idempotence(false, true).expect("a default gives way");
+            let mut by_default = config_with(key, value);
+            by_default.resolve_idempotence(false, true).expect("a default gives way");
             assert!(!by_default.enable_idempotence, "{key}");
-            assert!(with(key, value).settle_idempotence(true, true).is_err(), "{key}");
+            assert!(config_with(key, value).resolve_idempotence(true, true).is_err(), "{key}");
         }
         // Since Kafka 4.0, a `max.in.flight.requests.per.connection` above 5 is rejected even if idempotence is enabled only by
         // default.
-        assert!(with("max.in.flight.requests.per.connection", "6").settle_idempotence(false, false).is_err());
-        let mut usual = with("acks", "all");
-        usual.settle_idempotence(true, false).expect("Kafka's defaults");
-        assert!(usual.enable_idempotence);
+        assert!(config_with("max.in.flight.requests.per.connection", "6").resolve_idempotence(false, false).is_err());
+        let mut compatible = config_with("acks", "all");
+        compatible.resolve_idempotence(true, false).expect("Kafka's defaults");
+        assert!(compatible.enable_idempotence);
     }
 }

@@ -43,16 +43,16 @@ const fn release(major: u8, minor: u8) -> Release {
     Release { major, minor }
 }
 
-const fn rule(name: &'static str, since: Release, word: &'static str, source: &'static str) -> ReleaseRow {
-    ReleaseRow { setting: Setting::Variant(name), since, kafka: word, fast: word, source }
+const fn variant_row(name: &'static str, since: Release, value: &'static str, source: &'static str) -> ReleaseRow {
+    ReleaseRow { setting: Setting::Variant(name), since, kafka: value, fast: value, source }
 }
 
-const fn key(owner: Owner, name: &'static str, since: Release, value: &'static str, source: &'static str) -> ReleaseRow {
+const fn key_row(owner: Owner, name: &'static str, since: Release, value: &'static str, source: &'static str) -> ReleaseRow {
     ReleaseRow { setting: Setting::Key(owner, name), since, kafka: value, fast: value, source }
 }
 
 /// Creates a row for a configuration key that has a different default in the `fast` profile.
-const fn scaled(
+const fn scaled_row(
     owner: Owner,
     name: &'static str,
     since: Release,
@@ -67,93 +67,93 @@ const OLDEST: Release = release(2, 8);
 
 #[rustfmt::skip]
 const TABLE: &[ReleaseRow] = &[
-    rule("truncation", OLDEST, "kip-279", "KIP-279 (2.0); in the Fetch response since KIP-595 (2.7)"),
-    rule("epoch-fencing", OLDEST, "kip-320", "KIP-320 (2.1)"),
-    rule("isr-join-rule", OLDEST, "epoch-start", "KAFKA-7128 (2.0.1, 2.1)"),
-    rule("hw-isr", OLDEST, "maximal", "KIP-497 (2.7)"),
-    rule("isr-eligibility", OLDEST, "any", "the controller accepts any replica that a leader proposes"),
-    rule("isr-eligibility", release(3, 3), "not-fenced", "KIP-841, KAFKA-13916"),
-    rule("isr-eligibility", release(3, 5), "broker-epoch", "KIP-903, KAFKA-14139, KAFKA-14617"),
-    rule("elr", OLDEST, "off", "a replica that left the ISR cannot be elected; KIP-966 is disabled in 4.0"),
-    rule("elr", release(4, 1), "on", "KIP-966: eligible.leader.replicas.version 1 for new clusters"),
-    rule("prevote", OLDEST, "off", "a voter becomes a candidate as soon as its election timeout expires (KIP-595)"),
-    rule("prevote", release(4, 0), "on", "KIP-996, KAFKA-16164"),
-    rule("check-quorum", OLDEST, "off", "a quorum leader never resigns on its own (KIP-595)"),
-    rule("check-quorum", release(3, 7), "on", "KAFKA-15489"),
+    variant_row("truncation", OLDEST, "kip-279", "KIP-279 (2.0); in the Fetch response since KIP-595 (2.7)"),
+    variant_row("epoch-fencing", OLDEST, "kip-320", "KIP-320 (2.1)"),
+    variant_row("isr-join-rule", OLDEST, "epoch-start", "KAFKA-7128 (2.0.1, 2.1)"),
+    variant_row("hw-isr", OLDEST, "maximal", "KIP-497 (2.7)"),
+    variant_row("isr-eligibility", OLDEST, "any", "the controller accepts any replica that a leader proposes"),
+    variant_row("isr-eligibility", release(3, 3), "not-fenced", "KIP-841, KAFKA-13916"),
+    variant_row("isr-eligibility", release(3, 5), "broker-epoch", "KIP-903, KAFKA-14139, KAFKA-14617"),
+    variant_row("elr", OLDEST, "off", "a replica that left the ISR cannot be elected; KIP-966 is disabled in 4.0"),
+    variant_row("elr", release(4, 1), "on", "KIP-966: eligible.leader.replicas.version 1 for new clusters"),
+    variant_row("prevote", OLDEST, "off", "a voter becomes a candidate as soon as its election timeout expires (KIP-595)"),
+    variant_row("prevote", release(4, 0), "on", "KIP-996, KAFKA-16164"),
+    variant_row("check-quorum", OLDEST, "off", "a quorum leader never resigns on its own (KIP-595)"),
+    variant_row("check-quorum", release(3, 7), "on", "KAFKA-15489"),
     // `reconfig-guard` is on in every release, because Kafka has had this guard since voter changes were introduced in 3.9.
-    rule("reconfig-guard", OLDEST, "on", "part of KIP-853 since its first release (3.9)"),
-    rule("voter-uuid", OLDEST, "off", "a voter is identified by its node id only, regardless of its disk (KIP-595)"),
-    rule("voter-uuid", release(3, 9), "on", "KIP-853: kraft.version 1"),
-    rule("folder-sync", OLDEST, "off", "the directory is not synced after a segment is created"),
-    rule("folder-sync", release(3, 0), "on", "KAFKA-3968"),
-    rule("formats-disks", OLDEST, "on", "the operator formats disks in every release"),
-    rule("position-validation", OLDEST, "on", "KIP-320 (2.1)"),
-    rule("out-of-range-asks-leader", OLDEST, "on", "KIP-392 (2.4)"),
-    rule("commit-fencing", OLDEST, "on", "part of the classic protocol since its first release (0.9)"),
-    rule("static-member-fencing", OLDEST, "on", "KAFKA-8500 (June 2019, a blocker for KIP-345), KAFKA-10284 (2.7)"),
-    rule("sync-timer", OLDEST, "off", "a group waits indefinitely for members that send heartbeats but no SyncGroup request"),
-    rule("sync-timer", release(3, 0), "on", "KAFKA-12890"),
-    rule("offset-expiry", OLDEST, "group-empty", "KIP-211 (2.1)"),
-    rule("topic-ids", OLDEST, "off", "Fetch requests identify topics by name"),
-    rule("topic-ids", release(3, 1), "on", "KIP-516: topic ids in Fetch"),
-    rule("tombstone-clock", OLDEST, "segment-mtime", "tombstone retention is based on the segment's modification time"),
-    rule("tombstone-clock", release(3, 1), "batch-horizon", "KIP-534, KAFKA-8522"),
-    rule("cleaner-partial-map", OLDEST, "on", "KAFKA-3587 (0.10)"),
-    rule("cleaner-keeps-epochs", OLDEST, "off", "no release keeps epoch boundaries, so a replica of a compacted log treats the first batch it fetches as the \
+    variant_row("reconfig-guard", OLDEST, "on", "part of KIP-853 since its first release (3.9)"),
+    variant_row("voter-uuid", OLDEST, "off", "a voter is identified by its node id only, regardless of its disk (KIP-595)"),
+    variant_row("voter-uuid", release(3, 9), "on", "KIP-853: kraft.version 1"),
+    variant_row("folder-sync", OLDEST, "off", "the directory is not synced after a segment is created"),
+    variant_row("folder-sync", release(3, 0), "on", "KAFKA-3968"),
+    variant_row("formats-disks", OLDEST, "on", "the operator formats disks in every release"),
+    variant_row("position-validation", OLDEST, "on", "KIP-320 (2.3)"),
+    variant_row("out-of-range-asks-leader", OLDEST, "on", "KIP-392 (2.4)"),
+    variant_row("commit-fencing", OLDEST, "on", "part of the classic protocol since its first release (0.9)"),
+    variant_row("static-member-fencing", OLDEST, "on", "KAFKA-8500 (June 2019, a blocker for KIP-345), KAFKA-10284 (2.7)"),
+    variant_row("sync-timer", OLDEST, "off", "a group waits indefinitely for members that send heartbeats but no SyncGroup request"),
+    variant_row("sync-timer", release(3, 0), "on", "KAFKA-12890"),
+    variant_row("offset-expiry", OLDEST, "group-empty", "KIP-211 (2.1)"),
+    variant_row("topic-ids", OLDEST, "off", "Fetch requests identify topics by name"),
+    variant_row("topic-ids", release(3, 1), "on", "KIP-516: topic ids in Fetch"),
+    variant_row("tombstone-clock", OLDEST, "segment-mtime", "tombstone retention is based on the segment's modification time"),
+    variant_row("tombstone-clock", release(3, 1), "batch-horizon", "KIP-534, KAFKA-8522"),
+    variant_row("cleaner-partial-map", OLDEST, "on", "KAFKA-3587 (0.10)"),
+    variant_row("cleaner-keeps-epochs", OLDEST, "off", "no release keeps epoch boundaries, so a replica of a compacted log treats the first batch it fetches as the \
      start of the epoch"),
-    rule("cleaner-keeps-horizons", OLDEST, "on", "no release advances an existing delete horizon"),
-    rule("retention-by-record-time", OLDEST, "on", "KIP-33 (0.10.1)"),
-    key(Owner::Producer, "enable.idempotence", OLDEST, "false", "idempotence must be enabled explicitly (KIP-98)"),
-    key(Owner::Producer, "enable.idempotence", release(3, 0), "true", "KIP-679; in effect since 3.0.1 and 3.1.1 (KAFKA-13598)"),
-    key(Owner::Broker, "controller.quorum.fetch.max.bytes", OLDEST, "8388608", "fixed at 8 MiB"),
-    key(Owner::Broker, "controller.quorum.fetch.max.bytes", release(4, 3), "1048576", "KIP-1219, KAFKA-19541"),
-    scaled(Owner::Broker, "controller.quorum.fetch.snapshot.max.bytes", OLDEST, "8388608", "4096", "fixed at 8 MiB"),
-    scaled(Owner::Broker, "controller.quorum.fetch.snapshot.max.bytes", release(4, 3), "1048576", "4096", "KIP-1219, KAFKA-19541"),
-    key(Owner::Broker, "group.consumer.migration.policy", OLDEST, "disabled", "a running group cannot change its protocol"),
-    key(Owner::Broker, "group.consumer.migration.policy", release(4, 0), "bidirectional", "KIP-848, generally available"),
-    rule("min-isr-hw", OLDEST, "off", "min.insync.replicas is not capped at the replication factor, and the high watermark advances with the \
+    variant_row("cleaner-keeps-horizons", OLDEST, "on", "no release advances an existing delete horizon"),
+    variant_row("retention-by-record-time", OLDEST, "on", "KIP-33 (0.10.1)"),
+    key_row(Owner::Producer, "enable.idempotence", OLDEST, "false", "idempotence must be enabled explicitly (KIP-98)"),
+    key_row(Owner::Producer, "enable.idempotence", release(3, 0), "true", "KIP-679; in effect since 3.0.1 and 3.1.1 (KAFKA-13598)"),
+    key_row(Owner::Broker, "controller.quorum.fetch.max.bytes", OLDEST, "8388608", "fixed at 8 MiB"),
+    key_row(Owner::Broker, "controller.quorum.fetch.max.bytes", release(4, 3), "1048576", "KIP-1219, KAFKA-19541"),
+    scaled_row(Owner::Broker, "controller.quorum.fetch.snapshot.max.bytes", OLDEST, "8388608", "4096", "fixed at 8 MiB"),
+    scaled_row(Owner::Broker, "controller.quorum.fetch.snapshot.max.bytes", release(4, 3), "1048576", "4096", "KIP-1219, KAFKA-19541"),
+    key_row(Owner::Broker, "group.consumer.migration.policy", OLDEST, "disabled", "a running group cannot change its protocol"),
+    key_row(Owner::Broker, "group.consumer.migration.policy", release(4, 0), "bidirectional", "KIP-848, generally available"),
+    variant_row("min-isr-hw", OLDEST, "off", "min.insync.replicas is not capped at the replication factor, and the high watermark advances with the \
      remaining replicas"),
-    rule("min-isr-hw", release(3, 7), "on", "KAFKA-15583"),
-    rule("unclean-election", OLDEST, "off", "KRaft ignores a topic's unclean.leader.election.enable"),
-    rule("unclean-election", release(3, 9), "on", "KAFKA-12670"),
+    variant_row("min-isr-hw", release(3, 7), "on", "KAFKA-15583"),
+    variant_row("unclean-election", OLDEST, "off", "KRaft ignores a topic's unclean.leader.election.enable"),
+    variant_row("unclean-election", release(3, 9), "on", "KAFKA-12670"),
     // In 2.8, the leader epoch is bumped when a broker is fenced, but not when the leader shrinks the ISR.
-    rule("isr-shrink-epoch", OLDEST, "raised", "shrinking the ISR bumps the leader epoch"),
-    rule("isr-shrink-epoch", release(3, 6), "kept", "KAFKA-15021, KAFKA-15109"),
-    rule("leader-balancing", OLDEST, "off", "only an operator can move leadership back to the preferred replicas"),
-    rule("leader-balancing", release(3, 2), "on", "KAFKA-13682"),
-    rule("voter-changes", OLDEST, "off", "the voters are fixed by controller.quorum.voters"),
-    rule("voter-changes", release(3, 9), "on", "KIP-853, KAFKA-16535"),
-    rule("reassignment-end", OLDEST, "added-in-sync", "a reassignment completes when the added replicas are in sync (KAFKA-12803)"),
-    rule("reassignment-end", release(3, 8), "all-in-sync", "KAFKA-15665"),
-    rule("share-throttling", OLDEST, "off", "a share group redelivers a batch as a whole"),
-    rule("share-throttling", release(4, 2), "on", "KAFKA-17541"),
-    rule("batch-split", OLDEST, "batch-size", "KIP-126 (1.0)"),
-    rule("batch-split", release(4, 2), "halves", "KAFKA-8350"),
-    rule("transactions", OLDEST, "kip-98", "KIP-98 (0.11)"),
-    rule("transactions", release(3, 6), "verification", "KIP-890 part 1, KAFKA-14402"),
-    rule("transactions", release(4, 0), "version-2", "KIP-890 part 2: transaction.version 2"),
-    rule("txn-offset-fencing", OLDEST, "on", "KIP-447 (2.5)"),
-    rule("marker-terms", OLDEST, "off", "a marker response is matched by transactional id alone, regardless of which coordinator sent the marker"),
-    rule("marker-terms", release(3, 8), "on", "KAFKA-16352"),
-    rule("sticky-partitioner", OLDEST, "per-batch", "KIP-480 (2.4)"),
-    rule("sticky-partitioner", release(3, 3), "per-bytes", "KIP-794, KAFKA-10888, KAFKA-14156"),
-    key(Owner::Topic, "message.timestamp.after.max.ms", OLDEST, "9223372036854775807", "message.timestamp.difference.max.ms (KIP-32), split by KIP-937 (3.6)"),
-    key(Owner::Topic, "message.timestamp.after.max.ms", release(4, 0), "3600000", "KIP-1030"),
-    key(Owner::Broker, "group.consumer.assignment.interval.ms", OLDEST, "0", "every change triggers a new assignment immediately"),
-    scaled(Owner::Broker, "group.consumer.assignment.interval.ms", release(4, 3), "1000", "100", "KIP-1263"),
-    key(Owner::Producer, "acks", OLDEST, "1", "only the leader's acknowledgment is required"),
-    key(Owner::Producer, "acks", release(3, 0), "all", "KIP-679"),
-    key(Owner::Producer, "linger.ms", OLDEST, "0", "batches are sent without waiting for more records"),
-    key(Owner::Producer, "linger.ms", release(4, 0), "5", "KIP-1030"),
+    variant_row("isr-shrink-epoch", OLDEST, "raised", "shrinking the ISR bumps the leader epoch"),
+    variant_row("isr-shrink-epoch", release(3, 6), "kept", "KAFKA-15021, KAFKA-15109"),
+    variant_row("leader-balancing", OLDEST, "off", "only an operator can move leadership back to the preferred replicas"),
+    variant_row("leader-balancing", release(3, 2), "on", "KAFKA-13682"),
+    variant_row("voter-changes", OLDEST, "off", "the voters are fixed by controller.quorum.voters"),
+    variant_row("voter-changes", release(3, 9), "on", "KIP-853, KAFKA-16535"),
+    variant_row("reassignment-end", OLDEST, "added-in-sync", "a reassignment completes when the added replicas are in sync (KAFKA-12803)"),
+    variant_row("reassignment-end", release(3, 8), "all-in-sync", "KAFKA-15665"),
+    variant_row("share-throttling", OLDEST, "off", "a share group redelivers a batch as a whole"),
+    variant_row("share-throttling", release(4, 2), "on", "KAFKA-17541"),
+    variant_row("batch-split", OLDEST, "batch-size", "KIP-126 (1.0)"),
+    variant_row("batch-split", release(4, 2), "halves", "KAFKA-8350"),
+    variant_row("transactions", OLDEST, "kip-98", "KIP-98 (0.11)"),
+    variant_row("transactions", release(3, 6), "verification", "KIP-890 part 1, KAFKA-14402"),
+    variant_row("transactions", release(4, 0), "version-2", "KIP-890 part 2: transaction.version 2"),
+    variant_row("txn-offset-fencing", OLDEST, "on", "KIP-447 (2.5)"),
+    variant_row("marker-terms", OLDEST, "off", "a marker response is matched by transactional id alone, regardless of which coordinator sent the marker"),
+    variant_row("marker-terms", release(3, 8), "on", "KAFKA-16352"),
+    variant_row("sticky-partitioner", OLDEST, "per-batch", "KIP-480 (2.4)"),
+    variant_row("sticky-partitioner", release(3, 3), "per-bytes", "KIP-794, KAFKA-10888, KAFKA-14156"),
+    key_row(Owner::Topic, "message.timestamp.after.max.ms", OLDEST, "9223372036854775807", "message.timestamp.difference.max.ms (KIP-32), split by KIP-937 (3.6)"),
+    key_row(Owner::Topic, "message.timestamp.after.max.ms", release(4, 0), "3600000", "KIP-1030"),
+    key_row(Owner::Broker, "group.consumer.assignment.interval.ms", OLDEST, "0", "every change triggers a new assignment immediately"),
+    scaled_row(Owner::Broker, "group.consumer.assignment.interval.ms", release(4, 3), "1000", "100", "KIP-1263"),
+    key_row(Owner::Producer, "acks", OLDEST, "1", "only the leader's acknowledgment is required"),
+    key_row(Owner::Producer, "acks", release(3, 0), "all", "KIP-679"),
+    key_row(Owner::Producer, "linger.ms", OLDEST, "0", "batches are sent without waiting for more records"),
+    key_row(Owner::Producer, "linger.ms", release(4, 0), "5", "KIP-1030"),
     // Setting `retry.backoff.max.ms` to the initial backoff gives a constant backoff.
-    scaled(Owner::Producer, "retry.backoff.max.ms", OLDEST, "100", "10", "the backoff is always retry.backoff.ms"),
-    scaled(Owner::Producer, "retry.backoff.max.ms", release(3, 7), "1000", "100", "KIP-580"),
-    scaled(Owner::Consumer, "retry.backoff.max.ms", OLDEST, "100", "10", "the backoff is always retry.backoff.ms"),
-    scaled(Owner::Consumer, "retry.backoff.max.ms", release(3, 7), "1000", "100", "KIP-580"),
-    scaled(Owner::Consumer, "session.timeout.ms", OLDEST, "10000", "1000", "a member is removed after 10 s without a heartbeat"),
-    scaled(Owner::Consumer, "session.timeout.ms", release(3, 0), "45000", "4500", "KIP-735"),
-    key(Owner::Consumer, "partition.assignment.strategy", OLDEST, "range", "only the range assignor"),
-    key(Owner::Consumer, "partition.assignment.strategy", release(3, 0), "range,cooperative-sticky", "KIP-726"),
+    scaled_row(Owner::Producer, "retry.backoff.max.ms", OLDEST, "100", "10", "the backoff is always retry.backoff.ms"),
+    scaled_row(Owner::Producer, "retry.backoff.max.ms", release(3, 7), "1000", "100", "KIP-580"),
+    scaled_row(Owner::Consumer, "retry.backoff.max.ms", OLDEST, "100", "10", "the backoff is always retry.backoff.ms"),
+    scaled_row(Owner::Consumer, "retry.backoff.max.ms", release(3, 7), "1000", "100", "KIP-580"),
+    scaled_row(Owner::Consumer, "session.timeout.ms", OLDEST, "10000", "1000", "a member is removed after 10 s without a heartbeat"),
+    scaled_row(Owner::Consumer, "session.timeout.ms", release(3, 0), "45000", "4500", "KIP-735"),
+    key_row(Owner::Consumer, "partition.assignment.strategy", OLDEST, "range", "only the range assignor"),
+    key_row(Owner::Consumer, "partition.assignment.strategy", release(3, 0), "range,cooperative-sticky", "KIP-726"),
 ];
 
 impl Release {
@@ -165,16 +165,16 @@ impl Release {
     ];
 
     /// The names of all releases, oldest first.
-    pub const WORDS: &'static [&'static str] =
+    pub const NAMES: &'static [&'static str] =
         &["2.8", "3.0", "3.1", "3.2", "3.3", "3.4", "3.5", "3.6", "3.7", "3.8", "3.9", "4.0", "4.1", "4.2", "4.3"];
 
     /// Returns the release with a name such as `3.9` or `3.9.1`. A patch release behaves like the first release of its series.
     #[must_use]
-    pub fn named(word: &str) -> Option<Self> {
+    pub fn from_name(name: &str) -> Option<Self> {
         let is_number = |text: &str| !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
-        let series = word.rsplit_once('.').filter(|(series, patch)| series.contains('.') && is_number(patch));
-        let word = series.map_or(word, |(series, _)| series);
-        let index = Self::WORDS.iter().position(|other| *other == word)?;
+        let series = name.rsplit_once('.').filter(|(series, patch)| series.contains('.') && is_number(patch));
+        let name = series.map_or(name, |(series, _)| series);
+        let index = Self::NAMES.iter().position(|other| *other == name)?;
         Self::ALL.get(index).copied()
     }
 
@@ -199,7 +199,7 @@ impl Release {
     /// Returns this release's defaults for the component `owner`. Only keys whose defaults vary between releases are included.
     pub fn defaults(self, owner: Owner, profile: Profile) -> impl Iterator<Item = (&'static str, &'static str)> {
         self.rows().filter_map(move |row| match row.setting {
-            Setting::Key(whose, name) if whose == owner => Some((name, row.in_profile(profile))),
+            Setting::Key(key_owner, name) if key_owner == owner => Some((name, row.in_profile(profile))),
             Setting::Key(..) | Setting::Variant(_) => None,
         })
     }
@@ -210,34 +210,34 @@ impl Release {
     pub fn sources(self) -> Vec<String> {
         let name = |setting| match setting {
             Setting::Variant(name) => name.to_owned(),
-            Setting::Key(owner, name) => format!("{} {name}", owner.word()),
+            Setting::Key(owner, name) => format!("{} {name}", owner.as_str()),
         };
         self.rows().map(|row| format!("{} = {} ({})", name(row.setting), row.kafka, row.source)).collect()
     }
 
     /// Returns the action that gives a real cluster the behavior of a variant's value, such as `use Kafka 3.7 or later
-    /// (KAFKA-15583)`. Returns `None` if `name` is not a variant or if the newest release does not behave as `word` specifies.
+    /// (KAFKA-15583)`. Returns `None` if `name` is not a variant or if the newest release does not behave as `value` specifies.
     #[must_use]
-    pub fn advice_for_variant(name: &str, word: &str) -> Option<String> {
-        let is_of_variant = |row: &&ReleaseRow| matches!(row.setting, Setting::Variant(variant) if variant == name);
-        let row = TABLE.iter().rfind(is_of_variant).filter(|row| row.kafka == word)?;
+    pub fn advice_for_variant(name: &str, value: &str) -> Option<String> {
+        let matches_variant = |row: &&ReleaseRow| matches!(row.setting, Setting::Variant(variant) if variant == name);
+        let row = TABLE.iter().rfind(matches_variant).filter(|row| row.kafka == value)?;
         // This variant describes the operator's behavior rather than Kafka's.
         if name == "formats-disks" {
             return Some("format a new disk with kafka-storage.sh before the server starts".to_owned());
         }
         let release =
             if row.since == OLDEST { "a current Kafka release".to_owned() } else { format!("Kafka {} or later", row.since) };
-        let reference = row.source.split([' ', ',', ':']).find(|word| word.starts_with("KIP-") || word.starts_with("KAFKA-"));
+        let reference = row.source.split([' ', ',', ':']).find(|value| value.starts_with("KIP-") || value.starts_with("KAFKA-"));
         Some(format!("use {release}{}", reference.map(|reference| format!(" ({reference})")).unwrap_or_default()))
     }
 
     /// Returns the row that applies to each setting in this release.
     fn rows(self) -> impl Iterator<Item = &'static ReleaseRow> {
-        let is_in_force = move |index: usize, row: &ReleaseRow| {
+        let is_effective = move |index: usize, row: &ReleaseRow| {
             let next = TABLE.get(index + 1).filter(|next| next.setting == row.setting);
             row.since <= self && next.is_none_or(|next| next.since > self)
         };
-        TABLE.iter().enumerate().filter(move |(index, row)| is_in_force(*index, row)).map(|(_, row)| row)
+        TABLE.iter().enumerate().filter(move |(index, row)| is_effective(*index, row)).map(|(_, row)| row)
     }
 }
 
@@ -264,14 +264,16 @@ mod tests {
     const PROFILES: [Profile; 2] = [Profile::Kafka, Profile::Fast];
 
     #[test]
-    fn every_row_is_read_by_what_it_sets_and_cites_its_source() {
+    fn every_row_parses_and_cites_source() {
         for (index, row) in TABLE.iter().enumerate() {
             match row.setting {
-                Setting::Variant(name) => Variants::default().set(name, row.kafka).unwrap_or_else(|why| panic!("{name}: {why}")),
+                Setting::Variant(name) => {
+                    Variants::default().set(name, row.kafka).unwrap_or_else(|reason| panic!("{name}: {reason}"))
+                }
                 Setting::Key(owner, name) => {
                     assert!(owner.keys().iter().any(|key| key.name == name), "{name} is no modelled key");
                     for profile in PROFILES {
-                        owner.check_range(name, row.in_profile(profile)).unwrap_or_else(|why| panic!("{name}: {why}"));
+                        owner.check_range(name, row.in_profile(profile)).unwrap_or_else(|reason| panic!("{name}: {reason}"));
                     }
                 }
             }
@@ -288,7 +290,7 @@ mod tests {
     }
 
     #[test]
-    fn every_variant_has_a_row_and_the_newest_release_is_today() {
+    fn latest_release_matches_current_defaults() {
         for variant in Variants::ALL {
             assert!(TABLE.iter().any(|row| row.setting == Setting::Variant(variant.name)), "{} has no row", variant.name);
         }
@@ -298,38 +300,40 @@ mod tests {
             for profile in PROFILES {
                 for (name, value) in newest.defaults(owner, profile) {
                     let key = owner.keys().iter().find(|key| key.name == name).expect("seen above");
-                    let today = if profile == Profile::Kafka { key.kafka } else { key.fast };
-                    assert_eq!(value, today, "{name}");
+                    let current_default = if profile == Profile::Kafka { key.kafka } else { key.fast };
+                    assert_eq!(value, current_default, "{name}");
                 }
             }
         }
     }
 
     #[test]
-    fn a_release_has_what_it_had() {
-        let at = |word| Release::named(word).expect("it is a release");
-        let variants = at("3.6").variants();
+    fn releases_have_historical_defaults() {
+        let release_named = |name| Release::from_name(name).expect("it is a release");
+        let variants = release_named("3.6").variants();
         assert_eq!(variants.isr_eligibility, IsrEligibility::BrokerEpoch);
         assert_eq!((variants.elr, variants.check_quorum, variants.voter_uuid), (Switch::Off, Switch::Off, Switch::Off));
         assert_eq!(variants.epoch_fencing, EpochFencing::Kip320);
-        assert_eq!(at("3.2").variants().isr_eligibility, IsrEligibility::Any);
-        assert_eq!(at("3.4").variants().isr_eligibility, IsrEligibility::NotFenced);
-        assert_eq!(at("4.0").variants().elr, Switch::Off);
-        let producer = |word| at(word).defaults(Owner::Producer, Profile::Kafka).collect::<Vec<_>>();
-        let of_2_8 = [("enable.idempotence", "false"), ("acks", "1"), ("linger.ms", "0"), ("retry.backoff.max.ms", "100")];
-        assert_eq!(producer("2.8"), of_2_8);
-        let of_3_9 = [("enable.idempotence", "true"), ("acks", "all"), ("linger.ms", "0"), ("retry.backoff.max.ms", "1000")];
-        assert_eq!(producer("3.9"), of_3_9);
-        assert_eq!(Release::named("4.4"), None);
+        assert_eq!(release_named("3.2").variants().isr_eligibility, IsrEligibility::Any);
+        assert_eq!(release_named("3.4").variants().isr_eligibility, IsrEligibility::NotFenced);
+        assert_eq!(release_named("4.0").variants().elr, Switch::Off);
+        let producer = |name| release_named(name).defaults(Owner::Producer, Profile::Kafka).collect::<Vec<_>>();
+        let defaults_2_8 = [("enable.idempotence", "false"), ("acks", "1"), ("linger.ms", "0"), ("retry.backoff.max.ms", "100")];
+        assert_eq!(producer("2.8"), defaults_2_8);
+        let defaults_3_9 = [("enable.idempotence", "true"), ("acks", "all"), ("linger.ms", "0"), ("retry.backoff.max.ms", "1000")];
+        assert_eq!(producer("3.9"), defaults_3_9);
+        assert_eq!(Release::from_name("4.4"), None);
         assert!(
-            at("3.6").sources().contains(&"check-quorum = off (a quorum leader never resigns on its own (KIP-595))".to_owned())
+            release_named("3.6")
+                .sources()
+                .contains(&"check-quorum = off (a quorum leader never resigns on its own (KIP-595))".to_owned())
         );
     }
 
     #[test]
-    fn the_words_are_those_of_the_releases() {
-        let words: Vec<_> = Release::ALL.iter().map(Release::to_string).collect();
-        assert_eq!(words, Release::WORDS);
+    fn names_match_releases() {
+        let names: Vec<_> = Release::ALL.iter().map(Release::to_string).collect();
+        assert_eq!(names, Release::NAMES);
         assert!(Release::ALL.is_sorted());
     }
 }

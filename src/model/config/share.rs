@@ -7,7 +7,7 @@ use super::{AutoOffsetReset, BrokerConfig, IsolationLevel, Value};
 use crate::time::Duration;
 
 /// The numeric keys, without their `share.` prefix, and the lowest value of each key regardless of the broker's bounds.
-const NUMBERS: [(&str, i32); 6] = [
+const NUMERIC_KEYS: [(&str, i32); 6] = [
     ("session.timeout.ms", 1),
     ("heartbeat.interval.ms", 1),
     ("assignment.interval.ms", 0),
@@ -63,14 +63,14 @@ impl ShareGroupConfig {
         let mut has_timings = false;
         for (key, value) in overrides {
             let value = value.trim();
-            config.set(key, value).map_err(|why| format!("Invalid value {value} for configuration {key}: {why}"))?;
+            config.set(key, value).map_err(|reason| format!("Invalid value {value} for configuration {key}: {reason}"))?;
             let (Some(rest), Ok(number)) = (key.strip_prefix("share."), value.parse::<i64>()) else { continue };
             has_timings |= matches!(rest, "session.timeout.ms" | "heartbeat.interval.ms");
-            for (bound, than, sign) in [("min", "greater", -1), ("max", "less", 1)] {
+            for (bound, comparison, sign) in [("min", "greater", -1), ("max", "less", 1)] {
                 let name = format!("group.share.{bound}.{rest}");
                 let limit = broker.get(&name).and_then(|limit| limit.parse::<i64>().ok());
                 if limit.is_some_and(|limit| (number - limit).signum() == sign) {
-                    return Err(format!("{key} must be {than} than or equal to {name}"));
+                    return Err(format!("{key} must be {comparison} than or equal to {name}"));
                 }
             }
         }
@@ -82,7 +82,7 @@ impl ShareGroupConfig {
 
     fn set(&mut self, key: &str, value: &str) -> Result<(), String> {
         let Some(key) = key.strip_prefix("share.") else { return Ok(()) };
-        if let Some((_, lowest)) = NUMBERS.iter().find(|(name, _)| *name == key) {
+        if let Some((_, lowest)) = NUMERIC_KEYS.iter().find(|(name, _)| *name == key) {
             let number: i32 = value.parse().map_err(|_| "Not a number of type INT")?;
             let number = u64::try_from(number).ok().filter(|_| number >= *lowest);
             self.set_number(key, number.ok_or_else(|| format!("Value must be at least {lowest}"))?);

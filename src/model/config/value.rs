@@ -155,7 +155,7 @@ impl Value for Acks {
     }
 }
 
-macro_rules! words {
+macro_rules! string_enum {
     ($(#[doc = $doc:literal])+ $name:ident { $($(#[doc = $word_doc:literal])+ $word:literal $variant:ident),* $(,)? }) => {
         $(#[doc = $doc])+
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -190,9 +190,9 @@ macro_rules! words {
     };
 }
 
-pub(super) use words;
+pub(super) use string_enum;
 
-words! {
+string_enum! {
     /// The source of a record's timestamp (KIP-32).
     TimestampType {
         /// The producer sets the timestamp.
@@ -202,7 +202,7 @@ words! {
     }
 }
 
-words! {
+string_enum! {
     /// The strategy that a producer uses to select a partition for a record that does not specify one.
     Partitioner {
         /// Uses the murmur2 hash of the key. Records without a key stick to one partition until a batch is full (KIP-480, KIP-794).

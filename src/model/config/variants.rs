@@ -2,9 +2,9 @@
 //!
 //! The doc comments on the fields of [`Variants`] also serve as descriptions in the scenario schema.
 
-use super::value::{Value, words};
+use super::value::{Value, string_enum};
 
-words! {
+string_enum! {
     /// The rule that determines where a new follower truncates its log.
     Truncation {
         /// Before KIP-101, the follower truncates to its own high watermark. This can lose acknowledged records and cause logs to
@@ -19,7 +19,7 @@ words! {
     }
 }
 
-words! {
+string_enum! {
     /// Whether a leader rejects requests that carry a different leader epoch.
     EpochFencing {
         /// Before KIP-320, the leader does not check the epoch. The leader treats a fetch as an acknowledgment even if the
@@ -30,7 +30,7 @@ words! {
     }
 }
 
-words! {
+string_enum! {
     /// The offset that a follower must reach before it can join the ISR.
     IsrJoinRule {
         /// Before KAFKA-7128, the follower must reach only the leader's high watermark. A new leader's high watermark can be below
@@ -41,7 +41,7 @@ words! {
     }
 }
 
-words! {
+string_enum! {
     /// The replicas that determine the high watermark while an ISR change is in flight.
     HwIsr {
         /// The leader uses only the committed ISR and ignores the proposed replicas.
@@ -51,7 +51,7 @@ words! {
     }
 }
 
-words! {
+string_enum! {
     /// The replicas that the leader may propose for the ISR, and that the controller accepts.
     IsrEligibility {
         /// Before KIP-841, any replica is eligible.
@@ -63,7 +63,7 @@ words! {
     }
 }
 
-words! {
+string_enum! {
     /// The point at which the retention period of committed offsets starts.
     OffsetExpiry {
         /// Before KIP-211, the retention period starts at the commit, even if the group still has members.
@@ -73,7 +73,7 @@ words! {
     }
 }
 
-words! {
+string_enum! {
     /// The point at which `delete.retention.ms` starts for a tombstone.
     TombstoneClock {
         /// Before KIP-534, tombstone retention starts at the last write to the segment file. Every compaction rewrites the file, so
@@ -84,7 +84,7 @@ words! {
     }
 }
 
-words! {
+string_enum! {
     /// The effect of an ISR shrink on the leader epoch.
     IsrShrinkEpoch {
         /// Before KAFKA-15021, an ISR shrink bumps the leader epoch. Clients and followers are fenced and must rediscover the same
@@ -95,7 +95,7 @@ words! {
     }
 }
 
-words! {
+string_enum! {
     /// The condition for completing a reassignment.
     ReassignmentEnd {
         /// Before KAFKA-15665, a reassignment completes when all added replicas are in sync.
@@ -106,7 +106,7 @@ words! {
     }
 }
 
-words! {
+string_enum! {
     /// The strategy that a producer uses to split a batch that is too large for the topic.
     BatchSplit {
         /// Before KAFKA-8350, the producer splits by `batch.size`. A batch smaller than `batch.size` is resent unchanged and
@@ -117,7 +117,7 @@ words! {
     }
 }
 
-words! {
+string_enum! {
     /// The rule that determines when a producer switches partitions for records without a key.
     StickyPartitioner {
         /// Before 3.3, the producer switches partitions for every new batch (KIP-480).
@@ -127,7 +127,7 @@ words! {
     }
 }
 
-words! {
+string_enum! {
     /// The mechanism that protects transactions against delayed requests.
     TransactionRules {
         /// Before KIP-890, transactions have no protection against delayed requests. A late batch either starts a hanging
@@ -141,7 +141,7 @@ words! {
     }
 }
 
-words! {
+string_enum! {
     /// The value of a variant that can only be enabled or disabled.
     Switch {
         /// The behavior is disabled.
@@ -306,15 +306,16 @@ impl Variants {
     #[must_use]
     pub fn level(&self, name: &str) -> Option<u16> {
         let variant = Self::ALL.iter().find(|variant| variant.name == name)?;
-        let index = variant.words.iter().position(|word| Some(*word) == self.word(name))?;
+        let index = variant.words.iter().position(|value| Some(*value) == self.word(name))?;
         u16::try_from(index).ok()
     }
 
     /// Sets a variant by feature level. Returns an error message if the variant or the level does not exist.
     pub fn set_level(&mut self, name: &str, level: u16) -> Result<(), String> {
         let variant = Self::ALL.iter().find(|variant| variant.name == name).ok_or_else(|| format!("unknown variant `{name}`"))?;
-        let word = variant.words.get(usize::from(level)).ok_or_else(|| format!("variant `{name}` has no feature level {level}"))?;
-        self.set(name, word)
+        let value =
+            variant.words.get(usize::from(level)).ok_or_else(|| format!("variant `{name}` has no feature level {level}"))?;
+        self.set(name, value)
     }
 }
 
@@ -323,13 +324,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_variant_stands_at_its_default_and_goes_there_and_back_by_level() {
+    fn variant_defaults_and_levels_round_trip() {
         for variant in Variants::ALL {
             let mut variants = Variants::default();
             assert_eq!(variants.word(variant.name), Some(variant.default));
-            for (level, word) in (0u16..).zip(variant.words) {
+            for (level, value) in (0u16..).zip(variant.words) {
                 variants.set_level(variant.name, level).expect("a level for every word");
-                assert_eq!(variants.word(variant.name), Some(*word));
+                assert_eq!(variants.word(variant.name), Some(*value));
                 assert_eq!(variants.level(variant.name), Some(level));
             }
             assert!(variants.set(variant.name, "no such word").is_err());

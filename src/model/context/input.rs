@@ -75,9 +75,9 @@ pub enum Command {
     /// Instructs an admin client to send the given request to the cluster.
     Ask(Request),
     /// Instructs an admin client to perform an operation on a consumer group.
-    Group(GroupOrder),
+    Group(GroupAdminCommand),
     /// Instructs an admin client to perform an operation on transactions.
-    Transactions(TransactionOrder),
+    Transactions(TransactionAdminCommand),
     /// Instructs a consumer to perform an operation.
     Consume(ConsumerCommand),
     /// Passes a call from a service to one of its Kafka clients.
@@ -127,7 +127,7 @@ pub enum ConsumerCommand {
 
 /// An admin operation on a consumer group.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum GroupOrder {
+pub enum GroupAdminCommand {
     /// Lists all groups.
     List,
     /// Describes the state and members of a group.
@@ -156,7 +156,7 @@ pub enum GroupOrder {
 
 /// An admin operation on transactions.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum TransactionOrder {
+pub enum TransactionAdminCommand {
     /// Lists all transactional ids.
     List,
     /// Describes the state of a transactional id.
@@ -169,7 +169,7 @@ pub enum TransactionOrder {
     Abort { partition: NamedPartition, producer: ProducerIdentity, coordinator_epoch: i32 },
 }
 
-impl GroupOrder {
+impl GroupAdminCommand {
     /// Returns the group that the operation applies to, if any.
     #[must_use]
     pub fn group(&self) -> Option<&GroupId> {

@@ -17,16 +17,17 @@ use std::panic::Location;
 
 use bytes::Bytes;
 
-use crate::choice::{ChoiceKind, Choices, Odds, Subject};
+use crate::choice::{ChoiceKind, Choices, Distribution, Subject};
 use crate::error::StorageError;
 use crate::event::{Event, Fact, MessageFacts, NetworkFact, Purpose};
-use crate::files::{FileName, FilePath, Folder};
+use crate::files::{DirectoryPath, FileName, FilePath};
 use crate::ids::{CorrelationId, Incarnation, LogDirectory, ProcessId, Step};
 use crate::protocol::{Request, Response};
-use crate::time::{Duration, Instant, Timestamp, Trail};
+use crate::time::{CausalContext, Duration, Instant, Timestamp};
 
 pub use input::{
-    Command, ConsumedOffsets, ConsumerCommand, GroupOrder, Input, Message, NewRecord, ReplyTo, SeekTo, TransactionOrder,
+    Command, ConsumedOffsets, ConsumerCommand, GroupAdminCommand, Input, Message, NewRecord, ReplyTo, SeekTo,
+    TransactionAdminCommand,
 };
 pub use outbox::{Effect, Outbox, Outgoing, Payload};
 pub use service::{
@@ -71,17 +72,17 @@ pub trait Disk {
     fn rename(&mut self, from: FilePath, to: FilePath) -> Result<(), StorageError>;
     /// Renames a directory within the same log directory, or does nothing if the source does not exist. The target directory must
     /// be empty. Fails with [`StorageError::Io`].
-    fn rename_folder(&mut self, from: Folder, to: Folder) -> Result<(), StorageError>;
+    fn rename_folder(&mut self, from: DirectoryPath, to: DirectoryPath) -> Result<(), StorageError>;
     /// Deletes a file if it exists. Fails with [`StorageError::Io`].
     fn delete(&mut self, file: FilePath) -> Result<(), StorageError>;
     /// Lists the files in a directory, sorted by name.
-    fn list(&mut self, folder: Folder) -> Vec<FileName>;
+    fn list(&mut self, directory: DirectoryPath) -> Vec<FileName>;
     /// Lists the non-empty directories in sorted order.
-    fn folders(&mut self) -> Vec<Folder>;
+    fn folders(&mut self) -> Vec<DirectoryPath>;
     /// Makes a file's contents durable (fsync). Fails with [`StorageError::NoSuchFile`] or [`StorageError::Io`].
     fn sync(&mut self, file: FilePath) -> Result<(), StorageError>;
     /// Makes a directory's entries durable (fsync on the directory). Fails with [`StorageError::Io`].
-    fn sync_folder(&mut self, folder: Folder) -> Result<(), StorageError>;
+    fn sync_folder(&mut self, directory: DirectoryPath) -> Result<(), StorageError>;
     /// Sets the server's wall-clock time, which later writes use as their modification time.
     fn set_wall(&mut self, now: Timestamp);
     /// Returns a file's modification time according to the server's wall clock, or `None` if the file does not exist. Renaming a
@@ -94,9 +95,9 @@ pub trait Disk {
 /// Read-only access to a disk. The methods of this trait cannot fail. They take no simulated time and have no side effects.
 pub trait DiskView {
     /// Lists the non-empty directories in sorted order.
-    fn folders(&self) -> Vec<Folder>;
+    fn folders(&self) -> Vec<DirectoryPath>;
     /// Lists the files in a directory, sorted by name.
-    fn files(&self, folder: Folder) -> Vec<FileName>;
+    fn files(&self, directory: DirectoryPath) -> Vec<FileName>;
     /// Returns a file's contents as seen through the page cache, or `None` if the file does not exist.
     fn content(&self, file: FilePath) -> Option<Bytes>;
     /// Returns the byte ranges of a file that a power failure could lose, in order.
@@ -107,7 +108,7 @@ pub trait DiskView {
 
 /// The identity and clock readings of the process that is handling an input.
 #[derive(Clone, Copy, Debug)]
-pub struct Moment {
+pub struct StepInfo {
     /// The true simulation time, which is used only to timestamp events and is never visible to state machines.
     pub at: Instant,
     /// The process that is handling the input.
@@ -119,12 +120,12 @@ pub struct Moment {
     /// The process's wall clock, which may be skewed and may jump.
     pub wall: Timestamp,
     /// The event that triggered the input, and the request from which the input originated.
-    pub trail: Trail,
+    pub trail: CausalContext,
 }
 
 /// A state machine's access to clocks, randomness, the network and the disk while it handles one input.
 pub struct Context<'a> {
-    moment: Moment,
+    step_info: StepInfo,
     disk: &'a mut dyn Disk,
     choices: &'a mut Choices,
     out: &'a mut Outbox,
@@ -136,40 +137,40 @@ pub struct Context<'a> {
 impl<'a> Context<'a> {
     /// Creates the context for one input.
     #[inline]
-    pub fn new(moment: Moment, disk: &'a mut dyn Disk, choices: &'a mut Choices, out: &'a mut Outbox) -> Self {
-        disk.set_wall(moment.wall);
-        Self { moment, disk, choices, out, disk_failures: Vec::new(), client_id: "", throttle_time: Duration::ZERO }
+    pub fn new(step_info: StepInfo, disk: &'a mut dyn Disk, choices: &'a mut Choices, out: &'a mut Outbox) -> Self {
+        disk.set_wall(step_info.wall);
+        Self { step_info, disk, choices, out, disk_failures: Vec::new(), client_id: "", throttle_time: Duration::ZERO }
     }
 
     /// Returns the id of the current process.
     #[must_use]
     pub fn process(&self) -> ProcessId {
-        self.moment.process
+        self.step_info.process
     }
 
     /// Returns the incarnation of the current process.
     #[must_use]
     pub fn incarnation(&self) -> Incarnation {
-        self.moment.incarnation
+        self.step_info.incarnation
     }
 
     /// Returns the time on the process's monotonic clock.
     #[must_use]
     pub fn mono(&self) -> Instant {
-        self.moment.mono
+        self.step_info.mono
     }
 
     /// Returns the time on the process's wall clock, in milliseconds.
     #[must_use]
     pub fn wall(&self) -> Timestamp {
-        self.moment.wall
+        self.step_info.wall
     }
 
-    /// Returns the triggering event and the originating request of the current operation. Store the returned `Trail` with
+    /// Returns the triggering event and the originating request of the current operation. Store the returned `CausalContext` with
     /// any delayed operation or timer.
     #[must_use]
-    pub fn trail(&self) -> Trail {
-        self.moment.trail
+    pub fn causal_context(&self) -> CausalContext {
+        self.step_info.trail
     }
 
     /// Returns the step of the most recent event in the run. Use this step as the cause of any delayed operations that the event
@@ -179,20 +180,20 @@ impl<'a> Context<'a> {
         self.out.next_step.0.checked_sub(1).map_or(Step::NONE, Step)
     }
 
-    /// Restores the `Trail` that was saved with a delayed operation, so that subsequent events are attributed to that operation.
-    pub fn resume(&mut self, trail: Trail) {
-        self.moment.trail = trail;
+    /// Restores the `CausalContext` that was saved with a delayed operation, so that subsequent events are attributed to that operation.
+    pub fn resume(&mut self, causal_context: CausalContext) {
+        self.step_info.trail = causal_context;
     }
 
     /// Makes a random choice (see [`crate::choice`]).
-    pub fn choose(&mut self, kind: ChoiceKind, subject: Subject, odds: Odds) -> u64 {
-        self.choices.choose(kind, subject, odds)
+    pub fn choose(&mut self, kind: ChoiceKind, subject: Subject, distribution: Distribution) -> u64 {
+        self.choices.choose(kind, subject, distribution)
     }
 
     /// Emits an event and returns its step. Use this step as the cause of any delayed operations that the event completes.
     #[track_caller]
     pub fn emit(&mut self, fact: impl Into<Fact>) -> Step {
-        self.emit_at(fact.into(), self.moment.trail, Location::caller())
+        self.emit_at(fact.into(), self.step_info.trail, Location::caller())
     }
 
     /// Sends a request to the server `to` over the connection with the given `purpose`, opening the connection if necessary.
@@ -203,7 +204,7 @@ impl<'a> Context<'a> {
             return;
         }
         let message = MessageFacts { purpose, correlation, ..request.facts() };
-        let sent = self.emit_at(NetworkFact::MessageSent { to, message }.into(), self.moment.trail, Location::caller());
+        let sent = self.emit_at(NetworkFact::MessageSent { to, message }.into(), self.step_info.trail, Location::caller());
         let payload = Payload::Request { purpose, correlation, request };
         self.out.effects.push(Effect::Send(Outgoing { sent, origin: sent, to, payload }));
     }
@@ -211,13 +212,13 @@ impl<'a> Context<'a> {
     /// Sends the response to a request.
     #[track_caller]
     pub fn reply(&mut self, reply_to: ReplyTo, response: Response) {
-        self.reply_because(reply_to, response, self.moment.trail.cause, Location::caller());
+        self.reply_with_cause(reply_to, response, self.step_info.trail.cause, Location::caller());
     }
 
     /// Sends the response to a delayed request, and records the event `released_by` as its cause.
     #[track_caller]
     pub fn reply_released(&mut self, reply_to: ReplyTo, response: Response, released_by: Step) {
-        self.reply_because(reply_to, response, released_by, Location::caller());
+        self.reply_with_cause(reply_to, response, released_by, Location::caller());
     }
 
     /// Returns whether an outgoing connection is still being established. Requests on such a connection have not been sent yet.
@@ -248,7 +249,7 @@ impl<'a> Context<'a> {
 
     /// Passes a reply from a Kafka client to the service (the user's program) that runs in this process. The reply produces no
     /// event, and is lost if the process crashes while handling the current input.
-    pub fn hand_over(&mut self, reply: ServiceReply) {
+    pub fn reply_to_service(&mut self, reply: ServiceReply) {
         if self.out.count_effect() {
             self.out.effects.push(Effect::HandOver(Box::new(reply)));
         }
@@ -268,30 +269,30 @@ impl<'a> Context<'a> {
     }
 
     /// Halts the process after the current input because of a fatal error.
-    pub fn halt(&mut self, why: String) {
+    pub fn halt(&mut self, reason: String) {
         if self.out.count_effect() {
-            self.out.effects.push(Effect::Halt { why });
+            self.out.effects.push(Effect::Halt { why: reason });
         }
     }
 
-    fn reply_because(&mut self, reply_to: ReplyTo, response: Response, cause: Step, source: &'static Location<'static>) {
+    fn reply_with_cause(&mut self, reply_to: ReplyTo, response: Response, cause: Step, source: &'static Location<'static>) {
         if !self.out.count_effect() {
             return;
         }
         let ReplyTo { client, purpose, correlation, origin, .. } = reply_to;
         let message = MessageFacts { purpose, correlation, ..response.facts() };
-        let sent = self.emit_at(NetworkFact::MessageSent { to: client, message }.into(), Trail { cause, origin }, source);
+        let sent = self.emit_at(NetworkFact::MessageSent { to: client, message }.into(), CausalContext { cause, origin }, source);
         let payload = Payload::Response { reply_to, response };
         self.out.effects.push(Effect::Send(Outgoing { sent, origin, to: client, payload }));
     }
 
     #[inline]
-    fn emit_at(&mut self, fact: Fact, trail: Trail, source: &'static Location<'static>) -> Step {
+    fn emit_at(&mut self, fact: Fact, causal_context: CausalContext, source: &'static Location<'static>) -> Step {
         let step = self.out.next_step;
         if self.out.is_dead {
             return step;
         }
-        let event = Event { step, at: self.moment.at, process: self.moment.process, trail, fact };
+        let event = Event { step, at: self.step_info.at, process: self.step_info.process, trail: causal_context, fact };
         self.out.events.push((event, source));
         self.out.next_step = step.next();
         step
@@ -306,39 +307,39 @@ impl Disk for Context<'_> {
         if !self.out.count_effect() {
             return Ok(self.disk.len(file).unwrap_or(0));
         }
-        let done = self.disk.append(file, bytes);
-        self.noting(file.folder, done)
+        let result = self.disk.append(file, bytes);
+        self.record_failure(file.folder, result)
     }
     fn read(&mut self, file: FilePath, at: u64, count: u64) -> Result<Bytes, StorageError> {
-        let done = self.disk.read(file, at, count);
-        self.noting(file.folder, done)
+        let result = self.disk.read(file, at, count);
+        self.record_failure(file.folder, result)
     }
     fn len(&mut self, file: FilePath) -> Option<u64> {
         self.disk.len(file)
     }
     fn truncate(&mut self, file: FilePath, to: u64) -> Result<(), StorageError> {
-        self.change(file.folder, |disk| disk.truncate(file, to))
+        self.modify_disk(file.folder, |disk| disk.truncate(file, to))
     }
     fn rename(&mut self, from: FilePath, to: FilePath) -> Result<(), StorageError> {
-        self.change(from.folder, |disk| disk.rename(from, to))
+        self.modify_disk(from.folder, |disk| disk.rename(from, to))
     }
-    fn rename_folder(&mut self, from: Folder, to: Folder) -> Result<(), StorageError> {
-        self.change(from, |disk| disk.rename_folder(from, to))
+    fn rename_folder(&mut self, from: DirectoryPath, to: DirectoryPath) -> Result<(), StorageError> {
+        self.modify_disk(from, |disk| disk.rename_folder(from, to))
     }
     fn delete(&mut self, file: FilePath) -> Result<(), StorageError> {
-        self.change(file.folder, |disk| disk.delete(file))
+        self.modify_disk(file.folder, |disk| disk.delete(file))
     }
-    fn list(&mut self, folder: Folder) -> Vec<FileName> {
-        self.disk.list(folder)
+    fn list(&mut self, directory: DirectoryPath) -> Vec<FileName> {
+        self.disk.list(directory)
     }
-    fn folders(&mut self) -> Vec<Folder> {
+    fn folders(&mut self) -> Vec<DirectoryPath> {
         self.disk.folders()
     }
     fn sync(&mut self, file: FilePath) -> Result<(), StorageError> {
-        self.change(file.folder, |disk| disk.sync(file))
+        self.modify_disk(file.folder, |disk| disk.sync(file))
     }
-    fn sync_folder(&mut self, folder: Folder) -> Result<(), StorageError> {
-        self.change(folder, |disk| disk.sync_folder(folder))
+    fn sync_folder(&mut self, directory: DirectoryPath) -> Result<(), StorageError> {
+        self.modify_disk(directory, |disk| disk.sync_folder(directory))
     }
     fn set_wall(&mut self, now: Timestamp) {
         self.disk.set_wall(now);
@@ -347,7 +348,7 @@ impl Disk for Context<'_> {
         self.disk.modified(file)
     }
     fn set_modified(&mut self, file: FilePath, to: Timestamp) -> Result<(), StorageError> {
-        self.change(file.folder, |disk| disk.set_modified(file, to))
+        self.modify_disk(file.folder, |disk| disk.set_modified(file, to))
     }
 }
 
@@ -364,18 +365,26 @@ impl Context<'_> {
         self.out.events.iter().any(|(event, _)| is_match(&event.fact))
     }
 
-    fn change(&mut self, folder: Folder, act: impl FnOnce(&mut dyn Disk) -> Result<(), StorageError>) -> Result<(), StorageError> {
+    fn modify_disk(
+        &mut self,
+        directory: DirectoryPath,
+        operation: impl FnOnce(&mut dyn Disk) -> Result<(), StorageError>,
+    ) -> Result<(), StorageError> {
         if !self.out.count_effect() {
             return Ok(());
         }
-        let done = act(self.disk);
-        self.noting(folder, done)
+        let result = operation(self.disk);
+        self.record_failure(directory, result)
     }
 
-    fn noting<T>(&mut self, folder: Folder, done: Result<T, StorageError>) -> Result<T, StorageError> {
-        if let Err(fault) = &done {
-            self.disk_failures.push((folder.directory(), fault.clone()));
+    fn record_failure<T>(&mut self, directory: DirectoryPath, result: Result<T, StorageError>) -> Result<T, StorageError> {
+        if let Err(fault) = &result {
+            self.disk_failures.push((directory.directory(), fault.clone()));
         }
-        done
+        result
     }
 }
+
+// These former names remain available for existing programs.
+#[doc(hidden)]
+pub use self::{GroupAdminCommand as GroupOrder, StepInfo as Moment, TransactionAdminCommand as TransactionOrder};

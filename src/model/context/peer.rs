@@ -17,7 +17,7 @@ impl Context<'_> {
     }
 
     /// Closes the connection of a client that failed to authenticate. `cause` is the event that reports the failure.
-    pub fn refuse_login(&mut self, reply_to: ReplyTo, cause: Step) {
+    pub fn reject_authentication(&mut self, reply_to: ReplyTo, cause: Step) {
         if self.out.count_effect() {
             self.out.effects.push(Effect::RefuseLogin { reply_to, cause });
         }
@@ -26,13 +26,13 @@ impl Context<'_> {
     /// Calls `amend` to modify the pending response to a request, and updates the response's event to match. Returns `false` if no
     /// response to the request was produced while handling the current input.
     pub fn amend_reply(&mut self, to: ReplyTo, amend: impl FnOnce(&mut Response)) -> bool {
-        let answer = self.out.effects.iter_mut().find_map(|effect| match effect {
+        let pending = self.out.effects.iter_mut().find_map(|effect| match effect {
             Effect::Send(Outgoing { sent, payload: Payload::Response { reply_to, response }, .. }) if *reply_to == to => {
                 Some((*sent, response))
             }
             _ => None,
         });
-        let Some((sent, response)) = answer else { return false };
+        let Some((sent, response)) = pending else { return false };
         amend(response);
         let event = self.out.events.iter_mut().find(|(event, _)| event.step == sent);
         if let Some(Fact::Network(NetworkFact::MessageSent { message, .. })) = event.map(|(event, _)| &mut event.fact) {

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use crate::error::{ErrorCode, StorageError};
-use crate::files::{FileName, FilePath, Folder, Part};
+use crate::files::{DirectoryPath, FileName, FilePath, SegmentFile};
 use crate::ids::{
     BrokerEpoch, BrokerId, BrokerSet, CorrelationId, Digest, DirectoryId, Incarnation, LeaderEpoch, LogDirectory, Offset,
     PartitionEpoch, PartitionIndex, ProcessId, ProducerEpoch, ProducerId, ProducerIdentity, SendId, Sequence, Step, TopicId,
@@ -36,8 +36,8 @@ pub fn take_bytes<'a>(input: &mut &'a [u8], count: usize) -> Result<&'a [u8], St
 }
 
 /// Returns the error for a tag that matches no variant.
-pub fn unknown(what: &'static str, tag: impl std::fmt::Display) -> StorageError {
-    StorageError::Corrupt { what, why: format!("unknown tag {tag}") }
+pub fn unknown(type_name: &'static str, tag: impl std::fmt::Display) -> StorageError {
+    StorageError::Corrupt { what: type_name, why: format!("unknown tag {tag}") }
 }
 
 macro_rules! integers {
@@ -290,7 +290,7 @@ impl Field for String {
     }
     fn take(input: &mut &[u8]) -> Result<Self, StorageError> {
         let bytes = Bytes::take(input)?;
-        Self::from_utf8(bytes.to_vec()).map_err(|why| StorageError::Corrupt { what: "text", why: why.to_string() })
+        Self::from_utf8(bytes.to_vec()).map_err(|reason| StorageError::Corrupt { what: "text", why: reason.to_string() })
     }
 }
 
@@ -339,7 +339,7 @@ impl Field for ErrorCode {
     }
 }
 
-impl Field for Folder {
+impl Field for DirectoryPath {
     fn put(&self, out: &mut Vec<u8>) {
         match self {
             Self::Root(LogDirectory::FIRST) => out.push(0),
@@ -388,9 +388,9 @@ impl Field for FileName {
             Self::FactsEmitted => (12, 0),
             Self::CleanerCheckpoint => (13, 0),
             Self::Sparse => (23, 0),
-            Self::Cleaned(part, base) => (14 + number_of(*part), base.0),
-            Self::Swap(part, base) => (17 + number_of(*part), base.0),
-            Self::Removed(part, base) => (20 + number_of(*part), base.0),
+            Self::Cleaned(part, base) => (14 + part_tag(*part), base.0),
+            Self::Swap(part, base) => (17 + part_tag(*part), base.0),
+            Self::Removed(part, base) => (20 + part_tag(*part), base.0),
             Self::ProducerSnapshot(end) => (24, end.0),
         };
         tag.put(out);
@@ -419,9 +419,9 @@ impl Field for FileName {
             13 => Ok(Self::CleanerCheckpoint),
             23 => Ok(Self::Sparse),
             24 => Ok(Self::ProducerSnapshot(Offset(number))),
-            14..=16 => part_at(tag - 14).map(|part| Self::Cleaned(part, Offset(number))),
-            17..=19 => part_at(tag - 17).map(|part| Self::Swap(part, Offset(number))),
-            20..=22 => part_at(tag - 20).map(|part| Self::Removed(part, Offset(number))),
+            14..=16 => part_from_tag(tag - 14).map(|part| Self::Cleaned(part, Offset(number))),
+            17..=19 => part_from_tag(tag - 17).map(|part| Self::Swap(part, Offset(number))),
+            20..=22 => part_from_tag(tag - 20).map(|part| Self::Removed(part, Offset(number))),
             _ => Err(unknown("file name", tag)),
         }
     }
@@ -429,19 +429,19 @@ impl Field for FileName {
 
 /// Returns the number that identifies the kind of segment file (log or index) in the encoding. A segment file's encoded tag is the
 /// sum of this number and the base tag of the file name.
-fn number_of(part: Part) -> u8 {
+fn part_tag(part: SegmentFile) -> u8 {
     match part {
-        Part::Batches => 0,
-        Part::OffsetIndex => 1,
-        Part::TimeIndex => 2,
+        SegmentFile::Batches => 0,
+        SegmentFile::OffsetIndex => 1,
+        SegmentFile::TimeIndex => 2,
     }
 }
 
-fn part_at(number: u8) -> Result<Part, StorageError> {
+fn part_from_tag(number: u8) -> Result<SegmentFile, StorageError> {
     match number {
-        0 => Ok(Part::Batches),
-        1 => Ok(Part::OffsetIndex),
-        2 => Ok(Part::TimeIndex),
+        0 => Ok(SegmentFile::Batches),
+        1 => Ok(SegmentFile::OffsetIndex),
+        2 => Ok(SegmentFile::TimeIndex),
         _ => Err(unknown("part of a segment", number)),
     }
 }

@@ -11,10 +11,10 @@ use super::facts::facts;
 use super::group::{GroupId, MemberId};
 use super::text::{NamedDisplay, TextContext, api_phrase, counted, optional, records};
 use super::transaction::TransactionalId;
-use super::{Event, EventText, Fact, Mark, Names, event_at};
+use super::{Event, EventText, Fact, Names, Symbol, event_at};
 use crate::error::ErrorCode;
 use crate::ids::{BrokerId, Digest, LeaderEpoch, Offset, ProducerEpoch, ProducerId, SendId, Step, TopicPartition};
-use crate::time::{Timestamp, Trail};
+use crate::time::{CausalContext, Timestamp};
 
 facts! {
     /// Events emitted by producers, consumers and admin clients.
@@ -46,15 +46,15 @@ facts! {
         /// A poll returned records from one partition to the application.
         [506] PollReturned { poll: Arc<PollFacts> }
             Received "{poll}{skew}" (poll = poll_text(poll, ctx), skew = clock_skew(poll, event.trail, ctx))
-            beat(!poll.records.is_empty())
+            key_event(!poll.records.is_empty())
         /// A client received cluster metadata, which lists the brokers, topics and partition leaders.
         [507] MetadataRefreshed { from: BrokerId, topics: u32 }
             Received "receives metadata for {topics} from {from}" (topics = counted(*topics, "topic"))
-            beat(false)
+            key_event(false)
         /// An admin client received the response to a request. `code` is `None` if the request succeeded.
         [508] AdminAnswered { api: ApiKey, code: Option<ErrorCode> }
-            = admin_answer(*api, *code)
-            beat(code.is_some() || !has_rows(*api))
+            = admin_response_text(*api, *code)
+            key_event(code.is_some() || !has_rows(*api))
         /// A producer rejected a record because the topic's metadata was not available within `max.block.ms`.
         [509] SendRefused { send: SendId, code: ErrorCode }
             Refused "cannot queue a record: {code}"
@@ -80,7 +80,7 @@ facts! {
         /// `onPartitionsAssigned`).
         [516] PartitionsAssigned { group: GroupId, epoch: i32, partitions: Arc<Vec<TopicPartition>> }
             Change "is assigned {partitions}"
-            (partitions = if partitions.is_empty() { "no new partitions".to_owned() } else { ctx.named(partitions).to_string() })
+            (partitions = if partitions.is_empty() { "no new partitions".to_owned() } else { ctx.with_names(partitions).to_string() })
         /// A consumer's partitions were revoked, and the consumer stopped processing their records (`onPartitionsRevoked`).
         [517] PartitionsRevoked { group: GroupId, epoch: i32, partitions: Arc<Vec<TopicPartition>> }
             Change "revokes {partitions}"
@@ -102,7 +102,7 @@ facts! {
             Sent "sends a commit for {commit}"
         /// A consumer received the response to an offset commit. `code` is `None` if the commit succeeded.
         [522] CommitAnswered { commit: Arc<CommitFacts>, code: Option<ErrorCode> }
-            = commit_answer(&ctx.named(commit).to_string(), *code)
+            = commit_response_text(&ctx.with_names(commit).to_string(), *code)
         /// An application paused fetching from one or more partitions.
         [523] PartitionsPaused { partitions: Arc<Vec<TopicPartition>> }
             Change "pauses {partitions}"
@@ -122,13 +122,13 @@ facts! {
         /// An idempotent producer received its producer ID, or bumped its epoch after a gap in its sequence numbers.
         [528] ProducerIdSet { id: ProducerId, epoch: ProducerEpoch }
             Change "uses producer ID {id} and epoch {epoch}, so brokers can detect its retries"
-            beat(false)
+            key_event(false)
         /// An application called a transactional method of its producer. The application blocks until the call returns.
         [529] TransactionCalled { id: TransactionalId, call: TransactionCall }
             Sent "calls {call} for {id}"
         /// A transactional method of a producer returned. `code` is `None` if the call succeeded.
         [530] TransactionReturned { id: TransactionalId, call: TransactionCall, code: Option<ErrorCode> }
-            = transaction_return(id, *call, *code)
+            = transaction_result_text(id, *call, *code)
         /// A producer rejected a call that is not allowed in the producer's current state (Kafka's `IllegalStateException`).
         [531] TransactionCallRefused { id: TransactionalId, call: TransactionCall, state: ProducerState }
             Refused "cannot call {call} for {id}: the producer {state}"
@@ -136,7 +136,7 @@ facts! {
         /// derived.
         [532] ResultSent { group: GroupId, source: TopicPartition, offset: Offset, send: SendId }
             Sent "sends the result for offset {offset} of {source}"
-            beat(false)
+            key_event(false)
         /// A service running inside the simulation logged a line.
         [533] ServiceLogged { line: Arc<String> }
             Change "logs: {line}"
@@ -144,7 +144,7 @@ facts! {
         /// see when the consumer returns these records to its application.
         [534] RecordsFetched { partition: TopicPartition, from: Offset, to: Offset, client: Arc<String> }
             Received "fetches {offsets} of {partition}" (offsets = records(*from, to.previous().unwrap_or(*from)))
-            beat(false)
+            key_event(false)
         /// A dependency of a service, such as a fake database, executed a request from the service `by`.
         [545] DependencyCalled { by: Arc<String> }
             Received "executes a request from {by}"
@@ -152,7 +152,7 @@ facts! {
 }
 
 /// The maximum number of events that [`sent_key`] searches, so that formatting one line never scans the whole run.
-const SEARCHED_MAX: u32 = 4_096;
+const SEARCH_LIMIT: u32 = 4_096;
 
 /// Returns a record's key in quotes. Event texts use the key to identify a record that has no offset yet.
 fn quoted_key(record: &SentRecord, partition: TopicPartition, ctx: TextContext<'_>) -> String {
@@ -163,8 +163,8 @@ fn quoted_key(record: &SentRecord, partition: TopicPartition, ctx: TextContext<'
 fn sent_key(send: SendId, partition: TopicPartition, event: &Event, ctx: TextContext<'_>) -> String {
     // Search backward from the Produce request, which is sent shortly after the application passes the record to the producer. Also
     // search from the current event, because a record that timed out in the producer has no Produce request.
-    let starts = [event.trail.origin.some(), Some(event.step)].into_iter().flatten();
-    let steps = starts.flat_map(|start| (start.0.saturating_sub(SEARCHED_MAX)..=start.0).rev());
+    let starts = [event.trail.origin.to_option(), Some(event.step)].into_iter().flatten();
+    let steps = starts.flat_map(|start| (start.0.saturating_sub(SEARCH_LIMIT)..=start.0).rev());
     let mut earlier = steps.filter_map(|step| event_at(ctx.events, Step(step)));
     let key = earlier.find_map(|earlier| match &earlier.fact {
         Fact::Client(ClientFact::SendInvoked { send: id, record, .. }) if earlier.process == event.process && *id == send => {
@@ -194,11 +194,11 @@ fn poll_text(poll: &PollFacts, ctx: TextContext<'_>) -> String {
 
 /// Describes how far a record's timestamp is from the simulated time, if the difference is at least one minute. Such a difference
 /// means that the producer's or the broker's clock is wrong.
-fn clock_skew(poll: &PollFacts, trail: Trail, ctx: TextContext<'_>) -> String {
-    let Some(cause) = trail.cause.some().and_then(|step| event_at(ctx.events, step)) else { return String::new() };
+fn clock_skew(poll: &PollFacts, causal_context: CausalContext, ctx: TextContext<'_>) -> String {
+    let Some(cause) = causal_context.cause.to_option().and_then(|step| event_at(ctx.events, step)) else { return String::new() };
     let now = Timestamp::RUN_START.0.saturating_add_unsigned(cause.at.0 / 1_000);
-    let stamped = poll.records.iter().filter(|record| record.timestamp != Timestamp::NONE);
-    let mut skews = stamped.map(|record| record.timestamp.0.saturating_sub(now));
+    let timestamped = poll.records.iter().filter(|record| record.timestamp != Timestamp::NONE);
+    let mut skews = timestamped.map(|record| record.timestamp.0.saturating_sub(now));
     let Some(skew) = skews.find(|skew| skew.unsigned_abs() >= 60_000) else { return String::new() };
     let minutes = skew.unsigned_abs().saturating_add(30_000) / 60_000;
     let hours = if minutes >= 60 { format!(" {}h", minutes / 60) } else { String::new() };
@@ -206,10 +206,10 @@ fn clock_skew(poll: &PollFacts, trail: Trail, ctx: TextContext<'_>) -> String {
     format!(", timestamped{hours}{rest} {}", if skew > 0 { "in the future" } else { "in the past" })
 }
 
-fn admin_answer(api: ApiKey, code: Option<ErrorCode>) -> EventText {
+fn admin_response_text(api: ApiKey, code: Option<ErrorCode>) -> EventText {
     match code {
-        None => EventText::new(Mark::Received, format!("completes {}", api_phrase(api, "request"))),
-        Some(code) => EventText::new(Mark::Refused, format!("receives {} for {}", code.name(), api_phrase(api, "request"))),
+        None => EventText::new(Symbol::Received, format!("completes {}", api_phrase(api, "request"))),
+        Some(code) => EventText::new(Symbol::Refused, format!("receives {} for {}", code.name(), api_phrase(api, "request"))),
     }
 }
 
@@ -227,17 +227,17 @@ fn has_rows(api: ApiKey) -> bool {
     )
 }
 
-fn commit_answer(commit: &str, code: Option<ErrorCode>) -> EventText {
+fn commit_response_text(commit: &str, code: Option<ErrorCode>) -> EventText {
     match code {
-        None => EventText::new(Mark::Received, format!("has committed {commit}")),
-        Some(code) => EventText::new(Mark::Refused, format!("fails to commit {commit}: {}", code.name())),
+        None => EventText::new(Symbol::Received, format!("has committed {commit}")),
+        Some(code) => EventText::new(Symbol::Refused, format!("fails to commit {commit}: {}", code.name())),
     }
 }
 
-fn transaction_return(id: &TransactionalId, call: TransactionCall, code: Option<ErrorCode>) -> EventText {
+fn transaction_result_text(id: &TransactionalId, call: TransactionCall, code: Option<ErrorCode>) -> EventText {
     match code {
-        None => EventText::new(Mark::Received, format!("completes {} for {id}", call.text())),
-        Some(code) => EventText::new(Mark::Refused, format!("fails to complete {} for {id}: {}", call.text(), code.name())),
+        None => EventText::new(Symbol::Received, format!("completes {} for {id}", call.text())),
+        Some(code) => EventText::new(Symbol::Refused, format!("fails to complete {} for {id}: {}", call.text(), code.name())),
     }
 }
 

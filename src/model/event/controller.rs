@@ -5,9 +5,9 @@ use std::sync::Arc;
 
 use super::canonical::record_fields;
 use super::facts::facts;
-use super::security::shown;
+use super::security::display_name;
 use super::text::{counted, optional};
-use super::{EventText, Mark};
+use super::{EventText, Symbol};
 use crate::error::ErrorCode;
 use crate::ids::{
     BrokerEpoch, BrokerId, BrokerSet, Incarnation, LeaderEpoch, Offset, PartitionEpoch, ProducerId, TopicId, TopicPartition,
@@ -21,7 +21,7 @@ facts! {
         [400] BrokerRegistered { broker: BrokerId, incarnation: Incarnation, epoch: BrokerEpoch, rack: Option<Arc<String>> }
             Change "registers {broker}{rack} as fenced (incarnation {incarnation}, broker epoch {epoch})"
             (rack = optional(rack.as_ref(), |rack| format!(" in rack {rack}")), incarnation = incarnation.0)
-            beat(false)
+            key_event(false)
         /// The controller rejected a broker's registration.
         [401] RegistrationRefused { broker: BrokerId, incarnation: Incarnation, code: ErrorCode }
             Refused "rejects the registration of {broker}: {code}"
@@ -47,7 +47,7 @@ facts! {
                 epoch = now.epoch.0,
                 isr = if now.isr.is_empty() { "empty".to_owned() } else { now.isr.to_string() },
             )
-            beat(false)
+            key_event(false)
         /// A partition's leader changed, or the partition became leaderless. `clean` is true if the new leader was in the ISR or
         /// the ELR.
         [406] LeaderElected { partition: TopicPartition, from: Option<BrokerId>, leader: Option<BrokerId>, epoch: LeaderEpoch, clean: bool }
@@ -85,11 +85,11 @@ facts! {
             Change "sets feature {feature} to level {level}"
             // Every feature level is set when a cluster is created. When a feature level changes later, the response to the admin
             // client is the key event.
-            beat(false)
+            key_event(false)
         /// The controller allocated a block of producer IDs to a broker.
         [415] ProducerIdsAllocated { broker: BrokerId, first: ProducerId, count: u32 }
             Change "allocates {count} producer IDs to {broker}, starting at {first}"
-            beat(false)
+            key_event(false)
         /// The controller started to reassign a partition's replicas.
         [416] ReassignmentStarted { partition: TopicPartition, adding: BrokerSet, removing: BrokerSet }
             Change "starts reassigning {partition} (adding {adding}; removing {removing})"
@@ -113,8 +113,8 @@ facts! {
         /// A user's password was set or deleted. Existing connections are not affected.
         [422] PasswordChanged { user: Arc<String>, mechanism: ScramMechanism, is_set: bool, is_replaced: bool }
             Change "{verb} the {mechanism} password of {user}"
-            (verb = if !*is_set { "deletes" } else if *is_replaced { "changes" } else { "sets" }, user = shown(user))
-            beat(*is_replaced)
+            (verb = if !*is_set { "deletes" } else if *is_replaced { "changes" } else { "sets" }, user = display_name(user))
+            key_event(*is_replaced)
     }
 }
 
@@ -122,13 +122,13 @@ fn election_text(partition: &str, from: Option<BrokerId>, leader: Option<BrokerI
     let epoch = epoch.0;
     let Some(leader) = leader else {
         return EventText::new(
-            Mark::Fault,
+            Symbol::Fault,
             format!("leaves {partition} without a leader in epoch {epoch}: no ISR member is alive"),
         );
     };
     let after = optional(from, |from| format!(", replacing {from}"));
     let unclean = if clean { "" } else { " (unclean election)" };
-    EventText::new(Mark::Elected, format!("elects {leader} as leader of {partition} in epoch {epoch}{after}{unclean}"))
+    EventText::new(Symbol::Elected, format!("elects {leader} as leader of {partition} in epoch {epoch}{after}{unclean}"))
 }
 
 /// The properties of a topic at the time of its creation.
@@ -181,7 +181,7 @@ impl PartitionFacts {
 
     /// Returns whether a reassignment is in progress.
     #[must_use]
-    pub fn is_moving(&self) -> bool {
+    pub fn is_reassigning(&self) -> bool {
         !self.adding.is_empty() || !self.removing.is_empty()
     }
 }

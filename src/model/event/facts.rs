@@ -7,17 +7,17 @@
 //! ```
 //!
 //! * `[302]` is the event's fixed tag in traces. A tag is never reused for another event.
-//! * `Change "…"` specifies the event's [`Mark`](super::Mark) and text. The text is printed after the process name, so it starts
+//! * `Change "…"` specifies the event's [`Symbol`](super::Symbol) and text. The text is printed after the process name, so it starts
 //!   with a verb in the present tense. Fields are formatted with [`NamedDisplay`](super::text::NamedDisplay).
 //! * `(name = value, …)` after the text defines additional format arguments or overrides how a field is formatted.
 //! * An entry can specify `= function(…)` instead of a `Mark` and a format string. The function must return an
 //!   [`EventText`](super::EventText).
-//! * `beat(condition)` at the end determines whether the event is a key event (see [`Event::is_beat`](super::Event::is_beat)). By
+//! * `key_event(condition)` at the end determines whether the event is a key event (see [`Event::is_key_event`](super::Event::is_key_event)). By
 //!   default, every event is a key event.
 //!
 //! The expressions in an entry can access the event's fields by reference. The expressions can also use the two variables declared
 //! in `|…|` at the start of the macro invocation. The variables hold the event and its [`TextContext`](super::text::TextContext).
-//! The `TextContext` is not available in the `beat` condition.
+//! The `TextContext` is not available in the `key_event` condition.
 
 /// Declares an enum of events with fixed tags, a canonical encoding, display texts and glossary entries.
 macro_rules! facts {
@@ -26,12 +26,12 @@ macro_rules! facts {
         // The argument expressions receive the raw field values. In the format string, each field is wrapped so that it displays
         // with the run's topic and process names. An argument shadows a field with the same name.
         $(let given = ($($value,)+);)?
-        $(#[allow(unused_variables, reason = "an event's text does not have to use every field")] let $field = $ctx.named($field);)*
+        $(#[allow(unused_variables, reason = "an event's text does not have to use every field")] let $field = $ctx.with_names($field);)*
         $(let ($($arg,)+) = given;)?
-        $crate::event::EventText::new($crate::event::Mark::$mark, format!($text))
+        $crate::event::EventText::new($crate::event::Symbol::$mark, format!($text))
     }};
-    (@beat) => { true };
-    (@beat $beat:expr) => { $beat };
+    (@key_event) => { true };
+    (@key_event $key_event:expr) => { $key_event };
     (
         $(#[doc = $subject_doc:literal])+
         $subject:literal $type:ident |$event:ident, $ctx:ident| {
@@ -39,7 +39,7 @@ macro_rules! facts {
                 $(#[doc = $doc:literal])+
                 [$tag:literal] $name:ident { $($field:ident: $field_type:ty),* $(,)? }
                 $($mark:ident $text:literal $(($($args:tt)+))?)? $(= $function:ident ($($given:tt)*))?
-                $(beat($beat:expr))?
+                $(key_event($key_event:expr))?
             )*
         }
     ) => {
@@ -69,8 +69,8 @@ macro_rules! facts {
             }
 
             #[allow(unused_variables, reason = "most events are key events regardless of their fields")]
-            pub(super) fn is_beat(&self, $event: &$crate::event::Event) -> bool {
-                match self { $(Self::$name { $($field),* } => $crate::event::facts::facts!(@beat $($beat)?)),* }
+            pub(super) fn is_key_event(&self, $event: &$crate::event::Event) -> bool {
+                match self { $(Self::$name { $($field),* } => $crate::event::facts::facts!(@key_event $($key_event)?)),* }
             }
 
             pub(super) fn put_fields(&self, out: &mut Vec<u8>) {
@@ -90,7 +90,7 @@ macro_rules! facts {
                 })
             }
 
-            pub(super) const GLOSSARY: &[$crate::event::Entry] = &[$($crate::event::Entry {
+            pub(super) const GLOSSARY: &[$crate::event::GlossaryEntry] = &[$($crate::event::GlossaryEntry {
                 subject: $subject,
                 name: stringify!($name),
                 doc: concat!($($doc),+),

@@ -17,7 +17,7 @@ facts! {
         /// A fault ended.
         [601] FaultHealed { fault: FaultIndex, target: Option<ProcessId> }
             Back "end of fault: {fault}{target}"
-            (fault = ctx.names.fault_in_short(*fault), target = optional(*target, |target| format!(" [{}]", ctx.names.process(target))))
+            (fault = ctx.names.fault_summary(*fault), target = optional(*target, |target| format!(" [{}]", ctx.names.process(target))))
         /// A random fault left its target's disk intact because the disk held the last in-sync replica of a partition.
         [602] FaultSpared { fault: FaultIndex, target: ProcessId }
             Back "the disk of {target} is kept because it holds the last in-sync replica ({fault})"
@@ -27,11 +27,11 @@ facts! {
         /// A one-way network link failed. All messages from `from` to `to` are lost until the link is restored.
         [604] LinkCut { fault: FaultIndex, from: ProcessId, to: ProcessId }
             Fault "the link from {from} to {to} fails"
-            beat(false)
+            key_event(false)
         /// A link failure ended. The link works again unless another fault still affects it.
         [605] LinkHealed { fault: FaultIndex, from: ProcessId, to: ProcessId }
             Back "the link from {from} to {to} is restored"
-            beat(false)
+            key_event(false)
         /// The simulator generated a random fault. `text` describes the fault in scenario notation.
         [606] FaultDrawn { fault: FaultIndex, text: Arc<String> }
             Fault "random fault: {text}"

@@ -47,7 +47,7 @@ facts! {
         /// consumer protocol (KIP-848), the coordinator computes a target assignment.
         [806] AssignmentDecided { group: GroupId, assignment: Arc<AssignmentFacts> }
             Change "sets assignment {epoch} of group {group} ({assignor}): {shares}"
-            (epoch = assignment.epoch, assignor = assignment.assignor.as_str(), shares = shares_text(assignment, ctx))
+            (epoch = assignment.epoch, assignor = assignment.assignor.as_str(), shares = assignment_text(assignment, ctx))
         /// A group member advanced to a new epoch, in which it may own the partitions in `owned` (KIP-848).
         [807] MemberReconciled { group: GroupId, member: MemberId, epoch: i32, owned: Arc<Vec<TopicPartition>> }
             Change "moves {member} of group {group} to epoch {epoch} with {owned}"
@@ -83,10 +83,10 @@ facts! {
     }
 }
 
-pub(super) fn shares_text(assignment: &AssignmentFacts, ctx: TextContext<'_>) -> String {
-    let shares = assignment.members.iter().map(|(member, owned)| format!("{member} gets {}", ctx.named(owned)));
-    let shares = shares.collect::<Vec<_>>().join("; ");
-    if shares.is_empty() { "no members".to_owned() } else { shares }
+pub(super) fn assignment_text(assignment: &AssignmentFacts, ctx: TextContext<'_>) -> String {
+    let assignments = assignment.members.iter().map(|(member, owned)| format!("{member} gets {}", ctx.with_names(owned)));
+    let assignments = assignments.collect::<Vec<_>>().join("; ");
+    if assignments.is_empty() { "no members".to_owned() } else { assignments }
 }
 
 fn members_text(assignment: &AssignmentFacts) -> String {

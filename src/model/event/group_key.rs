@@ -77,7 +77,7 @@ impl GroupKey {
     pub fn decode(mut key: &[u8]) -> Result<Self, StorageError> {
         let kind = u16::take(&mut key)?;
         let group = GroupId::take(&mut key)?;
-        let read = match kind {
+        let decoded = match kind {
             1 => Self::Offset(group, NamedPartition::take(&mut key)?),
             2 => Self::Classic(group),
             3 => Self::Group(group),
@@ -91,7 +91,7 @@ impl GroupKey {
             kind => return Err(unknown("group record", kind)),
         };
         if key.is_empty() {
-            Ok(read)
+            Ok(decoded)
         } else {
             Err(StorageError::Corrupt { what: "group record", why: "unexpected bytes follow the last field".to_owned() })
         }

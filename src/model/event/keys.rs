@@ -35,7 +35,7 @@ pub fn transactional_id_of(mut key: &[u8]) -> Result<TransactionalId, StorageErr
 
 /// The encoding of a partition's record keys.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Keys {
+pub enum KeyEncoding {
     /// The application defines the encoding.
     Users,
     /// Each key is an encoded [`GroupKey`].
@@ -44,10 +44,10 @@ pub enum Keys {
     Transactions,
 }
 
-impl Keys {
+impl KeyEncoding {
     /// Returns the key encoding for a partition name such as `orders-0`.
     #[must_use]
-    pub fn of(partition: &str) -> Self {
+    pub fn for_partition(partition: &str) -> Self {
         let topic = partition.rsplit_once('-').map_or(partition, |(topic, _)| topic);
         match topic {
             OFFSETS_TOPIC => Self::Groups,
@@ -58,26 +58,26 @@ impl Keys {
 
     /// Returns the maximum width of a record key in the terminal UI, in columns.
     #[must_use]
-    pub fn longest(self) -> usize {
+    pub fn max_width(self) -> usize {
         match self {
             Self::Users => 6,
             Self::Groups | Self::Transactions => 14,
         }
     }
 
-    /// Formats a record key as text, using `most` as the character limit.
+    /// Formats a record key as text, using `max_chars` as the character limit.
     #[must_use]
-    pub fn words(self, key: &[u8], most: usize) -> String {
+    pub fn format_key(self, key: &[u8], max_chars: usize) -> String {
         if self == Self::Transactions
             && let Ok(id) = transactional_id_of(key)
         {
-            return readable(id.as_bytes(), most);
+            return readable(id.as_bytes(), max_chars);
         }
-        let read = GroupKey::decode(key).ok().filter(|_| self == Self::Groups);
-        let Some(read) = read else { return readable(key, most) };
-        let group = read.group();
-        let (words, more) = match &read {
-            GroupKey::Offset(_, at) => (format!("{group} {at}"), ""),
+        let decoded = GroupKey::decode(key).ok().filter(|_| self == Self::Groups);
+        let Some(decoded) = decoded else { return readable(key, max_chars) };
+        let group = decoded.group();
+        let (format_key, suffix) = match &decoded {
+            GroupKey::Offset(_, partition) => (format!("{group} {partition}"), ""),
             GroupKey::Classic(_) | GroupKey::Group(_) | GroupKey::ShareGroup(_) => (group.to_string(), ""),
             GroupKey::TargetEpoch(_) => (format!("{group} target"), ""),
             GroupKey::SharePartitions(_) => (group.to_string(), " partitions"),
@@ -85,9 +85,9 @@ impl Keys {
             GroupKey::Target(_, member) => (format!("{group} {member}"), " target"),
             GroupKey::Current(_, member) => (format!("{group} {member}"), " current"),
         };
-        // For a group member's record, append the record type only if the text stays within `most` characters.
-        let full = format!("{words}{more}");
-        readable(if full.chars().count() <= most { full.as_bytes() } else { words.as_bytes() }, most)
+        // For a group member's record, append the record type only if the text stays within `max_chars` characters.
+        let full = format!("{format_key}{suffix}");
+        readable(if full.chars().count() <= max_chars { full.as_bytes() } else { format_key.as_bytes() }, max_chars)
     }
 }
 
@@ -97,8 +97,8 @@ impl Keys {
 pub fn escaped(bytes: &[u8]) -> String {
     let mut text = String::with_capacity(bytes.len());
     for part in bytes.utf8_chunks() {
-        for letter in part.valid().chars() {
-            if is_plain(letter) { text.push(letter) } else { text.extend(letter.escape_default()) }
+        for character in part.valid().chars() {
+            if is_printable(character) { text.push(character) } else { text.extend(character.escape_default()) }
         }
         for byte in part.invalid() {
             text.push_str(&format!("\\x{byte:02x}"));
@@ -112,27 +112,31 @@ pub fn escaped(bytes: &[u8]) -> String {
 #[must_use]
 pub fn one_line<'t>(text: impl Into<Cow<'t, str>>) -> Cow<'t, str> {
     let text = text.into();
-    if text.chars().all(is_plain) { text } else { Cow::Owned(escaped(text.as_bytes())) }
+    if text.chars().all(is_printable) { text } else { Cow::Owned(escaped(text.as_bytes())) }
 }
 
 /// Returns whether the character is safe to print to a terminal.
 #[must_use]
-pub fn is_plain(letter: char) -> bool {
-    let turns_text_round = matches!(letter, '\u{200e}' | '\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
-    !letter.is_control() && !turns_text_round
+pub fn is_printable(character: char) -> bool {
+    let is_bidi_control = matches!(character, '\u{200e}' | '\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
+    !character.is_control() && !is_bidi_control
 }
 
-/// Formats bytes as text if they are valid UTF-8 without a zero byte, and as hexadecimal digits otherwise. The `most` parameter
+/// Formats bytes as text if they are valid UTF-8 without a zero byte, and as hexadecimal digits otherwise. The `max_chars` parameter
 /// limits the number of characters in the result.
 #[must_use]
-pub fn readable(bytes: &[u8], most: usize) -> String {
+pub fn readable(bytes: &[u8], max_chars: usize) -> String {
     // Binary-encoded numbers usually contain zero bytes, whereas text does not.
     let is_text = !bytes.is_empty() && !bytes.contains(&0) && std::str::from_utf8(bytes).is_ok();
     let text = if is_text { escaped(bytes) } else { bytes.iter().map(|byte| format!("{byte:02x}")).collect() };
-    if text.chars().count() <= most {
+    if text.chars().count() <= max_chars {
         return text;
     }
-    let mut short: String = text.chars().take(most.saturating_sub(1)).collect();
-    short.push('…');
-    short
+    let mut truncated: String = text.chars().take(max_chars.saturating_sub(1)).collect();
+    truncated.push('…');
+    truncated
 }
+
+// These former names remain available for existing programs.
+#[doc(hidden)]
+pub use self::{KeyEncoding as Keys, is_printable as is_plain};

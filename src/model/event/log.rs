@@ -19,39 +19,39 @@ facts! {
         [200] RecordsAppended { partition: TopicPartition, batch: Arc<BatchFacts> }
             Change "appends {offsets} to {partition} {details}"
             (offsets = records(batch.base, batch.last), details = batch_text(batch, *partition, ctx))
-            beat(is_data(partition))
+            key_event(is_data(partition))
         /// A follower appended a fetched batch to its log.
         [201] RecordsReplicated { partition: TopicPartition, from: BrokerId, batch: Arc<BatchFacts> }
             Change "replicates {offsets} of {partition} from {from} {details}"
             (offsets = records(batch.base, batch.last), details = batch_text(batch, *partition, ctx))
-            beat(is_data(partition))
+            key_event(is_data(partition))
         /// A replica truncated its log, removing the offsets from `to` (inclusive) to `from` (exclusive).
         [202] LogTruncated { partition: TopicPartition, from: Offset, to: Offset, why: TruncationReason }
             Cut "truncates {partition} to offset {to} (LEO was {from}) {why}"
         /// A replica flushed its log. All offsets below `to` are on disk and will survive a power failure.
         [203] LogFlushed { partition: TopicPartition, to: Offset }
             Change "flushes {partition} to disk below offset {to}"
-            beat(false)
+            key_event(false)
         /// A replica's log start offset advanced.
         [204] LogStartAdvanced { partition: TopicPartition, old: Offset, new: Offset }
             Change "advances the log start offset of {partition} from {old} to {new}"
-            beat(is_data(partition))
+            key_event(is_data(partition))
         /// A replica rolled a new log segment, which starts at offset `base`.
         [205] SegmentRolled { partition: TopicPartition, base: Offset }
             Change "rolls a new segment of {partition} at offset {base}"
-            beat(false)
+            key_event(false)
         /// A restarted replica loaded its log from disk.
         [206] LogRecovered { recovery: Arc<RecoveryFacts> }
             Back "recovers {recovery}"
-            beat(is_data(&recovery.partition))
+            key_event(is_data(&recovery.partition))
         /// A replica recorded an epoch's start offset in its leader epoch cache.
         [207] EpochStarted { partition: TopicPartition, epoch: LeaderEpoch, start: Offset }
             Change "records that {epoch} of {partition} starts at offset {start}"
-            beat(false)
+            key_event(false)
         /// A broker wrote its high watermark checkpoint.
         [208] HighWatermarksCheckpointed { partitions: u32 }
             Change "checkpoints {marks}" (marks = counted(*partitions, "high watermark"))
-            beat(false)
+            key_event(false)
         /// A broker blocked writes to a log because an update to the log's files failed partway through. The log accepts no appends
         /// until the broker restarts (KAFKA-10778).
         [209] LogFenced { partition: TopicPartition, end: Offset, why: Arc<String> }
@@ -65,15 +65,15 @@ facts! {
         /// A broker wrote its recovery point checkpoint, which records how far each log has been flushed to disk.
         [212] RecoveryPointsCheckpointed { partitions: u32 }
             Change "checkpoints {points}" (points = counted(*partitions, "recovery point"))
-            beat(false)
+            key_event(false)
         /// A broker wrote its log start offset checkpoint.
         [213] LogStartsCheckpointed { partitions: u32 }
             Change "checkpoints {starts}" (starts = counted(*partitions, "log start offset"))
-            beat(false)
+            key_event(false)
         /// A replica rebuilt the indexes of the segment at offset `base` from the segment's batches.
         [214] IndexesRebuilt { partition: TopicPartition, base: Offset }
             Back "rebuilds the indexes of the {partition} segment at offset {base}"
-            beat(false)
+            key_event(false)
         /// A replica's log was deleted because the topic was deleted or the partition was reassigned.
         [215] LogDeleted { partition: TopicPartition }
             Cut "deletes its log of {partition}"
@@ -82,11 +82,11 @@ facts! {
         [216] IndexProbed { probe: Arc<IndexProbe> }
             Change "looks up offset {offset} of {partition} by index and by scan"
             (offset = probe.offset, partition = ctx.names.partition(probe.partition))
-            beat(false)
+            key_event(false)
         /// A replica created an empty log because its disk had no log for the partition.
         [217] LogCreated { partition: TopicPartition }
             Change "creates an empty log for {partition}"
-            beat(false)
+            key_event(false)
         /// A replica deleted a segment to enforce the retention policy.
         [218] SegmentDeleted { segment: Arc<RetentionFacts> }
             Cut "deletes a segment of {partition} ({offsets}): {why}"
@@ -99,7 +99,7 @@ facts! {
         /// compacted yet.
         [219] CleaningStarted { partition: TopicPartition, first_dirty: Offset, end: Offset }
             Change "starts compacting {partition} (dirty range: {dirty})" (dirty = records_below(*first_dirty, *end))
-            beat(false)
+            key_event(false)
         /// The log cleaner replaced adjacent segments with a single segment that omits superseded records.
         [220] SegmentCleaned { cleaned: Arc<CleanedFacts> }
             Cut "compacts {cleaned}"
@@ -112,7 +112,7 @@ facts! {
         /// A broker wrote its cleaner offset checkpoint, which records how far each log has been compacted.
         [223] CleanerCheckpointed { partitions: u32 }
             Change "checkpoints {offsets}" (offsets = counted(*partitions, "cleaner offset"))
-            beat(false)
+            key_event(false)
         /// A restarted broker found an interrupted swap of cleaned segments and either completed or reverted the swap.
         [224] SwapRecovered { partition: TopicPartition, base: Offset, was_completed: bool }
             Change "{how} an interrupted segment swap at offset {base} of {partition}"
@@ -123,7 +123,7 @@ facts! {
         /// A replica expired the state of idempotent producers that had written nothing for `producer.id.expiration.ms`.
         [226] ProducersForgotten { partition: TopicPartition, producers: u32 }
             Change "expires the state of {count} in {partition}" (count = counted(*producers, "idle producer"))
-            beat(false)
+            key_event(false)
         /// A leader appended the first record of a transaction. Consumers that use `read_committed` cannot read that record or any
         /// later record until the transaction ends.
         [227] TransactionBegan { partition: TopicPartition, producer: ProducerId, epoch: ProducerEpoch, first: Offset }
@@ -220,9 +220,9 @@ impl NamedDisplay for RecoveryFacts {
     fn fmt(&self, names: &Names, f: &mut Formatter<'_>) -> fmt::Result {
         let Self { start, end, high_watermark, .. } = self;
         let (partition, offsets) = (names.partition(self.partition), records_below(*start, *end));
-        let how = if self.was_clean { "after a clean shutdown" } else { "by scanning its log" };
+        let shutdown_text = if self.was_clean { "after a clean shutdown" } else { "by scanning its log" };
         let torn = if self.torn_bytes > 0 { format!(", {} removed", counted(self.torn_bytes, "torn byte")) } else { String::new() };
-        write!(f, "{partition} {how} ({offsets}, checkpointed HW {high_watermark}{torn})")
+        write!(f, "{partition} {shutdown_text} ({offsets}, checkpointed HW {high_watermark}{torn})")
     }
 }
 
@@ -247,7 +247,7 @@ record_fields!(IndexProbe { partition, base, offset, timestamp, indexed, scanned
 impl RecoveryFacts {
     /// Returns the recovery result for an empty log.
     #[must_use]
-    pub fn of_nothing(partition: TopicPartition) -> Self {
+    pub fn empty(partition: TopicPartition) -> Self {
         Self {
             partition,
             start: Offset::ZERO,

@@ -29,7 +29,7 @@ mod world;
 
 use crate::error::StorageError;
 use crate::ids::{ProcessId, Step};
-use crate::time::{Instant, Trail};
+use crate::time::{CausalContext, Instant};
 use canonical::Field;
 use text::TextContext;
 
@@ -43,7 +43,7 @@ pub use group::{
     AssignmentFacts, GroupFact, GroupId, GroupKind, GroupState, InstanceId, LeaveReason, MemberFacts, MemberId, offsets_partition,
 };
 pub use group_key::{GroupKey, OFFSETS_TOPIC, is_internal};
-pub use keys::Keys;
+pub use keys::KeyEncoding;
 pub use log::{
     BatchFacts, CleanedFacts, CleaningReason, IndexProbe, LogFact, ProducerFacts, RecordFacts, RecoveryFacts, RetentionFacts,
     RetentionReason, TruncationReason,
@@ -54,7 +54,7 @@ pub use raft::{QuorumRole, RaftFact, ResignReason, VoterSetFacts};
 pub use replica::ReplicaFact;
 pub use security::DenialFacts;
 pub use share::{FailureAction, SHARE_STATE_TOPIC, SettleReason, ShareFact};
-pub use text::{EventText, Mark, counted, plural};
+pub use text::{EventText, Symbol, counted, plural};
 pub use transaction::{TRANSACTIONS_TOPIC, TransactionFact, TransactionFacts, TransactionState, TransactionalId};
 pub use world::{CrashKind, DiskFault, RunFacts, WorldFact};
 
@@ -68,7 +68,7 @@ pub struct Event {
     /// The process that emitted the event or was affected by it.
     pub process: ProcessId,
     /// The earlier events that caused this event.
-    pub trail: Trail,
+    pub trail: CausalContext,
     pub fact: Fact,
 }
 
@@ -100,7 +100,7 @@ impl Event {
             step: Step::take(input)?,
             at: Instant::take(input)?,
             process: ProcessId::take(input)?,
-            trail: Trail { cause: Step::take(input)?, origin: Step::take(input)? },
+            trail: CausalContext { cause: Step::take(input)?, origin: Step::take(input)? },
             fact: Fact::take(input)?,
         })
     }
@@ -118,8 +118,8 @@ impl Event {
     /// include all failures and all changes to records, leadership, membership and guarantees. Heartbeats and metadata log activity
     /// are not key events, and neither are messages whose effect is reported by a separate event.
     #[must_use]
-    pub fn is_beat(&self) -> bool {
-        self.fact.is_beat(self)
+    pub fn is_key_event(&self) -> bool {
+        self.fact.is_key_event(self)
     }
 }
 
@@ -138,7 +138,7 @@ pub fn split_at_step(events: &[Event], step: Step) -> (&[Event], &[Event]) {
 
 /// One entry in the event glossary.
 #[derive(Clone, Copy, Debug)]
-pub struct Entry {
+pub struct GlossaryEntry {
     /// The event's category, such as `replica`.
     pub subject: &'static str,
     /// The event's name, such as `HighWatermarkAdvanced`.
@@ -149,7 +149,7 @@ pub struct Entry {
     pub fields: &'static [&'static str],
 }
 
-macro_rules! subjects {
+macro_rules! categories {
     ($($(#[doc = $doc:literal])+ $subject:ident($type:ident)),* $(,)?) => {
         /// The payload of an event, grouped by category.
         #[derive(Clone, Debug, PartialEq)]
@@ -178,8 +178,8 @@ macro_rules! subjects {
                 match self { $(Self::$subject(fact) => fact.text(event, ctx)),* }
             }
 
-            fn is_beat(&self, event: &Event) -> bool {
-                match self { $(Self::$subject(fact) => fact.is_beat(event)),* }
+            fn is_key_event(&self, event: &Event) -> bool {
+                match self { $(Self::$subject(fact) => fact.is_key_event(event)),* }
             }
 
             /// Appends the canonical encoding, which consists of the tag followed by the fields.
@@ -199,7 +199,7 @@ macro_rules! subjects {
 
             /// Returns the glossary entries for all events, ordered by category.
             #[must_use]
-            pub fn glossary() -> Vec<Entry> {
+            pub fn glossary() -> Vec<GlossaryEntry> {
                 let mut all = Vec::new();
                 $(all.extend_from_slice($type::GLOSSARY);)*
                 all
@@ -208,7 +208,7 @@ macro_rules! subjects {
     };
 }
 
-subjects! {
+categories! {
     /// Connections and messages.
     Network(NetworkFact),
     /// Operations on a replica's log.
@@ -232,3 +232,7 @@ subjects! {
     /// Processes, clocks, disks and the run itself.
     World(WorldFact),
 }
+
+// These former names remain available for existing programs.
+#[doc(hidden)]
+pub use self::{GlossaryEntry as Entry, KeyEncoding as Keys, Symbol as Mark};

@@ -6,7 +6,7 @@
 use crate::sorted::SortedMap;
 use std::borrow::Cow;
 
-use super::keys::{Keys, one_line};
+use super::keys::{KeyEncoding, one_line};
 use super::{ControllerFact, Event, Fact, FaultFact, FaultIndex, WorldFact};
 use crate::ids::{BrokerSet, Offset, ProcessId, TopicId, TopicPartition};
 
@@ -21,7 +21,7 @@ pub struct Names {
 impl Names {
     /// Collects the names that `events` define.
     #[must_use]
-    pub fn of(events: &[Event]) -> Self {
+    pub fn from_events(events: &[Event]) -> Self {
         let mut names = Self::default();
         for event in events {
             names.observe(event);
@@ -70,7 +70,7 @@ impl Names {
 
     /// Formats an offset in a partition, such as `offset 5 of orders-0`.
     #[must_use]
-    pub fn place(&self, partition: TopicPartition, offset: Offset) -> String {
+    pub fn location(&self, partition: TopicPartition, offset: Offset) -> String {
         format!("offset {offset} of {}", self.partition(partition))
     }
 
@@ -86,27 +86,27 @@ impl Names {
     /// Formats an error message as a single line, replacing topic IDs in file paths (`t1-0/…`) with topic names (`orders-0/…`).
     #[must_use]
     pub fn message(&self, text: &str) -> String {
-        text.split_whitespace().map(|word| self.path(word)).collect::<Vec<_>>().join(" ")
+        text.split_whitespace().map(|token| self.path(token)).collect::<Vec<_>>().join(" ")
     }
 
-    /// Replaces topic IDs with topic names if `word` is a file path.
-    fn path<'a>(&self, word: &'a str) -> Cow<'a, str> {
-        if !word.contains('/') {
-            return Cow::Borrowed(word);
+    /// Replaces topic IDs with topic names if `token` is a file path.
+    fn path<'a>(&self, token: &'a str) -> Cow<'a, str> {
+        if !token.contains('/') {
+            return Cow::Borrowed(token);
         }
-        let folder = |part: &'a str| {
+        let directory = |part: &'a str| {
             let (topic, partition) = part.strip_prefix('t')?.split_once('-')?;
             let name = self.topics.get(&TopicId(topic.parse().ok()?))?;
             Some(format!("{name}-{partition}"))
         };
-        let parts = word.split('/').map(|part| folder(part).map_or(Cow::Borrowed(part), Cow::Owned));
+        let parts = token.split('/').map(|part| directory(part).map_or(Cow::Borrowed(part), Cow::Owned));
         Cow::Owned(parts.collect::<Vec<_>>().join("/"))
     }
 
     /// Returns the encoding of a partition's record keys.
     #[must_use]
-    pub fn keys(&self, partition: TopicPartition) -> Keys {
-        Keys::of(&self.partition(partition))
+    pub fn keys(&self, partition: TopicPartition) -> KeyEncoding {
+        KeyEncoding::for_partition(&self.partition(partition))
     }
 
     /// Returns the text of a scenario fault or a generated random fault, escaped so that it is one line.
@@ -117,18 +117,18 @@ impl Names {
 
     /// Returns the text of a fault without its start time and duration, such as `cut b1 | b2`.
     #[must_use]
-    pub fn fault_in_short(&self, fault: FaultIndex) -> String {
+    pub fn fault_summary(&self, fault: FaultIndex) -> String {
         let text = self.fault(fault);
         // The text looks like `1.180s cut b1 | b2, heal after 400ms` or `after p1 ack 2: crash b1, restart after 1s`.
         let text = match text.strip_prefix("after ").and_then(|after| after.split_once(": ")) {
             Some((_, action)) => action,
             None => text
                 .split_once("s ")
-                .filter(|(time, _)| time.bytes().all(|sign| sign.is_ascii_digit() || sign == b'.'))
+                .filter(|(time, _)| time.bytes().all(|byte| byte.is_ascii_digit() || byte == b'.'))
                 .map_or(&*text, |(_, action)| action),
         };
-        let ends = [", heal after ", ", restart after ", ", resume after "];
-        ends.iter().find_map(|end| text.split_once(end)).map_or(text, |(action, _)| action).to_owned()
+        let suffixes = [", heal after ", ", restart after ", ", resume after "];
+        suffixes.iter().find_map(|end| text.split_once(end)).map_or(text, |(action, _)| action).to_owned()
     }
 
     /// Returns every named process, ordered by ID.
@@ -156,11 +156,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn files_are_named_by_their_topic() {
+    fn file_paths_use_topic_names() {
         let names = Names { topics: SortedMap::from([(TopicId(1), "orders".to_owned())]), ..Names::default() };
-        let said = |text: &str| names.message(text);
-        assert_eq!(said("I/O error on t1-0/00000000000000000000.log"), "I/O error on orders-0/00000000000000000000.log");
-        assert_eq!(said("d1/t1-3-delete/leader-epoch-checkpoint"), "d1/orders-3-delete/leader-epoch-checkpoint");
-        assert_eq!(said("t1-0 and\n  t2-0/x stay"), "t1-0 and t2-0/x stay", "no path, and no topic that is known");
+        let format_message = |text: &str| names.message(text);
+        assert_eq!(format_message("I/O error on t1-0/00000000000000000000.log"), "I/O error on orders-0/00000000000000000000.log");
+        assert_eq!(format_message("d1/t1-3-delete/leader-epoch-checkpoint"), "d1/orders-3-delete/leader-epoch-checkpoint");
+        assert_eq!(format_message("t1-0 and\n  t2-0/x stay"), "t1-0 and t2-0/x stay", "no path, and no topic that is known");
     }
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::canonical::{Field, newtypes, record_fields, tagged_enum, unknown};
 use super::facts::facts;
 use super::fault::FaultIndex;
-use super::security::{DenialFacts, invalidity, shown};
+use super::security::{DenialFacts, display_name, invalid_reason};
 use super::text::{TextContext, api_phrase, counted, named_display, optional};
 use super::{ApiKey, Fact, Names, event_at};
 use crate::error::{ErrorCode, StorageError};
@@ -20,68 +20,68 @@ facts! {
         /// A client, or a broker acting as a client, opened a connection to a server.
         [100] ConnectionOpened { server: ProcessId, purpose: Purpose, connection: ConnectionNumber }
             Change "connects to {server} {purpose}"
-            beat(false)
+            key_event(false)
         /// A connection was closed by its client or was reset.
         [101] ConnectionClosed { server: ProcessId, purpose: Purpose, connection: ConnectionNumber, why: CloseReason }
             Change "{why} its connection to {server} {purpose}"
-            beat(false)
+            key_event(false)
         /// A process sent a request or a response. Later events refer to the message by the step of this event.
         [102] MessageSent { to: ProcessId, message: MessageFacts }
             Sent "sends {name} to {to}{details}" (name = message.name(), details = message.details(ctx.names))
-            beat(false)
+            key_event(false)
         /// A message arrived at its destination. `sent` is the step at which the message was sent.
         [103] MessageDelivered { sent: Step, from: ProcessId, connection: ConnectionNumber }
             Received "receives {name} from {from}{details}" (name = name_at(*sent, ctx), details = details_at(*sent, ctx))
-            beat(false)
+            key_event(false)
         /// A message was lost. `sent` is the step at which the message was sent.
         [104] MessageDropped { sent: Step, to: ProcessId, why: DropReason, fault: Option<FaultIndex> }
             Lost "fails to deliver {name} to {to}{details}: {why}{fault}"
             (name = name_at(*sent, ctx), details = details_at(*sent, ctx), fault = optional(*fault, |fault| format!(" ({})", ctx.names.fault(fault))))
-            beat(*why == DropReason::Disconnected)
+            key_event(*why == DropReason::Disconnected)
         /// A request was duplicated and will be delivered a second time on another connection. `sent` is the step at which the
         /// request was sent.
         [105] MessageDuplicated { sent: Step, to: ProcessId, connection: ConnectionNumber }
             Sent "has {name} delivered twice to {to}{details}" (name = name_at(*sent, ctx), details = details_at(*sent, ctx))
-            beat(false)
+            key_event(false)
         /// A message was delayed, along with all later messages on the same connection. `sent` is the step at which the message was
         /// sent.
         [106] MessageDelayed { sent: Step, by_us: u64, fault: Option<FaultIndex> }
             Clock "has {name} delayed by {delay}{details}"
             (name = name_at(*sent, ctx), details = details_at(*sent, ctx), delay = Duration(*by_us))
-            beat(false)
+            key_event(false)
         /// A message was lost in transit or is queued behind a lost message. TCP retransmits the message until it arrives or the
         /// connection is abandoned.
         [107] MessageHeld { sent: Step, to: ProcessId, why: DropReason, fault: Option<FaultIndex> }
             Lost "cannot deliver {name} to {to}{details} yet: {why}{fault}"
             (name = name_at(*sent, ctx), details = details_at(*sent, ctx), fault = optional(*fault, |fault| format!(" ({})", ctx.names.fault(fault))))
-            beat(false)
+            key_event(false)
         /// An injected fault made a server reject a request with the error `code` instead of processing the request.
         [108] RequestRefused { sent: Step, from: ProcessId, code: ErrorCode, fault: FaultIndex }
             Refused "rejects {name} from {from}: {code} ({fault})" (name = name_at(*sent, ctx))
         /// A broker authenticated the client on a connection.
         [109] ClientAuthenticated { client: ProcessId, connection: ConnectionNumber, identity: Arc<Identity>, access: Access }
-            Change "authenticates {client} as {identity}" beat(false)
+            Change "authenticates {client} as {identity}" key_event(false)
         /// A broker rejected a client's password and closed the connection. The client cannot tell from the error whether the user
         /// exists.
         [110] LoginRefused { client: ProcessId, identity: Arc<Identity>, is_known: bool, is_repeated: bool }
             Refused "fails to authenticate {client} as {identity}: {why}"
             (why = if *is_known { "wrong password" } else { "no password is stored for this user" })
-            beat(!*is_repeated)
+            key_event(!*is_repeated)
         /// A server denied all or part of a request because the client lacks the required permission.
         [111] AccessDenied { client: ProcessId, denial: Arc<DenialFacts>, is_repeated: bool }
-            Refused "denies a request from {client}: {denial}" beat(!*is_repeated)
+            Refused "denies a request from {client}: {denial}" key_event(!*is_repeated)
         /// One end of a new connection rejected the other end's certificate. The certificate expired `off_ms` milliseconds ago,
         /// according to the clock of the process that rejected it. A negative value means that the certificate is not yet valid.
         [112] CertificateRefused { peer: ProcessId, holder: Arc<String>, off_ms: i64, is_repeated: bool }
             Refused "rejects the certificate of {holder}, which {why} by the local clock"
-            (holder = shown(holder), why = invalidity(*off_ms))
-            beat(!*is_repeated)
+            (holder = display_name(holder), why = invalid_reason(*off_ms))
+            key_event(!*is_repeated)
         /// A broker rejected a client's OAuth bearer token and closed the connection. The token expired `off_ms` milliseconds ago
         /// by the broker's clock. A negative value means that the token is not yet valid, and no value means that it is malformed.
         [113] TokenRefused { client: ProcessId, identity: Arc<Identity>, off_ms: Option<i64>, is_repeated: bool }
             Refused "fails to authenticate {client} as {identity}: the token {why}"
-            (why = off_ms.map_or_else(|| "is invalid".to_owned(), invalidity))
-            beat(!*is_repeated)
+            (why = off_ms.map_or_else(|| "is invalid".to_owned(), invalid_reason))
+            key_event(!*is_repeated)
         /// A device between a client and a server lost the state of their connection, and now drops the connection's packets.
         [114] ConnectionForgotten { client: ProcessId, server: ProcessId, connection: ConnectionNumber, fault: FaultIndex }
             Fault "the network forgets the connection from {client} to {server}"
@@ -89,7 +89,7 @@ facts! {
         [115] ClientThrottled { client: ProcessId, api: ApiKey, throttle_ms: u64, is_repeated: bool }
             Refused "throttles {client} for {time}, because it exceeds its {quota}"
             (time = Duration::from_millis(*throttle_ms), quota = if *api == ApiKey::Produce { "producer_byte_rate" } else { "consumer_byte_rate" })
-            beat(!*is_repeated)
+            key_event(!*is_repeated)
     }
 }
 

@@ -16,15 +16,15 @@ facts! {
         /// All metadata records below offset `end` are committed, which means that a majority of the voters have them on disk.
         [452] MetadataCommitted { end: Offset, epoch: LeaderEpoch }
             Change "commits the metadata log below offset {end}"
-            beat(false)
+            key_event(false)
         /// A broker applied all metadata records below offset `end`.
         [453] MetadataApplied { end: Offset }
             Change "applies the metadata log below offset {end}"
-            beat(false)
+            key_event(false)
         /// A server's role in the metadata quorum changed.
         [454] QuorumRoleChanged { role: QuorumRole, epoch: LeaderEpoch, leader: Option<ProcessId> }
             Change "{role} in quorum {epoch}" (role = role_text(*role, *leader))
-            beat(match role {
+            key_event(match role {
                 QuorumRole::Prospective | QuorumRole::Candidate => true,
                 // Brokers also follow the quorum leader, but becoming a follower is a key event only for controllers.
                 QuorumRole::Follower => matches!(event.process, ProcessId::Controller(_)),
@@ -35,7 +35,7 @@ facts! {
         [455] VoteCast { epoch: LeaderEpoch, candidate: VoterKey }
             Change "votes for {candidate} in {epoch}" (candidate = candidate.voter)
             // Every candidate votes for itself.
-            beat(candidate.voter != event.process)
+            key_event(candidate.voter != event.process)
         /// A server rejected a candidate's vote request or pre-vote request (KIP-996).
         [456] VoteRefused { epoch: LeaderEpoch, candidate: ProcessId, pre_vote: bool }
             Refused "{verb} from {candidate} in {epoch}"
@@ -51,11 +51,11 @@ facts! {
                 names = voters.voters.iter().map(|voter| voter.voter.to_string()).collect::<Vec<_>>().join(", "),
                 record = optional((voters.offset.0 > 0).then_some(voters.offset), |offset| format!(" from offset {offset}")),
             )
-            beat(voters.offset.0 > 0 && matches!(event.process, ProcessId::Controller(_)))
+            key_event(voters.offset.0 > 0 && matches!(event.process, ProcessId::Controller(_)))
         /// A server wrote a snapshot that covers all metadata records below offset `end`.
         [459] SnapshotTaken { end: Offset, epoch: LeaderEpoch, bytes: u64 }
             Change "writes a metadata snapshot at offset {end} ({bytes} bytes)"
-            beat(false)
+            key_event(false)
         /// A server replaced its metadata log with a snapshot fetched from another server. The log now starts at offset `end`.
         [460] SnapshotInstalled { end: Offset, epoch: LeaderEpoch, from: ProcessId }
             Change "replaces its metadata log with {from}'s snapshot at offset {end}"

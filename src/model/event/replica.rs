@@ -29,7 +29,7 @@ facts! {
             Received "receives a fetch from {follower} at offset {end} of {partition}{replicated}"
             (replicated = optional(end.previous(), |last| format!(", so {follower} has replicated offset {last}")))
             // A fetch at offset 0 is not a key event, because the follower has not replicated anything yet.
-            beat(end.0 > 0)
+            key_event(end.0 > 0)
         /// A leader proposed an ISR change to the controller. Until the controller responds, a record is committed only when every
         /// member of the maximal ISR has it.
         [305] IsrProposed { partition: TopicPartition, isr: BrokerSet, maximal: BrokerSet, partition_epoch: PartitionEpoch }
@@ -43,7 +43,7 @@ facts! {
         /// A broker rejected a request for a partition.
         [308] RequestRefused { api: ApiKey, partition: TopicPartition, code: ErrorCode }
             Refused "rejects {request} for {partition}: {code}" (request = api_phrase(*api, "request"))
-            beat(*partition != TopicPartition::METADATA)
+            key_event(*partition != TopicPartition::METADATA)
         /// A replica went offline because its files are unreadable or cannot be trusted.
         [309] ReplicaOffline { partition: TopicPartition, why: Arc<String> }
             Crash "takes its replica of {partition} offline: {why}" (why = ctx.names.message(why))
@@ -60,7 +60,7 @@ facts! {
         /// An open transaction prevented `read_committed` consumers from reading past the leader's last stable offset.
         [313] StableOffsetHeld { partition: TopicPartition, offset: Offset }
             Change "holds read_committed consumers at offset {offset} of {partition} until a transaction ends"
-            beat(false)
+            key_event(false)
         /// A leader never responded to a request with several transaction markers. As in Apache Kafka, the response is lost if the
         /// request's last markers are for partitions that the broker no longer hosts, and the writes of all other markers complete
         /// immediately.

@@ -26,19 +26,19 @@ pub struct DenialFacts {
 record_fields!(DenialFacts { identity, api, operation, kind, name, denied_by });
 
 /// The maximum displayed length of a name, which exceeds the length of any valid topic name.
-const SHOWN_MAX: usize = 300;
+const NAME_MAX: usize = 300;
 
-pub(super) fn shown(text: &str) -> String {
-    readable(text.as_bytes(), SHOWN_MAX)
+pub(super) fn display_name(text: &str) -> String {
+    readable(text.as_bytes(), NAME_MAX)
 }
 
 /// Formats the denial, as in `User:shop may not write topic orders (no ACL allows it)`.
 impl fmt::Display for DenialFacts {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
-        let (who, what) = (shown(&self.identity.principal), shown(&self.kind.named(&self.name)));
-        write!(f, "{who} may not {} {what} ", self.operation.word())?;
+        let (principal, resource) = (display_name(&self.identity.principal), display_name(&self.kind.describe(&self.name)));
+        write!(f, "{principal} may not {} {resource} ", self.operation.word())?;
         match &self.denied_by {
-            Some(acl) => write!(f, "(denied by the ACL \"{}\")", shown(&acl.to_string())),
+            Some(acl) => write!(f, "(denied by the ACL \"{}\")", display_name(&acl.to_string())),
             None => f.write_str("(no ACL allows it)"),
         }
     }
@@ -46,13 +46,13 @@ impl fmt::Display for DenialFacts {
 
 named_display! {
     DenialFacts: |value, _| value,
-    Acl: |value, _| shown(&value.to_string()),
-    Identity: |value, _| shown(&value.principal),
+    Acl: |value, _| display_name(&value.to_string()),
+    Identity: |value, _| display_name(&value.principal),
 }
 
-/// Describes why a certificate or token is invalid. `off_ms` is the time since it expired or, if negative, the time until it becomes
+/// Describes why a certificate or token is invalid. `skew_ms` is the time since it expired or, if negative, the time until it becomes
 /// valid.
-pub(super) fn invalidity(off_ms: i64) -> String {
-    let span = Duration::from_millis(off_ms.unsigned_abs());
-    if off_ms < 0 { format!("will not be valid for another {span}") } else { format!("expired {span} ago") }
+pub(super) fn invalid_reason(skew_ms: i64) -> String {
+    let span = Duration::from_millis(skew_ms.unsigned_abs());
+    if skew_ms < 0 { format!("will not be valid for another {span}") } else { format!("expired {span} ago") }
 }

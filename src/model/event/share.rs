@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use super::canonical::tagged_enum;
 use super::facts::facts;
-use super::group::shares_text;
+use super::group::assignment_text;
 use super::text::{counted, optional};
 use super::{AssignmentFacts, GroupId, LeaveReason, MemberFacts, MemberId};
 use crate::error::ErrorCode;
@@ -42,7 +42,7 @@ facts! {
         /// The group coordinator computed a new assignment for a share group. Several members can be assigned the same partition.
         [1005] ShareAssignmentDecided { group: GroupId, assignment: Arc<AssignmentFacts> }
             Change "sets assignment {epoch} of share group {group}: {shares}"
-            (epoch = assignment.epoch, shares = shares_text(assignment, ctx))
+            (epoch = assignment.epoch, shares = assignment_text(assignment, ctx))
         /// The share coordinator created or reset the state of a share partition.
         [1006] ShareStateInitialized { group: GroupId, partition: TopicPartition, start: Option<Offset> }
             Change "initializes the state of share group {group} for {partition}{start}"
@@ -50,7 +50,7 @@ facts! {
         /// A change to the state of a share partition was committed to `__share_group_state`.
         [1007] ShareStateStored { group: GroupId, partition: TopicPartition, start: Offset, batches: Arc<Vec<StateBatch>> }
             Change "stores the state of share group {group} for {partition}: {batches}" (batches = states_text(batches))
-            beat(false)
+            key_event(false)
         /// The share coordinator deleted the state of a share partition.
         [1008] ShareStateDeleted { group: GroupId, partition: TopicPartition }
             Cut "deletes the state of share group {group} for {partition}"
@@ -80,14 +80,14 @@ facts! {
         [1015] ShareStartOffsetAdvanced { group: GroupId, partition: TopicPartition, offset: Offset, is_log_start: bool }
             Change "advances the start offset of share group {group} in {partition} to {offset}{why}"
             (why = if *is_log_start { ", because the earlier records were deleted" } else { "" })
-            beat(*is_log_start)
+            key_event(*is_log_start)
         /// A share consumer subscribed to topics. `record_limit` is the maximum size of a poll with `share.acquire.mode=record_limit`.
         [1016] ShareSubscribed { group: GroupId, topics: Arc<Vec<String>>, record_limit: Option<u32> }
             Change "subscribes to {topics} as a member of share group {group}" (topics = topics.join(", "))
         /// A share consumer's poll returned records, and its application started to process them.
         [1017] ShareRecordsPolled { group: GroupId, records: u32 }
             Received "polls {records}" (records = counted(*records, "record"))
-            beat(false)
+            key_event(false)
         /// The application of a share consumer finished processing a record. The record is not acknowledged yet.
         [1018] ShareRecordProcessed { group: GroupId, partition: TopicPartition, offset: Offset, delivery_count: u16 }
             Change "processes offset {offset} of {partition} (delivery {delivery_count})"
@@ -106,7 +106,7 @@ facts! {
         [1022] SettlingStarted { group: GroupId, partition: TopicPartition, member: MemberId, why: SettleReason, delivery_limit: u16, batches: Arc<Vec<StateBatch>> }
             Change "starts {change} {partition} for share group {group}: {why}{limit}"
             (change = change_text(batches), limit = limit_text(*why, batches))
-            beat(!matches!(why, SettleReason::Gap | SettleReason::LockExpired) && batches.iter().any(|batch| batch.state == RecordState::Archived))
+            key_event(!matches!(why, SettleReason::Gap | SettleReason::LockExpired) && batches.iter().any(|batch| batch.state == RecordState::Archived))
         /// The share coordinator appended a delayed write whose start offset is below the stored one. The coordinator has already
         /// discarded the state of the records in between, so the next partition leader delivers them again.
         [1023] ShareStartOffsetMovedBack { group: GroupId, partition: TopicPartition, from: Offset, to: Offset }
@@ -114,22 +114,22 @@ facts! {
         /// A partition leader received an error for a write that changes the state of records, so the records keep their locks.
         [1024] SettlingFailed { group: GroupId, partition: TopicPartition, code: ErrorCode, batches: Arc<Vec<StateBatch>> }
             Refused "fails to mark {batches} in {partition} for share group {group}: {code}" (batches = states_text(batches))
-            beat(false)
+            key_event(false)
         /// A share consumer received a successful response for the records that it had accepted or rejected. Each range has a first
         /// and a last offset.
         [1025] ShareAcknowledgmentSucceeded { group: GroupId, partition: TopicPartition, ranges: Arc<Vec<(Offset, Offset)>> }
-            Received "has acknowledged {offsets} of {partition}" (offsets = listed(ranges, |(first, last)| range_text(*first, *last)))
-            beat(false)
+            Received "has acknowledged {offsets} of {partition}" (offsets = list_text(ranges, |(first, last)| range_text(*first, *last)))
+            key_event(false)
         /// A partition leader ended a member's share session, and must release the records of this partition that the member holds.
         [1026] ShareSessionClosed { group: GroupId, partition: TopicPartition, member: MemberId }
             Change "closes the share session of {member} for {partition}"
-            beat(false)
+            key_event(false)
         /// The group coordinator started to initialize or delete the state of a share partition. It retries its request until the
         /// share coordinator responds, even if it is no longer the group coordinator.
         [1027] ShareStateRequested { group: GroupId, partition: TopicPartition, is_by_operator: bool }
             Sent "asks the share coordinator to {action} the state of share group {group} for {partition}"
             (action = if *is_by_operator { "reset" } else { "initialize" })
-            beat(false)
+            key_event(false)
     }
 }
 
@@ -226,27 +226,28 @@ fn range_text(first: Offset, last: Offset) -> String {
     if first == last { format!("offset {first}") } else { format!("offsets {first} to {last}") }
 }
 
-fn listed<T>(items: &[T], text: impl Fn(&T) -> String) -> String {
-    let more = items.len().checked_sub(RANGES_LISTED).filter(|more| *more > 0).map(|more| format!("and {more} more"));
-    items.iter().take(RANGES_LISTED).map(text).chain(more).collect::<Vec<_>>().join(", ")
+fn list_text<T>(items: &[T], text: impl Fn(&T) -> String) -> String {
+    let omitted =
+        items.len().checked_sub(RANGES_LISTED).filter(|omitted| *omitted > 0).map(|omitted| format!("and {omitted} more"));
+    items.iter().take(RANGES_LISTED).map(text).chain(omitted).collect::<Vec<_>>().join(", ")
 }
 
 fn acquired_text(records: &[AcquiredRecords]) -> String {
-    listed(records, |range| format!("{} (delivery {})", range_text(range.first, range.last), range.delivery_count))
+    list_text(records, |range| format!("{} (delivery {})", range_text(range.first, range.last), range.delivery_count))
 }
 
-fn limit_text(why: SettleReason, batches: &[StateBatch]) -> &'static str {
-    let is_exhausted = why.is_release() && batches.iter().any(|batch| batch.state.is_terminal());
+fn limit_text(reason: SettleReason, batches: &[StateBatch]) -> &'static str {
+    let is_exhausted = reason.is_release() && batches.iter().any(|batch| batch.state.is_terminal());
     if is_exhausted { ", and the delivery count limit is reached" } else { "" }
 }
 
 fn states_text(batches: &[StateBatch]) -> String {
-    listed(batches, |batch| format!("{} as {}", range_text(batch.first, batch.last), batch.state.text()))
+    list_text(batches, |batch| format!("{} as {}", range_text(batch.first, batch.last), batch.state.text()))
 }
 
 fn change_text(batches: &[StateBatch]) -> String {
     if batches.iter().all(|batch| batch.state == RecordState::Archived) {
-        format!("archiving {} of", listed(batches, |batch| range_text(batch.first, batch.last)))
+        format!("archiving {} of", list_text(batches, |batch| range_text(batch.first, batch.last)))
     } else {
         format!("marking {} in", states_text(batches))
     }

@@ -15,7 +15,7 @@ use crate::ids::{
 
 /// The one-column symbol that precedes an event's text.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Mark {
+pub enum Symbol {
     /// A message or a request was sent.
     Sent,
     /// A message or a response was received.
@@ -40,10 +40,10 @@ pub enum Mark {
     Refused,
 }
 
-impl Mark {
+impl Symbol {
     /// Returns the character that is printed for this symbol.
     #[must_use]
-    pub fn sign(self) -> char {
+    pub fn as_char(self) -> char {
         match self {
             Self::Sent => '⇒',
             Self::Received => '⇐',
@@ -64,14 +64,14 @@ impl Mark {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct EventText {
     /// The symbol that precedes the text.
-    pub mark: Mark,
+    pub mark: Symbol,
     /// The one-line description of the event.
     pub words: String,
 }
 
 impl EventText {
-    pub(super) fn new(mark: Mark, words: impl Into<String>) -> Self {
-        Self { mark, words: words.into() }
+    pub(super) fn new(symbol: Symbol, text: impl Into<String>) -> Self {
+        Self { mark: symbol, words: text.into() }
     }
 }
 
@@ -84,30 +84,30 @@ pub(super) struct TextContext<'a> {
 }
 
 impl<'a> TextContext<'a> {
-    pub(super) fn named<T>(self, value: &'a T) -> Named<'a, T> {
-        Named { value, names: self.names }
+    pub(super) fn with_names<T>(self, value: &'a T) -> WithNames<'a, T> {
+        WithNames { value, names: self.names }
     }
 
     /// Formats the key of a record in `partition`.
     pub(super) fn key(self, partition: TopicPartition, key: Option<&Bytes>) -> String {
-        key.map_or_else(|| "no key".to_owned(), |key| self.names.keys(partition).words(key, 24))
+        key.map_or_else(|| "no key".to_owned(), |key| self.names.keys(partition).format_key(key, 24))
     }
 
     /// Formats the keys of the first four records of a batch or poll.
     pub(super) fn keys<'k>(self, partition: TopicPartition, keys: impl ExactSizeIterator<Item = Option<&'k Bytes>>) -> String {
-        let more = if keys.len() > 4 { ", …" } else { "" };
+        let ellipsis = if keys.len() > 4 { ", …" } else { "" };
         let first: Vec<String> = keys.take(4).map(|key| self.key(partition, key)).collect();
-        format!("{}{more}", first.join(", "))
+        format!("{}{ellipsis}", first.join(", "))
     }
 }
 
 /// A value paired with the names of the run's topics and processes, so that the value can be displayed.
-pub(super) struct Named<'a, T> {
+pub(super) struct WithNames<'a, T> {
     value: &'a T,
     names: &'a Names,
 }
 
-impl<T: NamedDisplay> Display for Named<'_, T> {
+impl<T: NamedDisplay> Display for WithNames<'_, T> {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
         self.value.fmt(self.names, f)
     }
@@ -131,7 +131,7 @@ macro_rules! named_display {
 }
 pub(super) use named_display;
 
-macro_rules! as_displayed {
+macro_rules! via_display {
     ($($type:ty),* $(,)?) => {
         $(impl NamedDisplay for $type {
             fn fmt(&self, _: &Names, f: &mut Formatter<'_>) -> fmt::Result {
@@ -141,7 +141,7 @@ macro_rules! as_displayed {
     };
 }
 
-as_displayed!(
+via_display!(
     u8,
     u16,
     u32,
@@ -190,9 +190,9 @@ impl NamedDisplay for Vec<TopicPartition> {
     }
 }
 
-/// Formats an optional value by calling the `words` callback. Returns an empty string for `None`.
-pub(super) fn optional<T>(value: Option<T>, words: impl FnOnce(T) -> String) -> String {
-    value.map_or_else(String::new, words)
+/// Formats an optional value by calling the `to_text` callback. Returns an empty string for `None`.
+pub(super) fn optional<T>(value: Option<T>, to_text: impl FnOnce(T) -> String) -> String {
+    value.map_or_else(String::new, to_text)
 }
 
 /// Formats a count with its noun: `1 partition`, `2 partitions`, `3 retries`. The last word of `noun` must have a regular plural.

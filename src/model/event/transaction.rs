@@ -40,7 +40,7 @@ facts! {
         /// A transaction coordinator rejected a producer's request.
         [904] TransactionRefused { id: TransactionalId, api: ApiKey, code: ErrorCode }
             Refused "rejects {request} for {id}: {code}" (request = api_phrase(*api, "request"))
-            beat(!code.is_retriable())
+            key_event(!code.is_retriable())
         /// A coordinator removed a transactional ID that had been unused for `transactional.id.expiration.ms`.
         [905] TransactionalIdExpired { id: TransactionalId }
             Cut "expires transactional ID {id}"

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::canonical::{record_fields, tagged_enum};
 use super::facts::facts;
 use super::text::counted;
-use super::{EventText, Mark};
+use super::{EventText, Symbol};
 use crate::files::FilePath;
 use crate::ids::{Incarnation, ProcessId};
 use crate::time::Duration;
@@ -22,7 +22,7 @@ facts! {
         /// A process started.
         [702] ProcessStarted { incarnation: Incarnation }
             = start_text(*incarnation)
-            beat(incarnation.0 > 1)
+            key_event(incarnation.0 > 1)
         /// A process crashed.
         [703] ProcessCrashed { incarnation: Incarnation, kind: CrashKind }
             Crash "{kind}"
@@ -38,7 +38,7 @@ facts! {
         /// A process's clocks were configured with a drift rate, and its wall clock was offset from the true time.
         [707] ClockSet { offset_us: i64, drift_ppm: i32 }
             Clock "has a clock drift of {drift_ppm:+} ppm and a wall clock offset of {offset}" (offset = signed(*offset_us))
-            beat(*offset_us != 0 || *drift_ppm != 0)
+            key_event(*offset_us != 0 || *drift_ppm != 0)
         /// A process's wall clock jumped.
         [708] ClockJumped { by_us: i64 }
             Clock "sees its wall clock jump by {jump}" (jump = signed(*by_us))
@@ -68,7 +68,7 @@ facts! {
         /// A server or a user received a new certificate, which is valid immediately.
         [717] CertificateRenewed { holder: Arc<String> } Back "the certificate of {holder} is renewed"
         /// A user's clients received a new OAuth bearer token.
-        [718] TokenRefreshed { user: Arc<String> } Back "the token of {user} is refreshed" beat(false)
+        [718] TokenRefreshed { user: Arc<String> } Back "the token of {user} is refreshed" key_event(false)
         /// A user's clients could not get a new token because of a `token-outage` fault. The old token stays valid until it expires.
         [719] TokenRefreshFailed { user: Arc<String> } Refused "the token of {user} cannot be refreshed"
         /// A user's token expired before it was refreshed. The sessions that were authenticated with the token end.
@@ -88,17 +88,17 @@ impl WorldFact {
 
 fn start_text(incarnation: Incarnation) -> EventText {
     if incarnation.0 > 1 {
-        EventText::new(Mark::Back, format!("restarts (incarnation {})", incarnation.0))
+        EventText::new(Symbol::Back, format!("restarts (incarnation {})", incarnation.0))
     } else {
-        EventText::new(Mark::Change, "starts")
+        EventText::new(Symbol::Change, "starts")
     }
 }
 
 fn expiry_text(process: ProcessId, holder: &str) -> EventText {
     if process == ProcessId::World {
-        EventText::new(Mark::Clock, format!("the certificate of {holder} expires"))
+        EventText::new(Symbol::Clock, format!("the certificate of {holder} expires"))
     } else {
-        EventText::new(Mark::Clock, "now has an expired certificate")
+        EventText::new(Symbol::Clock, "now has an expired certificate")
     }
 }
 

@@ -1,7 +1,7 @@
 //! CreateTopics (API 19). A client sends the request to any broker, which forwards it to the controller (KIP-590).
 
 use super::describe::describes;
-use super::refusal::refused;
+use super::rejection::error_responses;
 use crate::error::ErrorCode;
 use crate::event::canonical::record_fields;
 use crate::ids::{BrokerId, TopicId};
@@ -46,7 +46,7 @@ describes! {
     CreateTopicsResponse: |response| { error: response.topics.iter().find_map(|topic| topic.result.as_ref().err().copied()) },
 }
 
-refused! {
+error_responses! {
     CreateTopicsRequest(timeout): |request, code| {
         let refused = request.topics.iter().map(|topic| CreatedTopic { name: topic.name.clone(), result: Err(code) });
         CreateTopicsResponse { topics: refused.collect() }

@@ -1,7 +1,7 @@
 //! BrokerRegistration (API 62) and BrokerHeartbeat (API 63) (KIP-631).
 
 use super::describe::describes;
-use super::refusal::refused;
+use super::rejection::error_responses;
 use crate::event::canonical::record_fields;
 use std::sync::Arc;
 
@@ -61,7 +61,7 @@ describes! {
     BrokerHeartbeatResponse: |response| { error: response.error },
 }
 
-refused! {
+error_responses! {
     BrokerRegistrationRequest: |_, code| BrokerRegistrationResponse { result: Err(code) },
     // As in Kafka's schema, `is_fenced` defaults to true.
     BrokerHeartbeatRequest: |_, code| BrokerHeartbeatResponse {

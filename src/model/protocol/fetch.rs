@@ -2,7 +2,7 @@
 //!
 //! Kafka differs: the simulator has no fetch sessions (KIP-227), so every request lists all of its partitions.
 
-use super::refusal::refused;
+use super::rejection::error_responses;
 use crate::event::canonical::record_fields;
 use std::sync::Arc;
 
@@ -106,7 +106,7 @@ pub struct LeaderIdAndEpoch {
 impl FetchedPartition {
     /// Returns the offset to show in the trace. The result is the divergence offset if there is one, and otherwise the first
     /// batch's base offset. If the response has neither a divergence offset nor a batch, the result is the high watermark.
-    fn telling_offset(&self) -> Offset {
+    fn trace_offset(&self) -> Offset {
         let diverging = self.diverging_epoch.map(|diverging| diverging.end_offset);
         let first = self.batches.first().and_then(|batch| base_offset_of(batch));
         diverging.or(first).unwrap_or(self.high_watermark)
@@ -114,7 +114,7 @@ impl FetchedPartition {
 
     /// Creates a partition response that has an error and no records.
     #[must_use]
-    pub fn refused(partition: TopicPartition, error: ErrorCode, current_leader: Option<LeaderIdAndEpoch>) -> Self {
+    pub fn from_error(partition: TopicPartition, error: ErrorCode, current_leader: Option<LeaderIdAndEpoch>) -> Self {
         Self {
             partition,
             error: Some(error),
@@ -142,16 +142,16 @@ impl FetchResponse {
     pub(super) fn describe(&self, facts: &mut MessageFacts) {
         let is_notable =
             |item: &&FetchedPartition| !item.batches.is_empty() || item.error.is_some() || item.diverging_epoch.is_some();
-        let named = self.partitions.iter().find(is_notable).or(self.partitions.first());
-        facts.partition = named.map(|item| item.partition);
+        let reported = self.partitions.iter().find(is_notable).or(self.partitions.first());
+        facts.partition = reported.map(|item| item.partition);
         facts.batches = u16::try_from(self.partitions.iter().map(|item| item.batches.len()).sum::<usize>()).unwrap_or(u16::MAX);
         facts.error = self.error.or_else(|| self.partitions.iter().find_map(|item| item.error));
-        facts.offset = named.map(FetchedPartition::telling_offset);
-        facts.diverging = named.and_then(|item| item.diverging_epoch).map(|diverging| diverging.epoch);
+        facts.offset = reported.map(FetchedPartition::trace_offset);
+        facts.diverging = reported.and_then(|item| item.diverging_epoch).map(|diverging| diverging.epoch);
     }
 }
 
-refused! {
+error_responses! {
     FetchRequest(max_wait): |_, code| FetchResponse { error: Some(code), partitions: Vec::new() },
 }
 

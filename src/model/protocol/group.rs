@@ -4,7 +4,7 @@
 //! Kafka differs: in Kafka's classic protocol, subscriptions and assignments are opaque bytes that the coordinator forwards. The
 //! simulator represents them as structs.
 
-use super::refusal::refused;
+use super::rejection::error_responses;
 use crate::error::ErrorCode;
 use crate::event::canonical::{record_fields, tagged_enum};
 use crate::event::{GroupId, GroupKind, GroupState, InstanceId, MemberId};
@@ -283,7 +283,7 @@ describes! {
     DeleteGroupsResponse: |response| { error: response.groups.iter().find_map(|(_, error)| *error) },
 }
 
-refused! {
+error_responses! {
     FindCoordinatorRequest: |request, code| FindCoordinatorResponse {
         coordinators: request.groups.iter().map(|group| (group.clone(), Err(code))).collect(),
     },

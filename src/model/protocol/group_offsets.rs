@@ -3,7 +3,7 @@
 
 use super::NamedPartition;
 use super::describe::describes;
-use super::refusal::refused;
+use super::rejection::error_responses;
 use crate::error::ErrorCode;
 use crate::event::canonical::record_fields;
 use crate::event::{GroupId, InstanceId, MemberId};
@@ -108,7 +108,7 @@ describes! {
     OffsetDeleteResponse: |response| { error: response.error.or_else(|| response.partitions.iter().find_map(|(_, error)| *error)) },
 }
 
-refused! {
+error_responses! {
     OffsetCommitRequest: |request, code| OffsetCommitResponse {
         partitions: request.partitions.iter().map(|item| (item.partition.clone(), Some(code))).collect(),
     },

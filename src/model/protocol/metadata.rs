@@ -1,7 +1,7 @@
 //! Metadata (API 3), which returns topics, partitions and leaders from the responding broker's view of the metadata log.
 
 use super::describe::describes;
-use super::refusal::refused;
+use super::rejection::error_responses;
 use crate::error::ErrorCode;
 use crate::event::MessageFacts;
 use crate::event::canonical::record_fields;
@@ -66,7 +66,7 @@ impl MetadataResponse {
     }
 }
 
-refused! {
+error_responses! {
     MetadataRequest: |request, code| {
         let refused = request.topics.iter().map(|name| MetadataTopic {
             name: name.clone(),

@@ -11,7 +11,6 @@ mod fetch;
 mod group;
 mod group_offsets;
 mod metadata;
-mod named;
 mod offsets;
 mod operator;
 mod partition;
@@ -19,11 +18,12 @@ mod produce;
 mod producer_id;
 mod quorum;
 mod quota;
-mod refusal;
+mod rejection;
 mod security;
 mod share;
 mod share_admin;
 mod share_state;
+mod targets;
 mod transaction;
 
 use crate::error::{ErrorCode, StorageError};
@@ -56,7 +56,7 @@ pub use operator::{
     AlterPartitionReassignmentsResponse, ConfigChange, ConfigResource, ConfigSource, CreatePartitionsRequest,
     CreatePartitionsResponse, DeleteRecordsRequest, DeleteRecordsResponse, DeleteTopicsRequest, DeleteTopicsResponse,
     DescribeConfigsRequest, DescribeConfigsResponse, DescribedConfig, ElectLeadersRequest, ElectLeadersResponse, ElectionType,
-    IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse, ItemsDone, MorePartitions, NamedPartition, Reassignment,
+    IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse, ItemResults, MorePartitions, NamedPartition, Reassignment,
     UpdateFeaturesRequest, UpdateFeaturesResponse,
 };
 pub use partition::{AlterPartitionItem, AlterPartitionRequest, AlterPartitionResponse, AlteredPartition, AlteredState, IsrMember};
@@ -69,7 +69,7 @@ pub use quorum::{
     UpdateRaftVoterResponse, VoteRequest, VoteResponse, VoterChangeResponse,
 };
 pub use quota::{QuotaEntity, QuotaName};
-pub use refusal::Refusable;
+pub use rejection::Rejectable;
 pub use security::{
     AlterUserScramCredentialsRequest, AlterUserScramCredentialsResponse, CreateAclsRequest, CreateAclsResponse, CredentialChange,
     DeleteAclsRequest, DeleteAclsResponse, DescribeAclsRequest, DescribeAclsResponse, EnvelopeRequest, EnvelopeResponse,
@@ -196,7 +196,7 @@ macro_rules! apis {
             /// Returns a summary of the request for the trace. The sender fills in the purpose and the correlation id.
             #[must_use]
             pub fn facts(&self) -> MessageFacts {
-                let mut facts = blank(self.api(), false);
+                let mut facts = empty_facts(self.api(), false);
                 match self { $($(Self::$api(request) => request.describe(&mut facts)),*),* }
                 facts
             }
@@ -220,7 +220,7 @@ macro_rules! apis {
             /// Returns a summary of the response for the trace. The sender fills in the purpose and the correlation id.
             #[must_use]
             pub fn facts(&self) -> MessageFacts {
-                let mut facts = blank(self.api(), true);
+                let mut facts = empty_facts(self.api(), true);
                 match self { $($(Self::$api(response) => response.describe(&mut facts)),*),* }
                 facts
             }
@@ -358,7 +358,7 @@ impl From<ShareFetchRequest> for Request {
     }
 }
 
-fn blank(api: ApiKey, is_response: bool) -> MessageFacts {
+fn empty_facts(api: ApiKey, is_response: bool) -> MessageFacts {
     MessageFacts {
         api,
         is_response,
@@ -371,3 +371,7 @@ fn blank(api: ApiKey, is_response: bool) -> MessageFacts {
         error: None,
     }
 }
+
+// These former names remain available for existing programs.
+#[doc(hidden)]
+pub use self::{ItemResults as ItemsDone, Rejectable as Refusable};

@@ -1,7 +1,7 @@
 //! ListOffsets (API 2), which finds offsets by position or timestamp, and OffsetForLeaderEpoch (API 23).
 
 use super::describe::describes;
-use super::refusal::refused;
+use super::rejection::error_responses;
 use crate::error::ErrorCode;
 use crate::event::canonical::record_fields;
 use crate::ids::{LeaderEpoch, Offset, TopicPartition};
@@ -109,7 +109,7 @@ describes! {
     },
 }
 
-refused! {
+error_responses! {
     ListOffsetsRequest: |request, code| {
         let refused = request.partitions.iter().map(|item| ListedOffset {
             partition: item.partition,

@@ -5,7 +5,7 @@
 
 use super::describe::describes;
 use super::quota::QuotaEntity;
-use super::refusal::refused;
+use super::rejection::error_responses;
 use crate::event::canonical::{record_fields, tagged_enum};
 use std::fmt;
 
@@ -186,17 +186,17 @@ pub struct AllocateProducerIdsResponse {
 
 /// The result for each item in a request.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ItemsDone {
+pub struct ItemResults {
     /// The top-level error, if any.
     pub error: Option<ErrorCode>,
     /// The name and error of each item, in request order. Example names are `orders`, `orders-0` and `min.insync.replicas`.
     pub items: Vec<(String, Option<ErrorCode>)>,
 }
 
-impl ItemsDone {
+impl ItemResults {
     /// Creates a result with a top-level error and no items.
     #[must_use]
-    pub fn refused(code: ErrorCode) -> Self {
+    pub fn from_error(code: ErrorCode) -> Self {
         Self { error: Some(code), items: Vec::new() }
     }
 
@@ -206,11 +206,11 @@ impl ItemsDone {
     }
 }
 
-macro_rules! answers_by_item {
+macro_rules! per_item_responses {
     ($($(#[doc = $doc:literal])+ $response:ident),* $(,)?) => {
         $($(#[doc = $doc])+
         #[derive(Clone, Debug, PartialEq, Eq)]
-        pub struct $response(pub ItemsDone);
+        pub struct $response(pub ItemResults);
 
         impl $response {
             pub(super) fn describe(&self, facts: &mut MessageFacts) {
@@ -220,7 +220,7 @@ macro_rules! answers_by_item {
     };
 }
 
-answers_by_item! {
+per_item_responses! {
     /// The response to a DeleteTopics request.
     DeleteTopicsResponse,
     /// The response to a CreatePartitions request.
@@ -250,18 +250,18 @@ describes! {
     AllocateProducerIdsRequest: |_| {},
 }
 
-refused! {
-    DeleteTopicsRequest(timeout): |_, code| DeleteTopicsResponse(ItemsDone::refused(code)),
+error_responses! {
+    DeleteTopicsRequest(timeout): |_, code| DeleteTopicsResponse(ItemResults::from_error(code)),
     DeleteRecordsRequest(timeout): |request, code| {
-        let refused = request.partitions.iter().map(|(named, _)| (named.clone(), Err(code)));
-        DeleteRecordsResponse { partitions: refused.collect() }
+        let from_error = request.partitions.iter().map(|(named, _)| (named.clone(), Err(code)));
+        DeleteRecordsResponse { partitions: from_error.collect() }
     },
     DescribeConfigsRequest: |_, code| DescribeConfigsResponse { result: Err(code) },
-    CreatePartitionsRequest(timeout): |_, code| CreatePartitionsResponse(ItemsDone::refused(code)),
-    ElectLeadersRequest(timeout): |_, code| ElectLeadersResponse(ItemsDone::refused(code)),
-    IncrementalAlterConfigsRequest: |_, code| IncrementalAlterConfigsResponse(ItemsDone::refused(code)),
-    AlterPartitionReassignmentsRequest(timeout): |_, code| AlterPartitionReassignmentsResponse(ItemsDone::refused(code)),
-    UpdateFeaturesRequest: |_, code| UpdateFeaturesResponse(ItemsDone::refused(code)),
+    CreatePartitionsRequest(timeout): |_, code| CreatePartitionsResponse(ItemResults::from_error(code)),
+    ElectLeadersRequest(timeout): |_, code| ElectLeadersResponse(ItemResults::from_error(code)),
+    IncrementalAlterConfigsRequest: |_, code| IncrementalAlterConfigsResponse(ItemResults::from_error(code)),
+    AlterPartitionReassignmentsRequest(timeout): |_, code| AlterPartitionReassignmentsResponse(ItemResults::from_error(code)),
+    UpdateFeaturesRequest: |_, code| UpdateFeaturesResponse(ItemResults::from_error(code)),
     AllocateProducerIdsRequest: |_, code| AllocateProducerIdsResponse { result: Err(code) },
 }
 

@@ -1,7 +1,7 @@
 //! AlterPartition (API 56), which a leader uses to propose an ISR change to the controller (KIP-497, KIP-841, KIP-903).
 
 use super::describe::describes;
-use super::refusal::refused;
+use super::rejection::error_responses;
 use crate::error::ErrorCode;
 use crate::event::canonical::record_fields;
 use crate::ids::{BrokerEpoch, BrokerId, BrokerSet, LeaderEpoch, PartitionEpoch, TopicPartition};
@@ -65,7 +65,7 @@ describes! {
     },
 }
 
-refused! {
+error_responses! {
     AlterPartitionRequest: |_, code| AlterPartitionResponse { error: Some(code), partitions: Vec::new() },
 }
 

@@ -1,6 +1,6 @@
 //! Produce (API 0). A Produce request carries no leader epoch, so leader epoch fencing does not apply to it.
 
-use super::refusal::refused;
+use super::rejection::error_responses;
 use crate::event::canonical::{Field, put_flagged, record_fields, take_flagged};
 use bytes::Bytes;
 
@@ -64,7 +64,7 @@ describes! {
     },
 }
 
-refused! {
+error_responses! {
     // A Produce response has no top-level error field, so every partition gets the error.
     ProduceRequest(timeout): |request, code| {
         let refused = request.partitions.iter().map(|item| ProducedPartition {

@@ -1,7 +1,7 @@
 //! InitProducerId (API 22), which assigns a producer id and epoch to an idempotent producer.
 
 use super::describe::describes;
-use super::refusal::refused;
+use super::rejection::error_responses;
 use crate::error::ErrorCode;
 use crate::event::TransactionalId;
 use crate::event::canonical::record_fields;
@@ -31,7 +31,7 @@ describes! {
     InitProducerIdResponse: |response| { error: response.result.err() },
 }
 
-refused! {
+error_responses! {
     InitProducerIdRequest: |_, code| InitProducerIdResponse { result: Err(code) },
 }
 

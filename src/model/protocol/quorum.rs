@@ -2,7 +2,7 @@
 //! the voter change APIs (80 to 82). Source: KIP-595, KIP-630, KIP-642, KIP-853, KIP-996.
 
 use super::describe::describes;
-use super::refusal::refused;
+use super::rejection::error_responses;
 use crate::event::canonical::record_fields;
 use bytes::Bytes;
 
@@ -67,7 +67,7 @@ pub struct QuorumEpochResponse {
 }
 
 impl QuorumEpochResponse {
-    fn refused(code: ErrorCode) -> Self {
+    fn from_error(code: ErrorCode) -> Self {
         Self { error: Some(code), epoch: LeaderEpoch::ZERO, leader: None }
     }
 }
@@ -195,10 +195,10 @@ describes! {
     UpdateRaftVoterResponse: |response| { error: response.0.error },
 }
 
-refused! {
+error_responses! {
     VoteRequest: |_, code| VoteResponse { error: Some(code), epoch: LeaderEpoch::ZERO, leader: None, granted: false },
-    BeginQuorumEpochRequest: |_, code| BeginQuorumEpochResponse(QuorumEpochResponse::refused(code)),
-    EndQuorumEpochRequest: |_, code| EndQuorumEpochResponse(QuorumEpochResponse::refused(code)),
+    BeginQuorumEpochRequest: |_, code| BeginQuorumEpochResponse(QuorumEpochResponse::from_error(code)),
+    EndQuorumEpochRequest: |_, code| EndQuorumEpochResponse(QuorumEpochResponse::from_error(code)),
     DescribeQuorumRequest: |_, code| DescribeQuorumResponse {
         error: Some(code),
         epoch: LeaderEpoch::ZERO,

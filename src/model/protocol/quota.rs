@@ -41,15 +41,15 @@ impl QuotaEntity {
 
     /// Checks the key and the value of a quota. The error is the message that Kafka returns with INVALID_REQUEST.
     pub fn check(&self, key: &str, value: f64) -> Result<(), String> {
-        let whole = match (self.ip != QuotaName::Absent, key) {
+        let integer_limit = match (self.ip != QuotaName::Absent, key) {
             (false, Self::PRODUCER_BYTE_RATE | Self::CONSUMER_BYTE_RATE) => Some((9.223_372_036_854_776e18, "a LONG")),
             (false, "request_percentage" | "controller_mutation_rate") => None,
             (true, "connection_creation_rate") => Some((f64::from(i32::MAX), "an INT")),
             _ => return Err(format!("Invalid configuration key {key}")),
         };
-        match whole {
+        match integer_limit {
             _ if value <= 0.0 || value.is_nan() => Err(format!("Quota {key} must be greater than 0")),
-            Some((most, kind)) if value > most => Err(format!("Proposed value for {key} is too large for {kind}.")),
+            Some((max, kind)) if value > max => Err(format!("Proposed value for {key} is too large for {kind}.")),
             Some(_) if value.fract() > 1e-6 => Err(format!("{key} cannot be a fractional value.")),
             _ => Ok(()),
         }

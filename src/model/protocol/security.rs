@@ -4,13 +4,13 @@
 use std::sync::Arc;
 
 use super::describe::describes;
-use super::refusal::{Refusable, refused};
-use super::{ApiKey, ItemsDone, Request, Response};
+use super::rejection::{Rejectable, error_responses};
+use super::{ApiKey, ItemResults, Request, Response};
 use crate::error::{ErrorCode, StorageError};
 use crate::event::MessageFacts;
 use crate::event::canonical::{Field, newtypes, record_fields, tagged_enum, tagged_union, unknown};
 use crate::security::{
-    Access, Acl, AclFilter, Credential, Identity, Login, NameMatch, Operation, ResourceKind, ScramMechanism, Secret,
+    Access, Acl, AclFilter, Authentication, Credential, Identity, NameMatch, Operation, ResourceKind, ScramMechanism, Secret,
 };
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -30,7 +30,7 @@ pub struct CreateAclsRequest {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct CreateAclsResponse(pub ItemsDone);
+pub struct CreateAclsResponse(pub ItemResults);
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DeleteAclsRequest {
@@ -61,14 +61,14 @@ impl CredentialChange {
     /// Returns one change per SCRAM mechanism, all for the same user and password.
     #[must_use]
     pub fn all(user: &str, secret: Option<Secret>) -> Vec<Self> {
-        let change = |mechanism| Self { user: user.to_owned(), mechanism, credential: secret.map(Credential::of) };
+        let change = |mechanism| Self { user: user.to_owned(), mechanism, credential: secret.map(Credential::new) };
         ScramMechanism::ALL.map(change).to_vec()
     }
 }
 
 /// A response with one item per credential change, identified by user name.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct AlterUserScramCredentialsResponse(pub ItemsDone);
+pub struct AlterUserScramCredentialsResponse(pub ItemResults);
 
 /// A forwarded client request, which the controller authorizes against the client's principal rather than the broker's.
 ///
@@ -102,14 +102,14 @@ impl EnvelopeRequest {
     }
 }
 
-refused! {
+error_responses! {
     DescribeAclsRequest: |_, code| DescribeAclsResponse { result: Err(code) },
-    CreateAclsRequest: |_, code| CreateAclsResponse(ItemsDone::refused(code)),
+    CreateAclsRequest: |_, code| CreateAclsResponse(ItemResults::from_error(code)),
     DeleteAclsRequest: |_, code| DeleteAclsResponse { result: Err(code) },
-    AlterUserScramCredentialsRequest: |_, code| AlterUserScramCredentialsResponse(ItemsDone::refused(code)),
+    AlterUserScramCredentialsRequest: |_, code| AlterUserScramCredentialsResponse(ItemResults::from_error(code)),
 }
 
-impl Refusable for EnvelopeRequest {
+impl Rejectable for EnvelopeRequest {
     fn refused(&self, code: ErrorCode) -> Response {
         self.request.refused(code)
     }
@@ -145,7 +145,7 @@ impl Field for EnvelopeRequest {
 
 newtypes!(Secret);
 
-tagged_union!(Login, "login", { 0 Anonymous, 1 Certificate, 2 Password(mechanism, secret), 3 Token, 4 BadToken { off_ms } });
+tagged_union!(Authentication, "login", { 0 Anonymous, 1 Certificate, 2 Password(mechanism, secret), 3 Token, 4 BadToken { off_ms } });
 
 macro_rules! by_number {
     ($($type:ident),*) => {

@@ -6,7 +6,7 @@ use bytes::Bytes;
 
 use super::LeaderIdAndEpoch;
 use super::describe::describes;
-use super::refusal::refused;
+use super::rejection::error_responses;
 use crate::error::ErrorCode;
 use crate::event::canonical::{record_fields, tagged_enum};
 use crate::event::{GroupId, MemberId};
@@ -173,7 +173,7 @@ describes! {
     },
 }
 
-refused! {
+error_responses! {
     ShareGroupHeartbeatRequest: |_, code| ShareGroupHeartbeatResponse { error: Some(code), ..Default::default() },
     ShareFetchRequest: |_, code| ShareFetchResponse { error: Some(code), ..Default::default() },
     ShareAcknowledgeRequest: |_, code| ShareAcknowledgeResponse { error: Some(code), ..Default::default() },

@@ -1,7 +1,7 @@
 //! The admin APIs for share groups, which describe a group and read, reset or delete its start offsets (KIP-932, KIP-1226).
 
 use super::describe::describes;
-use super::refusal::refused;
+use super::rejection::error_responses;
 use super::{DescribedGroup, NamedPartition};
 use crate::error::ErrorCode;
 use crate::event::GroupId;
@@ -79,7 +79,7 @@ describes! {
     DeleteShareGroupOffsetsResponse: |response| { error: response.error },
 }
 
-refused! {
+error_responses! {
     ShareGroupDescribeRequest: |request, code| ShareGroupDescribeResponse {
         groups: request.groups.iter().map(|group| (group.clone(), Err(code))).collect(),
     },

@@ -3,7 +3,7 @@
 //! Kafka differs: each request covers one share partition, whereas Kafka combines the requests for one coordinator.
 
 use super::describe::describes;
-use super::refusal::refused;
+use super::rejection::error_responses;
 use crate::error::ErrorCode;
 use crate::event::GroupId;
 use crate::event::canonical::{record_fields, tagged_enum};
@@ -131,7 +131,7 @@ describes! {
     ReadShareGroupStateSummaryResponse: |response| { error: response.result.as_ref().err().copied() },
 }
 
-refused! {
+error_responses! {
     InitializeShareGroupStateRequest: |_, code| InitializeShareGroupStateResponse { error: Some(code) },
     ReadShareGroupStateRequest: |_, code| ReadShareGroupStateResponse { result: Err(code) },
     WriteShareGroupStateRequest: |_, code| WriteShareGroupStateResponse { error: Some(code) },

@@ -4,7 +4,7 @@
 //! Kafka differs: in Kafka, one AddPartitionsToTxn request can cover several transactions.
 
 use super::describe::describes;
-use super::refusal::refused;
+use super::rejection::error_responses;
 use super::{NamedPartition, OffsetToCommit};
 use crate::error::{ErrorCode, StorageError};
 use crate::event::canonical::{Field, put_flagged, record_fields, take_flagged, unknown};
@@ -186,7 +186,7 @@ describes! {
     },
 }
 
-refused! {
+error_responses! {
     AddPartitionsToTxnRequest: |request, code| AddPartitionsToTxnResponse {
         partitions: request.partitions.iter().map(|partition| (*partition, Some(code))).collect(),
     },
@@ -227,9 +227,9 @@ impl WriteTxnMarkersResponse {
     ) -> impl Iterator<Item = &'a [(TopicPartition, Option<ErrorCode>)]> {
         let mut rest = self.partitions.as_slice();
         markers.into_iter().map(move |marker| {
-            let (own, others) = rest.split_at(marker.partitions.len());
-            rest = others;
-            own
+            let (results, remaining) = rest.split_at(marker.partitions.len());
+            rest = remaining;
+            results
         })
     }
 }
@@ -310,21 +310,21 @@ mod tests {
 
     /// Session files from releases that allowed only one marker per request must remain readable.
     #[test]
-    fn one_marker_has_the_form_of_a_request_without_others() {
+    fn single_marker_keeps_legacy_encoding() {
         for is_epoch_newer in [false, true] {
             let marker = marker(7, is_epoch_newer);
-            let mut plain = Vec::new();
-            marker.producer.put(&mut plain);
-            marker.is_commit.put(&mut plain);
-            marker.coordinator_epoch.put(&mut plain);
-            marker.is_epoch_newer.put(&mut plain);
-            marker.partitions.put(&mut plain);
-            assert_eq!(encoded(vec![marker]), plain);
+            let mut legacy = Vec::new();
+            marker.producer.put(&mut legacy);
+            marker.is_commit.put(&mut legacy);
+            marker.coordinator_epoch.put(&mut legacy);
+            marker.is_epoch_newer.put(&mut legacy);
+            marker.partitions.put(&mut legacy);
+            assert_eq!(encoded(vec![marker]), legacy);
         }
     }
 
     #[test]
-    fn several_markers_are_read_back_in_their_order() {
+    fn multiple_markers_round_trip_in_order() {
         let markers = vec![marker(7, true), marker(8, false), marker(9, true)];
         let bytes = encoded(markers.clone());
         let mut input = bytes.as_slice();

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 
-use super::codec::unpack;
+use super::codec::decompress_batch;
 use super::digest::digest;
 use super::header::{BatchHeader, checksum, corrupt};
 use super::wire::each_record;
@@ -41,16 +41,16 @@ impl RecordBatch {
     /// the size does not match `bytes`, or the records do not match the header.
     pub fn decode(bytes: Bytes) -> Result<Self, StorageError> {
         let header = verify(&bytes)?;
-        let unpacked = unpack(&header, &bytes)?;
-        let mut records = Vec::with_capacity(likely_count(&header, &unpacked));
-        each_record(&header, &unpacked, |raw| {
-            let own = |part: &[u8]| unpacked.slice_ref(part);
-            let headers = raw.headers().map(|(key, value)| (own(key), value.map(own))).collect();
-            let (key, value) = (raw.key.map(own), raw.value.map(own));
+        let decompressed = decompress_batch(&header, &bytes)?;
+        let mut records = Vec::with_capacity(capacity_hint(&header, &decompressed));
+        each_record(&header, &decompressed, |raw| {
+            let to_bytes = |part: &[u8]| decompressed.slice_ref(part);
+            let headers = raw.headers().map(|(key, value)| (to_bytes(key), value.map(to_bytes))).collect();
+            let (key, value) = (raw.key.map(to_bytes), raw.value.map(to_bytes));
             records.push(Record { offset: raw.offset, timestamp: raw.timestamp, key, value, headers });
             Ok(())
         })?;
-        drop(unpacked);
+        drop(decompressed);
         Ok(Self { header, records, bytes })
     }
 
@@ -59,14 +59,14 @@ impl RecordBatch {
     pub fn create_times(&self) -> Vec<Timestamp> {
         let mut times = Vec::with_capacity(self.records.len());
         if !self.records.is_empty() {
-            let unpacked = unpack(&self.header, &self.bytes);
-            let read = unpacked.and_then(|unpacked| {
-                each_record(&self.header, &unpacked, |raw| {
+            let decompressed = decompress_batch(&self.header, &self.bytes);
+            let result = decompressed.and_then(|decompressed| {
+                each_record(&self.header, &decompressed, |raw| {
                     times.push(raw.create_time);
                     Ok(())
                 })
             });
-            assert_eq!(read, Ok(()), "the batch was already decoded successfully");
+            assert_eq!(result, Ok(()), "the batch was already decoded successfully");
         }
         times
     }
@@ -74,14 +74,14 @@ impl RecordBatch {
     /// Returns a summary of the batch for events. If the batch has not been appended yet, its leader epoch is reported as 0.
     #[must_use]
     pub fn facts(&self) -> BatchFacts {
-        let of_record = |record: &Record| RecordFacts {
+        let record_facts = |record: &Record| RecordFacts {
             offset: record.offset,
             timestamp: record.timestamp,
             key: record.key.clone(),
             is_tombstone: record.value.is_none(),
             digest: digest(record.key.as_deref(), record.value.as_deref()),
         };
-        with_records(&self.header, self.records.iter().map(of_record).collect())
+        with_records(&self.header, self.records.iter().map(record_facts).collect())
     }
 }
 
@@ -89,13 +89,13 @@ impl RecordBatch {
 ///
 /// Returns the same errors as [`RecordBatch::decode`], but does not verify the checksum.
 pub fn facts_of(header: &BatchHeader, bytes: &Bytes) -> Result<BatchFacts, StorageError> {
-    let unpacked = unpack(header, bytes)?;
-    let mut records = Vec::with_capacity(likely_count(header, &unpacked));
-    each_record(header, &unpacked, |raw| {
+    let decompressed = decompress_batch(header, bytes)?;
+    let mut records = Vec::with_capacity(capacity_hint(header, &decompressed));
+    each_record(header, &decompressed, |raw| {
         records.push(RecordFacts {
             offset: raw.offset,
             timestamp: raw.timestamp,
-            key: raw.key.map(|key| unpacked.slice_ref(key)),
+            key: raw.key.map(|key| decompressed.slice_ref(key)),
             is_tombstone: raw.value.is_none(),
             digest: digest(raw.key, raw.value),
         });
@@ -155,6 +155,6 @@ pub fn with_records(header: &BatchHeader, records: Vec<RecordFacts>) -> BatchFac
 
 /// Returns the number of records to preallocate. The count in the header is capped at the number of records that fit in `bytes`,
 /// given a minimum record size of 7 bytes.
-fn likely_count(header: &BatchHeader, bytes: &[u8]) -> usize {
+fn capacity_hint(header: &BatchHeader, bytes: &[u8]) -> usize {
     usize::try_from(header.count).unwrap_or(usize::MAX).min(bytes.len() / 7)
 }

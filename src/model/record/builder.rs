@@ -9,8 +9,8 @@ use bytes::Bytes;
 
 use super::batch::Record;
 use super::codec::compress;
-use super::header::{Attributes, BatchHeader, Compression, HEADER_BYTES, HEADER_SIZE, overwrite, seal};
-use super::wire::{NewBody, put_record, size_of_record};
+use super::header::{Attributes, BatchHeader, Compression, HEADER_BYTES, HEADER_SIZE, overwrite, write_checksum};
+use super::wire::{RecordBody, put_record, size_of_record};
 use crate::ids::Offset;
 use crate::time::Timestamp;
 
@@ -32,12 +32,12 @@ impl BatchBuilder {
     /// Creates an empty batch whose base timestamp is `first_timestamp`.
     #[must_use]
     pub fn new(first_timestamp: Timestamp) -> Self {
-        Self::with_attributes(first_timestamp, Attributes::of(false))
+        Self::with_attributes(first_timestamp, Attributes::new(false))
     }
 
     /// Creates an empty control batch (see [`super::control`]).
     pub(super) fn control(timestamp: Timestamp) -> Self {
-        Self::with_attributes(timestamp, Attributes::of(true))
+        Self::with_attributes(timestamp, Attributes::new(true))
     }
 
     fn with_attributes(first_timestamp: Timestamp, attributes: Attributes) -> Self {
@@ -99,10 +99,10 @@ impl BatchBuilder {
         finish(&header, self.bytes)
     }
 
-    fn body<'a>(&self, timestamp: Timestamp, key: Option<&'a [u8]>, value: Option<&'a [u8]>) -> NewBody<'a> {
+    fn body<'a>(&self, timestamp: Timestamp, key: Option<&'a [u8]>, value: Option<&'a [u8]>) -> RecordBody<'a> {
         // An application can supply any timestamp, so the delta saturates instead of overflowing.
         let timestamp_delta = timestamp.0.saturating_sub(self.base_timestamp.0);
-        NewBody { timestamp_delta, offset_delta: self.count, key, value }
+        RecordBody { timestamp_delta, offset_delta: self.count, key, value }
     }
 }
 
@@ -116,7 +116,7 @@ pub fn encode(header: &BatchHeader, records: &[Record]) -> Bytes {
     let mut bytes = vec![0; HEADER_BYTES];
     for record in records {
         let offset_delta = i32::try_from(record.offset.since(header.base_offset)).expect("a batch spans fewer than 2^31 offsets");
-        let body = NewBody {
+        let body = RecordBody {
             timestamp_delta: record.timestamp.0.saturating_sub(header.base_timestamp.0),
             offset_delta,
             key: record.key.as_deref(),
@@ -125,11 +125,11 @@ pub fn encode(header: &BatchHeader, records: &[Record]) -> Bytes {
         put_record(body, &record.headers, &mut bytes);
     }
     // Only the records are compressed, so that brokers can read the header without decompressing the batch.
-    let how = header.attributes.compression();
-    if how != Compression::None {
-        let packed = compress(how, bytes.get(HEADER_BYTES..).unwrap_or_default());
+    let compression = header.attributes.compression();
+    if compression != Compression::None {
+        let compressed = compress(compression, bytes.get(HEADER_BYTES..).unwrap_or_default());
         bytes.truncate(HEADER_BYTES);
-        bytes.extend_from_slice(&packed);
+        bytes.extend_from_slice(&compressed);
     }
     let header = BatchHeader { size: size_in_bytes(&bytes), ..*header };
     finish(&header, bytes)
@@ -137,13 +137,13 @@ pub fn encode(header: &BatchHeader, records: &[Record]) -> Bytes {
 
 /// Writes the header into the space reserved at the start of `bytes` and computes the checksum.
 pub(super) fn finish(header: &BatchHeader, mut bytes: Vec<u8>) -> Bytes {
-    let mut head = Vec::with_capacity(HEADER_BYTES);
-    header.put(&mut head);
-    assert_eq!(head.len(), HEADER_BYTES, "a batch header is 61 bytes long");
+    let mut header_bytes = Vec::with_capacity(HEADER_BYTES);
+    header.put(&mut header_bytes);
+    assert_eq!(header_bytes.len(), HEADER_BYTES, "a batch header is 61 bytes long");
     assert!(header.size >= HEADER_SIZE, "a batch is at least as long as its header");
-    overwrite(&mut bytes, 0, &head);
+    overwrite(&mut bytes, 0, &header_bytes);
     // Compute the checksum last, because it covers most of the header.
-    seal(&mut bytes);
+    write_checksum(&mut bytes);
     Bytes::from(bytes)
 }
 

@@ -6,7 +6,7 @@
 //!
 //! When a batch with a tombstone is first compacted, the batch gets a delete horizon (KIP-534). The batch's tombstones may be
 //! removed once the delete horizon has passed. The horizon is stored in the base timestamp field, and record timestamps become
-//! relative to the horizon. [`keep_until`] sets the delete horizon of a transaction marker once all of the transaction's records
+//! relative to the horizon. [`with_delete_horizon`] sets the delete horizon of a transaction marker once all of the transaction's records
 //! have been removed.
 //!
 //! Invariant: a retained record keeps its offset, timestamp, key, value and headers. A batch that loses no records and gets no new
@@ -17,9 +17,9 @@
 use bytes::Bytes;
 
 use super::builder::{finish, size_in_bytes};
-use super::codec::{compress, unpack};
+use super::codec::{compress, decompress_batch};
 use super::header::{Attributes, BatchHeader, Compression, HEADER_BYTES, HEADER_SIZE};
-use super::wire::{NewBody, RawRecord, each_record, put_record};
+use super::wire::{RawRecord, RecordBody, each_record, put_record};
 use crate::error::StorageError;
 use crate::time::Timestamp;
 
@@ -27,7 +27,7 @@ pub use super::wire::RawRecord as SeenRecord;
 
 /// The policy that decides whether compaction retains a batch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum BatchRule {
+pub enum BatchRetention {
     /// The batch is always removed.
     Discard,
     /// The batch is removed if none of its records are retained.
@@ -48,68 +48,68 @@ pub struct CleanBatch {
     pub new_horizon: Option<Timestamp>,
 }
 
-/// Compacts a complete, verified batch, retaining the records for which `keeps` returns true. If the batch retains a tombstone and
+/// Compacts a complete, verified batch, retaining the records for which `should_retain` returns true. If the batch retains a tombstone and
 /// has no delete horizon yet, its delete horizon is set to `horizon`. Pass `None` to set no horizon.
 ///
 /// Returns [`StorageError::Corrupt`] or [`StorageError::Truncated`] if the records cannot be decoded.
 pub fn clean(
     header: &BatchHeader,
     batch: &Bytes,
-    rule: BatchRule,
+    rule: BatchRetention,
     horizon: Option<Timestamp>,
-    mut keeps: impl FnMut(&SeenRecord<'_>) -> bool,
+    mut should_retain: impl FnMut(&SeenRecord<'_>) -> bool,
 ) -> Result<CleanBatch, StorageError> {
-    if rule == BatchRule::Discard {
+    if rule == BatchRetention::Discard {
         return Ok(CleanBatch { bytes: None, kept: 0, new_horizon: None });
     }
-    let unpacked = unpack(header, batch)?;
-    let mut kept = Vec::new();
-    each_record(header, &unpacked, |record| {
-        if keeps(&record) {
-            kept.push(record);
+    let decompressed = decompress_batch(header, batch)?;
+    let mut retained = Vec::new();
+    each_record(header, &decompressed, |record| {
+        if should_retain(&record) {
+            retained.push(record);
         }
         Ok(())
     })?;
-    let count = u32::try_from(kept.len()).expect("compaction never adds records");
+    let count = u32::try_from(retained.len()).expect("compaction never adds records");
     if count == 0 {
         // The empty header preserves the producer's last sequence number for duplicate detection. The header also preserves the
         // last offset of the compacted range, so that consumers can advance past the removed offsets
         // (`DefaultRecordBatch.writeEmptyHeader`).
-        let bytes = (rule == BatchRule::KeepEmptied).then(|| emptied(header));
+        let bytes = (rule == BatchRetention::KeepEmptied).then(|| empty_batch(header));
         return Ok(CleanBatch { bytes, kept: 0, new_horizon: None });
     }
-    let has_tombstone = kept.iter().any(|record| record.value.is_none());
+    let has_tombstone = retained.iter().any(|record| record.value.is_none());
     // Never change an existing horizon. If every compaction advanced the horizon, tombstones would never be removed (KIP-534).
     let new_horizon = horizon.filter(|_| has_tombstone && !header.attributes.has_delete_horizon());
     // Reuse the bytes of an unchanged batch, because recompressing would take time and change the checksum.
-    let is_whole = count == header.count && new_horizon.is_none();
-    let bytes = if is_whole { batch.clone() } else { rebuilt(header, &kept, new_horizon) };
+    let is_unchanged = count == header.count && new_horizon.is_none();
+    let bytes = if is_unchanged { batch.clone() } else { rebuild(header, &retained, new_horizon) };
     Ok(CleanBatch { bytes: Some(bytes), kept: count, new_horizon })
 }
 
 /// Returns a copy of the complete batch with the given delete horizon.
 ///
 /// Returns [`StorageError::Corrupt`] or [`StorageError::Truncated`] if the records cannot be decoded.
-pub fn keep_until(header: &BatchHeader, batch: &Bytes, horizon: Timestamp) -> Result<Bytes, StorageError> {
-    let unpacked = unpack(header, batch)?;
-    let mut kept = Vec::new();
-    each_record(header, &unpacked, |record| {
-        kept.push(record);
+pub fn with_delete_horizon(header: &BatchHeader, batch: &Bytes, horizon: Timestamp) -> Result<Bytes, StorageError> {
+    let decompressed = decompress_batch(header, batch)?;
+    let mut retained = Vec::new();
+    each_record(header, &decompressed, |record| {
+        retained.push(record);
         Ok(())
     })?;
-    Ok(rebuilt(header, &kept, Some(horizon)))
+    Ok(rebuild(header, &retained, Some(horizon)))
 }
 
-/// Re-encodes the batch with only the records in `kept`.
-fn rebuilt(old: &BatchHeader, kept: &[RawRecord<'_>], new_horizon: Option<Timestamp>) -> Bytes {
+/// Re-encodes the batch with only the records in `retained`.
+fn rebuild(old: &BatchHeader, retained: &[RawRecord<'_>], new_horizon: Option<Timestamp>) -> Bytes {
     // If there is no horizon, timestamps are relative to the first retained record.
     let horizon = new_horizon.or_else(|| old.delete_horizon());
-    let first = kept.first().map_or(Timestamp::NONE, |record| record.timestamp);
+    let first = retained.first().map_or(Timestamp::NONE, |record| record.timestamp);
     let base_timestamp = horizon.unwrap_or(first);
     let mut records = Vec::new();
-    for record in kept {
+    for record in retained {
         let offset_delta = record.offset.since(old.base_offset);
-        let body = NewBody {
+        let body = RecordBody {
             timestamp_delta: record.timestamp.0.saturating_sub(base_timestamp.0),
             offset_delta: i32::try_from(offset_delta).expect("a batch spans fewer than 2^31 offsets"),
             key: record.key,
@@ -118,25 +118,29 @@ fn rebuilt(old: &BatchHeader, kept: &[RawRecord<'_>], new_horizon: Option<Timest
         let headers: Vec<_> = record.headers().collect();
         put_record(body, &headers, &mut records);
     }
-    let how = old.attributes.compression();
+    let compression = old.attributes.compression();
     let mut bytes = vec![0; HEADER_BYTES];
-    bytes.extend_from_slice(&compress(how, &records));
+    bytes.extend_from_slice(&compress(compression, &records));
     // With LogAppendTime, every record has the batch's timestamp, so the maximum does not change.
-    let youngest = kept.iter().map(|record| record.timestamp).max();
+    let max_timestamp = retained.iter().map(|record| record.timestamp).max();
     let header = BatchHeader {
         size: size_in_bytes(&bytes),
         attributes: old.attributes.with_delete_horizon(horizon.is_some()),
         base_timestamp,
-        max_timestamp: youngest.unwrap_or(old.max_timestamp),
-        count: u32::try_from(kept.len()).expect("compaction never adds records"),
+        max_timestamp: max_timestamp.unwrap_or(old.max_timestamp),
+        count: u32::try_from(retained.len()).expect("compaction never adds records"),
         ..*old
     };
     finish(&header, bytes)
 }
 
 /// Returns an empty batch with the same offsets, leader epoch, producer and sequence number.
-fn emptied(old: &BatchHeader) -> Bytes {
+fn empty_batch(old: &BatchHeader) -> Bytes {
     let attributes: Attributes = old.attributes.with_compression(Compression::None).with_delete_horizon(false);
     let header = BatchHeader { size: HEADER_SIZE, attributes, base_timestamp: Timestamp::NONE, count: 0, ..*old };
     finish(&header, vec![0; HEADER_BYTES])
 }
+
+// These former names remain available for existing programs.
+#[doc(hidden)]
+pub use self::{BatchRetention as BatchRule, with_delete_horizon as keep_until};

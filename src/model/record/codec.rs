@@ -8,7 +8,7 @@
 //! | lz4 | LZ4 frames with independent 64 KB blocks |
 //! | zstd | RFC 8878 (KIP-110) |
 //!
-//! Invariant: decompression returns the original bytes, and its output never exceeds [`MOST_BYTES`].
+//! Invariant: decompression returns the original bytes, and its output never exceeds [`MAX_DECOMPRESSED_BYTES`].
 //!
 //! Source: Kafka's `Compression`, snappy-java's `SnappyOutputStream`, `Lz4BlockOutputStream`.
 //!
@@ -28,51 +28,51 @@ use crate::error::StorageError;
 
 /// The maximum decompressed size of a batch's records, in bytes. The limit equals the maximum request size
 /// (`socket.request.max.bytes`).
-pub const MOST_BYTES: u64 = 104_857_600;
+pub const MAX_DECOMPRESSED_BYTES: u64 = 104_857_600;
 
 /// The xerial framing header, which contains the magic bytes, the version and the minimum compatible version.
-const XERIAL_HEAD: [u8; 16] = *b"\x82SNAPPY\0\0\0\0\x01\0\0\0\x01";
+const XERIAL_HEADER: [u8; 16] = *b"\x82SNAPPY\0\0\0\0\x01\0\0\0\x01";
 const XERIAL_BLOCK: usize = 32 * 1024;
 
 #[must_use]
-pub fn compress(how: Compression, records: &[u8]) -> Vec<u8> {
-    let packed = match how {
+pub fn compress(compression: Compression, records: &[u8]) -> Vec<u8> {
+    let compressed = match compression {
         Compression::None => Ok(records.to_vec()),
         Compression::Gzip => gzip(records),
         Compression::Snappy => snappy(records),
         Compression::Lz4 => lz4(records),
         Compression::Zstd => Ok(compress_to_vec(records, CompressionLevel::Fastest)),
     };
-    packed.expect("writing to memory cannot fail, and batches are smaller than every codec's size limit")
+    compressed.expect("writing to memory cannot fail, and batches are smaller than every codec's size limit")
 }
 
-/// Decompresses a batch's records. Returns [`StorageError::Corrupt`] if the data is corrupt or expands to more than [`MOST_BYTES`].
-pub fn decompress(how: Compression, packed: &[u8]) -> Result<Vec<u8>, StorageError> {
-    let unpacked = match how {
-        Compression::None => Ok(packed.to_vec()),
+/// Decompresses a batch's records. Returns [`StorageError::Corrupt`] if the data is corrupt or expands to more than [`MAX_DECOMPRESSED_BYTES`].
+pub fn decompress(compression: Compression, compressed: &[u8]) -> Result<Vec<u8>, StorageError> {
+    let decompressed = match compression {
+        Compression::None => Ok(compressed.to_vec()),
         // Concatenated gzip members are valid (RFC 1952).
-        Compression::Gzip => read_all(flate2::read::MultiGzDecoder::new(packed)),
-        Compression::Snappy => return unsnappy(packed),
-        Compression::Lz4 => read_all(FrameDecoder::new(packed)),
-        Compression::Zstd => unzstd(packed),
+        Compression::Gzip => read_all(flate2::read::MultiGzDecoder::new(compressed)),
+        Compression::Snappy => return decompress_snappy(compressed),
+        Compression::Lz4 => read_all(FrameDecoder::new(compressed)),
+        Compression::Zstd => decompress_zstd(compressed),
     };
-    unpacked.map_err(|why| corrupt(&format!("{how:?}: {why}")))
+    decompressed.map_err(|reason| corrupt(&format!("{compression:?}: {reason}")))
 }
 
 /// Returns the batch with its records decompressed. The header is unchanged and still describes the compressed batch.
 ///
 /// Returns the same errors as [`decompress`].
-pub fn unpack<'a>(header: &BatchHeader, batch: &'a Bytes) -> Result<Cow<'a, Bytes>, StorageError> {
-    let how = header.attributes.compression();
-    if how == Compression::None || header.count == 0 {
+pub fn decompress_batch<'a>(header: &BatchHeader, batch: &'a Bytes) -> Result<Cow<'a, Bytes>, StorageError> {
+    let compression = header.attributes.compression();
+    if compression == Compression::None || header.count == 0 {
         return Ok(Cow::Borrowed(batch)); // an empty batch is never compressed (see `clean`)
     }
-    let (head, packed) = batch.split_at_checked(HEADER_BYTES).ok_or(StorageError::Truncated("batch"))?;
-    let records = decompress(how, packed)?;
-    let mut whole = BytesMut::with_capacity(HEADER_BYTES + records.len());
-    whole.put_slice(head);
-    whole.put_slice(&records);
-    Ok(Cow::Owned(whole.freeze()))
+    let (head, compressed) = batch.split_at_checked(HEADER_BYTES).ok_or(StorageError::Truncated("batch"))?;
+    let records = decompress(compression, compressed)?;
+    let mut buffer = BytesMut::with_capacity(HEADER_BYTES + records.len());
+    buffer.put_slice(head);
+    buffer.put_slice(&records);
+    Ok(Cow::Owned(buffer.freeze()))
 }
 
 fn gzip(records: &[u8]) -> std::io::Result<Vec<u8>> {
@@ -89,54 +89,58 @@ fn lz4(records: &[u8]) -> std::io::Result<Vec<u8>> {
 }
 
 fn snappy(records: &[u8]) -> std::io::Result<Vec<u8>> {
-    let mut packed = XERIAL_HEAD.to_vec();
+    let mut compressed = XERIAL_HEADER.to_vec();
     for block in records.chunks(XERIAL_BLOCK) {
         let block = snap::raw::Encoder::new().compress_vec(block).map_err(std::io::Error::other)?;
         let length = u32::try_from(block.len()).map_err(std::io::Error::other)?;
-        packed.put_u32(length);
-        packed.put_slice(&block);
+        compressed.put_u32(length);
+        compressed.put_slice(&block);
     }
-    Ok(packed)
+    Ok(compressed)
 }
 
-fn unsnappy(packed: &[u8]) -> Result<Vec<u8>, StorageError> {
+fn decompress_snappy(compressed: &[u8]) -> Result<Vec<u8>, StorageError> {
     // Treat data without xerial framing as a single block, as snappy-java's `SnappyInputStream` does.
-    let Some(mut rest) = packed.strip_prefix(&XERIAL_HEAD) else {
-        return unsnappy_block(packed, MOST_BYTES);
+    let Some(mut rest) = compressed.strip_prefix(&XERIAL_HEADER) else {
+        return decompress_snappy_block(compressed, MAX_DECOMPRESSED_BYTES);
     };
     let mut records = Vec::new();
     while !rest.is_empty() {
         let (length, tail) = rest.split_first_chunk().ok_or(StorageError::Truncated("snappy"))?;
         let length = usize::try_from(u32::from_be_bytes(*length)).map_err(|_| corrupt("snappy: larger than memory"))?;
         let (block, tail) = tail.split_at_checked(length).ok_or(StorageError::Truncated("snappy"))?;
-        let room = MOST_BYTES.saturating_sub(records.len() as u64);
-        records.extend_from_slice(&unsnappy_block(block, room)?);
+        let remaining = MAX_DECOMPRESSED_BYTES.saturating_sub(records.len() as u64);
+        records.extend_from_slice(&decompress_snappy_block(block, remaining)?);
         rest = tail;
     }
     Ok(records)
 }
 
-fn unsnappy_block(block: &[u8], most: u64) -> Result<Vec<u8>, StorageError> {
-    let declared = snap::raw::decompress_len(block).map_err(|why| corrupt(&format!("snappy: {why}")))?;
+fn decompress_snappy_block(block: &[u8], max_bytes: u64) -> Result<Vec<u8>, StorageError> {
+    let declared = snap::raw::decompress_len(block).map_err(|reason| corrupt(&format!("snappy: {reason}")))?;
     // Check the declared size first, because decompression would allocate that much memory.
-    if declared as u64 > most {
+    if declared as u64 > max_bytes {
         return Err(corrupt("snappy: too large"));
     }
-    snap::raw::Decoder::new().decompress_vec(block).map_err(|why| corrupt(&format!("snappy: {why}")))
+    snap::raw::Decoder::new().decompress_vec(block).map_err(|reason| corrupt(&format!("snappy: {reason}")))
 }
 
-fn unzstd(packed: &[u8]) -> std::io::Result<Vec<u8>> {
-    let mut rest = packed;
+fn decompress_zstd(compressed: &[u8]) -> std::io::Result<Vec<u8>> {
+    let mut rest = compressed;
     let decoder = StreamingDecoder::new(&mut rest).map_err(std::io::Error::other)?;
     read_all(decoder)
 }
 
-fn read_all(mut unpacked: impl Read) -> std::io::Result<Vec<u8>> {
+fn read_all(mut decompressed: impl Read) -> std::io::Result<Vec<u8>> {
     let mut records = Vec::new();
     // Read one byte past the limit to detect oversized data without decompressing all of it.
-    unpacked.by_ref().take(MOST_BYTES + 1).read_to_end(&mut records)?;
-    if records.len() as u64 > MOST_BYTES { Err(std::io::Error::other("too large")) } else { Ok(records) }
+    decompressed.by_ref().take(MAX_DECOMPRESSED_BYTES + 1).read_to_end(&mut records)?;
+    if records.len() as u64 > MAX_DECOMPRESSED_BYTES { Err(std::io::Error::other("too large")) } else { Ok(records) }
 }
+
+// These former names remain available for existing programs.
+#[doc(hidden)]
+pub use self::{MAX_DECOMPRESSED_BYTES as MOST_BYTES, decompress_batch as unpack};
 
 #[cfg(test)]
 mod tests {
@@ -145,36 +149,36 @@ mod tests {
     const ALL: [Compression; 5] = [Compression::None, Compression::Gzip, Compression::Snappy, Compression::Lz4, Compression::Zstd];
 
     #[test]
-    fn what_was_packed_is_unpacked() {
+    fn compression_round_trips() {
         let long: Vec<u8> = (0..200_000_u32).map(|n| (n / 7 % 251) as u8).collect();
         for records in [&b""[..], b"a", b"the same, the same, the same", &long] {
-            for how in ALL {
-                assert_eq!(decompress(how, &compress(how, records)).as_deref(), Ok(records), "{how:?}");
+            for compression in ALL {
+                assert_eq!(decompress(compression, &compress(compression, records)).as_deref(), Ok(records), "{compression:?}");
             }
         }
     }
 
     #[test]
-    fn packing_makes_repetition_small() {
+    fn compresses_repetitive_data() {
         let records = vec![7; 100_000];
-        for how in ALL.into_iter().skip(1) {
-            assert!(compress(how, &records).len() < 10_000, "{how:?}");
+        for compression in ALL.into_iter().skip(1) {
+            assert!(compress(compression, &records).len() < 10_000, "{compression:?}");
         }
     }
 
     #[test]
-    fn bare_snappy_is_read_too() {
-        let bare = snap::raw::Encoder::new().compress_vec(b"bare").expect("it is small");
-        assert_eq!(decompress(Compression::Snappy, &bare).as_deref(), Ok(&b"bare"[..]));
+    fn reads_unframed_snappy() {
+        let unframed = snap::raw::Encoder::new().compress_vec(b"bare").expect("it is small");
+        assert_eq!(decompress(Compression::Snappy, &unframed).as_deref(), Ok(&b"bare"[..]));
     }
 
     #[test]
-    fn damage_is_a_fault() {
-        for how in ALL.into_iter().skip(1) {
-            let mut packed = compress(how, b"some records that are of some length");
-            packed.truncate(packed.len() / 2);
-            assert!(decompress(how, &packed).is_err(), "{how:?} cut short");
-            assert!(decompress(how, b"no such thing").is_err(), "{how:?} of noise");
+    fn rejects_corrupt_data() {
+        for compression in ALL.into_iter().skip(1) {
+            let mut compressed = compress(compression, b"some records that are of some length");
+            compressed.truncate(compressed.len() / 2);
+            assert!(decompress(compression, &compressed).is_err(), "{compression:?} cut short");
+            assert!(decompress(compression, b"no such thing").is_err(), "{compression:?} of noise");
         }
     }
 }

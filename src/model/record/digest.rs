@@ -23,8 +23,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn null_empty_and_shifted_bytes_have_different_digests() {
-        let all = [
+    fn distinguishes_null_empty_and_shifted_bytes() {
+        let digests = [
             digest(None, None),
             digest(Some(b""), None),
             digest(None, Some(b"")),
@@ -33,8 +33,8 @@ mod tests {
             digest(Some(b"a"), Some(b"bc")),
             digest(Some(b"null"), Some(b"null")),
         ];
-        for (index, one) in all.iter().enumerate() {
-            assert!(all.iter().take(index).all(|other| other != one), "{index}");
+        for (index, current) in digests.iter().enumerate() {
+            assert!(digests.iter().take(index).all(|other| other != current), "{index}");
         }
         assert_eq!(digest(Some(b"k"), Some(b"v")), digest(Some(b"k"), Some(b"v")));
     }

@@ -22,13 +22,13 @@ use crate::time::Timestamp;
 pub const HEADER_BYTES: usize = 61;
 
 /// The length field counts the bytes from this position to the end of the batch.
-const LENGTH_COUNTS_FROM: u32 = 12;
+const LOG_OVERHEAD: u32 = 12;
 /// [`HEADER_BYTES`] as a `u32`, the type used for batch sizes.
 pub(super) const HEADER_SIZE: u32 = 61;
 /// The position of the checksum.
-pub(super) const CRC_AT: usize = 17;
+pub(super) const CRC_OFFSET: usize = 17;
 /// The checksum covers all bytes from this position to the end of the batch.
-pub(super) const CRC_COVERS_FROM: usize = 21;
+pub(super) const ATTRIBUTES_OFFSET: usize = 21;
 /// The magic byte of format v2, which is the only batch format since Kafka 4.0.
 const MAGIC: i8 = 2;
 
@@ -68,24 +68,24 @@ impl BatchHeader {
     #[inline]
     pub fn parse(bytes: &[u8]) -> Result<Self, StorageError> {
         let mut input = bytes.get(..HEADER_BYTES).ok_or(StorageError::Truncated("batch header"))?;
-        let base_offset = natural_64(input.get_i64()).ok_or_else(|| corrupt("negative base offset"))?;
-        let length = natural_32(input.get_i32()).ok_or_else(|| corrupt("negative length"))?;
-        let leader_epoch = natural_32(input.get_i32()).map(LeaderEpoch);
+        let base_offset = non_negative_64(input.get_i64()).ok_or_else(|| corrupt("negative base offset"))?;
+        let length = non_negative_32(input.get_i32()).ok_or_else(|| corrupt("negative length"))?;
+        let leader_epoch = non_negative_32(input.get_i32()).map(LeaderEpoch);
         let magic = input.get_i8();
         if magic != MAGIC {
             return Err(corrupt(&format!("the magic byte is {magic}, but only 2 is supported")));
         }
         let crc = input.get_u32();
         let attributes = Attributes::parse(input.get_u16())?;
-        let last_offset_delta = natural_32(input.get_i32()).ok_or_else(|| corrupt("negative last offset delta"))?;
+        let last_offset_delta = non_negative_32(input.get_i32()).ok_or_else(|| corrupt("negative last offset delta"))?;
         let base_timestamp = Timestamp(input.get_i64());
         let max_timestamp = Timestamp(input.get_i64());
-        let producer_id = natural_64(input.get_i64()).map(ProducerId);
+        let producer_id = non_negative_64(input.get_i64()).map(ProducerId);
         let producer_epoch = u16::try_from(input.get_i16()).ok().map(ProducerEpoch);
-        let base_sequence = natural_32(input.get_i32()).map(Sequence);
-        let count = natural_32(input.get_i32()).ok_or_else(|| corrupt("negative number of records"))?;
+        let base_sequence = non_negative_32(input.get_i32()).map(Sequence);
+        let count = non_negative_32(input.get_i32()).ok_or_else(|| corrupt("negative number of records"))?;
 
-        let size = length + LENGTH_COUNTS_FROM; // cannot overflow, because the encoded length has 31 bits
+        let size = length + LOG_OVERHEAD; // cannot overflow, because the encoded length has 31 bits
         if size < HEADER_SIZE {
             return Err(corrupt("the batch length is smaller than the header"));
         }
@@ -133,10 +133,10 @@ impl BatchHeader {
         Some(ProducerFacts { id: self.producer_id?, epoch: self.producer_epoch?, base_sequence: self.base_sequence? })
     }
 
-    /// Appends the 61-byte header without updating the checksum. Call [`seal`] to compute the checksum after the records have been
+    /// Appends the 61-byte header without updating the checksum. Call [`write_checksum`] to compute the checksum after the records have been
     /// written.
     pub(super) fn put(&self, out: &mut Vec<u8>) {
-        let length = self.size.saturating_sub(LENGTH_COUNTS_FROM);
+        let length = self.size.saturating_sub(LOG_OVERHEAD);
         let wire_64 = |number: Option<u64>| number.map_or(-1, u64::cast_signed);
         let wire_32 = |number: Option<u32>| number.map_or(-1, u32::cast_signed);
         out.extend_from_slice(&self.base_offset.0.to_be_bytes());
@@ -156,21 +156,21 @@ impl BatchHeader {
 }
 
 /// Computes the checksum of a complete batch, stores it in the header and returns it.
-pub(super) fn seal(batch: &mut [u8]) -> u32 {
+pub(super) fn write_checksum(batch: &mut [u8]) -> u32 {
     let crc = checksum(batch);
-    overwrite(batch, CRC_AT, &crc.to_be_bytes());
+    overwrite(batch, CRC_OFFSET, &crc.to_be_bytes());
     crc
 }
 
 /// Computes the CRC32C of a complete batch, from the attributes field to the end.
 pub(super) fn checksum(batch: &[u8]) -> u32 {
-    crc32c::crc32c(batch.get(CRC_COVERS_FROM..).unwrap_or_default())
+    crc32c::crc32c(batch.get(ATTRIBUTES_OFFSET..).unwrap_or_default())
 }
 
 /// Overwrites a field of the header.
-pub(super) fn overwrite(batch: &mut [u8], at: usize, field: &[u8]) {
+pub(super) fn overwrite(batch: &mut [u8], position: usize, field: &[u8]) {
     batch
-        .get_mut(at..at + field.len())
+        .get_mut(position..position + field.len())
         .expect("every header field is within the first 61 bytes of the batch")
         .copy_from_slice(field);
 }
@@ -187,7 +187,7 @@ impl Attributes {
     const CONTROL: u16 = 1 << 5;
     const DELETE_HORIZON: u16 = 1 << 6;
 
-    pub(super) fn of(is_control: bool) -> Self {
+    pub(super) fn new(is_control: bool) -> Self {
         Self(if is_control { Self::CONTROL } else { 0 })
     }
 
@@ -212,8 +212,8 @@ impl Attributes {
     }
 
     #[must_use]
-    pub fn with_compression(self, how: Compression) -> Self {
-        let bits = match how {
+    pub fn with_compression(self, compression: Compression) -> Self {
+        let bits = match compression {
             Compression::None => 0,
             Compression::Gzip => 1,
             Compression::Snappy => 2,
@@ -224,8 +224,8 @@ impl Attributes {
     }
 
     #[must_use]
-    pub(super) fn with_delete_horizon(self, has_one: bool) -> Self {
-        Self(if has_one { self.0 | Self::DELETE_HORIZON } else { self.0 & !Self::DELETE_HORIZON })
+    pub(super) fn with_delete_horizon(self, has_horizon: bool) -> Self {
+        Self(if has_horizon { self.0 | Self::DELETE_HORIZON } else { self.0 & !Self::DELETE_HORIZON })
     }
 
     /// Returns the encoded attribute bits.
@@ -279,15 +279,15 @@ pub enum Compression {
     Zstd,
 }
 
-pub(super) fn corrupt(why: &str) -> StorageError {
-    StorageError::Corrupt { what: "batch", why: why.to_owned() }
+pub(super) fn corrupt(reason: &str) -> StorageError {
+    StorageError::Corrupt { what: "batch", why: reason.to_owned() }
 }
 
-fn natural_64(number: i64) -> Option<u64> {
+fn non_negative_64(number: i64) -> Option<u64> {
     u64::try_from(number).ok()
 }
 
-fn natural_32(number: i32) -> Option<u32> {
+fn non_negative_32(number: i32) -> Option<u32> {
     u32::try_from(number).ok()
 }
 /// Returns the base offset of a batch without decoding the rest, or `None` if there are fewer than 8 bytes.

@@ -32,5 +32,9 @@ pub use header::{Attributes, BatchHeader, Compression, HEADER_BYTES, base_offset
 pub use stamp::{Stamp, restamp, stamp, stamp_producer, stamp_transactional};
 
 pub use batch::{facts_of, verify, verify_body, with_records};
-pub use codec::unpack;
+pub use codec::decompress_batch;
 pub use wire::each_record;
+
+// These former names remain available for existing programs.
+#[doc(hidden)]
+pub use self::decompress_batch as unpack;

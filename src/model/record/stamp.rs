@@ -7,7 +7,7 @@
 
 use bytes::Bytes;
 
-use super::header::{BatchHeader, overwrite, seal};
+use super::header::{BatchHeader, overwrite, write_checksum};
 use crate::config::TimestampType;
 use crate::event::ProducerFacts;
 use crate::ids::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, ProducerIdentity};
@@ -54,7 +54,7 @@ pub fn stamp(header: &BatchHeader, batch: &[u8], new: Stamp) -> (BatchHeader, By
     if stamped.attributes != header.attributes || stamped.max_timestamp != header.max_timestamp {
         overwrite(&mut bytes, 21, &stamped.attributes.bits().to_be_bytes());
         overwrite(&mut bytes, 35, &new.max_timestamp.0.to_be_bytes());
-        stamped.crc = seal(&mut bytes);
+        stamped.crc = write_checksum(&mut bytes);
     }
     (stamped, Bytes::from(bytes))
 }
@@ -83,6 +83,6 @@ fn with_producer(batch: &[u8], (id, epoch): (ProducerId, ProducerEpoch), sequenc
     overwrite(&mut bytes, 43, &id.0.to_be_bytes());
     overwrite(&mut bytes, 51, &epoch.0.to_be_bytes());
     overwrite(&mut bytes, 53, &sequence);
-    seal(&mut bytes);
+    write_checksum(&mut bytes);
     Bytes::from(bytes)
 }

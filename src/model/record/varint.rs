@@ -16,16 +16,16 @@ pub(super) fn put_varint(value: i32, out: &mut Vec<u8>) {
 
 /// Appends a signed 64-bit integer. A value that fits in 32 bits has the same encoding as with [`put_varint`].
 pub(super) fn put_varlong(value: i64, out: &mut Vec<u8>) {
-    put_unsigned(fold(value), out);
+    put_unsigned(zigzag(value), out);
 }
 
 /// Appends an unsigned integer.
 pub(super) fn put_unsigned(mut value: u64, out: &mut Vec<u8>) {
     while value >= 0x80 {
-        out.push(low_seven(value) | 0x80);
+        out.push(low_seven_bits(value) | 0x80);
         value >>= 7;
     }
-    out.push(low_seven(value));
+    out.push(low_seven_bits(value));
 }
 
 /// Decodes a signed 32-bit integer and advances `input`. Returns [`StorageError::Truncated`] if the input ends early, or
@@ -37,8 +37,8 @@ pub(super) fn take_varint(input: &mut &[u8]) -> Result<i32, StorageError> {
 /// Decodes a signed 64-bit integer and advances `input`. Returns [`StorageError::Truncated`] if the input ends early, or
 /// [`StorageError::Corrupt`] if the value exceeds 64 bits.
 pub(super) fn take_varlong(input: &mut &[u8]) -> Result<i64, StorageError> {
-    let folded = take_unsigned(input)?;
-    Ok((folded >> 1).cast_signed() ^ -((folded & 1).cast_signed()))
+    let encoded = take_unsigned(input)?;
+    Ok((encoded >> 1).cast_signed() ^ -((encoded & 1).cast_signed()))
 }
 
 /// Decodes an unsigned integer and advances `input`. Returns [`StorageError::Truncated`] if the input ends early, or
@@ -62,15 +62,15 @@ pub(super) fn take_unsigned(input: &mut &[u8]) -> Result<u64, StorageError> {
 
 /// Returns the encoded size of a signed integer in bytes.
 pub(super) fn size_of_varlong(value: i64) -> usize {
-    let bits = 64 - fold(value).leading_zeros();
+    let bits = 64 - zigzag(value).leading_zeros();
     usize::try_from(bits.div_ceil(7).max(1)).expect("a varint is at most 10 bytes long")
 }
 
-fn fold(value: i64) -> u64 {
+fn zigzag(value: i64) -> u64 {
     ((value << 1) ^ (value >> 63)).cast_unsigned()
 }
 
-fn low_seven(value: u64) -> u8 {
+fn low_seven_bits(value: u64) -> u8 {
     u8::try_from(value & 0x7f).expect("seven bits fit in a byte")
 }
 
@@ -83,7 +83,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn small_numbers_of_either_sign_are_short() {
+    fn small_values_have_short_encodings() {
         for (value, bytes) in [(0, &[0u8][..]), (-1, &[1]), (1, &[2]), (63, &[0x7e]), (-64, &[0x7f]), (64, &[0x80, 1])] {
             let mut out = Vec::new();
             put_varint(value, &mut out);
@@ -93,7 +93,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_put_is_taken_and_measured() {
+    fn round_trips_with_expected_size() {
         for value in [i64::MIN, i64::MIN + 1, -300, -1, 0, 1, 127, 128, 1 << 35, i64::MAX] {
             let mut out = Vec::new();
             put_varlong(value, &mut out);
@@ -103,7 +103,7 @@ mod tests {
     }
 
     #[test]
-    fn a_number_without_an_end_is_refused() {
+    fn rejects_unterminated_varint() {
         assert!(matches!(take_varlong(&mut &[0xff; 11][..]), Err(StorageError::Corrupt { .. })));
         assert_eq!(take_varlong(&mut &[0x80][..]), Err(StorageError::Truncated("varint")));
         assert!(take_varint(&mut &[0xff, 0xff, 0xff, 0xff, 0x7f][..]).is_err(), "36 bits");

@@ -110,7 +110,7 @@ fn take_sized<'a>(input: &mut &'a [u8]) -> Result<Option<&'a [u8]>, StorageError
 
 /// The fields of a record to be encoded, excluding its headers.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct NewBody<'a> {
+pub(super) struct RecordBody<'a> {
     /// The record's timestamp minus the batch's base timestamp, in milliseconds.
     pub timestamp_delta: i64,
     /// The record's offset minus the batch's base offset.
@@ -120,7 +120,7 @@ pub(super) struct NewBody<'a> {
 }
 
 /// Encodes a record and appends it to `out`.
-pub(super) fn put_record<K: AsRef<[u8]>, V: AsRef<[u8]>>(body: NewBody<'_>, headers: &[(K, Option<V>)], out: &mut Vec<u8>) {
+pub(super) fn put_record<K: AsRef<[u8]>, V: AsRef<[u8]>>(body: RecordBody<'_>, headers: &[(K, Option<V>)], out: &mut Vec<u8>) {
     put_varint(wire_length(size_of_body(body, headers)), out);
     out.push(0);
     put_varlong(body.timestamp_delta, out);
@@ -135,21 +135,21 @@ pub(super) fn put_record<K: AsRef<[u8]>, V: AsRef<[u8]>>(body: NewBody<'_>, head
 }
 
 /// Returns the number of bytes that [`put_record`] would append.
-pub(super) fn size_of_record<K: AsRef<[u8]>, V: AsRef<[u8]>>(body: NewBody<'_>, headers: &[(K, Option<V>)]) -> usize {
+pub(super) fn size_of_record<K: AsRef<[u8]>, V: AsRef<[u8]>>(body: RecordBody<'_>, headers: &[(K, Option<V>)]) -> usize {
     let size = size_of_body(body, headers);
     size_of_length(size) + size
 }
 
-fn size_of_body<K: AsRef<[u8]>, V: AsRef<[u8]>>(body: NewBody<'_>, headers: &[(K, Option<V>)]) -> usize {
-    let NewBody { timestamp_delta, offset_delta, key, value } = body;
-    let of_header =
+fn size_of_body<K: AsRef<[u8]>, V: AsRef<[u8]>>(body: RecordBody<'_>, headers: &[(K, Option<V>)]) -> usize {
+    let RecordBody { timestamp_delta, offset_delta, key, value } = body;
+    let header_size =
         |(key, value): &(K, Option<V>)| size_of_sized(Some(key.as_ref())) + size_of_sized(value.as_ref().map(AsRef::as_ref));
     1 + size_of_varlong(timestamp_delta)
         + size_of_varlong(i64::from(offset_delta))
         + size_of_sized(key)
         + size_of_sized(value)
         + size_of_length(headers.len())
-        + headers.iter().map(of_header).sum::<usize>()
+        + headers.iter().map(header_size).sum::<usize>()
 }
 
 fn put_sized(part: Option<&[u8]>, out: &mut Vec<u8>) {

@@ -107,7 +107,7 @@ impl ResourceKind {
 
     /// Returns the error that a client gets if it is not authorized to access a resource of this type.
     #[must_use]
-    pub fn refusal(self) -> ErrorCode {
+    pub fn authorization_error(self) -> ErrorCode {
         match self {
             Self::Topic => ErrorCode::TopicAuthorizationFailed,
             Self::Group => ErrorCode::GroupAuthorizationFailed,
@@ -118,7 +118,7 @@ impl ResourceKind {
 
     /// Formats a resource of this type for display, such as `topic orders` or `the cluster`.
     #[must_use]
-    pub fn named(self, name: &str) -> String {
+    pub fn describe(self, name: &str) -> String {
         if self == Self::Cluster { "the cluster".to_owned() } else { format!("{} {name}", self.word()) }
     }
 }
@@ -141,21 +141,21 @@ pub struct Acl {
 impl Acl {
     /// Returns whether the ACL applies to the given resource.
     #[must_use]
-    pub fn covers(&self, kind: ResourceKind, name: &str) -> bool {
+    pub fn matches_resource(&self, kind: ResourceKind, name: &str) -> bool {
         self.kind == kind
             && if self.is_prefixed { name.starts_with(&self.name) } else { self.name == name || self.name == WILDCARD }
     }
 
     /// Returns whether the ACL applies to the given client.
     #[must_use]
-    pub fn concerns(&self, client: &super::Identity) -> bool {
+    pub fn matches_client(&self, client: &super::Identity) -> bool {
         (self.principal == client.principal || self.principal == "User:*") && (self.host == client.host || self.host == WILDCARD)
     }
 
     /// Returns whether the ACL applies to the given operation. Allowing an operation can imply other operations, but denying one
     /// never does. For example, denying Read does not deny Describe.
     #[must_use]
-    pub fn decides(&self, operation: Operation) -> bool {
+    pub fn matches_operation(&self, operation: Operation) -> bool {
         use Operation as Op;
         let is_implied = matches!(
             (self.operation, operation),
@@ -171,7 +171,7 @@ impl fmt::Display for Acl {
         let verb = if self.allows { "allow" } else { "deny" };
         let operation = if self.operation == Operation::All { "do everything with" } else { self.operation.word() };
         let star = if self.is_prefixed { WILDCARD } else { "" };
-        write!(f, "{verb} {} to {operation} {}{star}", self.principal, self.kind.named(&self.name))?;
+        write!(f, "{verb} {} to {operation} {}{star}", self.principal, self.kind.describe(&self.name))?;
         if self.host == WILDCARD { Ok(()) } else { write!(f, " from {}", self.host) }
     }
 }
@@ -205,7 +205,7 @@ pub struct AclFilter {
 impl AclFilter {
     /// Creates a filter that matches only the given ACL.
     #[must_use]
-    pub fn of(acl: Acl) -> Self {
+    pub fn from_acl(acl: Acl) -> Self {
         Self {
             kind: Some(acl.kind),
             name: Some(acl.name),
@@ -218,21 +218,21 @@ impl AclFilter {
     }
 
     #[must_use]
-    pub fn selects(&self, acl: &Acl) -> bool {
-        fn fits<T: PartialEq>(wanted: Option<&T>, found: &T) -> bool {
-            wanted.is_none_or(|wanted| wanted == found)
+    pub fn matches(&self, acl: &Acl) -> bool {
+        fn matches_field<T: PartialEq>(expected: Option<&T>, found: &T) -> bool {
+            expected.is_none_or(|expected| expected == found)
         }
         let has_name = match self.name_match {
-            NameMatch::Covering => self.name.as_ref().is_none_or(|name| acl.covers(acl.kind, name)),
+            NameMatch::Covering => self.name.as_ref().is_none_or(|name| acl.matches_resource(acl.kind, name)),
             NameMatch::Literal if acl.is_prefixed => false,
             NameMatch::Prefixed if !acl.is_prefixed => false,
-            NameMatch::Any | NameMatch::Literal | NameMatch::Prefixed => fits(self.name.as_ref(), &acl.name),
+            NameMatch::Any | NameMatch::Literal | NameMatch::Prefixed => matches_field(self.name.as_ref(), &acl.name),
         };
         has_name
-            && fits(self.kind.as_ref(), &acl.kind)
-            && fits(self.principal.as_ref(), &acl.principal)
-            && fits(self.host.as_ref(), &acl.host)
-            && fits(self.operation.as_ref(), &acl.operation)
-            && fits(self.allows.as_ref(), &acl.allows)
+            && matches_field(self.kind.as_ref(), &acl.kind)
+            && matches_field(self.principal.as_ref(), &acl.principal)
+            && matches_field(self.host.as_ref(), &acl.host)
+            && matches_field(self.operation.as_ref(), &acl.operation)
+            && matches_field(self.allows.as_ref(), &acl.allows)
     }
 }

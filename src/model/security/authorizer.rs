@@ -28,7 +28,7 @@ pub enum Access {
 
 impl Access {
     #[must_use]
-    pub fn of(config: &BrokerConfig, client: &Identity) -> Self {
+    pub fn for_client(config: &BrokerConfig, client: &Identity) -> Self {
         // The separator is a semicolon, because distinguished names in certificates contain commas.
         let is_super = config.super_users.split(';').any(|user| user.trim() == client.principal);
         if is_super || !config.has_authorizer() {
@@ -51,27 +51,27 @@ impl BrokerConfig {
 /// The permissions of one client.
 #[derive(Clone, Copy, Debug)]
 #[doc(hidden)]
-pub struct Rights<'a> {
+pub struct Permissions<'a> {
     pub client: &'a Identity,
     pub access: Access,
     pub acls: &'a Acls,
 }
 
-impl<'a> Rights<'a> {
+impl<'a> Permissions<'a> {
     #[must_use]
     pub fn new(client: &'a Identity, config: &BrokerConfig, acls: &'a Acls) -> Self {
-        Self { client, access: Access::of(config, client), acls }
+        Self { client, access: Access::for_client(config, client), acls }
     }
 
     #[must_use]
-    pub fn may(&self, operation: Operation, kind: ResourceKind, name: &str) -> bool {
+    pub fn is_authorized(&self, operation: Operation, kind: ResourceKind, name: &str) -> bool {
         if self.access == Access::Unchecked {
             return true;
         }
         let (mut has_acls, mut is_allowed) = (false, false);
-        for acl in self.acls.iter().filter(|acl| acl.covers(kind, name)) {
+        for acl in self.acls.iter().filter(|acl| acl.matches_resource(kind, name)) {
             has_acls = true;
-            if acl.concerns(self.client) && acl.decides(operation) {
+            if acl.matches_client(self.client) && acl.matches_operation(operation) {
                 if !acl.allows {
                     return false;
                 }
@@ -82,32 +82,35 @@ impl<'a> Rights<'a> {
     }
 
     #[must_use]
-    pub fn may_on_cluster(&self, operation: Operation) -> bool {
-        self.may(operation, ResourceKind::Cluster, CLUSTER_NAME)
+    pub fn is_authorized_on_cluster(&self, operation: Operation) -> bool {
+        self.is_authorized(operation, ResourceKind::Cluster, CLUSTER_NAME)
     }
 
     /// Returns whether the client may perform the operation on at least one resource of the given type. Source:
     /// `Authorizer.authorizeByResourceType` (KIP-679).
     #[must_use]
-    pub fn may_on_some(&self, operation: Operation, kind: ResourceKind) -> bool {
+    pub fn is_authorized_on_any(&self, operation: Operation, kind: ResourceKind) -> bool {
         // Kafka probes this exact resource name to detect super users and resources without ACLs.
-        if self.may(operation, kind, "hardcode") {
+        if self.is_authorized(operation, kind, "hardcode") {
             return true;
         }
-        let is_own =
-            |acl: &&Acl| acl.kind == kind && acl.concerns(self.client) && [operation, Operation::All].contains(&acl.operation);
-        let (allowing, denying): (Vec<&Acl>, Vec<&Acl>) = self.acls.iter().filter(is_own).partition(|acl| acl.allows);
-        let is_for_all = |acl: &Acl| !acl.is_prefixed && acl.name == WILDCARD;
-        let outweighs = |deny: &Acl, allow: &Acl| match deny.is_prefixed {
-            true => !is_for_all(allow) && allow.name.starts_with(&deny.name),
-            false => is_for_all(deny) || (!allow.is_prefixed && allow.name == deny.name),
+        let applies = |acl: &&Acl| {
+            acl.kind == kind && acl.matches_client(self.client) && [operation, Operation::All].contains(&acl.operation)
         };
-        allowing.iter().any(|allow| !denying.iter().any(|deny| outweighs(deny, allow)))
+        let (allow_acls, deny_acls): (Vec<&Acl>, Vec<&Acl>) = self.acls.iter().filter(applies).partition(|acl| acl.allows);
+        let is_wildcard = |acl: &Acl| !acl.is_prefixed && acl.name == WILDCARD;
+        let overrides = |deny: &Acl, allow: &Acl| match deny.is_prefixed {
+            true => !is_wildcard(allow) && allow.name.starts_with(&deny.name),
+            false => is_wildcard(deny) || (!allow.is_prefixed && allow.name == deny.name),
+        };
+        allow_acls.iter().any(|allow| !deny_acls.iter().any(|deny| overrides(deny, allow)))
     }
 
     /// Returns the ACL that explicitly denies the operation, if there is one.
     #[must_use]
     pub fn denied_by(&self, operation: Operation, kind: ResourceKind, name: &str) -> Option<&'a Acl> {
-        self.acls.iter().find(|acl| !acl.allows && acl.covers(kind, name) && acl.concerns(self.client) && acl.decides(operation))
+        self.acls.iter().find(|acl| {
+            !acl.allows && acl.matches_resource(kind, name) && acl.matches_client(self.client) && acl.matches_operation(operation)
+        })
     }
 }

@@ -8,7 +8,7 @@ mod acl;
 mod authorizer;
 
 pub use acl::{Acl, AclFilter, CLUSTER_NAME, NameMatch, Operation, ResourceKind, WILDCARD};
-pub use authorizer::{Access, Acls, Rights};
+pub use authorizer::{Access, Acls, Permissions};
 
 use std::sync::Arc;
 
@@ -36,7 +36,7 @@ pub fn principal_of(user: &str) -> String {
 
 impl Identity {
     #[must_use]
-    pub fn of_user(user: &str, host: &str) -> Self {
+    pub fn from_user(user: &str, host: &str) -> Self {
         Self { principal: principal_of(user), host: host.to_owned() }
     }
 
@@ -58,7 +58,7 @@ impl Secret {
     /// The initial password of a user defined in a scenario.
     pub const FIRST: Self = Self(1);
     /// The first ID in the range that is reserved for the passwords that external clients set.
-    pub const FIRST_OUTSIDE: Self = Self(1 << 20);
+    pub const FIRST_EXTERNAL: Self = Self(1 << 20);
 }
 
 /// The SCRAM mechanism, which determines the hash function for a stored password (KIP-84).
@@ -83,7 +83,7 @@ pub struct Credential {
 impl Credential {
     /// Creates a credential with 4,096 iterations, which is both Kafka's minimum and its default.
     #[must_use]
-    pub fn of(secret: Secret) -> Self {
+    pub fn new(secret: Secret) -> Self {
         Self { secret, iterations: 4_096 }
     }
 }
@@ -91,7 +91,7 @@ impl Credential {
 /// The method that a client uses to authenticate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[doc(hidden)]
-pub enum Login {
+pub enum Authentication {
     Anonymous,
     /// The client has already been authenticated by its certificate during the TLS handshake.
     Certificate,
@@ -105,11 +105,11 @@ pub enum Login {
     },
 }
 
-impl Login {
+impl Authentication {
     /// Checks a token's `iat` and `exp` claims against the time `now` on a broker's clock. Like Kafka's default validator, this
     /// function allows no clock skew.
     #[must_use]
-    pub fn of_token(issued: Option<Timestamp>, expires: Timestamp, now: Timestamp) -> Self {
+    pub fn from_token(issued: Option<Timestamp>, expires: Timestamp, now: Timestamp) -> Self {
         let violated = if now >= expires { Some(expires) } else { issued.filter(|issued| *issued > now) };
         violated.map_or(Self::Token, |bound| Self::BadToken { off_ms: Some(now.0.saturating_sub(bound.0)) })
     }
@@ -122,5 +122,9 @@ pub struct Peer {
     pub identity: Arc<Identity>,
     /// The client's credentials, which accompany the first request on a connection and the first request after the session expires
     /// (KIP-368).
-    pub login: Option<Login>,
+    pub login: Option<Authentication>,
 }
+
+// These former names remain available for existing programs.
+#[doc(hidden)]
+pub use self::{Authentication as Login, Permissions as Rights};

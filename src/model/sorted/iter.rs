@@ -5,19 +5,19 @@ use std::{slice, vec};
 /// A double-ended iterator over the entries of a map or a key range.
 pub struct Iter<'a, K, V> {
     front: slice::Iter<'a, (K, V)>,
-    between: slice::Iter<'a, Vec<(K, V)>>,
+    middle: slice::Iter<'a, Vec<(K, V)>>,
     back: slice::Iter<'a, (K, V)>,
 }
 
 impl<'a, K, V> Iter<'a, K, V> {
-    pub(super) fn new(front: &'a [(K, V)], between: &'a [Vec<(K, V)>], back: &'a [(K, V)]) -> Self {
-        Self { front: front.iter(), between: between.iter(), back: back.iter() }
+    pub(super) fn new(front: &'a [(K, V)], middle: &'a [Vec<(K, V)>], back: &'a [(K, V)]) -> Self {
+        Self { front: front.iter(), middle: middle.iter(), back: back.iter() }
     }
 }
 
 impl<K, V> Clone for Iter<'_, K, V> {
     fn clone(&self) -> Self {
-        Self { front: self.front.clone(), between: self.between.clone(), back: self.back.clone() }
+        Self { front: self.front.clone(), middle: self.middle.clone(), back: self.back.clone() }
     }
 }
 
@@ -29,7 +29,7 @@ impl<'a, K, V> Iterator for Iter<'a, K, V> {
             if let Some((key, value)) = self.front.next() {
                 return Some((key, value));
             }
-            match self.between.next() {
+            match self.middle.next() {
                 Some(chunk) => self.front = chunk.iter(),
                 None => return self.back.next().map(|(key, value)| (key, value)),
             }
@@ -37,8 +37,8 @@ impl<'a, K, V> Iterator for Iter<'a, K, V> {
     }
 
     fn size_hint(&self) -> (usize, Option<usize>) {
-        let known = self.front.len() + self.back.len();
-        (known, self.between.as_slice().is_empty().then_some(known))
+        let lower_bound = self.front.len() + self.back.len();
+        (lower_bound, self.middle.as_slice().is_empty().then_some(lower_bound))
     }
 }
 
@@ -48,7 +48,7 @@ impl<K, V> DoubleEndedIterator for Iter<'_, K, V> {
             if let Some((key, value)) = self.back.next_back() {
                 return Some((key, value));
             }
-            match self.between.next_back() {
+            match self.middle.next_back() {
                 Some(chunk) => self.back = chunk.iter(),
                 None => return self.front.next_back().map(|(key, value)| (key, value)),
             }
@@ -59,12 +59,12 @@ impl<K, V> DoubleEndedIterator for Iter<'_, K, V> {
 /// An iterator over the entries of a map, with mutable references to the values.
 pub struct IterMut<'a, K, V> {
     front: slice::IterMut<'a, (K, V)>,
-    more: slice::IterMut<'a, Vec<(K, V)>>,
+    rest: slice::IterMut<'a, Vec<(K, V)>>,
 }
 
 impl<'a, K, V> IterMut<'a, K, V> {
-    pub(super) fn new(first: &'a mut [(K, V)], more: &'a mut [Vec<(K, V)>]) -> Self {
-        Self { front: first.iter_mut(), more: more.iter_mut() }
+    pub(super) fn new(first: &'a mut [(K, V)], rest: &'a mut [Vec<(K, V)>]) -> Self {
+        Self { front: first.iter_mut(), rest: rest.iter_mut() }
     }
 }
 
@@ -76,7 +76,7 @@ impl<'a, K, V> Iterator for IterMut<'a, K, V> {
             if let Some((key, value)) = self.front.next() {
                 return Some((key, value));
             }
-            self.front = self.more.next()?.iter_mut();
+            self.front = self.rest.next()?.iter_mut();
         }
     }
 }
@@ -84,12 +84,12 @@ impl<'a, K, V> Iterator for IterMut<'a, K, V> {
 /// An owning iterator over the entries of a map.
 pub struct IntoIter<K, V> {
     front: vec::IntoIter<(K, V)>,
-    more: vec::IntoIter<Vec<(K, V)>>,
+    rest: vec::IntoIter<Vec<(K, V)>>,
 }
 
 impl<K, V> IntoIter<K, V> {
-    pub(super) fn new(first: Vec<(K, V)>, more: Vec<Vec<(K, V)>>) -> Self {
-        Self { front: first.into_iter(), more: more.into_iter() }
+    pub(super) fn new(first: Vec<(K, V)>, rest: Vec<Vec<(K, V)>>) -> Self {
+        Self { front: first.into_iter(), rest: rest.into_iter() }
     }
 }
 
@@ -101,7 +101,7 @@ impl<K, V> Iterator for IntoIter<K, V> {
             if let Some(entry) = self.front.next() {
                 return Some(entry);
             }
-            self.front = self.more.next()?.into_iter();
+            self.front = self.rest.next()?.into_iter();
         }
     }
 }

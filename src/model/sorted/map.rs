@@ -11,16 +11,16 @@ use super::iter::{IntoIter, Iter, IterMut};
 
 /// The maximum number of entries in a chunk. With chunks of this size, moving half of a chunk's entries is cheap, and a map with a
 /// million entries still has only about ten thousand chunks.
-pub(super) const CHUNK: usize = 128;
+pub(super) const CHUNK_CAPACITY: usize = 128;
 
 /// A map that is sorted by key.
 #[derive(Clone)]
 pub struct SortedMap<K, V> {
     /// The chunk with the smallest keys. Most maps are small enough to fit entirely in the first chunk.
     first: Vec<(K, V)>,
-    /// The remaining chunks, in key order. These chunks are never empty. If `more` contains any chunks, then `first` is not empty
+    /// The remaining chunks, in key order. These chunks are never empty. If `rest` contains any chunks, then `first` is not empty
     /// either.
-    more: Vec<Vec<(K, V)>>,
+    rest: Vec<Vec<(K, V)>>,
 }
 
 /// The position of an entry, given as a chunk number and an index within that chunk.
@@ -33,12 +33,12 @@ struct ChunkIndex {
 impl<K, V> SortedMap<K, V> {
     #[must_use]
     pub const fn new() -> Self {
-        Self { first: Vec::new(), more: Vec::new() }
+        Self { first: Vec::new(), rest: Vec::new() }
     }
 
     #[must_use]
     pub fn len(&self) -> usize {
-        self.first.len() + self.more.iter().map(Vec::len).sum::<usize>()
+        self.first.len() + self.rest.iter().map(Vec::len).sum::<usize>()
     }
 
     #[must_use]
@@ -48,16 +48,16 @@ impl<K, V> SortedMap<K, V> {
 
     pub fn clear(&mut self) {
         self.first.clear();
-        self.more.clear();
+        self.rest.clear();
     }
 
     #[must_use]
     pub fn iter(&self) -> Iter<'_, K, V> {
-        Iter::new(&self.first, &self.more, &[])
+        Iter::new(&self.first, &self.rest, &[])
     }
 
     pub fn iter_mut(&mut self) -> IterMut<'_, K, V> {
-        IterMut::new(&mut self.first, &mut self.more)
+        IterMut::new(&mut self.first, &mut self.rest)
     }
 
     pub fn keys(&self) -> impl DoubleEndedIterator<Item = &K> + Clone {
@@ -87,53 +87,53 @@ impl<K, V> SortedMap<K, V> {
 
     #[must_use]
     pub fn last_key_value(&self) -> Option<(&K, &V)> {
-        self.more.last().unwrap_or(&self.first).last().map(|(key, value)| (key, value))
+        self.rest.last().unwrap_or(&self.first).last().map(|(key, value)| (key, value))
     }
 
     pub fn pop_first(&mut self) -> Option<(K, V)> {
-        (!self.first.is_empty()).then(|| self.take(ChunkIndex { chunk: 0, index: 0 }))
+        (!self.first.is_empty()).then(|| self.remove_at(ChunkIndex { chunk: 0, index: 0 }))
     }
 
     pub fn pop_last(&mut self) -> Option<(K, V)> {
-        let chunk = self.more.len();
+        let chunk = self.rest.len();
         let index = self.chunk(chunk).len().checked_sub(1)?;
-        Some(self.take(ChunkIndex { chunk, index }))
+        Some(self.remove_at(ChunkIndex { chunk, index }))
     }
 
     /// Retains only the entries for which `keep` returns true, visiting them in key order.
     pub fn retain(&mut self, mut keep: impl FnMut(&K, &mut V) -> bool) {
         self.first.retain_mut(|(key, value)| keep(key, value));
-        for chunk in &mut self.more {
+        for chunk in &mut self.rest {
             chunk.retain_mut(|(key, value)| keep(key, value));
         }
         self.drop_empty_chunks();
     }
 
     fn drop_empty_chunks(&mut self) {
-        self.more.retain(|chunk| !chunk.is_empty());
-        if self.first.is_empty() && !self.more.is_empty() {
-            self.first = self.more.remove(0);
+        self.rest.retain(|chunk| !chunk.is_empty());
+        if self.first.is_empty() && !self.rest.is_empty() {
+            self.first = self.rest.remove(0);
         }
     }
 
     fn chunk(&self, chunk: usize) -> &[(K, V)] {
         match chunk.checked_sub(1) {
             None => &self.first,
-            Some(chunk) => self.more.get(chunk).map_or(&[], Vec::as_slice),
+            Some(chunk) => self.rest.get(chunk).map_or(&[], Vec::as_slice),
         }
     }
 
     fn chunk_mut(&mut self, chunk: usize) -> &mut Vec<(K, V)> {
         match chunk.checked_sub(1) {
-            Some(chunk) if chunk < self.more.len() => &mut self.more[chunk],
+            Some(chunk) if chunk < self.rest.len() => &mut self.rest[chunk],
             _ => &mut self.first,
         }
     }
 
     /// Removes and returns the entry at the given position, which must be occupied.
-    fn take(&mut self, at: ChunkIndex) -> (K, V) {
-        let chunk = self.chunk_mut(at.chunk);
-        let entry = chunk.remove(at.index);
+    fn remove_at(&mut self, position: ChunkIndex) -> (K, V) {
+        let chunk = self.chunk_mut(position.chunk);
+        let entry = chunk.remove(position.index);
         if chunk.is_empty() {
             self.drop_empty_chunks();
         }
@@ -141,31 +141,32 @@ impl<K, V> SortedMap<K, V> {
     }
 
     /// Inserts an entry at the given position, which must be correct for the entry's key.
-    fn put(&mut self, mut at: ChunkIndex, entry: (K, V)) -> &mut V {
-        let is_last = at.chunk == self.more.len();
-        let chunk = self.chunk_mut(at.chunk);
-        if chunk.len() == CHUNK {
+    fn insert_at(&mut self, mut position: ChunkIndex, entry: (K, V)) -> &mut V {
+        let is_last = position.chunk == self.rest.len();
+        let chunk = self.chunk_mut(position.chunk);
+        if chunk.len() == CHUNK_CAPACITY {
             // Most maps are filled in key order, so appending at the end starts a new chunk instead of splitting the full chunk.
-            let half = if is_last && at.index == CHUNK { CHUNK } else { CHUNK / 2 };
+            let half = if is_last && position.index == CHUNK_CAPACITY { CHUNK_CAPACITY } else { CHUNK_CAPACITY / 2 };
             let upper = chunk.split_off(half);
-            self.more.insert(at.chunk, upper);
-            if at.index >= half {
-                at = ChunkIndex { chunk: at.chunk + 1, index: at.index - half };
+            self.rest.insert(position.chunk, upper);
+            if position.index >= half {
+                position = ChunkIndex { chunk: position.chunk + 1, index: position.index - half };
             }
         }
-        let chunk = self.chunk_mut(at.chunk);
-        chunk.insert(at.index, entry);
-        &mut chunk[at.index].1
+        let chunk = self.chunk_mut(position.chunk);
+        chunk.insert(position.index, entry);
+        &mut chunk[position.index].1
     }
 }
 
 impl<K: Ord, V> SortedMap<K, V> {
     /// Returns the index of the last chunk whose first key is not greater than `key`.
+    #[cold] // Most maps have one chunk.
     fn chunk_of<Q: Ord + ?Sized>(&self, key: &Q) -> usize
     where
         K: Borrow<Q>,
     {
-        self.more.partition_point(|chunk| chunk.first().is_some_and(|(first, _)| first.borrow() <= key))
+        self.rest.partition_point(|chunk| chunk.first().is_some_and(|(first, _)| first.borrow() <= key))
     }
 
     /// Returns `Ok` with the position of the key, or `Err` with the position at which the key would be inserted.
@@ -173,8 +174,8 @@ impl<K: Ord, V> SortedMap<K, V> {
     where
         K: Borrow<Q>,
     {
-        let chunk = if self.more.is_empty() { 0 } else { self.chunk_of(key) };
-        match self.chunk(chunk).binary_search_by(|(other, _)| other.borrow().cmp(key)) {
+        let chunk = if self.rest.is_empty() { 0 } else { self.chunk_of(key) };
+        match search(self.chunk(chunk), key) {
             Ok(index) => Ok(ChunkIndex { chunk, index }),
             Err(index) => Err(ChunkIndex { chunk, index }),
         }
@@ -186,8 +187,8 @@ impl<K: Ord, V> SortedMap<K, V> {
         K: Borrow<Q>,
     {
         // Most lookups use this method, so it avoids the extra work that `find` does.
-        let chunk = if self.more.is_empty() { self.first.as_slice() } else { self.chunk(self.chunk_of(key)) };
-        let index = chunk.binary_search_by(|(other, _)| other.borrow().cmp(key)).ok()?;
+        let chunk = if self.rest.is_empty() { self.first.as_slice() } else { self.chunk(self.chunk_of(key)) };
+        let index = search(chunk, key).ok()?;
         chunk.get(index).map(|(_, value)| value)
     }
 
@@ -195,8 +196,8 @@ impl<K: Ord, V> SortedMap<K, V> {
     where
         K: Borrow<Q>,
     {
-        let at = self.find(key).ok()?;
-        self.chunk_mut(at.chunk).get_mut(at.index).map(|(_, value)| value)
+        let position = self.find(key).ok()?;
+        self.chunk_mut(position.chunk).get_mut(position.index).map(|(_, value)| value)
     }
 
     #[must_use]
@@ -210,9 +211,9 @@ impl<K: Ord, V> SortedMap<K, V> {
     /// Inserts an entry and returns the key's previous value, if any.
     pub fn insert(&mut self, key: K, value: V) -> Option<V> {
         match self.find(&key) {
-            Ok(at) => Some(std::mem::replace(&mut self.chunk_mut(at.chunk)[at.index].1, value)),
-            Err(at) => {
-                self.put(at, (key, value));
+            Ok(position) => Some(std::mem::replace(&mut self.chunk_mut(position.chunk)[position.index].1, value)),
+            Err(position) => {
+                self.insert_at(position, (key, value));
                 None
             }
         }
@@ -222,13 +223,13 @@ impl<K: Ord, V> SortedMap<K, V> {
     where
         K: Borrow<Q>,
     {
-        let at = self.find(key).ok()?;
-        Some(self.take(at).1)
+        let position = self.find(key).ok()?;
+        Some(self.remove_at(position).1)
     }
 
     pub fn entry(&mut self, key: K) -> Entry<'_, K, V> {
-        let at = self.find(&key);
-        Entry { map: self, key, at }
+        let position = self.find(&key);
+        Entry { map: self, key, position }
     }
 
     /// Returns the entries in a key range. The result is empty if the start of the range is greater than its end.
@@ -238,10 +239,14 @@ impl<K: Ord, V> SortedMap<K, V> {
     {
         let bound_index = |bound: Bound<&Q>, unbounded: ChunkIndex, included: usize, excluded: usize| match bound {
             Bound::Unbounded => unbounded,
-            Bound::Included(key) => self.find(key).map_or_else(|at| at, |at| ChunkIndex { index: at.index + included, ..at }),
-            Bound::Excluded(key) => self.find(key).map_or_else(|at| at, |at| ChunkIndex { index: at.index + excluded, ..at }),
+            Bound::Included(key) => self
+                .find(key)
+                .map_or_else(|position| position, |position| ChunkIndex { index: position.index + included, ..position }),
+            Bound::Excluded(key) => self
+                .find(key)
+                .map_or_else(|position| position, |position| ChunkIndex { index: position.index + excluded, ..position }),
         };
-        let last = ChunkIndex { chunk: self.more.len(), index: self.chunk(self.more.len()).len() };
+        let last = ChunkIndex { chunk: self.rest.len(), index: self.chunk(self.rest.len()).len() };
         let from = bound_index(range.start_bound(), ChunkIndex { chunk: 0, index: 0 }, 0, 1);
         let to = bound_index(range.end_bound(), last, 1, 0);
         match from.chunk.cmp(&to.chunk) {
@@ -249,7 +254,7 @@ impl<K: Ord, V> SortedMap<K, V> {
             Ordering::Equal => Iter::new(self.chunk(from.chunk).get(from.index..to.index).unwrap_or_default(), &[], &[]),
             Ordering::Less => Iter::new(
                 self.chunk(from.chunk).get(from.index..).unwrap_or_default(),
-                self.more.get(from.chunk..to.chunk - 1).unwrap_or_default(),
+                self.rest.get(from.chunk..to.chunk - 1).unwrap_or_default(),
                 self.chunk(to.chunk).get(..to.index).unwrap_or_default(),
             ),
         }
@@ -260,14 +265,14 @@ impl<K: Ord, V> SortedMap<K, V> {
     where
         K: Borrow<Q>,
     {
-        let at = self.find(key).unwrap_or_else(|at| at);
-        let chunk = self.chunk_mut(at.chunk);
-        let first = chunk.split_off(at.index);
-        let more = self.more.split_off(at.chunk.min(self.more.len()));
+        let position = self.find(key).unwrap_or_else(|position| position);
+        let chunk = self.chunk_mut(position.chunk);
+        let first = chunk.split_off(position.index);
+        let rest = self.rest.split_off(position.chunk.min(self.rest.len()));
         self.drop_empty_chunks();
-        let mut off = Self { first, more };
-        off.drop_empty_chunks();
-        off
+        let mut tail = Self { first, rest };
+        tail.drop_empty_chunks();
+        tail
     }
 
     /// Moves all entries from `other` into this map.
@@ -276,18 +281,34 @@ impl<K: Ord, V> SortedMap<K, V> {
     }
 }
 
+/// Searches a chunk like [`slice::binary_search`], but stops at a match. The standard search always makes the maximum number of
+/// comparisons, which costs more than it saves in the small maps of a simulation.
+#[inline(always)]
+fn search<K: Borrow<Q>, V, Q: Ord + ?Sized>(chunk: &[(K, V)], key: &Q) -> Result<usize, usize> {
+    let (mut low, mut high) = (0, chunk.len());
+    while low < high {
+        let middle = low.wrapping_add(high) / 2;
+        match chunk[middle].0.borrow().cmp(key) {
+            Ordering::Equal => return Ok(middle),
+            Ordering::Less => low = middle + 1,
+            Ordering::Greater => high = middle,
+        }
+    }
+    Err(low)
+}
+
 /// A view of one key's slot in the map, which may be occupied or vacant.
 pub struct Entry<'a, K, V> {
     map: &'a mut SortedMap<K, V>,
     key: K,
-    at: Result<ChunkIndex, ChunkIndex>,
+    position: Result<ChunkIndex, ChunkIndex>,
 }
 
 impl<'a, K, V> Entry<'a, K, V> {
     pub fn or_insert_with(self, value: impl FnOnce() -> V) -> &'a mut V {
-        match self.at {
-            Ok(at) => &mut self.map.chunk_mut(at.chunk)[at.index].1,
-            Err(at) => self.map.put(at, (self.key, value())),
+        match self.position {
+            Ok(position) => &mut self.map.chunk_mut(position.chunk)[position.index].1,
+            Err(position) => self.map.insert_at(position, (self.key, value())),
         }
     }
 
@@ -305,8 +326,8 @@ impl<'a, K, V> Entry<'a, K, V> {
     /// Modifies the value if the key is present.
     #[must_use]
     pub fn and_modify(self, change: impl FnOnce(&mut V)) -> Self {
-        if let Ok(at) = self.at {
-            change(&mut self.map.chunk_mut(at.chunk)[at.index].1);
+        if let Ok(position) = self.position {
+            change(&mut self.map.chunk_mut(position.chunk)[position.index].1);
         }
         self
     }
@@ -368,7 +389,7 @@ impl<K, V> IntoIterator for SortedMap<K, V> {
     type IntoIter = IntoIter<K, V>;
 
     fn into_iter(self) -> IntoIter<K, V> {
-        IntoIter::new(self.first, self.more)
+        IntoIter::new(self.first, self.rest)
     }
 }
 

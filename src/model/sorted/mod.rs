@@ -4,7 +4,7 @@
 //! methods for each type. With `BTreeMap`, those copies would account for half of the project's generated code and half of its
 //! build time.
 //!
-//! Entries are stored in sorted chunks of at most [`map::CHUNK`] entries. A lookup is a binary search, and an insertion shifts part
+//! Entries are stored in sorted chunks of at most [`map::CHUNK_CAPACITY`] entries. A lookup is a binary search, and an insertion shifts part
 //! of one chunk.
 
 mod iter;

@@ -4,15 +4,15 @@
 use toml::de::DeValue;
 use toml::{Spanned, Table};
 
-use crate::error::{Read, ScenarioError, SourceText};
-use crate::format::document::{KeyItem, syntax};
+use crate::error::{ParseResult, ScenarioError, SourceText};
+use crate::format::document::{KeyItem, syntax_error};
 use crate::format::fault_tables::FAULT;
-use crate::parts::model::Scenario;
-use crate::reader::faults::fault;
-use crate::reader::read::read_document;
-use crate::reader::scope::NamesInScope;
+use crate::model::types::Scenario;
+use crate::parser::faults::fault;
+use crate::parser::read::read_document;
+use crate::parser::scope::NamesInScope;
 use crate::value::{Document, Literal};
-use tribunal_model::choice::Luck;
+use tribunal_model::choice::Randomness;
 
 impl Scenario {
     /// Returns a copy of the scenario with one more fault. `text` contains the keys of a `[[faults]]` table on one line, such as
@@ -21,14 +21,14 @@ impl Scenario {
     /// If the fault is invalid, returns an error with the location of the problem in `text`.
     pub fn with_fault(&self, text: &str) -> Result<Self, ScenarioError> {
         let inline = format!("{{{text}}}");
-        let source = SourceText { file: "--fault", text, shift: 1 };
-        let value = DeValue::parse(&inline).map_err(|error| syntax(source, &error))?;
-        let item = KeyItem { source, key: "fault", value: value.get_ref(), span: value.span(), is_member: false };
-        fault(&item.table(&FAULT)?, &NamesInScope::of(self))?;
+        let source = SourceText { file: "--fault", text, prefix_length: 1 };
+        let value = DeValue::parse(&inline).map_err(|error| syntax_error(source, &error))?;
+        let item = KeyItem { source, key: "fault", value: value.get_ref(), span: value.span(), is_list_element: false };
+        fault(&item.table(&FAULT)?, &NamesInScope::from_scenario(self))?;
         // Copy the values verbatim. Reformatting a value could change the scenario text, and therefore the trace hash.
-        let written = |item: &KeyItem<'_>| Literal::written(&inline, &Spanned::new(item.span.clone(), item.value.clone()));
+        let to_literal = |item: &KeyItem<'_>| Literal::from_source(&inline, &Spanned::new(item.span.clone(), item.value.clone()));
         let fault =
-            item.entries()?.iter().fold(Document::default(), |fault, entry| fault.with(entry.item.key, written(&entry.item)));
+            item.entries()?.iter().fold(Document::default(), |fault, entry| fault.with(entry.item.key, to_literal(&entry.item)));
         self.with_entries([("faults", fault)])
     }
 
@@ -37,24 +37,24 @@ impl Scenario {
     /// If the choice is invalid, returns an error with the location of the problem in `text`.
     pub fn with_pin(&self, text: &str) -> Result<Self, ScenarioError> {
         let pin = self.pin(text)?;
-        self.with_entries([("choices", Document::of("pin", self.pin_text(&pin)))])
+        self.with_entries([("choices", Document::from_entry("pin", self.pin_text(&pin)))])
     }
 
     /// Returns a copy of the scenario with a different value for `randomness`.
-    pub fn with_randomness(&self, luck: Luck) -> Result<Self, ScenarioError> {
-        let mode = if luck == Luck::Seeded { "seeded" } else { "none" };
-        Ok(Self { luck, ..self.with_general("randomness", Some("luck"), mode.into())? })
+    pub fn with_randomness(&self, randomness: Randomness) -> Result<Self, ScenarioError> {
+        let mode = if randomness == Randomness::Seeded { "seeded" } else { "none" };
+        Ok(Self { luck: randomness, ..self.with_top_level_key("randomness", Some("luck"), mode.into())? })
     }
 
     /// The former name of [`Scenario::with_randomness`].
     #[doc(hidden)]
-    pub fn with_luck(&self, luck: Luck) -> Result<Self, ScenarioError> {
-        self.with_randomness(luck)
+    pub fn with_luck(&self, randomness: Randomness) -> Result<Self, ScenarioError> {
+        self.with_randomness(randomness)
     }
 
     /// Returns a copy of the scenario with a different seed.
     pub fn with_seed(&self, seed: u64) -> Result<Self, ScenarioError> {
-        Ok(Self { seed, ..self.with_general("seed", None, Literal::number(format_args!("{seed:#x}")))? })
+        Ok(Self { seed, ..self.with_top_level_key("seed", None, Literal::number(format_args!("{seed:#x}")))? })
     }
 
     /// Returns a copy of the scenario with its `--set` overrides written into its text, so that the text alone reproduces the run.
@@ -67,40 +67,44 @@ impl Scenario {
         let mut entries = Vec::new();
         for (index, (key, value)) in self.settings.iter().enumerate() {
             if self.settings.iter().skip(index + 1).all(|(later, _)| later != key) {
-                entries.push(("vary", Document::of("setting", string(key)).with("values", vec![string(value)])));
+                entries.push(("vary", Document::from_entry("setting", string(key)).with("values", vec![string(value)])));
             }
         }
-        if entries.is_empty() { Ok(self.clone()) } else { self.extended(entries, &[]) }
+        if entries.is_empty() { Ok(self.clone()) } else { self.extend(entries, &[]) }
     }
 
     /// Returns a copy of the scenario with a top-level key set to `value`. The file may use the key's `former` name.
-    fn with_general(&self, key: &str, former: Option<&str>, value: Literal) -> Read<Self> {
+    fn with_top_level_key(&self, key: &str, former: Option<&str>, value: Literal) -> ParseResult<Self> {
         let mut document = Document::parse(&self.text, &self.file)?;
         match document.root.get(key).or_else(|| document.root.get(former?)) {
             Some(old) => document.replace(old.span(), &value),
             // Insert the key at the start of the file, because a key that follows a table header belongs to that table.
-            None => document = Document::of(key, value).and(document),
+            None => document = Document::from_entry(key, value).concat(document),
         }
-        Ok(self.with_edits_on(read_document(&document, &self.file, &self.settings)?))
+        Ok(self.copy_edits_to(read_document(&document, &self.file, &self.settings)?))
     }
 
     /// Returns a copy of the scenario with more entries in lists such as `[[faults]]`.
     #[doc(hidden)]
-    pub fn with_entries<'l>(&self, entries: impl IntoIterator<Item = (&'l str, Document)>) -> Read<Self> {
-        self.extended(entries, &self.settings)
+    pub fn with_entries<'l>(&self, entries: impl IntoIterator<Item = (&'l str, Document)>) -> ParseResult<Self> {
+        self.extend(entries, &self.settings)
     }
 
-    fn extended<'l>(&self, entries: impl IntoIterator<Item = (&'l str, Document)>, settings: &[(String, String)]) -> Read<Self> {
+    fn extend<'l>(
+        &self,
+        entries: impl IntoIterator<Item = (&'l str, Document)>,
+        settings: &[(String, String)],
+    ) -> ParseResult<Self> {
         let mut document = Document::parse(&self.text, &self.file)?;
-        let written = document.text.len();
+        let original_length = document.text.len();
         for (list, entry) in entries {
             if let Some(inline) = document.inline_list(list) {
-                let wrong = SourceText::new(&self.file, &self.text).mistake(&inline.span(), format!("`{list}` is an inline list"));
-                return Err(wrong.help(format!("to add an entry, rewrite the inline list as [[{list}]] tables")));
+                let error = SourceText::new(&self.file, &self.text).error(&inline.span(), format!("`{list}` is an inline list"));
+                return Err(error.help(format!("to add an entry, rewrite the inline list as [[{list}]] tables")));
             }
             document.push(list, entry);
         }
-        Ok(self.with_edits_on(read_extended(&document, written, &self.file, settings)?))
+        Ok(self.copy_edits_to(read_extended(&document, original_length, &self.file, settings)?))
     }
 
     /// Returns the scenario's keys as a table. A seed that exceeds the range of `toml`'s integers is replaced.
@@ -110,8 +114,13 @@ impl Scenario {
     }
 }
 
-/// Reads a document of which the user wrote only the first `written` bytes.
-pub(crate) fn read_extended(document: &Document, written: usize, file: &str, settings: &[(String, String)]) -> Read<Scenario> {
-    let is_added = |error: &ScenarioError| error.file == file && error.span.0 >= written;
+/// Reads a document of which the user wrote only the first `original_length` bytes.
+pub(crate) fn read_extended(
+    document: &Document,
+    original_length: usize,
+    file: &str,
+    settings: &[(String, String)],
+) -> ParseResult<Scenario> {
+    let is_added = |error: &ScenarioError| error.file == file && error.span.0 >= original_length;
     read_document(document, file, settings).map_err(|error| if is_added(&error) { error.in_generated_text() } else { error })
 }

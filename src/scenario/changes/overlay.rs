@@ -7,9 +7,9 @@ use std::borrow::Cow;
 
 use toml::de::DeValue;
 
-use crate::changes::settings::Given;
-use crate::error::{Read, ScenarioError};
-use crate::format::document::{KeyItem, ReadTable};
+use crate::changes::settings::KeyValue;
+use crate::error::{ParseResult, ScenarioError};
+use crate::format::document::{KeyItem, ValidatedTable};
 use crate::format::shape::{Shape, TableSpec};
 use tribunal_model::config::nearest;
 use tribunal_model::time::Duration;
@@ -17,70 +17,70 @@ use tribunal_model::time::Duration;
 /// An optional table together with the settings that override its keys.
 pub(crate) struct TableOverlay<'t, 'a> {
     spec: &'static TableSpec,
-    table: Option<&'t ReadTable<'a>>,
+    table: Option<&'t ValidatedTable<'a>>,
     /// The prefix that identifies this table's keys in `--set` options, such as `processing.`.
     prefix: &'static str,
-    settings: &'t [Given<'t>],
+    settings: &'t [KeyValue<'t>],
 }
 
 impl<'t, 'a> TableOverlay<'t, 'a> {
     /// Creates an overlay. Returns an error if a setting names an unknown key or a key whose value is a table.
     pub(crate) fn new(
         spec: &'static TableSpec,
-        table: Option<&'t ReadTable<'a>>,
+        table: Option<&'t ValidatedTable<'a>>,
         prefix: &'static str,
-        settings: &'t [Given<'t>],
-    ) -> Read<Self> {
+        settings: &'t [KeyValue<'t>],
+    ) -> ParseResult<Self> {
         let overlay = Self { spec, table, prefix, settings };
-        settings.iter().try_for_each(|given| overlay.check(given))?;
+        settings.iter().try_for_each(|setting| overlay.check(setting))?;
         Ok(overlay)
     }
 
-    fn check(&self, given: &Given<'_>) -> Read<()> {
-        let name = given.key.strip_prefix(self.prefix).unwrap_or_default();
+    fn check(&self, setting: &KeyValue<'_>) -> ParseResult<()> {
+        let name = setting.key.strip_prefix(self.prefix).unwrap_or_default();
         let Some(key) = self.spec.keys.iter().find(|key| key.is_named(name)) else {
-            let wrong = given.bad_key(format!("{} has no key `{name}`", self.spec.title));
-            return Err(match nearest(name, self.settable()) {
-                Some(near) => wrong.help(format!("did you mean `{}{near}`?", self.prefix)),
-                None => wrong.help(self.settable_text()),
+            let error = setting.key_error(format!("{} has no key `{name}`", self.spec.title));
+            return Err(match nearest(name, self.settable_keys()) {
+                Some(suggestion) => error.help(format!("did you mean `{}{suggestion}`?", self.prefix)),
+                None => error.help(self.settable_text()),
             });
         };
-        if is_settable(key.shape) { Ok(()) } else { Err(self.is_a_table(given, key.shape)) }
+        if is_settable(key.shape) { Ok(()) } else { Err(self.table_key_error(setting, key.shape)) }
     }
 
-    fn is_a_table(&self, given: &Given<'_>, shape: Shape) -> ScenarioError {
-        let wrong = given.bad_key(format!("`{}` is a table, so its keys must be set individually", given.key));
+    fn table_key_error(&self, setting: &KeyValue<'_>, shape: Shape) -> ScenarioError {
+        let error = setting.key_error(format!("`{}` is a table, so its keys must be set individually", setting.key));
         match shape {
             Shape::Table(spec) => {
                 let inner: Vec<_> = spec.keys.iter().filter(|key| is_settable(key.shape)).collect();
-                wrong.help(inner.iter().map(|key| format!("`{}.{}`", given.key, key.name)).collect::<Vec<_>>().join(", "))
+                error.help(inner.iter().map(|key| format!("`{}.{}`", setting.key, key.name)).collect::<Vec<_>>().join(", "))
             }
-            _ => wrong.help(format!("omit the table name when setting a Kafka key, as in `{}KEY`", self.prefix)),
+            _ => error.help(format!("omit the table name when setting a Kafka key, as in `{}KEY`", self.prefix)),
         }
     }
 
-    fn settable(&self) -> impl Iterator<Item = &'static str> {
+    fn settable_keys(&self) -> impl Iterator<Item = &'static str> {
         self.spec.keys.iter().filter(|key| is_settable(key.shape)).map(|key| key.name)
     }
 
     fn settable_text(&self) -> String {
-        let names: Vec<_> = self.settable().map(|name| format!("`{}{name}`", self.prefix)).collect();
+        let names: Vec<_> = self.settable_keys().map(|name| format!("`{}{name}`", self.prefix)).collect();
         format!("the available settings are {}", names.join(", "))
     }
 
     /// Returns the last override for `key`, or the table's value if there is no override.
-    pub(crate) fn get<T>(&self, key: &str, read: impl FnOnce(&KeyItem<'_>) -> Read<T>) -> Read<Option<T>> {
-        // Read the key even if a setting overrides it, because `ReadTable::close` asserts that every key was read.
-        let written = self.table.and_then(|table| table.get(key));
+    pub(crate) fn get<T>(&self, key: &str, read: impl FnOnce(&KeyItem<'_>) -> ParseResult<T>) -> ParseResult<Option<T>> {
+        // Read the key even if a setting overrides it, because `ValidatedTable::assert_all_read` asserts that every key was read.
+        let file_value = self.table.and_then(|table| table.get(key));
         let spec = self.spec.keys.iter().find(|spec| spec.name == key).expect("the key is in the table's specification");
-        let is_set = |given: &&Given<'_>| given.key.strip_prefix(self.prefix).is_some_and(|name| spec.is_named(name));
+        let is_set = |setting: &&KeyValue<'_>| setting.key.strip_prefix(self.prefix).is_some_and(|name| spec.is_named(name));
         match self.settings.iter().rev().find(is_set) {
-            Some(given) => as_written(given, spec.shape, read).map(Some),
-            None => written.map(|item| read(&item)).transpose(),
+            Some(setting) => parse_override(setting, spec.shape, read).map(Some),
+            None => file_value.map(|item| read(&item)).transpose(),
         }
     }
 
-    pub(crate) fn or<T>(&self, key: &str, default: T, read: impl FnOnce(&KeyItem<'_>) -> Read<T>) -> Read<T> {
+    pub(crate) fn get_or<T>(&self, key: &str, default: T, read: impl FnOnce(&KeyItem<'_>) -> ParseResult<T>) -> ParseResult<T> {
         Ok(self.get(key, read)?.unwrap_or(default))
     }
 }
@@ -88,66 +88,67 @@ impl<'t, 'a> TableOverlay<'t, 'a> {
 /// Describes which keys of a client or a topic `--set` can override. `--set` accepts some of the table's own keys, the keys of one
 /// nested table, and Kafka's configuration keys. Names, topics and groups cannot be overridden, because changing them would produce
 /// a different scenario.
-pub(crate) struct Settable {
+pub(crate) struct OverrideSpec {
     /// The first component of a setting's key, such as `producer`.
-    pub word: &'static str,
+    pub prefix: &'static str,
     pub spec: &'static TableSpec,
     /// The keys of `spec` that can be overridden.
-    pub own: &'static [&'static str],
+    pub direct_keys: &'static [&'static str],
     /// The nested table whose keys can be overridden.
-    pub within: Option<&'static str>,
+    pub nested: Option<&'static str>,
     /// Maps keys of `spec` to the equivalent Kafka configuration keys, which `--set` requires instead.
-    pub kafkas: &'static [(&'static str, &'static str)],
+    pub kafka_keys: &'static [(&'static str, &'static str)],
 }
 
 /// The `--set` overrides for a client or a topic, grouped by the kind of key that they override.
-pub(crate) struct SortedSettings<'a> {
-    pub own: Vec<Given<'a>>,
-    pub within: Vec<Given<'a>>,
-    pub kafkas: Vec<Given<'a>>,
+pub(crate) struct GroupedSettings<'a> {
+    pub direct: Vec<KeyValue<'a>>,
+    pub nested: Vec<KeyValue<'a>>,
+    pub kafka_keys: Vec<KeyValue<'a>>,
 }
 
-impl Settable {
+impl OverrideSpec {
     /// Groups the settings by the kind of key. Returns an error if a setting names a key of `spec` that cannot be overridden.
-    pub(crate) fn sort<'a>(&self, settings: Vec<Given<'a>>) -> Read<SortedSettings<'a>> {
-        let is_within = |given: &Given<'_>| {
-            let table = given.key.split_once('.').map(|(table, _)| table);
-            table.is_some() && table == self.within
+    pub(crate) fn group<'a>(&self, settings: Vec<KeyValue<'a>>) -> ParseResult<GroupedSettings<'a>> {
+        let is_nested = |setting: &KeyValue<'_>| {
+            let table = setting.key.split_once('.').map(|(table, _)| table);
+            table.is_some() && table == self.nested
         };
-        let (within, rest): (Vec<_>, Vec<_>) = settings.into_iter().partition(is_within);
-        let (own, kafkas): (Vec<_>, Vec<_>) = rest.into_iter().partition(|given| self.is_own(given));
-        own.iter().try_for_each(|given| self.check(given))?;
-        Ok(SortedSettings { own, within, kafkas })
+        let (nested, rest): (Vec<_>, Vec<_>) = settings.into_iter().partition(is_nested);
+        let (direct, kafka_keys): (Vec<_>, Vec<_>) = rest.into_iter().partition(|setting| self.is_scenario_key(setting));
+        direct.iter().try_for_each(|setting| self.check(setting))?;
+        Ok(GroupedSettings { direct, nested, kafka_keys })
     }
 
     /// Returns whether a setting refers to a key of `spec` rather than to a Kafka key.
-    fn is_own(&self, given: &Given<'_>) -> bool {
+    fn is_scenario_key(&self, setting: &KeyValue<'_>) -> bool {
         // Kafka configuration keys are nested under `config` in the file, but not in `--set` options. The `check` method reports an
         // unnecessary `config.` prefix as an error.
-        let key = given.key.strip_prefix("config.").map_or(given.key.as_str(), |_| "config");
-        self.spec.keys.iter().any(|own| own.name == key)
+        let key = setting.key.strip_prefix("config.").map_or(setting.key.as_str(), |_| "config");
+        self.spec.keys.iter().any(|key_spec| key_spec.name == key)
     }
 
-    fn check(&self, given: &Given<'_>) -> Read<()> {
-        let key = given.key.as_str();
-        if self.own.contains(&key) {
+    fn check(&self, setting: &KeyValue<'_>) -> ParseResult<()> {
+        let key = setting.key.as_str();
+        if self.direct_keys.contains(&key) {
             return Ok(());
         }
-        let kafkas = self.kafkas.iter().find(|(own, _)| *own == key).map(|(_, kafkas)| (*kafkas).to_owned());
-        let within = self.within.filter(|within| *within == key).map(|within| format!("{within}.KEY"));
+        let kafka_key =
+            self.kafka_keys.iter().find(|(scenario_key, _)| *scenario_key == key).map(|(_, kafka_key)| (*kafka_key).to_owned());
+        let nested = self.nested.filter(|nested| *nested == key).map(|nested| format!("{nested}.KEY"));
         let config = key.strip_prefix("config.").or((key == "config").then_some("KEY")).map(str::to_owned);
-        let Some(instead) = kafkas.or(within).or(config) else {
-            let wrong = given.bad_key(format!("`{key}` cannot be changed by a setting"));
-            let own = self.own.iter().map(|key| format!("`{key}`"));
-            let own: Vec<_> = own.chain(self.within.map(|within| format!("`{within}.KEY`"))).collect();
-            return Err(wrong.help(format!(
+        let Some(alternative) = kafka_key.or(nested).or(config) else {
+            let error = setting.key_error(format!("`{key}` cannot be changed by a setting"));
+            let scenario_key = self.direct_keys.iter().map(|key| format!("`{key}`"));
+            let scenario_key: Vec<_> = scenario_key.chain(self.nested.map(|nested| format!("`{nested}.KEY`"))).collect();
+            return Err(error.help(format!(
                 "the available settings for a {} are {} and Kafka's configuration keys",
-                self.word,
-                own.join(", ")
+                self.prefix,
+                scenario_key.join(", ")
             )));
         };
-        let wrong = given.bad_key(format!("`{key}` has a different name when used as a setting"));
-        Err(wrong.help(format!("use `{}.NAME.{instead}`", self.word)))
+        let error = setting.key_error(format!("`{key}` has a different name when used as a setting"));
+        Err(error.help(format!("use `{}.NAME.{alternative}`", self.prefix)))
     }
 }
 
@@ -157,24 +158,30 @@ fn is_settable(shape: Shape) -> bool {
 
 /// Parses the value of a `--set` option as if it appeared in the file. `--set` does not require quotes around strings, so the value
 /// is treated as a string unless `shape` requires another type.
-fn as_written<T>(given: &Given<'_>, shape: Shape, read: impl FnOnce(&KeyItem<'_>) -> Read<T>) -> Read<T> {
-    let text = DeValue::String(Cow::Borrowed(given.value.as_str()));
-    let parsed = DeValue::parse(&given.value).ok().map(toml::Spanned::into_inner);
-    let is_wanted = |value: &DeValue<'_>| !matches!(value, DeValue::String(_)) && shape.is_type_of(value);
-    let value = parsed.filter(is_wanted).unwrap_or(text);
-    let item = KeyItem { source: given.source, key: &given.key, value: &value, span: given.value_span.clone(), is_member: false };
+fn parse_override<T>(setting: &KeyValue<'_>, shape: Shape, read: impl FnOnce(&KeyItem<'_>) -> ParseResult<T>) -> ParseResult<T> {
+    let text = DeValue::String(Cow::Borrowed(setting.value.as_str()));
+    let parsed = DeValue::parse(&setting.value).ok().map(toml::Spanned::into_inner);
+    let has_expected_type = |value: &DeValue<'_>| !matches!(value, DeValue::String(_)) && shape.is_type_of(value);
+    let value = parsed.filter(has_expected_type).unwrap_or(text);
+    let item = KeyItem {
+        source: setting.source,
+        key: &setting.key,
+        value: &value,
+        span: setting.value_span.clone(),
+        is_list_element: false,
+    };
     shape.check(&item)?;
     read(&item)
 }
 
-pub(crate) fn time(item: &KeyItem<'_>) -> Read<Duration> {
+pub(crate) fn time(item: &KeyItem<'_>) -> ParseResult<Duration> {
     item.time()
 }
 
-pub(crate) fn rate(item: &KeyItem<'_>) -> Read<u64> {
+pub(crate) fn rate(item: &KeyItem<'_>) -> ParseResult<u64> {
     item.rate()
 }
 
-pub(crate) fn truth(item: &KeyItem<'_>) -> Read<bool> {
-    item.truth()
+pub(crate) fn boolean(item: &KeyItem<'_>) -> ParseResult<bool> {
+    item.boolean()
 }

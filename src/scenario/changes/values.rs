@@ -3,11 +3,11 @@
 use toml::{Table, Value};
 
 use crate::error::ScenarioError;
-use crate::parts::model::Scenario;
+use crate::model::types::Scenario;
 use crate::value::{Document, Literal};
 
 /// The keys that a printed table starts with. The other keys follow in alphabetical order.
-const LEADING: [&str; 14] = [
+const LEADING_KEYS: [&str; 14] = [
     "name",
     "id",
     "number",
@@ -27,8 +27,8 @@ const LEADING: [&str; 14] = [
 impl Scenario {
     /// Returns the scenario's keys, including its `--set` overrides but excluding its seed.
     pub fn to_values(&self) -> Result<Table, ScenarioError> {
-        let unreadable = || ScenarioError::without_text(&self.file, "the scenario's text is not valid TOML".to_owned());
-        let mut values = self.with_settings_in_text()?.table().ok_or_else(unreadable)?;
+        let parse_error = || ScenarioError::without_text(&self.file, "the scenario's text is not valid TOML".to_owned());
+        let mut values = self.with_settings_in_text()?.table().ok_or_else(parse_error)?;
         values.remove("seed");
         Ok(values)
     }
@@ -47,14 +47,14 @@ impl Scenario {
     /// Reads a scenario from keys such as those of [`Scenario::to_values`]. `name` identifies the scenario in error messages.
     pub fn from_values(values: &Table, seed: u64, name: &str) -> Result<Self, ScenarioError> {
         let is_section = |value: &Value| value.as_array().and_then(|items| items.first()).unwrap_or(value).is_table();
-        let (sections, general): (Vec<_>, Vec<_>) = ordered(values).into_iter().partition(|(_, value)| is_section(value));
-        let mut document = document(general)?.with("seed", Literal::number(format_args!("{seed:#x}")));
+        let (sections, top_level): (Vec<_>, Vec<_>) = ordered_entries(values).into_iter().partition(|(_, value)| is_section(value));
+        let mut document = document(top_level)?.with("seed", Literal::number(format_args!("{seed:#x}")));
         for (key, section) in sections {
             match section {
-                Value::Table(table) => document = document.with_table(key, self::document(ordered(table))?),
+                Value::Table(table) => document = document.with_table(key, self::document(ordered_entries(table))?),
                 other => {
                     for table in other.as_array().into_iter().flatten().filter_map(Value::as_table) {
-                        document.push(key, self::document(ordered(table))?);
+                        document.push(key, self::document(ordered_entries(table))?);
                     }
                 }
             }
@@ -63,21 +63,23 @@ impl Scenario {
     }
 }
 
-fn ordered(table: &Table) -> Vec<(&String, &Value)> {
+fn ordered_entries(table: &Table) -> Vec<(&String, &Value)> {
     let mut entries: Vec<_> = table.iter().collect();
     let is_duration = |key: &str| key.starts_with("heal") || key.ends_with("-after");
-    entries.sort_by_key(|(key, _)| (is_duration(key), LEADING.iter().position(|known| known == key).unwrap_or(LEADING.len())));
+    entries.sort_by_key(|(key, _)| {
+        (is_duration(key), LEADING_KEYS.iter().position(|candidate| candidate == key).unwrap_or(LEADING_KEYS.len()))
+    });
     entries
 }
 
 fn document(entries: Vec<(&String, &Value)>) -> Result<Document, ScenarioError> {
-    entries.into_iter().try_fold(Document::default(), |all, (key, value)| Ok(all.with(key, literal(value)?)))
+    entries.into_iter().try_fold(Document::default(), |document, (key, value)| Ok(document.with(key, literal(value)?)))
 }
 
 fn literal(value: &Value) -> Result<Literal, ScenarioError> {
     Ok(match value {
         Value::String(text) => text.into(),
-        Value::Table(table) => document(ordered(table))?.into(),
+        Value::Table(table) => document(ordered_entries(table))?.into(),
         Value::Array(items) => {
             let literals = items.iter().map(literal).collect::<Result<Vec<_>, _>>()?;
             if items.len() > 1 && items.iter().all(Value::is_table) { Literal::lines(literals) } else { literals.into() }

@@ -17,7 +17,7 @@ pub fn run_text(text: &str) -> String {
 
 /// Removes `[lesson]` and the `[[guide]]` tables from scenario text. The text must contain no comments.
 fn without_guide(text: &str) -> String {
-    let (mut kept, mut rest) = (String::with_capacity(text.len()), text);
+    let (mut output, mut rest) = (String::with_capacity(text.len()), text);
     // Track which table the following keys belong to. Before the first header, keys belong to the root table.
     let (mut is_root, mut is_in_guide) = (true, false);
     while !rest.is_empty() {
@@ -31,27 +31,27 @@ fn without_guide(text: &str) -> String {
         // `guide = [ … ]` is the inline form of the same list.
         let is_guide = is_in_guide || (is_root && is_named_guide);
         if !is_guide {
-            kept.push_str(statement);
+            output.push_str(statement);
         }
     }
-    kept
+    output
 }
 
 /// Returns the end of the first table header or key-value pair in `text`, including its line ending.
 fn statement_end(text: &str) -> usize {
-    let (mut at, mut depth) = (0, 0_usize);
-    while let Some(letter) = text.get(at..).and_then(|rest| rest.chars().next()) {
-        match letter {
+    let (mut position, mut depth) = (0, 0_usize);
+    while let Some(ch) = text.get(position..).and_then(|rest| rest.chars().next()) {
+        match ch {
             '"' | '\'' => {
-                at += quoted(text.get(at..).unwrap_or_default(), letter).len();
+                position += string_literal(text.get(position..).unwrap_or_default(), ch).len();
                 continue;
             }
             '[' | '{' => depth += 1,
             ']' | '}' => depth = depth.saturating_sub(1),
-            '\n' if depth == 0 => return at + 1,
+            '\n' if depth == 0 => return position + 1,
             _ => {}
         }
-        at += letter.len_utf8();
+        position += ch.len_utf8();
     }
     text.len()
 }
@@ -61,7 +61,7 @@ fn statement_end(text: &str) -> usize {
 fn first_key(statement: &str) -> &str {
     let key = statement.trim_start().trim_start_matches('[').trim_start();
     match key.chars().next() {
-        Some(quote @ ('"' | '\'')) => quoted(key, quote).trim_matches(quote),
+        Some(quote @ ('"' | '\'')) => string_literal(key, quote).trim_matches(quote),
         _ => key.split(['.', ']', '=', ' ', '\t', '\n']).next().unwrap_or_default(),
     }
 }
@@ -69,48 +69,49 @@ fn first_key(statement: &str) -> &str {
 /// Normalizes the text and removes comments, blank lines and trailing whitespace outside of strings.
 fn without_comments(text: &str) -> String {
     let text = normalized(text);
-    let mut kept = String::with_capacity(text.len());
+    let mut output = String::with_capacity(text.len());
     let mut rest: &str = &text;
-    while let Some(letter) = rest.chars().next() {
-        let part = match letter {
-            '"' | '\'' => quoted(rest, letter),
+    while let Some(ch) = rest.chars().next() {
+        let part = match ch {
+            '"' | '\'' => string_literal(rest, ch),
             // This `#` must start a comment, because the previous match arm consumes entire string literals.
             '#' => {
                 rest = rest.find('\n').and_then(|end| rest.get(end..)).unwrap_or_default();
                 continue;
             }
             '\n' => {
-                kept.truncate(kept.trim_end_matches([' ', '\t', '\n']).len());
+                output.truncate(output.trim_end_matches([' ', '\t', '\n']).len());
                 "\n"
             }
-            _ => rest.get(..letter.len_utf8()).unwrap_or_default(),
+            _ => rest.get(..ch.len_utf8()).unwrap_or_default(),
         };
-        if !(part == "\n" && kept.is_empty()) {
-            kept.push_str(part);
+        if !(part == "\n" && output.is_empty()) {
+            output.push_str(part);
         }
         rest = rest.get(part.len()..).unwrap_or_default();
     }
-    kept.truncate(kept.trim_end().len());
-    kept.push('\n');
-    kept
+    output.truncate(output.trim_end().len());
+    output.push('\n');
+    output
 }
 
 /// Returns the string literal at the start of `text`, including its single, double or triple quotes. Returns all of `text` if the
 /// string is unterminated.
-fn quoted(text: &str, quote: char) -> &str {
-    let three = [quote; 3].iter().collect::<String>();
-    let mark = if text.starts_with(&three) { three } else { quote.to_string() };
-    let mut at = mark.len();
-    while let Some(rest) = text.get(at..).filter(|rest| !rest.is_empty()) {
-        if rest.starts_with(&mark) {
-            let end = at + mark.len();
+fn string_literal(text: &str, quote: char) -> &str {
+    let triple_quote = [quote; 3].iter().collect::<String>();
+    let delimiter = if text.starts_with(&triple_quote) { triple_quote } else { quote.to_string() };
+    let mut position = delimiter.len();
+    while let Some(rest) = text.get(position..).filter(|rest| !rest.is_empty()) {
+        if rest.starts_with(&delimiter) {
+            let end = position + delimiter.len();
             // The content of a triple-quoted string may end with one or two quote characters.
-            let more = text.get(end..).unwrap_or_default().chars().take_while(|letter| mark.len() == 3 && *letter == quote).count();
-            return text.get(..end + more.min(2)).unwrap_or(text);
+            let extra_quotes =
+                text.get(end..).unwrap_or_default().chars().take_while(|ch| delimiter.len() == 3 && *ch == quote).count();
+            return text.get(..end + extra_quotes.min(2)).unwrap_or(text);
         }
         // A backslash is not an escape character in a literal string ('…').
         let is_escape = quote == '"' && rest.starts_with('\\');
-        at += rest.chars().take(if is_escape { 2 } else { 1 }).map(char::len_utf8).sum::<usize>();
+        position += rest.chars().take(if is_escape { 2 } else { 1 }).map(char::len_utf8).sum::<usize>();
     }
     text
 }
@@ -120,7 +121,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn comments_line_ends_and_a_byte_order_mark_do_not_count() {
+    fn ignores_comments_line_endings_and_bom() {
         let plain = "name = \"a # b\" \nx = 'c # d'\n[cluster]\nbrokers = 1\n";
         let commented =
             "\u{feff}# head\r\n\r\nname = \"a # b\" # why\r\nx = 'c # d'\r\n  \r\n[cluster]# \"one\r\nbrokers = 1\r\n# end";
@@ -129,7 +130,7 @@ mod tests {
     }
 
     #[test]
-    fn a_guide_is_no_part_of_a_run() {
+    fn run_text_excludes_guide() {
         let plain = "name = \"a\"\n[cluster]\nbrokers = 1\n[[faults]]\nat = \"1s\"\ncut = [\n  \"b1\",\n  [\"b2\"]]\n";
         let (head, tail) = plain.split_at(plain.find("[[faults]]").expect("it has a fault"));
         for guide in [
@@ -148,7 +149,7 @@ mod tests {
     }
 
     #[test]
-    fn what_stands_in_quotes_is_kept() {
+    fn preserves_quoted_text() {
         let text = "a = \"\"\"\n# no comment\n\n \"quoted\" \\\"\"\"\"\"\nb = \"\\\" # x\"\nc = '''\n#\n'''\nd = \"\"\n";
         assert_eq!(without_comments(text), text);
         assert_eq!(without_comments("a = \"never # closed"), "a = \"never # closed\n");

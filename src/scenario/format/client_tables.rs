@@ -1,63 +1,63 @@
 //! The tables that define clients: `[[producers]]`, `[[consumers]]` and `[[services]]`.
 
 use crate::format::security_tables::CLIENT_USER;
-use crate::format::shape::{KeySpec, Shape, TableSpec, may, must};
+use crate::format::shape::{KeySpec, Shape, TableSpec, optional, required};
 use crate::format::tables::{NAME, PARTITIONS_MAX};
-use crate::reader::applications::{COMMITS, PROMISES};
-use crate::reader::client_names::COUNT_MAX;
-use crate::reader::clients::CALL_WORDS;
-use crate::reader::share_consumers::FAILURE_ACTIONS;
+use crate::parser::applications::{COMMITS, GUARANTEES};
+use crate::parser::client_names::COUNT_MAX;
+use crate::parser::clients::CALL_NAMES;
+use crate::parser::share_consumers::FAILURE_ACTIONS;
 use tribunal_model::config::Owner;
 
 const KEYS_MAX: i64 = 1_000_000;
 
-const NUMBER: Shape = Shape::Whole(1, COUNT_MAX);
+const NUMBER: Shape = Shape::Integer(1, COUNT_MAX);
 const NUMBER_DOC: &str = "The client's numeric ID. Saved sessions set it explicitly. Default: the lowest unused number.";
 
-const DISABLED: KeySpec = may(
+const DISABLED: KeySpec = optional(
     "disabled",
-    Shape::Truth,
+    Shape::Bool,
     "Whether the client never starts. Unlike removing the client, this keeps the random choices of the other clients. Default: \
      false.",
 );
 
-const TIMESTAMP: Shape = Shape::Either(&[Shape::Whole(0, i64::MAX), Shape::Shift]);
+const TIMESTAMP: Shape = Shape::Either(&[Shape::Integer(0, i64::MAX), Shape::SignedTime]);
 
-const RELEASE: KeySpec = may("kafka", Shape::Release, "The Kafka release of the client. Default: the release of the cluster.");
+const RELEASE: KeySpec = optional("kafka", Shape::Release, "The Kafka release of the client. Default: the release of the cluster.");
 
 pub(crate) const PRODUCER: TableSpec = TableSpec {
     title: "[[producers]]",
     doc: "A producer and the records that it sends.",
     keys: &[
-        must("id", NAME, "The producer's name."),
-        must("topic", Shape::Text, "The topic to write to, or a single partition such as orders-0."),
-        may("start", Shape::Time, "The time at which the producer starts. Default: 0s."),
-        may(
+        required("id", NAME, "The producer's name."),
+        required("topic", Shape::Text, "The topic to write to, or a single partition such as orders-0."),
+        optional("start", Shape::Time, "The time at which the producer starts. Default: 0s."),
+        optional(
             "count",
-            Shape::Whole(1, COUNT_MAX),
+            Shape::Integer(1, COUNT_MAX),
             "The number of producers to create, which are named p1-1, p1-2 and so on. Each producer sends all records of `send` \
              and `load`. Default: one producer, named by `id`.",
         ),
         RELEASE,
         DISABLED,
-        may(
+        optional(
             "first-sequence",
-            Shape::Whole(0, i32::MAX as i64),
+            Shape::Integer(0, i32::MAX as i64),
             "The sequence number of an idempotent producer's first record in each partition. Sequence numbers wrap around to 0 \
              after 2147483647. Default: 0.",
         ),
-        may("number", NUMBER, NUMBER_DOC),
+        optional("number", NUMBER, NUMBER_DOC),
         CLIENT_USER,
-        may("config", Shape::Config(Owner::Producer), "The Kafka configuration of this producer."),
-        may("send", Shape::Tables(&SEND), "Individual records to send at specific times."),
-        may("load", Shape::Table(&LOAD), "A stream of generated records."),
-        may(
+        optional("config", Shape::Config(Owner::Producer), "The Kafka configuration of this producer."),
+        optional("send", Shape::Tables(&SEND), "Individual records to send at specific times."),
+        optional("load", Shape::Table(&LOAD), "A stream of generated records."),
+        optional(
             "transactions",
             Shape::Table(&TRANSACTIONS),
             "Controls how a producer with a `transactional.id` groups its records into transactions automatically. \
              Default: commit every 100ms, unless `do` is given.",
         ),
-        may("do", Shape::Tables(&TRANSACTION_COMMAND), "Explicit calls to the producer's transaction API."),
+        optional("do", Shape::Tables(&TRANSACTION_COMMAND), "Explicit calls to the producer's transaction API."),
     ],
 };
 
@@ -66,13 +66,13 @@ pub(crate) const TRANSACTIONS: TableSpec = TableSpec {
     doc: "The settings for automatic transactions. The application aborts a transaction after an error, and creates a \
      new producer if the current producer is fenced.",
     keys: &[
-        may("every", Shape::Time, "How long a transaction stays open before it is committed. Default: 100ms."),
-        may(
+        optional("every", Shape::Time, "How long a transaction stays open before it is committed. Default: 100ms."),
+        optional(
             "records",
-            Shape::Whole(1, u32::MAX as i64),
+            Shape::Integer(1, u32::MAX as i64),
             "The number of records after which a transaction is committed early. Default: no limit.",
         ),
-        may("abort-every", Shape::Whole(1, u32::MAX as i64), "Abort every Nth transaction. Default: none are aborted."),
+        optional("abort-every", Shape::Integer(1, u32::MAX as i64), "Abort every Nth transaction. Default: none are aborted."),
     ],
 };
 
@@ -81,14 +81,14 @@ pub(crate) const TRANSACTION_COMMAND: TableSpec = TableSpec {
     doc: "One call to the transaction API. Calls and sends execute sequentially. If calls and sends are scheduled for \
      the same time, `init` and `begin` run before the sends, and the other calls run after the sends.",
     keys: &[
-        must("at", Shape::Time, "The time of the call."),
-        must(
+        required("at", Shape::Time, "The time of the call."),
+        required(
             "call",
-            Shape::Words(CALL_WORDS),
+            Shape::Keywords(CALL_NAMES),
             "The method to call: initTransactions, beginTransaction, commitTransaction, abortTransaction or \
              sendOffsetsToTransaction.",
         ),
-        may("offsets", Shape::Table(&CONSUMED_OFFSETS), "The offset that `send-offsets` commits as part of the transaction."),
+        optional("offsets", Shape::Table(&CONSUMED_OFFSETS), "The offset that `send-offsets` commits as part of the transaction."),
     ],
 };
 
@@ -96,9 +96,9 @@ pub(crate) const CONSUMED_OFFSETS: TableSpec = TableSpec {
     title: "`offsets`",
     doc: "An offset to commit for a consumer group.",
     keys: &[
-        must("group", Shape::Text, "The ID of the consumer group."),
-        must("partition", Shape::Text, "The partition, such as orders-0."),
-        must("offset", Shape::Whole(0, i64::MAX), "The offset of the next record to read."),
+        required("group", Shape::Text, "The ID of the consumer group."),
+        required("partition", Shape::Text, "The partition, such as orders-0."),
+        required("offset", Shape::Integer(0, i64::MAX), "The offset of the next record to read."),
     ],
 };
 
@@ -106,43 +106,43 @@ pub(crate) const SEND: TableSpec = TableSpec {
     title: "a `send` entry",
     doc: "One record to send.",
     keys: &[
-        must("at", Shape::Time, "The time at which the record is sent."),
-        may("key", Shape::Text, "The record key. Default: none."),
-        may("value", Shape::Text, "The record value. A record without a value is a tombstone."),
-        may("partition", Shape::Whole(0, PARTITIONS_MAX), "The partition to write to. Default: chosen by the partitioner."),
-        may(
+        required("at", Shape::Time, "The time at which the record is sent."),
+        optional("key", Shape::Text, "The record key. Default: none."),
+        optional("value", Shape::Text, "The record value. A record without a value is a tombstone."),
+        optional("partition", Shape::Integer(0, PARTITIONS_MAX), "The partition to write to. Default: chosen by the partitioner."),
+        optional(
             "timestamp",
             TIMESTAMP,
             "The record's CreateTime, in milliseconds since the Unix epoch or as a time relative to the start of the run. \
              Default: the producer's clock.",
         ),
-        may("headers", Shape::Tables(&HEADER), "The record headers, in order."),
+        optional("headers", Shape::Tables(&HEADER), "The record headers, in order."),
     ],
 };
 
 pub(crate) const HEADER: TableSpec = TableSpec {
     title: "a header",
     doc: "A record header.",
-    keys: &[must("key", Shape::Text, "The header key."), may("value", Shape::Text, "The header value. Default: null.")],
+    keys: &[required("key", Shape::Text, "The header key."), optional("value", Shape::Text, "The header value. Default: null.")],
 };
 
 pub(crate) const LOAD: TableSpec = TableSpec {
     title: "`load`",
     doc: "A stream of generated records with unique values.",
     keys: &[
-        may("from", Shape::Time, "The time at which the load starts. Default: 0s."),
-        may("until", Shape::Time, "The time at which the load ends. Default: the end of the run."),
-        must("rate", Shape::Rate, "The average number of records per second, which may be less than 1."),
-        may(
+        optional("from", Shape::Time, "The time at which the load starts. Default: 0s."),
+        optional("until", Shape::Time, "The time at which the load ends. Default: the end of the run."),
+        required("rate", Shape::Rate, "The average number of records per second, which may be less than 1."),
+        optional(
             "keys",
-            Shape::Whole(0, KEYS_MAX),
+            Shape::Integer(0, KEYS_MAX),
             "The number of distinct record keys, or 0 to send records without keys. Default: 16.",
         ),
-        may("value-bytes", Shape::Whole(0, 1_048_576), "The minimum size of a value in bytes. Default: 0."),
-        may("tombstones", Shape::Whole(0, 1_000), "The number of tombstones per thousand records. Default: 0."),
-        may(
+        optional("value-bytes", Shape::Integer(0, 1_048_576), "The minimum size of a value in bytes. Default: 0."),
+        optional("tombstones", Shape::Integer(0, 1_000), "The number of tombstones per thousand records. Default: 0."),
+        optional(
             "timestamps",
-            Shape::Either(&[Shape::Shift, Shape::Pair(&Shape::Shift)]),
+            Shape::Either(&[Shape::SignedTime, Shape::Pair(&Shape::SignedTime)]),
             "The time difference between each record's CreateTime and its send time, given as one value such as \"-2h\" \
              or as a range. Default: CreateTime comes from the producer's clock.",
         ),
@@ -153,44 +153,48 @@ pub(crate) const CONSUMER: TableSpec = TableSpec {
     title: "[[consumers]]",
     doc: "A consumer, or several identically configured consumers.",
     keys: &[
-        must("id", NAME, "The consumer's name."),
-        may(
+        required("id", NAME, "The consumer's name."),
+        optional(
             "count",
-            Shape::Whole(1, COUNT_MAX),
+            Shape::Integer(1, COUNT_MAX),
             "The number of consumers to create, which are named c1-1, c1-2 and so on. Default: one consumer, named by \
              `id`.",
         ),
-        may("number", NUMBER, NUMBER_DOC),
+        optional("number", NUMBER, NUMBER_DOC),
         CLIENT_USER,
-        may("group", Shape::Text, "The consumer group (`group.id`)."),
-        may("share-group", Shape::Text, "The share group, which makes this consumer a share consumer. Requires `topics`."),
-        may("group-config", Shape::Table(&SHARE_GROUP_CONFIG), "The configuration of the share group."),
-        may(
+        optional("group", Shape::Text, "The consumer group (`group.id`)."),
+        optional("share-group", Shape::Text, "The share group, which makes this consumer a share consumer. Requires `topics`."),
+        optional("group-config", Shape::Table(&SHARE_GROUP_CONFIG), "The configuration of the share group."),
+        optional(
             "instance",
             Shape::Text,
             "The static member ID (`group.instance.id`). With `count`, each consumer appends its index to the ID.",
         ),
-        may("topics", Shape::List(&Shape::Text), "The topics to subscribe to as a member of the consumer group or share group."),
-        may("pattern", Shape::Text, "A regular expression for the topics to subscribe to, such as \"orders.*\"."),
-        may(
+        optional(
+            "topics",
+            Shape::List(&Shape::Text),
+            "The topics to subscribe to as a member of the consumer group or share group.",
+        ),
+        optional("pattern", Shape::Text, "A regular expression for the topics to subscribe to, such as \"orders.*\"."),
+        optional(
             "assign",
             Shape::List(&Shape::Text),
             "The partitions to assign manually, such as [\"orders-0\"]. The consumer does not join a group.",
         ),
-        may(
+        optional(
             "from",
             BEGINNING,
             "The initial position in the manually assigned partitions. Default: the group's committed offset if there is \
              one, and otherwise the position given by auto.offset.reset.",
         ),
-        may("start", Shape::Time, "The time at which the consumer starts. Default: 0s."),
+        optional("start", Shape::Time, "The time at which the consumer starts. Default: 0s."),
         DISABLED,
-        may("start-every", Shape::Time, "With `count`, the delay between starting one consumer and the next. Default: 0s."),
-        may("stop", Shape::Time, "The time at which the consumer is closed. Default: never."),
+        optional("start-every", Shape::Time, "With `count`, the delay between starting one consumer and the next. Default: 0s."),
+        optional("stop", Shape::Time, "The time at which the consumer is closed. Default: never."),
         RELEASE,
-        may("config", Shape::Config(Owner::Consumer), "The Kafka configuration of this consumer."),
-        may("processing", Shape::Table(&PROCESSING), "The application's record processing settings."),
-        may("do", Shape::Tables(&APPLICATION_COMMAND), "Additional calls that the application makes to the consumer."),
+        optional("config", Shape::Config(Owner::Consumer), "The Kafka configuration of this consumer."),
+        optional("processing", Shape::Table(&PROCESSING), "The application's record processing settings."),
+        optional("do", Shape::Tables(&APPLICATION_COMMAND), "Additional calls that the application makes to the consumer."),
     ],
 };
 
@@ -199,55 +203,55 @@ pub(crate) const SERVICE: TableSpec = TableSpec {
     doc: "A custom program that a Rust test runs in this cluster (see `tribunal::service`). Outside such a test, the \
      service does nothing.",
     keys: &[
-        must("id", NAME, "The service's name. Faults can target a service like any other process."),
+        required("id", NAME, "The service's name. Faults can target a service like any other process."),
         CLIENT_USER,
-        may("start", Shape::Time, "The time at which the service starts. Default: 0s."),
+        optional("start", Shape::Time, "The time at which the service starts. Default: 0s."),
     ],
 };
 
-const BEGINNING: Shape = Shape::Either(&[Shape::Words(&["beginning", "end"]), Shape::Table(&FROM)]);
+const BEGINNING: Shape = Shape::Either(&[Shape::Keywords(&["beginning", "end"]), Shape::Table(&FROM)]);
 
 pub(crate) const PROCESSING: TableSpec = TableSpec {
     title: "`processing`",
     doc: "Settings that control how an application processes records.",
     keys: &[
-        may("per-record", Shape::Time, "The time needed to process one record. Default: 0s."),
-        may("per-poll", Shape::Time, "An additional delay between polls. Default: 0s."),
-        may(
+        optional("per-record", Shape::Time, "The time needed to process one record. Default: 0s."),
+        optional("per-poll", Shape::Time, "An additional delay between polls. Default: 0s."),
+        optional(
             "commit",
-            Shape::Words(COMMITS),
+            Shape::Keywords(COMMITS),
             "The offset commit strategy. With `auto`, the consumer commits every auto.commit.interval.ms. With `before` \
              or `after`, the application commits before or after processing the records of each poll. `after-async` is \
              like `after` but does not wait for the response. `each` commits after every record, and `never` does not \
              commit. `transaction` commits the offsets and output records of each poll in one transaction. Default: \
              `auto`.",
         ),
-        may("writes", Shape::Table(&WRITES), "The output records that the application produces. Default: none."),
-        may(
+        optional("writes", Shape::Table(&WRITES), "The output records that the application produces. Default: none."),
+        optional(
             "hands-over",
-            Shape::Truth,
+            Shape::Bool,
             "Whether the application hands records to a worker and continues polling while they are processed. Default: \
              false.",
         ),
-        may(
+        optional(
             "promise",
-            Shape::Words(PROMISES),
+            Shape::Keywords(GUARANTEES),
             "The processing guarantee that the application is expected to provide. Default: derived from `commit`.",
         ),
-        may(
+        optional(
             "fails-on",
             Shape::Text,
             "The application cannot process a record that has this key or value. A member of a consumer group retries the record \
              every second without polling. Default: none.",
         ),
-        may(
+        optional(
             "on-failure",
-            Shape::Words(FAILURE_ACTIONS),
+            Shape::Keywords(FAILURE_ACTIONS),
             "What a share consumer does with a record that it cannot process. `restart` discards the poll and closes the \
              connections, as a crash does. `release` and `reject` require share.acknowledgement.mode=explicit. Default: `release` \
              in that mode, and otherwise `restart`.",
         ),
-        may(
+        optional(
             "renew-every",
             Shape::Time,
             "The interval at which a share consumer renews the locks on the rest of its poll. Requires \
@@ -256,30 +260,34 @@ pub(crate) const PROCESSING: TableSpec = TableSpec {
     ],
 };
 
-const MILLIS: Shape = Shape::Whole(0, i32::MAX as i64);
+const MILLIS: Shape = Shape::Integer(0, i32::MAX as i64);
 
 pub(crate) const SHARE_GROUP_CONFIG: TableSpec = TableSpec {
     title: "`group-config`",
     doc: "The configuration of a share group, which applies to all of its members. The broker keys that start with `group.share.` \
      provide the defaults and the bounds of the numbers.",
     keys: &[
-        may(
+        optional(
             "share.auto.offset.reset",
             Shape::Text,
             "The initial start offset: earliest, latest or a duration such as by_duration:PT1H. Default: latest.",
         ),
-        may(
+        optional(
             "share.isolation.level",
-            Shape::Words(&["read_uncommitted", "read_committed"]),
+            Shape::Keywords(&["read_uncommitted", "read_committed"]),
             "Whether the group receives records from open and aborted transactions. Default: read_uncommitted.",
         ),
-        may("share.record.lock.duration.ms", MILLIS, "The time for which a member holds the records that it acquires."),
-        may("share.delivery.count.limit", Shape::Whole(0, 25), "The number of deliveries after which a record is archived."),
-        may("share.partition.max.record.locks", Shape::Whole(0, 10_000), "The maximum number of offsets in flight in a partition."),
-        may("share.renew.acknowledge.enable", Shape::Truth, "Whether members may renew their locks. Default: true."),
-        may("share.session.timeout.ms", MILLIS, "The time without a heartbeat after which a member is removed."),
-        may("share.heartbeat.interval.ms", MILLIS, "The interval between a member's heartbeats."),
-        may("share.assignment.interval.ms", MILLIS, "The minimum interval between assignment updates."),
+        optional("share.record.lock.duration.ms", MILLIS, "The time for which a member holds the records that it acquires."),
+        optional("share.delivery.count.limit", Shape::Integer(0, 25), "The number of deliveries after which a record is archived."),
+        optional(
+            "share.partition.max.record.locks",
+            Shape::Integer(0, 10_000),
+            "The maximum number of offsets in flight in a partition.",
+        ),
+        optional("share.renew.acknowledge.enable", Shape::Bool, "Whether members may renew their locks. Default: true."),
+        optional("share.session.timeout.ms", MILLIS, "The time without a heartbeat after which a member is removed."),
+        optional("share.heartbeat.interval.ms", MILLIS, "The interval between a member's heartbeats."),
+        optional("share.assignment.interval.ms", MILLIS, "The minimum interval between assignment updates."),
     ],
 };
 
@@ -288,13 +296,13 @@ pub(crate) const WRITES: TableSpec = TableSpec {
     doc: "The output records of an application. Each output record has the same key as its input record. The output \
      value combines the input record's value, partition and offset.",
     keys: &[
-        must("topic", Shape::Text, "The output topic, or a single partition such as too-hot-0."),
-        may(
+        required("topic", Shape::Text, "The output topic, or a single partition such as too-hot-0."),
+        optional(
             "above",
-            Shape::Whole(i64::MIN, i64::MAX),
+            Shape::Integer(i64::MIN, i64::MAX),
             "Produce output only for records whose value is a number greater than this threshold.",
         ),
-        may("config", Shape::Config(Owner::Producer), "The Kafka configuration of the application's producer."),
+        optional("config", Shape::Config(Owner::Producer), "The Kafka configuration of the application's producer."),
     ],
 };
 
@@ -302,27 +310,27 @@ pub(crate) const APPLICATION_COMMAND: TableSpec = TableSpec {
     title: "`do`",
     doc: "One call that the application makes to the consumer at a given time.",
     keys: &[
-        must("at", Shape::Time, "The time of the call."),
-        may("pause", SOME_OR_ALL, "Pauses these partitions, or all assigned partitions if the value is true."),
-        may("resume", SOME_OR_ALL, "Resumes these partitions, or all assigned partitions if the value is true."),
-        may("seek", Shape::Table(&SEEK), "Changes the consumer's position."),
-        may("subscribe", Shape::List(&Shape::Text), "Subscribes to these topics."),
-        may("subscribe-pattern", Shape::Text, "Subscribes to the topics that match this pattern."),
-        may("assign", Shape::List(&Shape::Text), "Assigns these partitions manually, without joining a consumer group."),
-        may("unsubscribe", Shape::Truth, "Unsubscribes and leaves the consumer group."),
-        may("commit", Shape::Truth, "Commits the consumer's current positions."),
-        may("close", Shape::Truth, "Closes the consumer."),
+        required("at", Shape::Time, "The time of the call."),
+        optional("pause", SOME_OR_ALL, "Pauses these partitions, or all assigned partitions if the value is true."),
+        optional("resume", SOME_OR_ALL, "Resumes these partitions, or all assigned partitions if the value is true."),
+        optional("seek", Shape::Table(&SEEK), "Changes the consumer's position."),
+        optional("subscribe", Shape::List(&Shape::Text), "Subscribes to these topics."),
+        optional("subscribe-pattern", Shape::Text, "Subscribes to the topics that match this pattern."),
+        optional("assign", Shape::List(&Shape::Text), "Assigns these partitions manually, without joining a consumer group."),
+        optional("unsubscribe", Shape::Bool, "Unsubscribes and leaves the consumer group."),
+        optional("commit", Shape::Bool, "Commits the consumer's current positions."),
+        optional("close", Shape::Bool, "Closes the consumer."),
     ],
 };
 
-const SOME_OR_ALL: Shape = Shape::Either(&[Shape::Truth, Shape::List(&Shape::Text)]);
+const SOME_OR_ALL: Shape = Shape::Either(&[Shape::Bool, Shape::List(&Shape::Text)]);
 
 pub(crate) const SEEK: TableSpec = TableSpec {
     title: "`seek`",
     doc: "The position to seek to.",
     keys: &[
-        may("partition", Shape::Text, "The partition that the seek applies to. Default: all assigned partitions."),
-        must("to", BEGINNING, "The new position: \"beginning\", \"end\", { offset = 5 } or { timestamp = \"1s\" }."),
+        optional("partition", Shape::Text, "The partition that the seek applies to. Default: all assigned partitions."),
+        required("to", BEGINNING, "The new position: \"beginning\", \"end\", { offset = 5 } or { timestamp = \"1s\" }."),
     ],
 };
 
@@ -330,8 +338,8 @@ pub(crate) const FROM: TableSpec = TableSpec {
     title: "`from`",
     doc: "A position in a partition, given as either an offset or a timestamp.",
     keys: &[
-        may("offset", Shape::Whole(0, i64::MAX), "The offset of the next record to read."),
-        may(
+        optional("offset", Shape::Integer(0, i64::MAX), "The offset of the next record to read."),
+        optional(
             "timestamp",
             TIMESTAMP,
             "Selects the first record at or after this timestamp, given in milliseconds since the Unix epoch or as a time \

@@ -1,6 +1,6 @@
 //! A TOML document whose items and tables keep their source locations, so that errors can point to them.
 //!
-//! Invariant: a table contains only the keys in its [`TableSpec`], and [`ReadTable::close`] asserts that the parser read all of
+//! Invariant: a table contains only the keys in its [`TableSpec`], and [`ValidatedTable::assert_all_read`] asserts that the parser read all of
 //! those keys. The list of keys, the parser and the JSON Schema therefore cannot diverge.
 
 use std::cell::Cell;
@@ -9,9 +9,9 @@ use std::ops::Range;
 use toml::Spanned;
 use toml::de::{DeString, DeTable, DeValue};
 
-use crate::error::{Read, ScenarioError, SourceText};
+use crate::error::{ParseResult, ScenarioError, SourceText};
 use crate::format::shape::{KeySpec, Shape, TableSpec};
-use crate::reader::amount;
+use crate::parser::units;
 use tribunal_model::config::nearest;
 use tribunal_model::time::Duration;
 
@@ -23,16 +23,16 @@ pub(crate) struct KeyItem<'a> {
     /// The byte range of the value in the parsed text.
     pub span: Range<usize>,
     /// Whether the value is an element of the list stored under `key`.
-    pub is_member: bool,
+    pub is_list_element: bool,
 }
 
 impl<'a> KeyItem<'a> {
-    pub(crate) fn bad(&self, message: impl Into<String>) -> ScenarioError {
-        self.source.mistake(&self.span, message)
+    pub(crate) fn error(&self, message: impl Into<String>) -> ScenarioError {
+        self.source.error(&self.span, message)
     }
 
     /// Returns the value as it was written. For a string, the quotes are removed.
-    pub(crate) fn written(&self) -> &'a str {
+    pub(crate) fn raw_text(&self) -> &'a str {
         match self.value {
             DeValue::String(text) => text,
             _ => self.source.slice(&self.span),
@@ -44,16 +44,16 @@ impl<'a> KeyItem<'a> {
         match self.value {
             DeValue::String(text) => format!("the string \"{text}\""),
             DeValue::Integer(_) | DeValue::Float(_) => format!("the number {}", self.source.slice(&self.span)),
-            DeValue::Boolean(truth) => truth.to_string(),
+            DeValue::Boolean(boolean) => boolean.to_string(),
             DeValue::Datetime(_) => "a date".to_owned(),
             DeValue::Array(_) => "a list".to_owned(),
             DeValue::Table(_) => "a table".to_owned(),
         }
     }
 
-    pub(crate) fn wrong_type(&self, wanted: &str) -> ScenarioError {
-        let member = if self.is_member { "an element of " } else { "" };
-        self.bad(format!("{member}`{}` must be {wanted}, not {}", self.key, self.kind()))
+    pub(crate) fn wrong_type(&self, expected: &str) -> ScenarioError {
+        let member = if self.is_list_element { "an element of " } else { "" };
+        self.error(format!("{member}`{}` must be {expected}, not {}", self.key, self.kind()))
     }
 
     /// Returns whether the value is a string. Unlike [`Self::text`], this method never builds an error, which would copy the whole
@@ -62,93 +62,95 @@ impl<'a> KeyItem<'a> {
         matches!(self.value, DeValue::String(_))
     }
 
-    pub(crate) fn text(&self) -> Read<&'a str> {
+    pub(crate) fn text(&self) -> ParseResult<&'a str> {
         match self.value {
             DeValue::String(text) => Ok(text),
             _ => Err(self.wrong_type("a string")),
         }
     }
 
-    pub(crate) fn truth(&self) -> Read<bool> {
+    pub(crate) fn boolean(&self) -> ParseResult<bool> {
         match self.value {
-            DeValue::Boolean(truth) => Ok(*truth),
+            DeValue::Boolean(boolean) => Ok(*boolean),
             _ => Err(self.wrong_type("true or false")),
         }
     }
 
     /// Returns the value as an integer between `low` and `high`, inclusive.
-    pub(crate) fn whole(&self, low: i64, high: i64) -> Read<i64> {
+    pub(crate) fn integer(&self, low: i64, high: i64) -> ParseResult<i64> {
         let DeValue::Integer(number) = self.value else {
-            return Err(self.wrong_type(&Shape::Whole(low, high).wanted()));
+            return Err(self.wrong_type(&Shape::Integer(low, high).expected()));
         };
         let number = i64::from_str_radix(number.as_str(), number.radix()).ok();
-        let within = number.filter(|number| (low..=high).contains(number));
-        within.ok_or_else(|| self.wrong_type(&Shape::Whole(low, high).wanted()))
+        let in_range = number.filter(|number| (low..=high).contains(number));
+        in_range.ok_or_else(|| self.wrong_type(&Shape::Integer(low, high).expected()))
     }
 
-    pub(crate) fn number<T: TryFrom<i64>>(&self, low: i64, high: i64) -> Read<T> {
-        let number = self.whole(low, high)?;
-        T::try_from(number).map_err(|_| self.wrong_type(&Shape::Whole(low, high).wanted()))
+    pub(crate) fn number<T: TryFrom<i64>>(&self, low: i64, high: i64) -> ParseResult<T> {
+        let number = self.integer(low, high)?;
+        T::try_from(number).map_err(|_| self.wrong_type(&Shape::Integer(low, high).expected()))
     }
 
-    pub(crate) fn seed(&self) -> Read<u64> {
-        let DeValue::Integer(number) = self.value else { return Err(self.wrong_type(&Shape::Seed.wanted())) };
+    pub(crate) fn seed(&self) -> ParseResult<u64> {
+        let DeValue::Integer(number) = self.value else { return Err(self.wrong_type(&Shape::Seed.expected())) };
         u64::from_str_radix(number.as_str(), number.radix()).map_err(|_| self.wrong_type("an integer from 0 to 2^64 - 1"))
     }
 
     /// Parses a percentage and returns it in parts per million.
-    pub(crate) fn percent(&self) -> Read<u32> {
+    pub(crate) fn percent(&self) -> ParseResult<u32> {
         match self.value {
             // Parse the source text, because most decimal fractions cannot be represented exactly as floats.
-            DeValue::Integer(_) | DeValue::Float(_) => amount::percent(self.source.slice(&self.span)).map_err(|why| self.bad(why)),
-            _ => Err(self.wrong_type(&Shape::Percent.wanted())),
+            DeValue::Integer(_) | DeValue::Float(_) => {
+                units::percent(self.source.slice(&self.span)).map_err(|reason| self.error(reason))
+            }
+            _ => Err(self.wrong_type(&Shape::Percent.expected())),
         }
     }
 
     /// Parses a rate and returns it in records per million seconds.
-    pub(crate) fn rate(&self) -> Read<u64> {
+    pub(crate) fn rate(&self) -> ParseResult<u64> {
         // Do not use the source text, because a setting such as `"producer.p1.load.rate" = "50"` has quotes around the number.
         let digits = self.value.as_integer().map(ToString::to_string).or_else(|| self.value.as_float().map(ToString::to_string));
-        digits.and_then(|digits| amount::rate(&digits).ok()).ok_or_else(|| self.wrong_type(&Shape::Rate.wanted()))
+        digits.and_then(|digits| units::rate(&digits).ok()).ok_or_else(|| self.wrong_type(&Shape::Rate.expected()))
     }
 
-    pub(crate) fn time(&self) -> Read<Duration> {
-        amount::time(self.text()?).map_err(|why| self.bad(why))
+    pub(crate) fn time(&self) -> ParseResult<Duration> {
+        units::time(self.text()?).map_err(|reason| self.error(reason))
     }
 
     /// Parses a signed duration and returns it in microseconds.
-    pub(crate) fn shift(&self) -> Read<i64> {
-        amount::shift(self.text()?).map_err(|why| self.bad(why))
+    pub(crate) fn signed_duration(&self) -> ParseResult<i64> {
+        units::signed_time(self.text()?).map_err(|reason| self.error(reason))
     }
 
-    pub(crate) fn items(&self) -> Read<Vec<Self>> {
+    pub(crate) fn items(&self) -> ParseResult<Vec<Self>> {
         let DeValue::Array(values) = self.value else { return Err(self.wrong_type("a list")) };
         let item = |value: &'a Spanned<DeValue<'a>>| Self {
             source: self.source,
             key: self.key,
             value: value.get_ref(),
             span: value.span(),
-            is_member: true,
+            is_list_element: true,
         };
         Ok(values.iter().map(item).collect())
     }
 
     /// Returns the entries of a table with arbitrary keys, in file order.
-    pub(crate) fn entries(&self) -> Read<Vec<TableEntry<'a>>> {
+    pub(crate) fn entries(&self) -> ParseResult<Vec<TableEntry<'a>>> {
         match self.value {
             DeValue::Table(table) => Ok(entries(self.source, table)),
             _ => Err(self.wrong_type("a table")),
         }
     }
 
-    pub(crate) fn table(&self, spec: &'static TableSpec) -> Read<ReadTable<'a>> {
+    pub(crate) fn table(&self, spec: &'static TableSpec) -> ParseResult<ValidatedTable<'a>> {
         match self.value {
-            DeValue::Table(table) => ReadTable::open(self.source, table, self.span.clone(), spec),
+            DeValue::Table(table) => ValidatedTable::open(self.source, table, self.span.clone(), spec),
             _ => Err(self.wrong_type("a table")),
         }
     }
 
-    pub(crate) fn tables(&self, spec: &'static TableSpec) -> Read<Vec<ReadTable<'a>>> {
+    pub(crate) fn tables(&self, spec: &'static TableSpec) -> ParseResult<Vec<ValidatedTable<'a>>> {
         self.items()?.iter().map(|item| item.table(spec)).collect()
     }
 }
@@ -162,7 +164,7 @@ pub(crate) struct TableEntry<'a> {
 fn entries<'a>(source: SourceText<'a>, table: &'a DeTable<'a>) -> Vec<TableEntry<'a>> {
     let entry = |(key, value): (&'a Spanned<_>, &'a Spanned<DeValue<'a>>)| -> TableEntry<'a> {
         let name: &'a std::borrow::Cow<'a, str> = key.get_ref();
-        let item = KeyItem { source, key: name, value: value.get_ref(), span: value.span(), is_member: false };
+        let item = KeyItem { source, key: name, value: value.get_ref(), span: value.span(), is_list_element: false };
         TableEntry { key_span: key.span(), item }
     };
     let mut entries: Vec<_> = table.iter().map(entry).collect();
@@ -184,7 +186,7 @@ pub(crate) fn descendants<'t, 'a>(table: &'t DeTable<'a>) -> Vec<(&'t Spanned<De
 
 /// A table that has been validated against its specification, so every key is known and every value has the expected shape.
 #[derive(Debug)]
-pub(crate) struct ReadTable<'a> {
+pub(crate) struct ValidatedTable<'a> {
     pub source: SourceText<'a>,
     /// The span of the table's header, or of the entire table if it is written inline.
     pub span: Range<usize>,
@@ -195,8 +197,13 @@ pub(crate) struct ReadTable<'a> {
     used: Cell<u64>,
 }
 
-impl<'a> ReadTable<'a> {
-    pub(crate) fn open(source: SourceText<'a>, table: &'a DeTable<'a>, span: Range<usize>, spec: &'static TableSpec) -> Read<Self> {
+impl<'a> ValidatedTable<'a> {
+    pub(crate) fn open(
+        source: SourceText<'a>,
+        table: &'a DeTable<'a>,
+        span: Range<usize>,
+        spec: &'static TableSpec,
+    ) -> ParseResult<Self> {
         Self::open_reporting(source, table, span, spec, &mut Err)
     }
 
@@ -206,8 +213,8 @@ impl<'a> ReadTable<'a> {
         table: &'a DeTable<'a>,
         span: Range<usize>,
         spec: &'static TableSpec,
-        report: &mut dyn FnMut(ScenarioError) -> Read<()>,
-    ) -> Read<Self> {
+        report: &mut dyn FnMut(ScenarioError) -> ParseResult<()>,
+    ) -> ParseResult<Self> {
         let mut opened = Self { source, span, spec, table, entries: Vec::new(), used: Cell::new(0) };
         let mut has_unknown_key = false;
         for entry in entries(source, table) {
@@ -215,41 +222,41 @@ impl<'a> ReadTable<'a> {
                 Some(key) => opened.add(key, entry).or_else(&mut *report)?,
                 None => {
                     has_unknown_key = true;
-                    report(opened.unknown(&entry))?;
+                    report(opened.unknown_key_error(&entry))?;
                 }
             }
         }
         // An unknown key may be a misspelling of a required key.
         for key in spec.keys.iter().filter(|key| key.is_required && !has_unknown_key) {
             if !table.keys().any(|name| key.is_named(name.get_ref())) {
-                let missing = opened.bad(format!("{} is missing the required key `{}`", spec.title, key.name));
-                report(missing.help(format!("{} The value must be {}.", key.doc, key.shape.wanted())))?;
+                let missing = opened.error(format!("{} is missing the required key `{}`", spec.title, key.name));
+                report(missing.help(format!("{} The value must be {}.", key.doc, key.shape.expected())))?;
             }
         }
         Ok(opened)
     }
 
-    fn add(&mut self, key: &KeySpec, mut entry: TableEntry<'a>) -> Read<()> {
+    fn add(&mut self, key: &KeySpec, mut entry: TableEntry<'a>) -> ParseResult<()> {
         key.shape.check(&entry.item)?;
         if let Some(former) = key.former_name.filter(|_| self.has(key.name)) {
-            let twice = format!("`{former}` is the former name of `{}`, and both are set", key.name);
-            return Err(self.source.mistake(&entry.key_span, twice).help(format!("remove `{former}`")));
+            let duplicate_message = format!("`{former}` is the former name of `{}`, and both are set", key.name);
+            return Err(self.source.error(&entry.key_span, duplicate_message).help(format!("remove `{former}`")));
         }
         entry.item.key = key.name;
         self.entries.push(entry);
         Ok(())
     }
 
-    /// Returns whether any key in the table or in a nested table satisfies `is_wanted`, which also receives the key's value if it
+    /// Returns whether any key in the table or in a nested table satisfies `predicate`, which also receives the key's value if it
     /// is a string.
-    pub(crate) fn has_nested(&self, is_wanted: impl Fn(&str, &str) -> bool) -> bool {
-        descendants(self.table).iter().any(|(key, value)| is_wanted(key.get_ref(), value.get_ref().as_str().unwrap_or_default()))
+    pub(crate) fn has_nested(&self, predicate: impl Fn(&str, &str) -> bool) -> bool {
+        descendants(self.table).iter().any(|(key, value)| predicate(key.get_ref(), value.get_ref().as_str().unwrap_or_default()))
     }
 
-    fn unknown(&self, entry: &TableEntry<'a>) -> ScenarioError {
+    fn unknown_key_error(&self, entry: &TableEntry<'a>) -> ScenarioError {
         let name = entry.item.key;
-        let wrong = |message: String| self.source.mistake(&entry.key_span, message);
-        let unknown = wrong(format!("unknown key `{name}` in {}", self.spec.title));
+        let error = |message: String| self.source.error(&entry.key_span, message);
+        let unknown = error(format!("unknown key `{name}` in {}", self.spec.title));
         match nearest(name, self.spec.keys.iter().map(|key| key.name)) {
             Some(key) => unknown.help(format!("did you mean `{key}`?")),
             None => {
@@ -259,8 +266,8 @@ impl<'a> ReadTable<'a> {
         }
     }
 
-    pub(crate) fn bad(&self, message: impl Into<String>) -> ScenarioError {
-        self.source.mistake(&self.span, message)
+    pub(crate) fn error(&self, message: impl Into<String>) -> ScenarioError {
+        self.source.error(&self.span, message)
     }
 
     /// Returns whether the table contains `key`, without marking the key as read.
@@ -271,53 +278,53 @@ impl<'a> ReadTable<'a> {
     pub(crate) fn get(&self, key: &str) -> Option<KeyItem<'a>> {
         let index = self.spec.keys.iter().position(|spec| spec.name == key);
         let index = index.expect("the key is in the table's specification");
-        // Mark the key as read even if it is absent, because `close` checks that the parser handles every key.
+        // Mark the key as read even if it is absent, because `assert_all_read` checks that the parser handles every key.
         self.used.set(self.used.get() | 1 << index);
         self.entries.iter().find(|entry| entry.item.key == key).map(|entry| entry.item.clone())
     }
 
     /// Returns the value of a required key.
-    pub(crate) fn need(&self, key: &str) -> KeyItem<'a> {
+    pub(crate) fn required(&self, key: &str) -> KeyItem<'a> {
         self.get(key).expect("`open` rejects a table that lacks a required key")
     }
 
-    pub(crate) fn or<T>(&self, key: &str, default: T, read: impl FnOnce(&KeyItem<'a>) -> Read<T>) -> Read<T> {
+    pub(crate) fn get_or<T>(&self, key: &str, default: T, read: impl FnOnce(&KeyItem<'a>) -> ParseResult<T>) -> ParseResult<T> {
         self.get(key).map_or(Ok(default), |item| read(&item))
     }
 
-    pub(crate) fn tables(&self, key: &str, spec: &'static TableSpec) -> Read<Vec<ReadTable<'a>>> {
-        self.or(key, Vec::new(), |item| item.tables(spec))
+    pub(crate) fn tables(&self, key: &str, spec: &'static TableSpec) -> ParseResult<Vec<ValidatedTable<'a>>> {
+        self.get_or(key, Vec::new(), |item| item.tables(spec))
     }
 
     /// Asserts that the parser has read every key in the table's specification.
-    pub(crate) fn close(&self) {
+    pub(crate) fn assert_all_read(&self) {
         for (index, key) in self.spec.keys.iter().enumerate() {
             assert!(self.used.get() & 1 << index != 0, "the parser ignores the key `{}` of {}", key.name, self.spec.title);
         }
     }
 }
 
-pub(crate) fn parse<'a>(source: SourceText<'a>) -> Read<Spanned<DeTable<'a>>> {
-    DeTable::parse(source.text).map_err(|error| syntax(source, &error))
+pub(crate) fn parse<'a>(source: SourceText<'a>) -> ParseResult<Spanned<DeTable<'a>>> {
+    DeTable::parse(source.text).map_err(|error| syntax_error(source, &error))
 }
 
 /// Converts a TOML syntax error to a scenario error.
-pub(crate) fn syntax(source: SourceText<'_>, error: &toml::de::Error) -> ScenarioError {
+pub(crate) fn syntax_error(source: SourceText<'_>, error: &toml::de::Error) -> ScenarioError {
     let span = error.span().unwrap_or(0..0);
-    let wrong = source.mistake(&span, format!("invalid TOML: {}", error.message()));
+    let diagnostic = source.error(&span, format!("invalid TOML: {}", error.message()));
     // Word processors and web pages replace quotes and spaces with characters that look almost identical.
-    let line = source.text.lines().nth(usize::try_from(wrong.line.saturating_sub(1)).unwrap_or(0)).unwrap_or_default();
-    let odd = line.chars().find(|letter| matches!(letter, '“' | '”' | '„' | '‟' | '‘' | '’' | '«' | '»') || is_odd_space(*letter));
-    match odd {
-        Some(space) if is_odd_space(space) => wrong.help(format!(
+    let line = source.text.lines().nth(usize::try_from(diagnostic.line.saturating_sub(1)).unwrap_or(0)).unwrap_or_default();
+    let unusual_char = line.chars().find(|ch| matches!(ch, '“' | '”' | '„' | '‟' | '‘' | '’' | '«' | '»') || is_unusual_space(*ch));
+    match unusual_char {
+        Some(space) if is_unusual_space(space) => diagnostic.help(format!(
             "this line contains a non-breaking or other special space (U+{:04X}); replace it with a regular space",
             u32::from(space)
         )),
-        Some(quote) => wrong.help(format!("`{quote}` is a typographic quote; use \" instead")),
-        None => wrong,
+        Some(quote) => diagnostic.help(format!("`{quote}` is a typographic quote; use \" instead")),
+        None => diagnostic,
     }
 }
 
-fn is_odd_space(letter: char) -> bool {
-    letter.is_whitespace() && !letter.is_ascii()
+fn is_unusual_space(ch: char) -> bool {
+    ch.is_whitespace() && !ch.is_ascii()
 }

@@ -5,9 +5,9 @@
 
 use std::collections::BTreeMap;
 
-use crate::error::Read;
-use crate::format::document::ReadTable;
-use crate::parts::model::Scenario;
+use crate::error::ParseResult;
+use crate::format::document::ValidatedTable;
+use crate::model::types::Scenario;
 use tribunal_kafka::controller::CLUSTER_PARTITIONS_MAX;
 
 /// The maximum total number of records that all producers may generate through their `load` tables.
@@ -15,37 +15,37 @@ const RECORDS_MAX: u64 = 10_000_000;
 /// The maximum total size of the generated values across all replicas, in bytes.
 const BYTES_MAX: u64 = 4 << 30;
 /// The maximum number of `[[guide]]` entries. The limit exists because each entry's question is evaluated at every event of a run.
-const MOMENTS_MAX: usize = 1_000;
+const GUIDE_STEPS_MAX: usize = 1_000;
 /// The maximum number of faults. The trace identifies a random fault by a 15-bit index.
 #[doc(hidden)]
 pub const FAULTS_MAX: usize = 0x8000;
 
-pub(crate) fn check(root: &ReadTable<'_>, scenario: &Scenario) -> Read<()> {
-    let refuse = |key: &str, what: String, help: &str| {
+pub(crate) fn check(root: &ValidatedTable<'_>, scenario: &Scenario) -> ParseResult<()> {
+    let reject = |key: &str, message: String, help: &str| {
         let item = root.get(key);
-        let wrong = item.map_or_else(|| root.bad(what.clone()), |item| item.bad(what.clone()));
-        Err(wrong.help(help))
+        let error = item.map_or_else(|| root.error(message.clone()), |item| item.error(message.clone()));
+        Err(error.help(help))
     };
     let partitions: u64 = scenario.topics.iter().map(|topic| u64::from(topic.partitions)).sum();
     if partitions > CLUSTER_PARTITIONS_MAX {
-        let what = format!("the topics have {partitions} partitions, but the limit is 50,000");
-        return refuse("topics", what, "reduce `partitions`, or remove a topic");
+        let message = format!("the topics have {partitions} partitions, but the limit is 50,000");
+        return reject("topics", message, "reduce `partitions`, or remove a topic");
     }
     if scenario.faults.len() > FAULTS_MAX {
-        let what = format!("the scenario has {} faults, but the limit is 32,768", scenario.faults.len());
-        return refuse("faults", what, "remove some [[faults]] entries");
+        let message = format!("the scenario has {} faults, but the limit is 32,768", scenario.faults.len());
+        return reject("faults", message, "remove some [[faults]] entries");
     }
-    if scenario.guide.len() > MOMENTS_MAX {
-        let what = format!("the guide has {} stops, but the limit is 1,000", scenario.guide.len());
-        return refuse("guide", what, "remove some [[guide]] entries");
+    if scenario.guide.len() > GUIDE_STEPS_MAX {
+        let message = format!("the guide has {} stops, but the limit is 1,000", scenario.guide.len());
+        return reject("guide", message, "remove some [[guide]] entries");
     }
     if let Some(chaos) = &scenario.chaos {
         let faults = chaos.until.since(chaos.from).0 / chaos.every.0.max(1);
         // The number of faults computed above is only an estimate. If a run does reach the limit, `Faults::may_add_random` prevents
         // further random faults.
         if faults > FAULTS_MAX as u64 {
-            let what = format!("[chaos] would generate about {faults} faults, but the limit is 32,768");
-            return refuse("chaos", what, "increase `every`, or choose an earlier `until`");
+            let message = format!("[chaos] would generate about {faults} faults, but the limit is 32,768");
+            return reject("chaos", message, "increase `every`, or choose an earlier `until`");
         }
     }
     let (mut records, mut bytes) = (0_u64, 0_u64);
@@ -55,20 +55,20 @@ pub(crate) fn check(root: &ReadTable<'_>, scenario: &Scenario) -> Read<()> {
         let sent = u128::from(load.until.since(load.from).0) * u128::from(load.rate_ppm) / 1_000_000_000_000;
         let sent = u64::try_from(sent).unwrap_or(u64::MAX);
         let topic = topics.get(&producer.setup.topic);
-        let copies = topic.map_or(1, |topic| u64::from(topic.replication_factor));
+        let replicas = topic.map_or(1, |topic| u64::from(topic.replication_factor));
         records = records.saturating_add(sent);
-        bytes = bytes.saturating_add(sent.saturating_mul(u64::from(load.value_bytes)).saturating_mul(copies));
+        bytes = bytes.saturating_add(sent.saturating_mul(u64::from(load.value_bytes)).saturating_mul(replicas));
     }
     if records > RECORDS_MAX {
-        let what = format!("the producers' `load` settings would send {records} records, but the limit is 10,000,000");
-        return refuse("producers", what, "reduce a `rate`, or choose an earlier `until`");
+        let message = format!("the producers' `load` settings would send {records} records, but the limit is 10,000,000");
+        return reject("producers", message, "reduce a `rate`, or choose an earlier `until`");
     }
     if bytes > BYTES_MAX {
-        let what = format!(
+        let message = format!(
             "the producers' `load` settings would write {} MiB across all replicas, but the limit is 4,096 MiB",
             bytes >> 20
         );
-        return refuse("producers", what, "reduce `value-bytes`, or send fewer records");
+        return reject("producers", message, "reduce `value-bytes`, or send fewer records");
     }
     Ok(())
 }

@@ -35,9 +35,9 @@ pub(crate) fn hide_passwords(text: &str, document: &DeTable<'_>) -> Option<Strin
     for (span, value) in found {
         hidden += text.get(copied..span.start)?;
         // Keep the line numbers of the following keys. A backslash at the end of a line removes the line breaks from the string.
-        let breaks = "\n".repeat(text.get(span.clone())?.matches('\n').count());
-        hidden += &if value == HIDDEN && !breaks.is_empty() {
-            format!("\"\"\"{HIDDEN}\\{breaks}\"\"\"")
+        let newlines = "\n".repeat(text.get(span.clone())?.matches('\n').count());
+        hidden += &if value == HIDDEN && !newlines.is_empty() {
+            format!("\"\"\"{HIDDEN}\\{newlines}\"\"\"")
         } else {
             toml::Value::String(value).to_string()
         };
@@ -81,10 +81,10 @@ fn hide(value: &Spanned<DeValue<'_>>, found: &mut Vec<Replacement>) {
 
 /// Hides the passwords in the `KEY=VALUE` words of an admin command. Returns `None` if there is nothing to hide.
 fn hide_in_command(command: &str) -> Option<String> {
-    fn password_key(word: &str) -> Option<&str> {
-        word.split_once('=').filter(|(key, value)| *value != HIDDEN && is_password(key)).map(|(key, _)| key)
+    fn password_key(token: &str) -> Option<&str> {
+        token.split_once('=').filter(|(key, value)| *value != HIDDEN && is_password(key)).map(|(key, _)| key)
     }
     command.split_whitespace().find_map(password_key)?;
-    let hidden = |word: &str| password_key(word).map_or_else(|| word.to_owned(), |key| format!("{key}={HIDDEN}"));
+    let hidden = |token: &str| password_key(token).map_or_else(|| token.to_owned(), |key| format!("{key}={HIDDEN}"));
     Some(command.split_whitespace().map(hidden).collect::<Vec<_>>().join(" "))
 }

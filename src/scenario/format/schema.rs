@@ -22,9 +22,9 @@ pub fn schema() -> String {
 /// The subset of JSON values that the schema uses.
 enum Json {
     Text(String),
-    Whole(i64),
+    Integer(i64),
     Seed(u64),
-    Truth(bool),
+    Bool(bool),
     List(Vec<Json>),
     Object(Vec<(String, Json)>),
 }
@@ -33,9 +33,9 @@ impl Json {
     fn write(&self, out: &mut String, depth: usize) {
         match self {
             Self::Text(value) => write_text(out, value),
-            Self::Whole(number) => write!(out, "{number}").expect(FITS),
-            Self::Seed(number) => write!(out, "{number}").expect(FITS),
-            Self::Truth(truth) => write!(out, "{truth}").expect(FITS),
+            Self::Integer(number) => write!(out, "{number}").expect(WRITE_CANNOT_FAIL),
+            Self::Seed(number) => write!(out, "{number}").expect(WRITE_CANNOT_FAIL),
+            Self::Bool(boolean) => write!(out, "{boolean}").expect(WRITE_CANNOT_FAIL),
             Self::List(members) => {
                 out.push('[');
                 for (index, member) in members.iter().enumerate() {
@@ -61,16 +61,16 @@ impl Json {
     }
 }
 
-const FITS: &str = "writing to a String cannot fail";
+const WRITE_CANNOT_FAIL: &str = "writing to a String cannot fail";
 
 fn write_text(out: &mut String, value: &str) {
     out.push('"');
-    for letter in value.chars() {
-        match letter {
+    for ch in value.chars() {
+        match ch {
             '"' => out.push_str("\\\""),
             '\\' => out.push_str("\\\\"),
-            letter if letter.is_control() => write!(out, "\\u{:04x}", u32::from(letter)).expect(FITS),
-            letter => out.push(letter),
+            ch if ch.is_control() => write!(out, "\\u{:04x}", u32::from(ch)).expect(WRITE_CANNOT_FAIL),
+            ch => out.push(ch),
         }
     }
     out.push('"');
@@ -89,17 +89,20 @@ fn kind(name: &str) -> Json {
 }
 
 fn table(spec: &TableSpec) -> Json {
-    let property = |key: &KeySpec| (key.name.to_owned(), described(key.doc, value(key.shape)));
+    let property = |key: &KeySpec| (key.name.to_owned(), with_description(key.doc, value(key.shape)));
     // Editors suggest every key that is listed in `properties`. A deprecated key name is still valid, but editors must not suggest
     // it.
     let former = |key: &KeySpec| {
-        Some((format!("^{}$", key.former_name?), described(&format!("The former name of `{}`.", key.name), value(key.shape))))
+        Some((
+            format!("^{}$", key.former_name?),
+            with_description(&format!("The former name of `{}`.", key.name), value(key.shape)),
+        ))
     };
     let required = spec.keys.iter().filter(|key| key.is_required).map(|key| text(key.name));
     object([
         ("description", text(spec.doc)),
         ("type", text("object")),
-        ("additionalProperties", Json::Truth(false)),
+        ("additionalProperties", Json::Bool(false)),
         ("required", Json::List(required.collect())),
         ("properties", Json::Object(spec.keys.iter().map(property).collect())),
         ("patternProperties", Json::Object(spec.keys.iter().filter_map(former).collect())),
@@ -107,7 +110,7 @@ fn table(spec: &TableSpec) -> Json {
 }
 
 /// Replaces the description of a schema.
-fn described(doc: &str, schema: Json) -> Json {
+fn with_description(doc: &str, schema: Json) -> Json {
     let Json::Object(mut members) = schema else { return schema };
     members.retain(|(name, _)| name != "description");
     members.insert(0, ("description".to_owned(), text(doc)));
@@ -117,37 +120,40 @@ fn described(doc: &str, schema: Json) -> Json {
 fn value(shape: Shape) -> Json {
     match shape {
         Shape::Text | Shape::Target => kind("string"),
-        Shape::Side => object([("anyOf", Json::List(vec![kind("string"), value(Shape::List(&Shape::Target))]))]),
-        Shape::Words(words) => object([("enum", Json::List(words.iter().map(|word| text(word)).collect()))]),
+        Shape::Targets => object([("anyOf", Json::List(vec![kind("string"), value(Shape::List(&Shape::Target))]))]),
+        Shape::Keywords(keywords) => object([("enum", Json::List(keywords.iter().map(|keyword| text(keyword)).collect()))]),
         Shape::Release => {
-            let series = tribunal_model::config::Release::WORDS.join("|").replace('.', r"\.");
+            let series = tribunal_model::config::Release::NAMES.join("|").replace('.', r"\.");
             object([("type", text("string")), ("pattern", text(&format!(r"^({series})(\.[0-9]+)?$")))])
         }
         Shape::Size => object([("type", Json::List(vec![text("string"), text("integer")]))]),
-        Shape::Whole(low, i64::MAX) => object([("type", text("integer")), ("minimum", Json::Whole(low))]),
-        Shape::Whole(low, high) => {
-            object([("type", text("integer")), ("minimum", Json::Whole(low)), ("maximum", Json::Whole(high))])
+        Shape::Integer(low, i64::MAX) => object([("type", text("integer")), ("minimum", Json::Integer(low))]),
+        Shape::Integer(low, high) => {
+            object([("type", text("integer")), ("minimum", Json::Integer(low)), ("maximum", Json::Integer(high))])
         }
-        Shape::Seed => object([("type", text("integer")), ("minimum", Json::Whole(0)), ("maximum", Json::Seed(u64::MAX))]),
-        Shape::Percent => object([("type", text("number")), ("minimum", Json::Whole(0)), ("maximum", Json::Whole(100))]),
+        Shape::Seed => object([("type", text("integer")), ("minimum", Json::Integer(0)), ("maximum", Json::Seed(u64::MAX))]),
+        Shape::Percent => object([("type", text("number")), ("minimum", Json::Integer(0)), ("maximum", Json::Integer(100))]),
         Shape::Rate => {
-            object([("type", text("number")), ("exclusiveMinimum", Json::Whole(0)), ("maximum", Json::Whole(1_000_000))])
+            object([("type", text("number")), ("exclusiveMinimum", Json::Integer(0)), ("maximum", Json::Integer(1_000_000))])
         }
-        Shape::Truth => kind("boolean"),
+        Shape::Bool => kind("boolean"),
         Shape::Time => object([("type", text("string")), ("pattern", text("^([0-9]+(\\.[0-9]+)? *(us|ms|s|min|m|h|d) *)+$"))]),
-        Shape::Shift => {
+        Shape::SignedTime => {
             object([("type", text("string")), ("pattern", text("^[-+]?([0-9]+(\\.[0-9]+)? *(us|ms|s|min|m|h|d) *)+$"))])
         }
-        Shape::List(of) => object([("type", text("array")), ("items", value(*of))]),
-        Shape::Pair(of) => {
-            object([("type", text("array")), ("items", value(*of)), ("minItems", Json::Whole(2)), ("maxItems", Json::Whole(2))])
-        }
+        Shape::List(element) => object([("type", text("array")), ("items", value(*element))]),
+        Shape::Pair(element) => object([
+            ("type", text("array")),
+            ("items", value(*element)),
+            ("minItems", Json::Integer(2)),
+            ("maxItems", Json::Integer(2)),
+        ]),
         Shape::Table(spec) => table(spec),
         Shape::Tables(spec) => object([("type", text("array")), ("items", table(spec))]),
         Shape::Either(shapes) => object([("anyOf", Json::List(shapes.iter().map(|shape| value(*shape)).collect()))]),
         Shape::Config(owner) => config(owner),
         Shape::Counts => {
-            let names = crate::reader::counts::names().iter().map(|name| text(name)).collect();
+            let names = crate::parser::counts::names().iter().map(|name| text(name)).collect();
             object([
                 ("type", text("object")),
                 ("propertyNames", object([("enum", Json::List(names))])),
@@ -156,7 +162,7 @@ fn value(shape: Shape) -> Json {
         }
         Shape::Times => object([("type", text("object")), ("additionalProperties", value(Shape::Time))]),
         Shape::Settings => {
-            object([("type", text("object")), ("additionalProperties", scalar()), ("minProperties", Json::Whole(1))])
+            object([("type", text("object")), ("additionalProperties", scalar()), ("minProperties", Json::Integer(1))])
         }
     }
 }
@@ -164,21 +170,23 @@ fn value(shape: Shape) -> Json {
 /// Returns the schema for the Kafka configuration keys of `owner`. Modeled keys are described with their defaults, and the other
 /// keys are marked as having no effect.
 fn config(owner: Owner) -> Json {
-    let modelled = owner.keys().iter().map(|key| (key.name.to_owned(), described(&sentence(key), scalar())));
+    let simulated = owner.keys().iter().map(|key| (key.name.to_owned(), with_description(&description(key), scalar())));
     let synonyms = owner.synonyms().iter().map(|synonym| {
         let doc = format!("The default value of {} for topics.", synonym.topic);
-        (synonym.server.to_owned(), described(&doc, scalar()))
+        (synonym.server.to_owned(), with_description(&doc, scalar()))
     });
-    let known =
-        owner.known().iter().map(|name| ((*name).to_owned(), described("This key has no effect in the simulator.", scalar())));
+    let known_keys = owner
+        .ignored_keys()
+        .iter()
+        .map(|name| ((*name).to_owned(), with_description("This key has no effect in the simulator.", scalar())));
     object([
         ("type", text("object")),
-        ("additionalProperties", Json::Truth(false)),
-        ("properties", Json::Object(modelled.chain(synonyms).chain(known).collect())),
+        ("additionalProperties", Json::Bool(false)),
+        ("properties", Json::Object(simulated.chain(synonyms).chain(known_keys).collect())),
     ])
 }
 
-fn sentence(key: &Key) -> String {
+fn description(key: &Key) -> String {
     let doc = key.doc.trim();
     if key.kafka == key.fast {
         return format!("{doc} Default: {}.", key.kafka);

@@ -3,36 +3,36 @@
 
 use toml::de::DeValue;
 
-use crate::error::Read;
+use crate::error::ParseResult;
 use crate::format::document::KeyItem;
-use crate::reader::amount;
+use crate::parser::units;
 use tribunal_model::config::{Owner, Release, nearest};
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Shape {
     Text,
-    Words(&'static [&'static str]),
+    Keywords(&'static [&'static str]),
     /// The name of a Kafka release, with or without its patch number.
     Release,
     /// A number of bytes, with or without a unit.
     Size,
     /// An integer within inclusive bounds.
-    Whole(i64, i64),
+    Integer(i64, i64),
     /// An unsigned 64-bit integer.
     Seed,
     /// A percentage, written as an integer or a decimal.
     Percent,
     /// A number of records per second, written as an integer or a decimal.
     Rate,
-    Truth,
+    Bool,
     /// A time such as `"400ms"`.
     Time,
     /// A time that may be negative.
-    Shift,
+    SignedTime,
     /// A process or a role.
     Target,
     /// A process, a role, or a list of processes and roles.
-    Side,
+    Targets,
     List(&'static Shape),
     /// A list of exactly two elements.
     Pair(&'static Shape),
@@ -81,38 +81,38 @@ impl KeySpec {
 }
 
 /// Defines an optional key.
-pub(crate) const fn may(name: &'static str, shape: Shape, doc: &'static str) -> KeySpec {
+pub(crate) const fn optional(name: &'static str, shape: Shape, doc: &'static str) -> KeySpec {
     KeySpec { name, shape, is_required: false, doc, former_name: None }
 }
 
 /// Defines a required key.
-pub(crate) const fn must(name: &'static str, shape: Shape, doc: &'static str) -> KeySpec {
+pub(crate) const fn required(name: &'static str, shape: Shape, doc: &'static str) -> KeySpec {
     KeySpec { name, shape, is_required: true, doc, former_name: None }
 }
 
 impl Shape {
     /// Describes the expected value type, for use in error messages.
-    pub(crate) fn wanted(self) -> String {
+    pub(crate) fn expected(self) -> String {
         match self {
             Self::Text => "a string".to_owned(),
-            Self::Words(words) => listed(words),
-            Self::Release => listed(Release::WORDS),
-            Self::Size => amount::SIZE.to_owned(),
-            Self::Whole(low, i64::MAX) => format!("an integer of at least {low}"),
-            Self::Whole(low, high) => format!("an integer from {low} to {high}"),
+            Self::Keywords(keywords) => format_choices(keywords),
+            Self::Release => format_choices(Release::NAMES),
+            Self::Size => units::SIZE_SYNTAX.to_owned(),
+            Self::Integer(low, i64::MAX) => format!("an integer of at least {low}"),
+            Self::Integer(low, high) => format!("an integer from {low} to {high}"),
             Self::Seed => "an integer such as 0x2A17".to_owned(),
             Self::Percent => "a percentage such as 5 or 0.25".to_owned(),
-            Self::Rate => amount::RATE.to_owned(),
-            Self::Truth => "true or false".to_owned(),
-            Self::Time => amount::TIME.to_owned(),
-            Self::Shift => "a time such as \"400ms\" or \"-2h\"".to_owned(),
+            Self::Rate => units::RATE_SYNTAX.to_owned(),
+            Self::Bool => "true or false".to_owned(),
+            Self::Time => units::TIME_SYNTAX.to_owned(),
+            Self::SignedTime => "a time such as \"400ms\" or \"-2h\"".to_owned(),
             Self::Target => "a process or a role".to_owned(),
-            Self::Side => "a process, a role or a list of them".to_owned(),
-            Self::List(of) => format!("a list in which each element is {}", of.wanted()),
-            Self::Pair(of) => format!("a list of two elements, each of which is {}", of.wanted()),
+            Self::Targets => "a process, a role or a list of them".to_owned(),
+            Self::List(element) => format!("a list in which each element is {}", element.expected()),
+            Self::Pair(element) => format!("a list of two elements, each of which is {}", element.expected()),
             Self::Table(_) | Self::Config(_) | Self::Settings | Self::Counts | Self::Times => "a table".to_owned(),
             Self::Tables(_) => "a list of tables".to_owned(),
-            Self::Either(shapes) => shapes.iter().map(|shape| shape.wanted()).collect::<Vec<_>>().join(", or "),
+            Self::Either(shapes) => shapes.iter().map(|shape| shape.expected()).collect::<Vec<_>>().join(", or "),
         }
     }
 
@@ -121,13 +121,13 @@ impl Shape {
     pub(crate) fn is_type_of(self, value: &DeValue<'_>) -> bool {
         match self {
             Self::Size => matches!(value, DeValue::String(_) | DeValue::Integer(_)),
-            Self::Text | Self::Words(_) | Self::Release | Self::Time | Self::Shift | Self::Target => {
+            Self::Text | Self::Keywords(_) | Self::Release | Self::Time | Self::SignedTime | Self::Target => {
                 matches!(value, DeValue::String(_))
             }
-            Self::Side => matches!(value, DeValue::String(_) | DeValue::Array(_)),
-            Self::Whole(..) | Self::Seed => matches!(value, DeValue::Integer(_)),
+            Self::Targets => matches!(value, DeValue::String(_) | DeValue::Array(_)),
+            Self::Integer(..) | Self::Seed => matches!(value, DeValue::Integer(_)),
             Self::Percent | Self::Rate => matches!(value, DeValue::Integer(_) | DeValue::Float(_)),
-            Self::Truth => matches!(value, DeValue::Boolean(_)),
+            Self::Bool => matches!(value, DeValue::Boolean(_)),
             Self::List(_) | Self::Pair(_) | Self::Tables(_) => matches!(value, DeValue::Array(_)),
             Self::Table(_) | Self::Config(_) | Self::Settings | Self::Counts | Self::Times => matches!(value, DeValue::Table(_)),
             Self::Either(shapes) => shapes.iter().any(|shape| shape.is_type_of(value)),
@@ -135,38 +135,38 @@ impl Shape {
     }
 
     /// Returns an error if `item` does not match this `Shape`. The keys of a table are checked later, when the table is opened.
-    pub(crate) fn check(self, item: &KeyItem<'_>) -> Read<()> {
+    pub(crate) fn check(self, item: &KeyItem<'_>) -> ParseResult<()> {
         if !self.is_type_of(item.value) {
-            return Err(item.wrong_type(&self.wanted()));
+            return Err(item.wrong_type(&self.expected()));
         }
         match self {
-            Self::Text | Self::Target | Self::Truth | Self::Table(_) | Self::Config(_) | Self::Settings | Self::Counts => Ok(()),
-            Self::Words(words) => check_word(item, words),
-            Self::Release if Release::named(item.written()).is_some() => Ok(()),
-            Self::Release => check_word(item, Release::WORDS),
-            Self::Size => amount::size(item).map(|_| ()),
-            Self::Whole(low, high) => item.whole(low, high).map(|_| ()),
+            Self::Text | Self::Target | Self::Bool | Self::Table(_) | Self::Config(_) | Self::Settings | Self::Counts => Ok(()),
+            Self::Keywords(keywords) => check_keyword(item, keywords),
+            Self::Release if Release::from_name(item.raw_text()).is_some() => Ok(()),
+            Self::Release => check_keyword(item, Release::NAMES),
+            Self::Size => units::size(item).map(|_| ()),
+            Self::Integer(low, high) => item.integer(low, high).map(|_| ()),
             Self::Seed => item.seed().map(|_| ()),
             Self::Percent => item.percent().map(|_| ()),
             Self::Rate => item.rate().map(|_| ()),
             Self::Time => item.time().map(|_| ()),
-            Self::Shift => item.shift().map(|_| ()),
-            Self::Tables(spec) => item.items()?.iter().try_for_each(|each| Self::Table(spec).check(each)),
+            Self::SignedTime => item.signed_duration().map(|_| ()),
+            Self::Tables(spec) => item.items()?.iter().try_for_each(|child| Self::Table(spec).check(child)),
             Self::Times => item.entries()?.iter().try_for_each(|entry| Self::Time.check(&entry.item)),
-            Self::Side if item.is_text() => Ok(()),
-            Self::Side => item.items()?.iter().try_for_each(|each| Self::Target.check(each)),
-            Self::List(of) => item.items()?.iter().try_for_each(|each| of.check(each)),
-            Self::Pair(of) => {
+            Self::Targets if item.is_text() => Ok(()),
+            Self::Targets => item.items()?.iter().try_for_each(|child| Self::Target.check(child)),
+            Self::List(element) => item.items()?.iter().try_for_each(|child| element.check(child)),
+            Self::Pair(element) => {
                 let items = item.items()?;
                 if items.len() != 2 {
-                    return Err(item.bad(format!(
+                    return Err(item.error(format!(
                         "`{}` must be {}, not a list of length {}",
                         item.key,
-                        self.wanted(),
+                        self.expected(),
                         items.len()
                     )));
                 }
-                items.iter().try_for_each(|each| of.check(each))
+                items.iter().try_for_each(|child| element.check(child))
             }
             Self::Either(shapes) => {
                 let shape = shapes.iter().find(|shape| shape.is_type_of(item.value));
@@ -176,25 +176,25 @@ impl Shape {
     }
 }
 
-fn check_word(item: &KeyItem<'_>, words: &[&str]) -> Read<()> {
+fn check_keyword(item: &KeyItem<'_>, keywords: &[&str]) -> ParseResult<()> {
     let text = item.text()?;
-    if words.contains(&text) {
+    if keywords.contains(&text) {
         return Ok(());
     }
-    let wrong = item.bad(format!("`{}` cannot be \"{text}\"", item.key));
+    let error = item.error(format!("`{}` cannot be \"{text}\"", item.key));
     // For `4.3.0` the best suggestion is `4.3`, although `3.0` has a smaller edit distance.
-    let beginning = words.iter().copied().filter(|word| text.starts_with(word)).max_by_key(|word| word.len());
+    let prefix_match = keywords.iter().copied().filter(|keyword| text.starts_with(keyword)).max_by_key(|keyword| keyword.len());
     // Do not suggest a number as a correction, because a number with similar digits is unlikely to be what the user meant.
-    let alike = || nearest(text, words.iter().copied()).filter(|_| text.contains(char::is_alphabetic));
-    let advice = match beginning.or_else(alike) {
-        Some(word) => format!("did you mean \"{word}\"?"),
-        None => format!("expected {}", listed(words)),
+    let closest = || nearest(text, keywords.iter().copied()).filter(|_| text.contains(char::is_alphabetic));
+    let help = match prefix_match.or_else(closest) {
+        Some(keyword) => format!("did you mean \"{keyword}\"?"),
+        None => format!("expected {}", format_choices(keywords)),
     };
-    Err(wrong.help(advice))
+    Err(error.help(help))
 }
 
 /// Formats the allowed values, such as `"a"` or `one of "a", "b"`.
-fn listed(words: &[&str]) -> String {
-    let quoted: Vec<_> = words.iter().map(|word| format!("\"{word}\"")).collect();
+fn format_choices(keywords: &[&str]) -> String {
+    let quoted: Vec<_> = keywords.iter().map(|keyword| format!("\"{keyword}\"")).collect();
     if quoted.len() == 1 { quoted.concat() } else { format!("one of {}", quoted.join(", ")) }
 }

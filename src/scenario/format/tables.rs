@@ -3,12 +3,12 @@
 
 use crate::format::client_tables::{CONSUMER, PRODUCER, SERVICE};
 use crate::format::fault_tables::{CHAOS, CHOICE, DRIFT_MAX, FAULT};
-use crate::format::region_tables::{LINE, REGION};
+use crate::format::region_tables::{CLUSTER_LINK, REGION};
 use crate::format::security_tables::{CERTIFICATE, USER};
-use crate::format::shape::{KeySpec, Shape, TableSpec, may, must};
-use crate::reader::expect::CHECKS;
-use crate::reader::guide::GUIDE;
-use crate::reader::lesson::LESSON;
+use crate::format::shape::{KeySpec, Shape, TableSpec, optional, required};
+use crate::parser::expect::CHECKS;
+use crate::parser::guide::GUIDE;
+use crate::parser::lesson::LESSON;
 use tribunal_model::config::{Owner, Variants};
 use tribunal_model::ids::{BrokerId, BrokerSet};
 
@@ -21,8 +21,8 @@ const TIMES: Shape = Shape::Pair(&Shape::Time);
 /// The latest edition of the scenario format.
 pub(crate) const EDITION_MAX: i64 = 2;
 const COUNTS: &str = "The expected counts, such as { elections = \"<= 2\" }.";
-const CHECK_NAMES: Shape = Shape::List(&Shape::Words(CHECKS));
-const ALLOWANCES: Shape = Shape::List(&Shape::Words(&crate::Allowance::NAMES));
+const CHECK_NAMES: Shape = Shape::List(&Shape::Keywords(CHECKS));
+const ALLOWANCES: Shape = Shape::List(&Shape::Keywords(&crate::Allowance::NAMES));
 const ALLOW: &str = "The kinds of problems that do not fail the run.";
 const HOLDS: &str = "The checks that must pass even though the settings do not guarantee them.";
 
@@ -30,8 +30,8 @@ pub(crate) const VARY: TableSpec = TableSpec {
     title: "[[vary]]",
     doc: "A setting whose value is chosen randomly for each seed.",
     keys: &[
-        must("setting", Shape::Text, "The name of the setting, such as `producer.p1.acks`. Use the same names as with --set."),
-        must(
+        required("setting", Shape::Text, "The name of the setting, such as `producer.p1.acks`. Use the same names as with --set."),
+        required(
             "values",
             Shape::List(&VALUE),
             "The values to choose from. The setting is skipped if the chosen value conflicts with the value chosen for an \
@@ -40,71 +40,71 @@ pub(crate) const VARY: TableSpec = TableSpec {
     ],
 };
 
-const VALUE: Shape = Shape::Either(&[Shape::Text, Shape::Truth, Shape::Whole(i64::MIN, i64::MAX), Shape::Percent]);
+const VALUE: Shape = Shape::Either(&[Shape::Text, Shape::Bool, Shape::Integer(i64::MIN, i64::MAX), Shape::Percent]);
 
 pub(crate) const SCENARIO: TableSpec = TableSpec {
     title: "the scenario",
     doc: "A Tribunal scenario, which describes a cluster, its clients, the faults to inject and the expected result.",
     keys: &[
-        must("name", NAME, "The scenario's name, as passed to `tribunal run`."),
-        may(
+        required("name", NAME, "The scenario's name, as passed to `tribunal run`."),
+        optional(
             "edition",
-            Shape::Whole(1, EDITION_MAX),
+            Shape::Integer(1, EDITION_MAX),
             "The edition of the file format. In edition 2, producers are idempotent by default, as in Kafka. In edition \
              1, which is the default for older files, producers must enable idempotence explicitly.",
         ),
-        may("kind", Shape::Words(crate::KINDS), "The purpose of the scenario. Default: `story`."),
-        may("story", Shape::Text, "A description of what happens, in one or two sentences."),
-        may("fixed-by", Shape::Text, "The configuration or Kafka version that prevents the failure."),
-        may("sources", Shape::List(&Shape::Text), "References such as KIPs, issues and papers."),
-        may("seed", Shape::Seed, "The seed to use if `--seed` is not given. Default: 1."),
-        must("duration", Shape::Time, "The simulated duration of a run."),
-        may(
+        optional("kind", Shape::Keywords(crate::KINDS), "The purpose of the scenario. Default: `story`."),
+        optional("story", Shape::Text, "A description of what happens, in one or two sentences."),
+        optional("fixed-by", Shape::Text, "The configuration or Kafka version that prevents the failure."),
+        optional("sources", Shape::List(&Shape::Text), "References such as KIPs, issues and papers."),
+        optional("seed", Shape::Seed, "The seed to use if `--seed` is not given. Default: 1."),
+        required("duration", Shape::Time, "The simulated duration of a run."),
+        optional(
             "profile",
-            Shape::Words(&["fast", "kafka"]),
+            Shape::Keywords(&["fast", "kafka"]),
             "The set of default configuration values. The `fast` profile divides timeouts and intervals by ten and uses \
              tiny log segments. The `kafka` profile uses Kafka's defaults. Default: `fast`.",
         ),
-        may(
+        optional(
             "randomness",
-            Shape::Words(&["seeded", "none"]),
+            Shape::Keywords(&["seeded", "none"]),
             "The source of random choices. With `seeded`, the outcomes are derived from the seed. With `none`, every \
              choice that is not fixed in [[choices]] has its default outcome, which causes no fault. Default: `seeded`.",
         )
         .formerly("luck"),
-        may(
+        optional(
             "heal-time",
             Shape::Time,
             "The time within which the cluster must converge after the last fault. Default: 15s in the `fast` profile, \
              150s in `kafka`.",
         ),
-        must("cluster", Shape::Table(&CLUSTER), "The brokers and controllers."),
-        may("servers", Shape::Tables(&SERVER), "The settings for individual servers."),
-        may("variants", Shape::Table(&VARIANTS), "Switches that select the behavior of older Kafka releases."),
-        may("network", Shape::Table(&NETWORK), "The network latency."),
-        may("regions", Shape::Tables(&REGION), "The locations of the servers and clients, and the latencies between them."),
-        may("line", Shape::Table(&LINE), "The link to another cluster."),
-        may("disk", Shape::Table(&DISK), "The latency of disk operations."),
-        may("topics", Shape::Tables(&TOPIC), "The topics that are created at the start of the run."),
-        may("users", Shape::Tables(&USER), "The users and their permissions."),
-        may("certificates", Shape::Tables(&CERTIFICATE), "The validity periods of certificates."),
-        may("producers", Shape::Tables(&PRODUCER), "The producers and the records that they send."),
-        may("consumers", Shape::Tables(&CONSUMER), "The consumers and their applications."),
-        may("services", Shape::Tables(&SERVICE), "Custom programs that run in the simulation."),
-        may("admin", Shape::Tables(&ADMIN), "The admin commands that an operator runs."),
-        may("clocks", Shape::Tables(&CLOCK), "The clocks that are skewed or drifting from the start of the run."),
-        may("faults", Shape::Tables(&FAULT), "Scripted faults."),
-        may("chaos", Shape::Table(&CHAOS), "Random faults."),
-        may("choices", Shape::Tables(&CHOICE), "Random choices with a fixed outcome."),
-        may("vary", Shape::Tables(&VARY), "Settings whose values are chosen randomly for each seed."),
-        may("expect", Shape::Table(&EXPECT), "The expected result when the scenario runs without any setting overrides."),
-        may(
+        required("cluster", Shape::Table(&CLUSTER), "The brokers and controllers."),
+        optional("servers", Shape::Tables(&SERVER), "The settings for individual servers."),
+        optional("variants", Shape::Table(&VARIANTS), "Switches that select the behavior of older Kafka releases."),
+        optional("network", Shape::Table(&NETWORK), "The network latency."),
+        optional("regions", Shape::Tables(&REGION), "The locations of the servers and clients, and the latencies between them."),
+        optional("line", Shape::Table(&CLUSTER_LINK), "The link to another cluster."),
+        optional("disk", Shape::Table(&DISK), "The latency of disk operations."),
+        optional("topics", Shape::Tables(&TOPIC), "The topics that are created at the start of the run."),
+        optional("users", Shape::Tables(&USER), "The users and their permissions."),
+        optional("certificates", Shape::Tables(&CERTIFICATE), "The validity periods of certificates."),
+        optional("producers", Shape::Tables(&PRODUCER), "The producers and the records that they send."),
+        optional("consumers", Shape::Tables(&CONSUMER), "The consumers and their applications."),
+        optional("services", Shape::Tables(&SERVICE), "Custom programs that run in the simulation."),
+        optional("admin", Shape::Tables(&ADMIN), "The admin commands that an operator runs."),
+        optional("clocks", Shape::Tables(&CLOCK), "The clocks that are skewed or drifting from the start of the run."),
+        optional("faults", Shape::Tables(&FAULT), "Scripted faults."),
+        optional("chaos", Shape::Table(&CHAOS), "Random faults."),
+        optional("choices", Shape::Tables(&CHOICE), "Random choices with a fixed outcome."),
+        optional("vary", Shape::Tables(&VARY), "Settings whose values are chosen randomly for each seed."),
+        optional("expect", Shape::Table(&EXPECT), "The expected result when the scenario runs without any setting overrides."),
+        optional(
             "rules",
             Shape::Tables(&RULE),
             "Alternative versions of the scenario, each with different settings and its own expected result.",
         ),
-        may("lesson", Shape::Table(&LESSON), "The title of a lesson and what the Flow view shows."),
-        may(
+        optional("lesson", Shape::Table(&LESSON), "The title of a lesson and what the Flow view shows."),
+        optional(
             "guide",
             Shape::Tables(&GUIDE),
             "The points at which the lesson's guide pauses the run to show an explanation or a question.",
@@ -116,47 +116,47 @@ pub(crate) const CLUSTER: TableSpec = TableSpec {
     title: "[cluster]",
     doc: "The brokers and controllers.",
     keys: &[
-        must("brokers", Shape::Whole(1, BrokerSet::MAX as i64), "The number of brokers, which are named b1, b2 and so on."),
-        may(
+        required("brokers", Shape::Integer(1, BrokerSet::MAX as i64), "The number of brokers, which are named b1, b2 and so on."),
+        optional(
             "first-producer-epoch",
-            Shape::Whole(0, i16::MAX as i64 - 1),
+            Shape::Integer(0, i16::MAX as i64 - 1),
             "The epoch that brokers give to a new idempotent producer or transactional ID. A producer needs a new producer ID \
              when its epoch reaches 32767. Default: 0.",
         ),
-        may(
+        optional(
             "first-broker-id",
-            Shape::Whole(0, BrokerId::MAX as i64),
+            Shape::Integer(0, BrokerId::MAX as i64),
             "The ID of the first broker. With 1001, the brokers are b1001, b1002 and so on. Default: 1.",
         ),
-        may(
+        optional(
             "broker-ids",
-            Shape::List(&Shape::Whole(0, BrokerId::MAX as i64)),
+            Shape::List(&Shape::Integer(0, BrokerId::MAX as i64)),
             "The ID of each broker in ascending order, for a cluster whose IDs are not consecutive.",
         ),
-        may(
+        optional(
             "spare-brokers",
-            Shape::Whole(0, BrokerSet::MAX as i64 - 1),
+            Shape::Integer(0, BrokerSet::MAX as i64 - 1),
             "The number of additional brokers that stay off until a `restart` fault starts them. Default: 0.",
         ),
-        may(
+        optional(
             "controllers",
-            Shape::Whole(1, VOTERS_MAX),
+            Shape::Integer(1, VOTERS_MAX),
             "The number of voters in the metadata quorum, which are named k1, k2 and so on. Default: 1.",
         ),
-        may(
+        optional(
             "standby-controllers",
-            Shape::Whole(0, VOTERS_MAX),
+            Shape::Integer(0, VOTERS_MAX),
             "The number of additional controllers that are not voters initially. Default: 0.",
         ),
-        may("combined", Shape::Truth, "Whether the first brokers also act as the voting controllers (combined mode)."),
-        may("racks", Shape::List(&Shape::Text), "The rack of each broker."),
-        may("controller-racks", Shape::List(&Shape::Text), "The rack of each controller. List the voters first."),
-        may(
+        optional("combined", Shape::Bool, "Whether the first brokers also act as the voting controllers (combined mode)."),
+        optional("racks", Shape::List(&Shape::Text), "The rack of each broker."),
+        optional("controller-racks", Shape::List(&Shape::Text), "The rack of each controller. List the voters first."),
+        optional(
             "kafka",
             Shape::Release,
             "The Kafka release whose behavior and defaults the cluster follows. Default: the latest release.",
         ),
-        may("config", Shape::Config(Owner::Broker), "The Kafka configuration of all servers, including the topic defaults."),
+        optional("config", Shape::Config(Owner::Broker), "The Kafka configuration of all servers, including the topic defaults."),
     ],
 };
 
@@ -164,10 +164,10 @@ pub(crate) const SERVER: TableSpec = TableSpec {
     title: "[[servers]]",
     doc: "The settings for an individual server.",
     keys: &[
-        must("id", Shape::Text, "The server's name, such as b4 or k1."),
-        may("start", Shape::Time, "The time at which the server first starts. Default: 0s."),
-        may("kafka", Shape::Release, "The Kafka release that the server starts with. Default: the release of the cluster."),
-        may(
+        required("id", Shape::Text, "The server's name, such as b4 or k1."),
+        optional("start", Shape::Time, "The time at which the server first starts. Default: 0s."),
+        optional("kafka", Shape::Release, "The Kafka release that the server starts with. Default: the release of the cluster."),
+        optional(
             "config",
             Shape::Config(Owner::Broker),
             "The Kafka configuration of this server, which overrides the configuration in [cluster].",
@@ -180,11 +180,11 @@ pub(crate) const VARIANTS: TableSpec =
 
 #[allow(clippy::indexing_slicing, reason = "this is evaluated at compile time, where an out-of-bounds index is a compile error")]
 const VARIANT_KEYS: [KeySpec; Variants::ALL.len()] = {
-    let mut keys = [may("", Shape::Text, ""); Variants::ALL.len()];
+    let mut keys = [optional("", Shape::Text, ""); Variants::ALL.len()];
     let mut index = 0;
     while index < keys.len() {
         let variant = Variants::ALL[index];
-        keys[index] = may(variant.name, Shape::Words(variant.words), variant.doc);
+        keys[index] = optional(variant.name, Shape::Keywords(variant.words), variant.doc);
         index += 1;
     }
     keys
@@ -194,9 +194,9 @@ pub(crate) const NETWORK: TableSpec = TableSpec {
     title: "[network]",
     doc: "The network latency.",
     keys: &[
-        may("latency", TIMES, "The minimum and maximum latency of a message. Default: [\"0.5ms\", \"10ms\"]."),
-        may("latency-quiet", Shape::Time, "The latency with `randomness = \"none\"`. Default: 1ms."),
-        may("between", Shape::Tables(&BETWEEN), "The latency overrides between two racks or within one rack."),
+        optional("latency", TIMES, "The minimum and maximum latency of a message. Default: [\"0.5ms\", \"10ms\"]."),
+        optional("latency-quiet", Shape::Time, "The latency with `randomness = \"none\"`. Default: 1ms."),
+        optional("between", Shape::Tables(&BETWEEN), "The latency overrides between two racks or within one rack."),
     ],
 };
 
@@ -204,9 +204,9 @@ pub(crate) const BETWEEN: TableSpec = TableSpec {
     title: "`between`",
     doc: "The latency of messages between two racks, in both directions.",
     keys: &[
-        must("racks", Shape::Pair(&Shape::Text), "The two racks. To set the latency within a rack, list that rack twice."),
-        must("latency", TIMES, "The minimum and maximum latency of a message."),
-        may("latency-quiet", Shape::Time, "The latency with `randomness = \"none\"`. Default: the minimum latency."),
+        required("racks", Shape::Pair(&Shape::Text), "The two racks. To set the latency within a rack, list that rack twice."),
+        required("latency", TIMES, "The minimum and maximum latency of a message."),
+        optional("latency-quiet", Shape::Time, "The latency with `randomness = \"none\"`. Default: the minimum latency."),
     ],
 };
 
@@ -215,12 +215,16 @@ pub(crate) const DISK: TableSpec = TableSpec {
     doc: "The latency of disk operations. Each kind of operation has a minimum and a maximum latency, and a fixed \
      latency that is used when `randomness = \"none\"`.",
     keys: &[
-        may("write", TIMES, "The latency range of an append, truncate, rename or delete operation. Default: [\"5us\", \"20us\"]."),
-        may("write-quiet", Shape::Time, "The write latency with `randomness = \"none\"`. Default: 10us."),
-        may("read", TIMES, "The latency range of a read. Default: [\"2us\", \"10us\"]."),
-        may("read-quiet", Shape::Time, "The read latency with `randomness = \"none\"`. Default: 5us."),
-        may("sync", TIMES, "The latency range of a sync. Default: [\"200us\", \"3ms\"]."),
-        may("sync-quiet", Shape::Time, "The sync latency with `randomness = \"none\"`. Default: 500us."),
+        optional(
+            "write",
+            TIMES,
+            "The latency range of an append, truncate, rename or delete operation. Default: [\"5us\", \"20us\"].",
+        ),
+        optional("write-quiet", Shape::Time, "The write latency with `randomness = \"none\"`. Default: 10us."),
+        optional("read", TIMES, "The latency range of a read. Default: [\"2us\", \"10us\"]."),
+        optional("read-quiet", Shape::Time, "The read latency with `randomness = \"none\"`. Default: 5us."),
+        optional("sync", TIMES, "The latency range of a sync. Default: [\"200us\", \"3ms\"]."),
+        optional("sync-quiet", Shape::Time, "The sync latency with `randomness = \"none\"`. Default: 500us."),
     ],
 };
 
@@ -228,33 +232,40 @@ pub(crate) const TOPIC: TableSpec = TableSpec {
     title: "[[topics]]",
     doc: "A topic that is created at the start of the run.",
     keys: &[
-        must("name", NAME, "The topic's name."),
-        may("partitions", Shape::Whole(1, PARTITIONS_MAX), "The number of partitions. Default: 1."),
-        may("replication-factor", Shape::Whole(1, BrokerSet::MAX as i64), "The number of replicas of each partition. Default: 1."),
-        may(
+        required("name", NAME, "The topic's name."),
+        optional("partitions", Shape::Integer(1, PARTITIONS_MAX), "The number of partitions. Default: 1."),
+        optional(
+            "replication-factor",
+            Shape::Integer(1, BrokerSet::MAX as i64),
+            "The number of replicas of each partition. Default: 1.",
+        ),
+        optional(
             "assignment",
-            Shape::List(&Shape::List(&Shape::Whole(0, BrokerId::MAX as i64))),
+            Shape::List(&Shape::List(&Shape::Integer(0, BrokerId::MAX as i64))),
             "The replica assignment of each partition, with the preferred leader first, such as [[1, 2, 3]].",
         ),
-        may("config", Shape::Config(Owner::Topic), "The Kafka configuration of this topic."),
+        optional("config", Shape::Config(Owner::Topic), "The Kafka configuration of this topic."),
     ],
 };
 
 pub(crate) const ADMIN: TableSpec = TableSpec {
     title: "[[admin]]",
     doc: "An admin command that an operator runs.",
-    keys: &[must("at", Shape::Time, "The time at which the command runs."), must("do", Shape::Text, crate::reader::admin::FORMS)],
+    keys: &[
+        required("at", Shape::Time, "The time at which the command runs."),
+        required("do", Shape::Text, crate::parser::admin::FORMS),
+    ],
 };
 
 pub(crate) const CLOCK: TableSpec = TableSpec {
     title: "[[clocks]]",
     doc: "A clock that is skewed or drifting from the start of the run.",
     keys: &[
-        must("process", Shape::Text, "The process whose clock is affected, such as b1, k1 or a client ID."),
-        may("offset", Shape::Shift, "The wall clock's offset from the true time, such as \"2h\" or \"-90s\"."),
-        may(
+        required("process", Shape::Text, "The process whose clock is affected, such as b1, k1 or a client ID."),
+        optional("offset", Shape::SignedTime, "The wall clock's offset from the true time, such as \"2h\" or \"-90s\"."),
+        optional(
             "drift-ppm",
-            Shape::Whole(-DRIFT_MAX, DRIFT_MAX),
+            Shape::Integer(-DRIFT_MAX, DRIFT_MAX),
             "The drift in parts per million. A positive value makes the clocks run fast.",
         ),
     ],
@@ -264,11 +275,11 @@ pub(crate) const EXPECT: TableSpec = TableSpec {
     title: "[expect]",
     doc: "The expected result. Every check that affects the verdict must pass unless it is listed here.",
     keys: &[
-        may("violated", CHECK_NAMES, "The checks that must be violated."),
-        may("may-violate", CHECK_NAMES, "The checks that are allowed to be violated."),
-        may("holds", CHECK_NAMES, HOLDS),
-        may("counts", Shape::Counts, COUNTS),
-        may("allow", ALLOWANCES, ALLOW),
+        optional("violated", CHECK_NAMES, "The checks that must be violated."),
+        optional("may-violate", CHECK_NAMES, "The checks that are allowed to be violated."),
+        optional("holds", CHECK_NAMES, HOLDS),
+        optional("counts", Shape::Counts, COUNTS),
+        optional("allow", ALLOWANCES, ALLOW),
     ],
 };
 
@@ -276,12 +287,12 @@ pub(crate) const RULE: TableSpec = TableSpec {
     title: "[[rules]]",
     doc: "An alternative version of the scenario, with different settings and its own expected result.",
     keys: &[
-        must("name", Shape::Text, "The alternative's name."),
-        must("set", Shape::Settings, "The alternative's settings, in the syntax of --set."),
-        may("violated", CHECK_NAMES, "The checks that must be violated."),
-        may("may-violate", CHECK_NAMES, "The checks that are allowed to be violated."),
-        may("holds", CHECK_NAMES, HOLDS),
-        may("counts", Shape::Counts, COUNTS),
-        may("allow", ALLOWANCES, ALLOW),
+        required("name", Shape::Text, "The alternative's name."),
+        required("set", Shape::Settings, "The alternative's settings, in the syntax of --set."),
+        optional("violated", CHECK_NAMES, "The checks that must be violated."),
+        optional("may-violate", CHECK_NAMES, "The checks that are allowed to be violated."),
+        optional("holds", CHECK_NAMES, HOLDS),
+        optional("counts", Shape::Counts, COUNTS),
+        optional("allow", ALLOWANCES, ALLOW),
     ],
 };

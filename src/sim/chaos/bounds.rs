@@ -51,7 +51,7 @@ use tribunal_scenario::{ChaosKind, FaultAction};
 
 /// Whether a broker may restart after losing data in a crash.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Restart {
+pub(super) enum RestartDecision {
     Now,
     /// The broker must not restart yet, because its replicas may still count as in sync.
     Later,
@@ -70,14 +70,14 @@ pub(crate) struct Bounds<'w> {
 
 impl Bounds<'_> {
     /// Returns whether a random fault of this kind can be injected into the process now.
-    pub fn may_strike(&self, kind: ChaosKind, index: ProcessIndex) -> bool {
+    pub fn may_inject(&self, kind: ChaosKind, index: ProcessIndex) -> bool {
         let slot = &self.slots[index];
-        let is_well = slot.is_up && slot.pauses == 0 && slot.pending_crash.is_none() && slot.shutdown_faults.is_empty();
-        let is_sound = is_well && slot.disk_fault.is_none() && slot.suspected_loss.is_none();
-        if is_about_consumers(kind) {
-            return is_well && self.setup.is_consumer(index);
+        let is_available = slot.is_up && slot.pauses == 0 && slot.pending_crash.is_none() && slot.shutdown_faults.is_empty();
+        let is_healthy = is_available && slot.disk_fault.is_none() && slot.suspected_loss.is_none();
+        if targets_consumers(kind) {
+            return is_available && self.setup.is_consumer(index);
         }
-        if matches!(slot.id, ProcessId::World) || (matches!(slot.id, ProcessId::Client(_)) && !is_about_clocks(kind)) {
+        if matches!(slot.id, ProcessId::World) || (matches!(slot.id, ProcessId::Client(_)) && !targets_clocks(kind)) {
             return false;
         }
         match kind {
@@ -87,16 +87,18 @@ impl Bounds<'_> {
             // Any number of links may fail, because lost messages never cause Kafka to lose an acknowledged record.
             ChaosKind::Cut | ChaosKind::CutOneWay | ChaosKind::Glitch | ChaosKind::Flap => true,
             ChaosKind::Loss | ChaosKind::Delay | ChaosKind::Jitter | ChaosKind::Duplicate => true,
-            ChaosKind::Pause | ChaosKind::ShutDown => is_well && self.quorum_can_miss(index),
-            ChaosKind::Crash | ChaosKind::Power => is_well && self.quorum_can_miss(index) && self.may_end_uncleanly(index),
-            ChaosKind::DiskReplaced => is_well && self.may_lose_disk(index) && self.may_end_uncleanly(index),
+            ChaosKind::Pause | ChaosKind::ShutDown => is_available && self.quorum_survives_without(index),
+            ChaosKind::Crash | ChaosKind::Power => {
+                is_available && self.quorum_survives_without(index) && self.may_stop_uncleanly(index)
+            }
+            ChaosKind::DiskReplaced => is_available && self.may_lose_disk(index) && self.may_stop_uncleanly(index),
             // A broker halts when its disk fails, so a disk failure also counts as a crash.
             ChaosKind::WriteFails | ChaosKind::ReadFails | ChaosKind::Full | ChaosKind::Stalls => {
-                is_sound && self.quorum_can_miss(index) && self.may_end_uncleanly(index)
+                is_healthy && self.quorum_survives_without(index) && self.may_stop_uncleanly(index)
             }
-            ChaosKind::SyncFails => is_sound && self.quorum_can_miss(index) && self.may_lose_copy(index),
+            ChaosKind::SyncFails => is_healthy && self.quorum_survives_without(index) && self.may_lose_replica(index),
             ChaosKind::SyncLies | ChaosKind::ShortRead | ChaosKind::BitRot | ChaosKind::MisdirectedWrite => {
-                is_sound && self.may_lose_disk(index) && self.may_lose_copy(index)
+                is_healthy && self.may_lose_disk(index) && self.may_lose_replica(index)
             }
             // The remaining kinds are operator actions, which have no target, and the faults of consumers.
             _ => false,
@@ -105,24 +107,24 @@ impl Bounds<'_> {
 
     /// Returns whether a scripted fault with `bounded = true` can be injected into one of its targets now.
     pub fn tolerates(&self, action: &FaultAction, victim: ProcessIndex) -> bool {
-        let either = |of_consumer, of_server| if self.setup.is_consumer(victim) { of_consumer } else { of_server };
+        let select_kind = |consumer_kind, server_kind| if self.setup.is_consumer(victim) { consumer_kind } else { server_kind };
         let kind = match action {
-            FaultAction::Crash { kind: CrashKind::Process, .. } => either(ChaosKind::ClientCrash, ChaosKind::Crash),
+            FaultAction::Crash { kind: CrashKind::Process, .. } => select_kind(ChaosKind::ClientCrash, ChaosKind::Crash),
             FaultAction::Crash { kind: CrashKind::Power, .. } => ChaosKind::Power,
             FaultAction::Crash { kind: CrashKind::DiskReplaced, .. } => ChaosKind::DiskReplaced,
-            FaultAction::Pause { .. } => either(ChaosKind::ClientPause, ChaosKind::Pause),
-            FaultAction::ShutDown { .. } => either(ChaosKind::ClientClose, ChaosKind::ShutDown),
+            FaultAction::Pause { .. } => select_kind(ChaosKind::ClientPause, ChaosKind::Pause),
+            FaultAction::ShutDown { .. } => select_kind(ChaosKind::ClientClose, ChaosKind::ShutDown),
             FaultAction::ClockJump { .. } | FaultAction::ClockDrift { .. } => ChaosKind::ClockJump,
-            FaultAction::Disk { fault, .. } => super::draw::chaos_kind(*fault),
+            FaultAction::Disk { fault, .. } => super::generator::chaos_kind(*fault),
             _ => return true,
         };
-        self.may_strike(kind, victim)
+        self.may_inject(kind, victim)
     }
 
     /// Returns whether the metadata quorum keeps its majority without this server. While a voter change is uncommitted, both the
     /// old and the new voter set must keep a majority.
-    fn quorum_can_miss(&self, index: ProcessIndex) -> bool {
-        self.possible_voters().iter().all(|voters| self.voters_can_miss(voters, index))
+    fn quorum_survives_without(&self, index: ProcessIndex) -> bool {
+        self.possible_voters().iter().all(|voters| self.has_majority_without(voters, index))
     }
 
     /// Returns the voter sets that could soon be in effect. The candidates are the committed voter set and the newest voter set,
@@ -131,36 +133,36 @@ impl Bounds<'_> {
         let mut sets: Vec<Vec<VoterKey>> = self.roles.voter_sets().map(<[VoterKey]>::to_vec).into();
         let leaving: Vec<VoterKey> = self.removals_in_flight().collect();
         if !leaving.is_empty() {
-            let smaller = |voters: &Vec<VoterKey>| voters.iter().filter(|voter| !leaving.contains(voter)).copied().collect();
-            let without: Vec<Vec<VoterKey>> = sets.iter().map(smaller).collect();
-            sets.extend(without);
+            let after_removals = |voters: &Vec<VoterKey>| voters.iter().filter(|voter| !leaving.contains(voter)).copied().collect();
+            let reduced_sets: Vec<Vec<VoterKey>> = sets.iter().map(after_removals).collect();
+            sets.extend(reduced_sets);
         }
         sets
     }
 
     /// Returns the voters that a pending admin command could still remove.
     pub(super) fn removals_in_flight(&self) -> impl Iterator<Item = VoterKey> {
-        let is_open = |(voter, until): &&(VoterKey, Instant)| *until > self.now && self.roles.voters().contains(voter);
-        self.chaos.removed_voters.iter().filter(is_open).map(|(voter, _)| *voter)
+        let is_pending = |(voter, until): &&(VoterKey, Instant)| *until > self.now && self.roles.voters().contains(voter);
+        self.chaos.removed_voters.iter().filter(is_pending).map(|(voter, _)| *voter)
     }
 
-    fn voters_can_miss(&self, voters: &[VoterKey], index: ProcessIndex) -> bool {
+    fn has_majority_without(&self, voters: &[VoterKey], index: ProcessIndex) -> bool {
         if !voters.iter().any(|key| key.voter == self.id(index)) {
             return true;
         }
-        self.unavailable_of(voters.iter()) < tolerated(voters.len())
+        self.count_unavailable(voters.iter()) < tolerated_failures(voters.len())
     }
 
     /// Returns whether all voters other than `voter` are available.
-    pub(super) fn is_quorum_without(&self, voter: &VoterKey) -> bool {
+    pub(super) fn are_other_voters_available(&self, voter: &VoterKey) -> bool {
         let voters = self.roles.voters();
-        self.unavailable_of(voters.iter().filter(|other| *other != voter)) == 0
+        self.count_unavailable(voters.iter().filter(|other| *other != voter)) == 0
     }
 
-    fn unavailable_of<'a>(&self, voters: impl Iterator<Item = &'a VoterKey>) -> usize {
+    fn count_unavailable<'a>(&self, voters: impl Iterator<Item = &'a VoterKey>) -> usize {
         let is_unavailable = |key: &&VoterKey| {
             let slot = &self.slots[self.setup.index_of(key.voter)];
-            let is_known = key.directory.is_none_or(|directory| directory == directory_of(slot));
+            let is_known = key.directory.is_none_or(|directory| directory == directory_id(slot));
             !slot.is_up
                 || slot.pauses > 0
                 || slot.pending_crash.is_some()
@@ -176,52 +178,54 @@ impl Bounds<'_> {
     fn may_lose_disk(&self, index: ProcessIndex) -> bool {
         let sets = self.possible_voters();
         let is_voter = sets.iter().any(|voters| voters.iter().any(|key| key.voter == self.id(index)));
-        let is_lone_controller = matches!(self.id(index), ProcessId::Controller(_));
+        let is_dedicated_controller = matches!(self.id(index), ProcessId::Controller(_));
         if is_voter {
             // A sole voter is allowed to be down, but its disk holds the only copy of the metadata.
-            return sets.iter().all(|voters| voters.len() > 2) && self.setup.is_voter_uuid_on && self.quorum_can_miss(index);
+            return sets.iter().all(|voters| voters.len() > 2)
+                && self.setup.is_voter_uuid_on
+                && self.quorum_survives_without(index);
         }
         // A standby controller must keep its disk, because it might be joining the quorum under that disk's directory ID.
-        !is_lone_controller
+        !is_dedicated_controller
     }
 
     /// Returns whether every partition would keep enough reliable replicas if this broker's disk lost data.
-    fn may_lose_copy(&self, index: ProcessIndex) -> bool {
+    fn may_lose_replica(&self, index: ProcessIndex) -> bool {
         let ProcessId::Broker(broker) = self.id(index) else { return true };
-        let suspects = self.distrusted().with(broker);
+        let suspects = self.unreliable_brokers().with(broker);
         // A broker that is down probably shut down uncleanly, in which case its replicas are treated as lost.
-        let sound = self.brokers_where(|slot| slot.is_up && slot.pending_crash.is_none() && slot.disk_fault.is_none());
-        self.roles.partitions().filter(|(_, facts)| facts.replicas.contains(&broker)).all(|(partition, facts)| {
-            let struck = facts.replicas.iter().filter(|replica| suspects.contains(**replica)).count();
-            let mut holders = facts.isr.iter().chain(facts.elr.iter());
-            let is_kept = holders.any(|other| sound.contains(other) && !suspects.contains(other));
-            is_kept && struck < self.min_isr(partition, facts)
+        let healthy = self.brokers_where(|slot| slot.is_up && slot.pending_crash.is_none() && slot.disk_fault.is_none());
+        self.roles.partitions().filter(|(_, metadata)| metadata.replicas.contains(&broker)).all(|(partition, metadata)| {
+            let affected = metadata.replicas.iter().filter(|replica| suspects.contains(**replica)).count();
+            let mut holders = metadata.isr.iter().chain(metadata.elr.iter());
+            let is_safe = holders.any(|other| healthy.contains(other) && !suspects.contains(other));
+            is_safe && affected < self.min_isr(partition, metadata)
         })
     }
 
     /// Returns whether a broker can safely shut down uncleanly. After an unclean shutdown, the controller treats the broker's
     /// replicas as lost regardless of the disk's contents (KIP-966). An unclean shutdown is therefore safe only if no other replica
     /// of the broker's partitions is at risk of losing data.
-    fn may_end_uncleanly(&self, index: ProcessIndex) -> bool {
+    fn may_stop_uncleanly(&self, index: ProcessIndex) -> bool {
         let ProcessId::Broker(broker) = self.id(index) else { return true };
         let suspects =
-            self.brokers_where(|slot| slot.suspected_loss.is_some() || slot.disk_fault.is_some_and(RandomDiskFault::may_lose));
+            self.brokers_where(|slot| slot.suspected_loss.is_some() || slot.disk_fault.is_some_and(RandomDiskFault::may_lose_data));
         if suspects.is_empty() {
             return true;
         }
-        let struck = suspects.with(broker);
-        self.roles.partitions().filter(|(_, facts)| facts.replicas.contains(&broker)).all(|(partition, facts)| {
-            let count = facts.replicas.iter().filter(|replica| struck.contains(**replica)).count();
+        let affected = suspects.with(broker);
+        self.roles.partitions().filter(|(_, metadata)| metadata.replicas.contains(&broker)).all(|(partition, metadata)| {
+            let count = metadata.replicas.iter().filter(|replica| affected.contains(**replica)).count();
             // `count` always includes this broker's replica, so allow a count of 1 even with min.insync.replicas=1.
-            count < self.min_isr(partition, facts).max(2)
+            count < self.min_isr(partition, metadata).max(2)
         })
     }
 
     /// Returns the brokers that may have lost data. A broker is included if its disk is failing, if it is down after losing data,
     /// or if it has restarted after data loss but has not yet registered.
-    fn distrusted(&self) -> BrokerSet {
+    fn unreliable_brokers(&self) -> BrokerSet {
         self.brokers_where(|slot| {
-            let is_bad = slot.suspected_loss.is_some() || slot.disk_fault.is_some_and(RandomDiskFault::may_lose);
+            let is_bad = slot.suspected_loss.is_some() || slot.disk_fault.is_some_and(RandomDiskFault::may_lose_data);
             let will_lose = slot.pending_crash.is_some_and(|crash| crash.kind != CrashKind::Process);
             is_bad || will_lose || slot.has_lost_data || slot.last_crash != CrashKind::Process
         })
@@ -236,43 +240,43 @@ impl Bounds<'_> {
     }
 
     /// Returns the number of in-sync replicas that `acks=all` requires, capped at the replication factor.
-    fn min_isr(&self, partition: TopicPartition, facts: &PartitionFacts) -> usize {
-        let own = self.roles.topic(partition.topic).map(|topic| topic.config.as_slice()).unwrap_or_default();
+    fn min_isr(&self, partition: TopicPartition, metadata: &PartitionFacts) -> usize {
+        let topic_override = self.roles.topic(partition.topic).map(|topic| topic.config.as_slice()).unwrap_or_default();
         let mut config: TopicConfig = self.setup.topic_defaults.clone();
-        for (key, value) in own {
+        for (key, value) in topic_override {
             config.set(key, value).expect("the controller has already validated the topic configuration");
         }
-        usize::try_from(config.min_insync_replicas).unwrap_or(usize::MAX).min(facts.replicas.len())
+        usize::try_from(config.min_insync_replicas).unwrap_or(usize::MAX).min(metadata.replicas.len())
     }
 
     /// Decides whether a broker that lost data may restart. `has_heartbeats` is set if one of its heartbeats is still in transit or
     /// unanswered.
-    pub(super) fn restart_of(&self, broker: BrokerId, has_heartbeats: bool) -> Restart {
-        let distrusted = self.distrusted().with(broker);
+    pub(super) fn restart_decision(&self, broker: BrokerId, has_heartbeats: bool) -> RestartDecision {
+        let unreliable = self.unreliable_brokers().with(broker);
         let may_be_unfenced = has_heartbeats || self.chaos.uncommitted.contains_key(&broker);
         let mut must_wait = self.roles.is_unfenced(broker);
-        let spares_single = self.setup.spares_single_copies;
-        for (_, facts) in self.roles.partitions() {
+        let protects_single = self.setup.protects_single_replicas;
+        for (_, metadata) in self.roles.partitions() {
             // Kafka guarantees nothing for a partition with a single replica, and the scenario has opted in to data loss for such
             // partitions.
-            if facts.replicas.len() == 1 && !spares_single {
+            if metadata.replicas.len() == 1 && !protects_single {
                 continue;
             }
-            let trusted = facts.isr.iter().chain(facts.elr.iter()).any(|other| !distrusted.contains(other));
+            let reliable = metadata.isr.iter().chain(metadata.elr.iter()).any(|other| !unreliable.contains(other));
             // Without this replica, the partition could get a leader only through an unclean election.
-            let is_last = facts.isr.contains(broker) && facts.isr.len() == 1 && facts.elr.is_empty();
-            let is_last_resort = facts.isr.is_empty() && facts.last_known_elr.contains(broker);
-            if is_last || is_last_resort || (facts.elr.contains(broker) && facts.isr.is_empty() && !trusted) {
-                return Restart::WithoutLoss;
+            let is_last = metadata.isr.contains(broker) && metadata.isr.len() == 1 && metadata.elr.is_empty();
+            let is_last_resort = metadata.isr.is_empty() && metadata.last_known_elr.contains(broker);
+            if is_last || is_last_resort || (metadata.elr.contains(broker) && metadata.isr.is_empty() && !reliable) {
+                return RestartDecision::WithoutLoss;
             }
-            must_wait |= facts.isr.contains(broker) || (may_be_unfenced && facts.elr.contains(broker));
+            must_wait |= metadata.isr.contains(broker) || (may_be_unfenced && metadata.elr.contains(broker));
         }
-        if must_wait { Restart::Later } else { Restart::Now }
+        if must_wait { RestartDecision::Later } else { RestartDecision::Now }
     }
 
     /// Returns a controller's voter key, which includes the directory ID of its current disk.
-    pub(super) fn key_of(&self, process: ProcessId) -> VoterKey {
-        let directory = self.setup.is_voter_uuid_on.then(|| directory_of(&self.slots[self.setup.index_of(process)]));
+    pub(super) fn voter_key(&self, process: ProcessId) -> VoterKey {
+        let directory = self.setup.is_voter_uuid_on.then(|| directory_id(&self.slots[self.setup.index_of(process)]));
         VoterKey { voter: process, directory }
     }
 
@@ -283,19 +287,19 @@ impl Bounds<'_> {
 
 /// Returns the number of voters that may be unavailable at the same time. A quorum of two, which can occur while a voter is being
 /// replaced, needs both voters for a majority.
-fn tolerated(voters: usize) -> usize {
+fn tolerated_failures(voters: usize) -> usize {
     if voters == 1 { 1 } else { voters.saturating_sub(1) / 2 }
 }
 
 /// Returns the directory ID of a server's current disk.
-fn directory_of(slot: &Slot) -> DirectoryId {
+fn directory_id(slot: &Slot) -> DirectoryId {
     DirectoryId(slot.formatted_by.0)
 }
 
-fn is_about_consumers(kind: ChaosKind) -> bool {
+fn targets_consumers(kind: ChaosKind) -> bool {
     matches!(kind, ChaosKind::ClientCrash | ChaosKind::ClientPause | ChaosKind::ClientClose)
 }
 
-fn is_about_clocks(kind: ChaosKind) -> bool {
+fn targets_clocks(kind: ChaosKind) -> bool {
     matches!(kind, ChaosKind::ClockJump | ChaosKind::ClockDrift)
 }

@@ -2,11 +2,11 @@
 //!
 //! The description is stored in the `FaultDrawn` event, so changing any word changes the trace hash.
 
-use super::draw::PERCENT;
+use super::generator::PERCENT;
 use crate::setup::Setup;
 use tribunal_model::context::Command;
 use tribunal_model::protocol::Request;
-use tribunal_scenario::{FaultAction, SecurityFault, Target, order_text, permission_text};
+use tribunal_scenario::{FaultAction, SecurityFault, Target, admin_command_text, permission_text};
 
 pub(super) fn describe(setup: &Setup, name: &str, action: &FaultAction) -> String {
     let names = |targets: &[Target]| {
@@ -28,7 +28,7 @@ pub(super) fn describe(setup: &Setup, name: &str, action: &FaultAction) -> Strin
         | FaultAction::Disk { targets, .. } => format!("{name} {}", names(targets)),
         FaultAction::LoseFile { target, .. } => format!("{name} {}", names(std::slice::from_ref(target))),
         FaultAction::ForgetConnections { from, to, .. } => format!("{name} {} | {}", names(from), names(to)),
-        FaultAction::Order(command) => describe_order(setup, name, command),
+        FaultAction::Order(command) => describe_admin_command(setup, name, command),
         FaultAction::Cut { from, to, one_way } => {
             format!("{name} {} {} {}", names(from), if *one_way { "->" } else { "|" }, names(to))
         }
@@ -36,8 +36,8 @@ pub(super) fn describe(setup: &Setup, name: &str, action: &FaultAction) -> Strin
             format!("{name} {}% {} -> {}", ppm / PERCENT, names(from), names(to))
         }
         FaultAction::Delay { from, to, by, .. } => format!("{name} {by} {} -> {}", names(from), names(to)),
-        FaultAction::Jitter { from, to, most, .. } => format!("{name} up to {most} {} -> {}", names(from), names(to)),
-        FaultAction::Flap { from, to, every, .. } => format!("{name} every {every} {} | {}", names(from), names(to)),
+        FaultAction::Jitter { from, to, most: max, .. } => format!("{name} up to {max} {} -> {}", names(from), names(to)),
+        FaultAction::Flap { from, to, every: interval, .. } => format!("{name} every {interval} {} | {}", names(from), names(to)),
         FaultAction::Security(SecurityFault::Revoke(acls)) => {
             format!("revoke {}", acls.iter().map(permission_text).collect::<Vec<_>>().join(", "))
         }
@@ -50,23 +50,23 @@ pub(super) fn describe(setup: &Setup, name: &str, action: &FaultAction) -> Strin
     }
 }
 
-fn describe_order(setup: &Setup, name: &str, command: &Command) -> String {
+fn describe_admin_command(setup: &Setup, name: &str, command: &Command) -> String {
     let arguments = match command {
         Command::Ask(Request::AlterPartitionReassignments(request)) => {
-            let moves = request.partitions.iter().map(|moved| {
-                let target = moved
+            let reassignments = request.partitions.iter().map(|reassignment| {
+                let target = reassignment
                     .replicas
                     .as_ref()
                     .map(|replicas| replicas.iter().map(|broker| broker.0.to_string()).collect::<Vec<_>>().join(","));
-                let partition = format!("{}-{}", moved.partition.topic, moved.partition.partition.0);
+                let partition = format!("{}-{}", reassignment.partition.topic, reassignment.partition.partition.0);
                 target.map_or_else(|| format!(" {partition} back"), |target| format!(" {partition} to {target}"))
             });
-            moves.collect()
+            reassignments.collect()
         }
         Command::Ask(Request::AddRaftVoter(request)) => format!(" {} joins", setup.name(request.voter.voter)),
         Command::Ask(Request::RemoveRaftVoter(request)) => format!(" {} leaves", setup.name(request.voter.voter)),
         Command::Ask(Request::ElectLeaders(_)) => String::new(),
-        other => return order_text(other).unwrap_or_else(|| name.to_owned()),
+        other => return admin_command_text(other).unwrap_or_else(|| name.to_owned()),
     };
     format!("{name}{arguments}")
 }

@@ -13,40 +13,40 @@
 //! * `bounds` decides which faults can be injected into each process without violating a guarantee.
 //! * `draw` generates one random fault within those limits.
 //! * `orders` generates the operator commands for replicas and voters, and `operator` those for topics, groups and ACLs.
-//! * `slow` delays one kind of message at a time.
-//! * `aim` makes faults follow critical events.
+//! * `slow_messages` delays one kind of message at a time.
+//! * `targeting` makes faults follow critical events.
 //! * `describe` formats a random fault as one line of text.
 
-mod aim;
+mod admin_commands;
 mod bounds;
 mod describe;
-mod draw;
+mod generator;
 mod operator;
-mod orders;
 mod plan;
-mod slow;
+mod slow_messages;
+mod targeting;
 
 use std::sync::Arc;
 use tribunal_model::sorted::SortedMap;
 
-use self::aim::{Aim, Aimed};
-use self::bounds::{Bounds, Restart};
-use self::draw::{Draw, Drawn, FollowUp};
+use self::bounds::{Bounds, RestartDecision};
+use self::generator::{FaultGenerator, FollowUp, GeneratedFault};
 pub(super) use self::plan::ChaosPlan;
+use self::targeting::{TargetedFault, Targeting};
 use super::env::SimEnv;
 use super::faults::{FaultTask, Faults};
 use super::process::{Instance, PendingInput, ProcessIndex, Slot, Slots};
 use super::transport::Transport;
-use tribunal_model::choice::{ChoiceKind, Choices, Odds, Subject};
+use tribunal_model::choice::{ChoiceKind, Choices, Distribution, Subject};
 use tribunal_model::context::Command;
 use tribunal_model::event::{CrashKind, Event, Fact, FaultFact, FaultIndex, ReplicaFact};
 use tribunal_model::ids::{BrokerId, LeaderEpoch, Offset, ProcessId, TopicPartition, VoterKey};
 use tribunal_model::protocol::{AddRaftVoterRequest, RemoveRaftVoterRequest, Request};
-use tribunal_model::time::{Duration, Instant, Trail};
+use tribunal_model::time::{CausalContext, Duration, Instant};
 use tribunal_scenario::Chaos;
 
 /// How long the admin client keeps retrying a command.
-const ADMIN_PATIENCE: Duration = Duration::from_secs(60);
+const ADMIN_RETRY_TIMEOUT: Duration = Duration::from_secs(60);
 /// How often the simulator checks whether a crashed process may restart.
 pub(super) const RETRY_INTERVAL: Duration = Duration::from_millis(10);
 /// The maximum number of effects, such as sending a message, that a process performs before a random crash takes place.
@@ -61,9 +61,9 @@ pub(super) struct RandomFaults {
     /// For each broker, the epoch and offset of an uncommitted metadata record that was appended while it waited for a heartbeat
     /// response. Such a record can still be committed after its controller has crashed or resigned.
     uncommitted: SortedMap<BrokerId, (LeaderEpoch, Offset)>,
-    aim: Aim,
+    targeting: Targeting,
     /// The indexes of the kinds of message that this seed slows, or an empty list before the first delay.
-    slowed: Vec<usize>,
+    slowed_kinds: Vec<usize>,
     /// The second steps of operator actions, by their numbers in [`RandomTask::FollowUp`].
     follow_ups: Vec<Arc<FollowUp>>,
     /// The latest high watermark of each partition. The map is filled only if the plan watches events.
@@ -78,17 +78,17 @@ pub(super) enum RandomTask {
     /// Delays one kind of message.
     Slow,
     /// Generates a fault shortly after a critical event.
-    Aimed(Aimed),
+    Targeted(TargetedFault),
     /// Takes the second step of an operator action, such as recreating a deleted topic.
     FollowUp(usize),
 }
 
 impl RandomTask {
     /// Returns the sort key among the random tasks that are due at the same instant.
-    pub(super) fn order(self) -> u64 {
+    pub(super) fn sort_key(self) -> u64 {
         match self {
             Self::FollowUp(number) => number as u64,
-            Self::Aimed(aimed) => (1 << 60) + aimed.number,
+            Self::Targeted(targeted) => (1 << 60) + targeted.number,
             Self::Slow => 1 << 61,
             Self::Next => 1 << 62,
         }
@@ -98,12 +98,12 @@ impl RandomTask {
 /// Chooses how many effects (such as message sends) a process performs for its next input before a fault crashes it. A result of 0
 /// means that the process crashes immediately.
 pub(super) fn crash_point(is_bounded: bool, victim: ProcessId, choices: &mut Choices) -> u32 {
-    let subject = Subject::of(victim);
+    let subject = Subject::for_process(victim);
     let point = if is_bounded {
-        choices.choose(ChoiceKind::CrashPoint, subject, Odds::Range { low: 0, high: CRASH_POINTS, quiet: 0 })
+        choices.choose(ChoiceKind::CrashPoint, subject, Distribution::Range { low: 0, high: CRASH_POINTS, quiet: 0 })
     } else {
         // A scripted crash happens exactly at its scheduled time, unless a pinned choice postpones it.
-        let (_, nth) = choices.choose_counted(ChoiceKind::CrashPoint, subject, Odds::one_of(1));
+        let (_, nth) = choices.choose_counted(ChoiceKind::CrashPoint, subject, Distribution::one_of(1));
         choices.pinned(ChoiceKind::CrashPoint, subject, nth).unwrap_or(0).min(CRASH_POINTS)
     };
     u32::try_from(point).expect("a crash point fits in a u32")
@@ -119,10 +119,10 @@ pub(super) fn schedule_first_faults(chaos: &Chaos, env: &mut SimEnv) {
 
 /// Schedules the next task of a sequence, unless it would fall after the end of the `[chaos]` period.
 fn schedule_next(task: RandomTask, chaos: &Chaos, from: Instant, env: &mut SimEnv) {
-    let (every, sequence) = if task == RandomTask::Slow { (slow::EVERY, 1) } else { (chaos.every, 0) };
-    let mean = every.0.max(1);
-    let odds = Odds::Range { low: mean / 2, high: mean + mean / 2, quiet: mean };
-    let gap = env.choices.choose(ChoiceKind::FaultTime, Subject::default().about(sequence), odds);
+    let (interval, sequence) = if task == RandomTask::Slow { (slow_messages::INTERVAL, 1) } else { (chaos.every, 0) };
+    let mean = interval.0.max(1);
+    let distribution = Distribution::Range { low: mean / 2, high: mean + mean / 2, quiet: mean };
+    let gap = env.choices.choose(ChoiceKind::FaultTime, Subject::default().with_detail(sequence), distribution);
     let at = from.plus(Duration(gap.max(1)));
     if at < chaos.until {
         env.schedule_fault(at, FaultTask::Random(task));
@@ -136,12 +136,12 @@ impl RandomFaults {
     }
 
     /// Notes that the quorum leader has appended metadata records up to `last` while a broker's heartbeat was unanswered.
-    pub(super) fn note_heartbeat_records(&mut self, broker: BrokerId, epoch: LeaderEpoch, last: Offset) {
+    pub(super) fn track_heartbeat_records(&mut self, broker: BrokerId, epoch: LeaderEpoch, last: Offset) {
         self.uncommitted.insert(broker, (epoch, last));
     }
 
     /// Notes that the metadata log is committed below `end`. A commit in a later epoch has either kept or truncated older records.
-    pub(super) fn note_metadata_commit(&mut self, epoch: LeaderEpoch, end: Offset) {
+    pub(super) fn record_metadata_commit(&mut self, epoch: LeaderEpoch, end: Offset) {
         self.uncommitted.retain(|_, record| *record >= (epoch, end));
     }
 
@@ -150,45 +150,51 @@ impl RandomFaults {
         if let Fact::Replica(ReplicaFact::HighWatermarkAdvanced { partition, new, .. }) = &event.fact {
             self.high_watermarks.insert(*partition, *new);
         }
-        self.aim.observe(slot, event, env);
+        self.targeting.observe(slot, event, env);
     }
 
     /// Runs a task that generates a random fault. Returns the new fault if it has a target.
-    pub(super) fn draw(&mut self, task: RandomTask, faults: &mut Faults, slots: &Slots, env: &mut SimEnv) -> Option<FaultIndex> {
+    pub(super) fn generate(
+        &mut self,
+        task: RandomTask,
+        faults: &mut Faults,
+        slots: &Slots,
+        env: &mut SimEnv,
+    ) -> Option<FaultIndex> {
         let setup = Arc::clone(&env.setup);
         let chaos = setup.chaos.as_ref().filter(|_| faults.may_add_random())?;
         // Schedule the next fault first, so that the sequence continues even if this fault has no eligible target.
         if matches!(task, RandomTask::Next | RandomTask::Slow) {
             schedule_next(task, chaos, env.now, env);
         }
-        if task == RandomTask::Next && self.aim.sets_aside(env) {
+        if task == RandomTask::Next && self.targeting.defers_fault(env) {
             return None;
         }
-        if task == RandomTask::Slow && self.slowed.is_empty() {
-            self.slowed = slow::pick_kinds(setup.chaos_plan.message_kinds.len(), &mut env.choices);
+        if task == RandomTask::Slow && self.slowed_kinds.is_empty() {
+            self.slowed_kinds = slow_messages::pick_kinds(setup.chaos_plan.message_kinds.len(), &mut env.choices);
         }
         // Calling `self.bounds` would also borrow `env.choices`, so construct `Bounds` directly.
         let bounds = Bounds { setup: &setup, slots, roles: &env.roles, chaos: self, now: env.now };
-        let mut draw = Draw { bounds, choices: &mut env.choices };
-        let drawn = match task {
-            RandomTask::Next => draw.fault(chaos)?,
-            RandomTask::Slow => draw.slow_messages(chaos, &self.slowed)?,
-            RandomTask::Aimed(aimed) => draw.aimed_fault(chaos, aimed),
-            RandomTask::FollowUp(number) => draw.follow_up(self.follow_ups.get(number)?),
+        let mut generator = FaultGenerator { bounds, choices: &mut env.choices };
+        let generated = match task {
+            RandomTask::Next => generator.fault(chaos)?,
+            RandomTask::Slow => generator.slow_messages(chaos, &self.slowed_kinds)?,
+            RandomTask::Targeted(targeted) => generator.targeted_fault(chaos, targeted),
+            RandomTask::FollowUp(number) => generator.follow_up(self.follow_ups.get(number)?),
         };
-        match drawn {
-            Drawn::Misses(spec) => {
-                env.miss(faults.add_random(spec));
+        match generated {
+            GeneratedFault::NoTarget(spec) => {
+                env.report_no_target(faults.add_random(spec));
                 None
             }
-            Drawn::Strikes(spec, follow_up) => {
+            GeneratedFault::Inject(spec, follow_up) => {
                 if let Some(follow_up) = follow_up {
                     env.schedule_fault(follow_up.at, FaultTask::Random(RandomTask::FollowUp(self.follow_ups.len())));
                     self.follow_ups.push(Arc::new(follow_up));
                 }
                 let text = spec.text.clone().into();
                 let fault = faults.add_random(spec);
-                env.emit(ProcessId::World, Trail::NONE, FaultFact::FaultDrawn { fault, text });
+                env.emit(ProcessId::World, CausalContext::NONE, FaultFact::FaultDrawn { fault, text });
                 Some(fault)
             }
         }
@@ -209,28 +215,32 @@ impl RandomFaults {
         if slot.is_up || !slots.is_current(victim) || slot.last_crash == CrashKind::Process {
             return true;
         }
-        match self.bounds(slots, env).restart_of(broker, transport.has_heartbeats_of(victim.index)) {
-            Restart::Now => true,
-            Restart::Later => false,
-            Restart::WithoutLoss => {
+        match self.bounds(slots, env).restart_decision(broker, transport.has_pending_heartbeats(victim.index)) {
+            RestartDecision::Now => true,
+            RestartDecision::Later => false,
+            RestartDecision::WithoutLoss => {
                 let slot = &mut slots[victim.index];
                 slot.last_crash = CrashKind::Process;
-                Arc::make_mut(&mut slot.disk).make_whole();
+                Arc::make_mut(&mut slot.disk).restore();
                 if let Some(disk_fault) = slot.disk_fault {
                     slot.end_disk_fault(disk_fault.fault);
                 }
                 env.add_impact(Some(fault), |impact| impact.was_spared = true);
-                env.emit(ProcessId::World, Trail::NONE, FaultFact::FaultSpared { fault, target: ProcessId::Broker(broker) });
+                env.emit(
+                    ProcessId::World,
+                    CausalContext::NONE,
+                    FaultFact::FaultSpared { fault, target: ProcessId::Broker(broker) },
+                );
                 true
             }
         }
     }
 
     /// Sends a command to the admin client. If `fault` is given, the command counts toward the impact of that fault.
-    pub(super) fn order(&mut self, fault: Option<FaultIndex>, command: Command, slots: &mut Slots, env: &mut SimEnv) {
+    pub(super) fn send_admin_command(&mut self, fault: Option<FaultIndex>, command: Command, slots: &mut Slots, env: &mut SimEnv) {
         if let Command::Ask(Request::RemoveRaftVoter(request)) = &command {
             self.removed_voters.retain(|(_, until)| *until > env.now);
-            self.removed_voters.push((request.voter, env.now.plus(ADMIN_PATIENCE)));
+            self.removed_voters.push((request.voter, env.now.plus(ADMIN_RETRY_TIMEOUT)));
         }
         env.add_impact(fault, |impact| impact.orders += 1);
         let admin = &mut slots[env.setup.admin()];
@@ -247,8 +257,8 @@ impl RandomFaults {
         // Without directory IDs, the quorum treats the server as the same voter despite the new disk.
         let Some(lost) = lost.filter(|key| key.directory.is_some()) else { return };
         // Remove the old voter first, because the quorum rejects a second voter with the same node ID (DUPLICATE_VOTER).
-        self.order(None, Command::Ask(RemoveRaftVoterRequest { voter: lost }.into()), slots, env);
-        let voter = self.bounds(slots, env).key_of(process);
-        self.order(None, Command::Ask(AddRaftVoterRequest { voter }.into()), slots, env);
+        self.send_admin_command(None, Command::Ask(RemoveRaftVoterRequest { voter: lost }.into()), slots, env);
+        let voter = self.bounds(slots, env).voter_key(process);
+        self.send_admin_command(None, Command::Ask(AddRaftVoterRequest { voter }.into()), slots, env);
     }
 }

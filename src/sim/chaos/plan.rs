@@ -2,19 +2,19 @@
 
 use std::collections::BTreeMap;
 
-use super::slow::{MessageKind, message_kinds};
+use super::slow_messages::{MessageKind, message_kinds};
 use tribunal_model::context::SeekTo;
 use tribunal_model::event::{GroupId, is_internal};
 use tribunal_model::ids::ProcessId;
 use tribunal_model::protocol::NewTopic;
 use tribunal_model::security::Acl;
-use tribunal_scenario::{ChaosKind, ConsumerSpec, CriticalEvent, Promise, Scenario};
+use tribunal_scenario::{ChaosKind, ConsumerSpec, CriticalEvent, ProcessingGuarantee, Scenario};
 
 #[derive(Debug, Default)]
 pub(crate) struct ChaosPlan {
     /// Whether `RandomFaults::observe` needs the events of the run.
     pub watches_events: bool,
-    pub(super) aim: Vec<CriticalEvent>,
+    pub(super) targeted_events: Vec<CriticalEvent>,
     /// The kinds of message that can be slowed, or an empty list if `slow-messages` is not set.
     pub(super) message_kinds: Vec<MessageKind>,
     /// The declared topics, excluding Kafka's internal topics.
@@ -41,7 +41,7 @@ impl ChaosPlan {
         let strategy = &scenario.strategy;
         Self {
             watches_events: !strategy.aim.is_empty() || chaos.kinds.contains(&ChaosKind::DeleteRecords),
-            aim: strategy.aim.clone(),
+            targeted_events: strategy.aim.clone(),
             message_kinds: if strategy.slows_messages { message_kinds(scenario) } else { Vec::new() },
             topics: scenario.topics.iter().filter(|topic| !is_internal(&topic.name)).cloned().collect(),
             groups: groups(scenario),
@@ -58,10 +58,10 @@ fn groups(scenario: &Scenario) -> Vec<PlannedGroup> {
         let resets = vec![SeekTo::Beginning, SeekTo::End];
         let group = groups.entry(id.clone()).or_insert(PlannedGroup { id, members: Vec::new(), topics: Vec::new(), resets });
         group.resets.retain(|to| match promise {
-            Promise::AtLeastOnce => *to == SeekTo::Beginning,
-            Promise::AtMostOnce => *to == SeekTo::End,
-            Promise::ExactlyOnce => false,
-            Promise::None => true,
+            ProcessingGuarantee::AtLeastOnce => *to == SeekTo::Beginning,
+            ProcessingGuarantee::AtMostOnce => *to == SeekTo::End,
+            ProcessingGuarantee::ExactlyOnce => false,
+            ProcessingGuarantee::None => true,
         });
         group.members.push(setup.process);
         let new: Vec<String> = setup.subscribe.iter().filter(|topic| !group.topics.contains(topic)).cloned().collect();

@@ -22,7 +22,7 @@ pub(super) enum DirectoryChange {
 
 impl DirectoryChange {
     /// Returns the name of the affected entry after the operation.
-    pub(super) fn subject(&self) -> FileName {
+    pub(super) fn entry_name(&self) -> FileName {
         match self {
             Self::Created(name) | Self::Deleted(name, _) => *name,
             Self::Renamed { to, .. } => *to,
@@ -40,7 +40,7 @@ impl DirectoryEntries {
     }
 
     /// Returns the file with the given name, creating the file if it does not exist.
-    pub(super) fn make(&mut self, name: FileName) -> &mut DiskFile {
+    pub(super) fn get_or_create(&mut self, name: FileName) -> &mut DiskFile {
         let index = match self.index_of(name) {
             Ok(index) => index,
             Err(index) => {
@@ -73,15 +73,15 @@ impl DirectoryEntries {
     }
 
     /// Returns whether the directory is durable and no fault has altered its files.
-    pub(super) fn is_sound(&self) -> bool {
-        self.is_durable() && self.files.iter().all(|(_, file)| file.is_sound())
+    pub(super) fn is_intact(&self) -> bool {
+        self.is_durable() && self.files.iter().all(|(_, file)| file.is_intact())
     }
 
     /// Makes all entries durable and restores all data that was written to the files.
-    pub(super) fn make_whole(&mut self) {
+    pub(super) fn restore(&mut self) {
         self.unsynced.clear();
         for (_, file) in &mut self.files {
-            file.make_whole();
+            file.restore();
         }
     }
 

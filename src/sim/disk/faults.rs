@@ -8,7 +8,7 @@
 use xxhash_rust::xxh64::xxh64;
 
 use tribunal_model::event::{DiskFault, FaultIndex};
-use tribunal_model::files::{FileName, FilePath, Folder};
+use tribunal_model::files::{DirectoryPath, FileName, FilePath};
 use tribunal_model::ids::{LogDirectory, TopicPartition};
 use tribunal_model::time::Duration;
 
@@ -23,7 +23,7 @@ pub enum RuleScope {
     /// Matches all files with this name, including the temporary files that are written to replace them.
     Name(FileName),
     /// Matches a directory's files and entries.
-    Folder(Folder),
+    Folder(DirectoryPath),
     /// Matches all files and subdirectories in a log directory.
     Directory(LogDirectory),
 }
@@ -46,7 +46,7 @@ pub struct DiskRule {
 
 /// A disk call that was affected by a fault rule.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Faulted {
+pub struct FaultedCall {
     /// The affected file. If the call synced a directory, the path names a placeholder file in that directory.
     pub file: FilePath,
     pub fault: DiskFault,
@@ -64,7 +64,7 @@ pub(super) enum DiskCall {
     Change,
     Read,
     Sync,
-    SyncFolder,
+    SyncDirectory,
 }
 
 /// The fault that a rule applies to one disk call.
@@ -72,25 +72,25 @@ pub(super) enum DiskCall {
 pub(super) struct CallFault {
     pub(super) fault: DiskFault,
     pub(super) rule: FaultIndex,
-    pub(super) luck: u64,
+    pub(super) seed: u64,
     pub(super) stall: Duration,
 }
 
 impl CallFault {
-    /// Returns a random number from 0 to `most`, inclusive. `nth` distinguishes multiple random values for the same call.
-    pub(super) fn draw(&self, nth: u64, most: u64) -> u64 {
-        if self.luck == 0 || most == 0 {
+    /// Returns a random number from 0 to `max`, inclusive. `nth` distinguishes multiple random values for the same call.
+    pub(super) fn sample(&self, nth: u64, max: u64) -> u64 {
+        if self.seed == 0 || max == 0 {
             return 0;
         }
-        let word = xxh64(&self.luck.to_le_bytes(), nth);
-        most.checked_add(1).map_or(word, |width| word % width)
+        let hash = xxh64(&self.seed.to_le_bytes(), nth);
+        max.checked_add(1).map_or(hash, |width| hash % width)
     }
 }
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct DiskRules {
     rules: Vec<DiskRule>,
-    struck: Vec<Faulted>,
+    faulted: Vec<FaultedCall>,
 }
 
 impl DiskRules {
@@ -102,62 +102,62 @@ impl DiskRules {
         self.rules.retain(|rule| rule.id != id);
     }
 
-    pub(super) fn has_struck(&self) -> bool {
-        !self.struck.is_empty()
+    pub(super) fn has_faulted(&self) -> bool {
+        !self.faulted.is_empty()
     }
 
-    pub(super) fn take_struck(&mut self) -> Vec<Faulted> {
-        std::mem::take(&mut self.struck)
+    pub(super) fn take_faulted(&mut self) -> Vec<FaultedCall> {
+        std::mem::take(&mut self.faulted)
     }
 
-    pub(super) fn note(&mut self, file: FilePath, strike: CallFault, corrupted_at: Option<u64>) {
-        self.struck.push(Faulted { file, fault: strike.fault, rule: strike.rule, corrupted_at });
+    pub(super) fn record(&mut self, file: FilePath, call_fault: CallFault, corrupted_at: Option<u64>) {
+        self.faulted.push(FaultedCall { file, fault: call_fault.fault, rule: call_fault.rule, corrupted_at });
     }
 
     /// Returns whether the disk has no fault rules.
-    pub(super) fn is_quiet(&self) -> bool {
+    pub(super) fn is_empty(&self) -> bool {
         self.rules.is_empty()
     }
 
     /// Fires the first rule that matches this call.
-    pub(super) fn strike(&mut self, call: DiskCall, file: FilePath) -> Option<CallFault> {
+    pub(super) fn fire(&mut self, call: DiskCall, file: FilePath) -> Option<CallFault> {
         // An exhausted rule stays in the list until its fault ends, so skip it to let later rules match.
         let index =
-            self.rules.iter().position(|rule| can_strike(rule.kind, call) && rule.left != Some(0) && rule.matches(call, file))?;
+            self.rules.iter().position(|rule| applies_to(rule.kind, call) && rule.left != Some(0) && rule.matches(call, file))?;
         let rule = self.rules.get_mut(index)?;
-        let strike = CallFault { fault: rule.kind, rule: rule.id, luck: rule.luck, stall: rule.stall };
+        let call_fault = CallFault { fault: rule.kind, rule: rule.id, seed: rule.luck, stall: rule.stall };
         if rule.luck != 0 {
             rule.luck = xxh64(&rule.luck.to_le_bytes(), 1).max(1); // Advance the seed for the next call.
         }
         if let Some(left) = &mut rule.left {
             *left -= 1;
         }
-        Some(strike)
+        Some(call_fault)
     }
 }
 
 impl DiskRule {
     fn matches(&self, call: DiskCall, file: FilePath) -> bool {
-        let is_file = call != DiskCall::SyncFolder;
+        let is_file = call != DiskCall::SyncDirectory;
         match self.only {
             None => true,
             Some(RuleScope::Directory(directory)) => file.folder.directory() == directory,
-            Some(RuleScope::Folder(folder)) => file.folder == folder,
+            Some(RuleScope::Folder(dir)) => file.folder == dir,
             Some(RuleScope::Name(name)) => is_file && (file.name == name || file.name == file.folder.file(name).temporary().name),
             Some(RuleScope::Segments(partition)) => {
-                let is_of_it = matches!(file.folder, Folder::Log(_, other) if other == partition);
-                is_file && is_of_it && matches!(file.name, FileName::Segment(_))
+                let is_in_scope = matches!(file.folder, DirectoryPath::Log(_, other) if other == partition);
+                is_file && is_in_scope && matches!(file.name, FileName::Segment(_))
             }
         }
     }
 }
 
-fn can_strike(fault: DiskFault, call: DiskCall) -> bool {
+fn applies_to(fault: DiskFault, call: DiskCall) -> bool {
     match fault {
         DiskFault::WriteFailed => matches!(call, DiskCall::Append | DiskCall::Change),
         DiskFault::Full | DiskFault::MisdirectedWrite => call == DiskCall::Append,
         DiskFault::ReadFailed | DiskFault::ShortRead | DiskFault::BitRot => call == DiskCall::Read,
-        DiskFault::SyncFailed | DiskFault::SyncLied => matches!(call, DiskCall::Sync | DiskCall::SyncFolder),
+        DiskFault::SyncFailed | DiskFault::SyncLied => matches!(call, DiskCall::Sync | DiskCall::SyncDirectory),
         DiskFault::Stalled => true,
     }
 }

@@ -40,7 +40,7 @@ struct ChunkGroup {
 
 impl ChunkGroup {
     fn start(&self) -> u64 {
-        self.chunks.first().map_or(0, |(at, _)| *at)
+        self.chunks.first().map_or(0, |(position, _)| *position)
     }
 }
 
@@ -56,51 +56,53 @@ impl DiskFile {
 
     /// Appends a chunk and returns its position.
     pub(super) fn append(&mut self, bytes: Bytes) -> u64 {
-        let at = self.length;
+        let position = self.length;
         // Do not store an empty chunk. Chunks are looked up by position, and an empty chunk would have the same position as the
         // next chunk.
         if bytes.is_empty() {
-            return at;
+            return position;
         }
-        self.overwritten.retain(|(lost, _)| *lost < at); // This write replaces data that a failed sync dropped.
+        self.overwritten.retain(|(lost, _)| *lost < position); // This write replaces data that a failed sync dropped.
         self.length += bytes.len() as u64;
         match self.blocks.last_mut() {
-            Some(block) if at - block.start() < BLOCK_BYTES => Arc::make_mut(block).chunks.push((at, bytes)),
-            _ => self.blocks.push(Arc::new(ChunkGroup { chunks: vec![(at, bytes)] })),
+            Some(block) if position - block.start() < BLOCK_BYTES => Arc::make_mut(block).chunks.push((position, bytes)),
+            _ => self.blocks.push(Arc::new(ChunkGroup { chunks: vec![(position, bytes)] })),
         }
-        at
+        position
     }
 
-    /// Reads `count` bytes starting at position `at`. Returns `None` if the range extends past the end of the file.
-    pub(super) fn read(&self, at: u64, count: u64) -> Option<Bytes> {
-        if at.checked_add(count)? > self.length {
+    /// Reads `count` bytes starting at position `position`. Returns `None` if the range extends past the end of the file.
+    pub(super) fn read(&self, position: u64, count: u64) -> Option<Bytes> {
+        if position.checked_add(count)? > self.length {
             return None;
         }
         if count == 0 {
             return Some(Bytes::new());
         }
         // Followers and consumers usually read the most recent data, so try the last chunk before searching.
-        if let Some((start, last)) = self.blocks.last().and_then(|block| block.chunks.last()).filter(|(start, _)| *start <= at) {
-            let skip = usize::try_from(at - start).ok()?;
+        if let Some((start, last)) =
+            self.blocks.last().and_then(|block| block.chunks.last()).filter(|(start, _)| *start <= position)
+        {
+            let skip = usize::try_from(position - start).ok()?;
             return Some(last.slice(skip..skip + usize::try_from(count).ok()?));
         }
-        let mut parts = self.chunks_from(at);
+        let mut parts = self.chunks_from(position);
         let (start, first) = parts.next()?;
-        let skip = usize::try_from(at - start).ok()?;
-        let wanted = usize::try_from(count).ok()?;
-        if first.len() - skip >= wanted {
-            return Some(first.slice(skip..skip + wanted));
+        let skip = usize::try_from(position - start).ok()?;
+        let requested = usize::try_from(count).ok()?;
+        if first.len() - skip >= requested {
+            return Some(first.slice(skip..skip + requested));
         }
-        let mut whole = BytesMut::with_capacity(wanted);
-        whole.extend_from_slice(&first.slice(skip..));
+        let mut buffer = BytesMut::with_capacity(requested);
+        buffer.extend_from_slice(&first.slice(skip..));
         for (_, part) in parts {
-            let missing = wanted - whole.len();
-            whole.extend_from_slice(&part.slice(..part.len().min(missing)));
-            if whole.len() == wanted {
+            let missing = requested - buffer.len();
+            buffer.extend_from_slice(&part.slice(..part.len().min(missing)));
+            if buffer.len() == requested {
                 break;
             }
         }
-        Some(whole.freeze())
+        Some(buffer.freeze())
     }
 
     pub(super) fn truncate(&mut self, to: u64) {
@@ -110,9 +112,9 @@ impl DiskFile {
         self.blocks.truncate(self.blocks.partition_point(|block| block.start() < to));
         if let Some(block) = self.blocks.last_mut() {
             let chunks = &mut Arc::make_mut(block).chunks;
-            chunks.truncate(chunks.partition_point(|(at, _)| *at < to));
-            if let Some((at, chunk)) = chunks.last_mut() {
-                chunk.truncate(usize::try_from(to - *at).unwrap_or(usize::MAX));
+            chunks.truncate(chunks.partition_point(|(position, _)| *position < to));
+            if let Some((position, chunk)) = chunks.last_mut() {
+                chunk.truncate(usize::try_from(to - *position).unwrap_or(usize::MAX));
             }
         }
         self.length = to;
@@ -122,9 +124,9 @@ impl DiskFile {
             last.end = last.end.min(to);
         }
         // Data that the server itself truncated must never be restored.
-        self.overwritten.retain(|(at, _)| *at < to);
-        for (at, bytes) in &mut self.overwritten {
-            bytes.truncate(to_index(to - *at));
+        self.overwritten.retain(|(position, _)| *position < to);
+        for (position, bytes) in &mut self.overwritten {
+            bytes.truncate(to_index(to - *position));
         }
     }
 
@@ -160,12 +162,12 @@ impl DiskFile {
     }
 
     /// Makes any injected corruption permanent.
-    pub(super) fn accept_faults(&mut self) {
+    pub(super) fn make_corruption_permanent(&mut self) {
         self.overwritten.clear();
     }
 
     /// Returns `true` if no fault has altered the file's data since the last power failure.
-    pub(super) fn is_sound(&self) -> bool {
+    pub(super) fn is_intact(&self) -> bool {
         self.overwritten.is_empty()
     }
 
@@ -181,38 +183,38 @@ impl DiskFile {
         let torn = torn.map(|torn| torn.start.max(synced)..torn.end.min(self.length)).filter(|torn| torn.start < torn.end);
         let falsely_clean = std::mem::take(&mut self.falsely_clean);
         // Iterate in reverse, so that consecutive lost ranges at the end of the file each shorten the file.
-        for gone in falsely_clean.into_iter().chain(torn).rev() {
-            lost += gone.end - gone.start;
-            if gone.end == self.length {
-                self.truncate(gone.start);
+        for lost_range in falsely_clean.into_iter().chain(torn).rev() {
+            lost += lost_range.end - lost_range.start;
+            if lost_range.end == self.length {
+                self.truncate(lost_range.start);
             } else {
-                self.overwrite(gone.start, &vec![0; usize::try_from(gone.end - gone.start).unwrap_or(0)]);
+                self.overwrite(lost_range.start, &vec![0; usize::try_from(lost_range.end - lost_range.start).unwrap_or(0)]);
             }
         }
         lost
     }
 
     /// Overwrites bytes and saves the original contents so that they can be restored.
-    pub(super) fn corrupt(&mut self, at: u64, bytes: &[u8]) {
-        let count = (bytes.len() as u64).min(self.length.saturating_sub(at));
-        let written = self.read(at, count).unwrap_or_default();
-        self.overwrite(at, bytes);
-        self.note_lost(at, written);
+    pub(super) fn corrupt(&mut self, position: u64, bytes: &[u8]) {
+        let count = (bytes.len() as u64).min(self.length.saturating_sub(position));
+        let original = self.read(position, count).unwrap_or_default();
+        self.overwrite(position, bytes);
+        self.record_lost(position, original);
     }
 
-    /// Saves the bytes that should be at position `at`, so that they can be restored.
-    pub(super) fn note_lost(&mut self, at: u64, written: Bytes) {
-        self.overwritten.push((at, written));
+    /// Saves the bytes that should be at position `position`, so that they can be restored.
+    pub(super) fn record_lost(&mut self, position: u64, original: Bytes) {
+        self.overwritten.push((position, original));
     }
 
     /// Undoes all changes that faults have made since the last power failure, and makes the whole file durable.
-    pub(super) fn make_whole(&mut self) {
+    pub(super) fn restore(&mut self) {
         // Undo the newest change first, because several faults may have changed the same bytes.
-        for (at, written) in std::mem::take(&mut self.overwritten).into_iter().rev() {
-            if at == self.length {
-                self.append(written);
+        for (position, original) in std::mem::take(&mut self.overwritten).into_iter().rev() {
+            if position == self.length {
+                self.append(original);
             } else {
-                self.overwrite(at, &written);
+                self.overwrite(position, &original);
             }
         }
         self.falsely_clean.clear();
@@ -220,19 +222,20 @@ impl DiskFile {
     }
 
     /// Overwrites existing bytes, ignoring any bytes past the end of the file.
-    pub(super) fn overwrite(&mut self, at: u64, bytes: &[u8]) {
-        let end = at.saturating_add(bytes.len() as u64);
-        let first = self.blocks.partition_point(|block| block.start() <= at).saturating_sub(1);
+    pub(super) fn overwrite(&mut self, position: u64, bytes: &[u8]) {
+        let end = position.saturating_add(bytes.len() as u64);
+        let first = self.blocks.partition_point(|block| block.start() <= position).saturating_sub(1);
         for block in self.blocks.iter_mut().skip(first).take_while(|block| block.start() < end) {
             for (start, chunk) in &mut Arc::make_mut(block).chunks {
                 let chunk_end = *start + chunk.len() as u64;
-                let (from, to) = (at.max(*start), end.min(chunk_end));
+                let (from, to) = (position.max(*start), end.min(chunk_end));
                 if from >= to {
                     continue;
                 }
                 let mut changed = BytesMut::from(chunk.as_ref());
-                let (here, there) = (to_index(from - *start)..to_index(to - *start), to_index(from - at)..to_index(to - at));
-                if let (Some(old), Some(new)) = (changed.get_mut(here), bytes.get(there)) {
+                let (target_range, source_range) =
+                    (to_index(from - *start)..to_index(to - *start), to_index(from - position)..to_index(to - position));
+                if let (Some(old), Some(new)) = (changed.get_mut(target_range), bytes.get(source_range)) {
                     old.copy_from_slice(new);
                 }
                 *chunk = changed.freeze();
@@ -240,11 +243,11 @@ impl DiskFile {
         }
     }
 
-    /// Returns an iterator over the chunks, starting with the chunk that contains position `at`.
-    fn chunks_from(&self, at: u64) -> impl Iterator<Item = (u64, &Bytes)> {
-        let block = self.blocks.partition_point(|block| block.start() <= at).saturating_sub(1);
+    /// Returns an iterator over the chunks, starting with the chunk that contains position `position`.
+    fn chunks_from(&self, position: u64) -> impl Iterator<Item = (u64, &Bytes)> {
+        let block = self.blocks.partition_point(|block| block.start() <= position).saturating_sub(1);
         let chunks = self.blocks.iter().skip(block).flat_map(|block| block.chunks.iter());
-        let skipped = self.blocks.get(block).map_or(0, |block| block.chunks.partition_point(|(start, _)| *start <= at));
+        let skipped = self.blocks.get(block).map_or(0, |block| block.chunks.partition_point(|(start, _)| *start <= position));
         chunks.skip(skipped.saturating_sub(1)).map(|(start, chunk)| (*start, chunk))
     }
 }
@@ -268,7 +271,7 @@ mod tests {
         })]
 
         #[test]
-        fn a_file_reads_like_a_vector(
+        fn reads_match_vec_model(
             steps in proptest::collection::vec((0_u8..5, 0_usize..30_000, any::<u8>()), 1..40),
             (from, count) in (0_usize..100_000, 0_usize..70_000),
         ) {
@@ -291,12 +294,12 @@ mod tests {
                 }
                 prop_assert_eq!(file.length(), model.len() as u64);
             }
-            let wanted = model.get(from..from + count).map(<[u8]>::to_vec);
-            prop_assert_eq!(file.read(from as u64, count as u64).map(|bytes| bytes.to_vec()), wanted);
+            let requested = model.get(from..from + count).map(<[u8]>::to_vec);
+            prop_assert_eq!(file.read(from as u64, count as u64).map(|bytes| bytes.to_vec()), requested);
         }
     }
 
-    fn whole(file: &DiskFile) -> Vec<u8> {
+    fn contents(file: &DiskFile) -> Vec<u8> {
         file.read(0, file.length()).expect("all of it is there").to_vec()
     }
 
@@ -312,35 +315,35 @@ mod tests {
     }
 
     #[test]
-    fn pages_that_a_failed_sync_marked_clean_are_lost_even_after_a_later_sync() {
+    fn failed_sync_pages_are_lost_despite_later_sync() {
         let mut file = file(&[("old", true), ("new", false)]);
         file.fail_sync(false);
         file.append(Bytes::from_static(b"later"));
         file.sync();
         assert_eq!(
-            (whole(&file).as_slice(), file.not_durable().first()),
+            (contents(&file).as_slice(), file.not_durable().first()),
             (&b"oldnewlater"[..], Some(&(3..6))),
             "readers find them in the cache"
         );
         assert_eq!(file.lose_power(0, None), 3);
-        assert_eq!(whole(&file), b"old\0\0\0later");
+        assert_eq!(contents(&file), b"old\0\0\0later");
         assert!(file.is_durable());
     }
 
     #[test]
-    fn pages_that_a_failed_sync_dropped_are_gone_at_once() {
+    fn failed_sync_drops_pages_immediately() {
         let mut file = file(&[("old", true), ("new", false)]);
         file.fail_sync(true);
-        assert_eq!(whole(&file), b"old");
+        assert_eq!(contents(&file), b"old");
     }
 
     #[test]
-    fn a_sector_in_the_middle_may_be_missing_though_a_later_one_was_written() {
+    fn torn_write_can_lose_middle_sector() {
         let mut file = file(&[("synced", true), ("aaabbbccc", false)]);
         assert_eq!(file.lose_power(9, Some(9..12)), 3);
-        assert_eq!(whole(&file), b"syncedaaa\0\0\0ccc");
+        assert_eq!(contents(&file), b"syncedaaa\0\0\0ccc");
         let mut file = self::file(&[("synced", true), ("aaabbbccc", false)]);
         assert_eq!(file.lose_power(7, Some(0..8)), 4, "what was synced is never torn");
-        assert_eq!(whole(&file), b"synced\0\0abbbc");
+        assert_eq!(contents(&file), b"synced\0\0abbbc");
     }
 }

@@ -7,34 +7,34 @@ use std::sync::Arc;
 
 use crate::disk::{DiskRule, RuleScope};
 use crate::env::SimEnv;
-use crate::process::{RandomDiskFault, Slot, worse};
+use crate::process::{RandomDiskFault, Slot, more_severe};
 use crate::roles::Roles;
-use tribunal_model::choice::{ChoiceKind, Odds, Subject};
+use tribunal_model::choice::{ChoiceKind, Distribution, Subject};
 use tribunal_model::context::DiskView;
 use tribunal_model::event::{CrashKind, DiskFault, FaultIndex, WorldFact};
-use tribunal_model::files::{FileName, FilePath, Folder};
+use tribunal_model::files::{DirectoryPath, FileName, FilePath};
 use tribunal_model::ids::{ProcessId, TopicPartition};
-use tribunal_model::time::Trail;
+use tribunal_model::time::CausalContext;
 use tribunal_scenario::{FaultAction, FileKind, FileSpec};
 
 impl Slot {
     /// Adds a fault rule to a disk. Does nothing if the rule targets a partition that does not exist yet.
     pub fn begin_disk_fault(&mut self, id: FaultIndex, action: &FaultAction, env: &mut SimEnv) {
         let FaultAction::Disk { fault: kind, ref file, times, stall, .. } = *action else { return };
-        let only = match file.as_ref().map(|file| rule_scope(&env.roles, file)) {
+        let scope = match file.as_ref().map(|file| rule_scope(&env.roles, file)) {
             None => None,
-            Some(Some(only)) => Some(only),
+            Some(Some(scope)) => Some(scope),
             Some(None) => return,
         };
-        let subject = Subject::of(self.id).about(kind as u64);
-        let odds = Odds::Range { low: 0, high: u64::MAX, quiet: 0 };
-        let luck = env.choices.choose(ChoiceKind::DiskFault, subject, odds);
+        let subject = Subject::for_process(self.id).with_detail(kind as u64);
+        let distribution = Distribution::Range { low: 0, high: u64::MAX, quiet: 0 };
+        let seed = env.choices.choose(ChoiceKind::DiskFault, subject, distribution);
         // Record the fault's worst-case data loss as soon as the fault starts. The limits on random faults must take the possible
         // loss into account even before the fault has affected any disk call.
         if env.is_bounded(id) {
             self.disk_fault = Some(RandomDiskFault { fault: id, worst_loss: worst_loss(self.id, kind, &env.roles) });
         }
-        let rule = DiskRule { kind, only, left: times, id, luck, stall };
+        let rule = DiskRule { kind, only: scope, left: times, id, luck: seed, stall };
         Arc::make_mut(&mut self.disk).add_rule(rule);
     }
 
@@ -44,37 +44,37 @@ impl Slot {
     }
 
     /// Emits an event for each unreported disk call that a fault has affected.
-    pub fn report_disk_faults(&mut self, trail: Trail, env: &mut SimEnv) {
+    pub fn report_disk_faults(&mut self, causal_context: CausalContext, env: &mut SimEnv) {
         if !self.disk.has_faulted() {
             return;
         }
-        for struck in Arc::make_mut(&mut self.disk).take_faulted() {
-            env.emit(self.id, trail, WorldFact::DiskFaulted { file: struck.file, fault: struck.fault });
-            if let Some(at) = struck.corrupted_at {
-                env.emit(self.id, trail, WorldFact::DiskCorrupted { file: struck.file, at });
+        for faulted in Arc::make_mut(&mut self.disk).take_faulted() {
+            env.emit(self.id, causal_context, WorldFact::DiskFaulted { file: faulted.file, fault: faulted.fault });
+            if let Some(position) = faulted.corrupted_at {
+                env.emit(self.id, causal_context, WorldFact::DiskCorrupted { file: faulted.file, at: position });
             }
             // After a random fault has affected a disk call, the disk may have lost data.
-            let loss = worst_loss(self.id, struck.fault, &env.roles);
-            if env.is_bounded(struck.rule) && loss != CrashKind::Process {
-                self.suspected_loss = Some(self.suspected_loss.map_or(loss, |old| worse(old, loss)));
+            let loss = worst_loss(self.id, faulted.fault, &env.roles);
+            if env.is_bounded(faulted.rule) && loss != CrashKind::Process {
+                self.suspected_loss = Some(self.suspected_loss.map_or(loss, |old| more_severe(old, loss)));
             }
-            env.add_impact(Some(struck.rule), |impact| impact.disk_calls += 1);
+            env.add_impact(Some(faulted.rule), |impact| impact.disk_calls += 1);
         }
     }
 
     /// Deletes files from the disk of a server that is down. A running server is unaffected, because it holds its files open.
-    pub fn lose_files(&mut self, fault: FaultIndex, spec: &FileSpec, trail: Trail, env: &mut SimEnv) {
+    pub fn lose_files(&mut self, fault: FaultIndex, spec: &FileSpec, causal_context: CausalContext, env: &mut SimEnv) {
         if self.is_up {
             return;
         }
-        for folder in self.disk.folders() {
-            for name in self.disk.files(folder) {
-                let file = FilePath { folder, name };
+        for directory in self.disk.folders() {
+            for name in self.disk.files(directory) {
+                let file = FilePath { folder: directory, name };
                 if !matches(&env.roles, spec, file) {
                     continue;
                 }
                 let Some(bytes) = Arc::make_mut(&mut self.disk).lose_file(file) else { continue };
-                env.emit(self.id, trail, WorldFact::DiskLost { file, bytes });
+                env.emit(self.id, causal_context, WorldFact::DiskLost { file, bytes });
                 env.add_impact(Some(fault), |impact| {
                     impact.files_lost += 1;
                     impact.bytes_lost += bytes;
@@ -103,9 +103,9 @@ fn matches(roles: &Roles, spec: &FileSpec, file: FilePath) -> bool {
     match spec {
         FileSpec::Named(name) => file.name == *name,
         FileSpec::Directory(directory) => file.folder.directory() == *directory,
-        FileSpec::Partition(topic, partition) => is_in(file.folder, roles.partition_named(topic, *partition)),
+        FileSpec::Partition(topic, partition) => is_partition_directory(file.folder, roles.partition_named(topic, *partition)),
         FileSpec::InPartition(topic, partition, kind) => {
-            is_in(file.folder, roles.partition_named(topic, *partition)) && is_of(*kind, file.name)
+            is_partition_directory(file.folder, roles.partition_named(topic, *partition)) && is_file_kind(*kind, file.name)
         }
     }
 }
@@ -120,18 +120,18 @@ fn rule_scope(roles: &Roles, spec: &FileSpec) -> Option<RuleScope> {
     }
 }
 
-fn is_in(folder: Folder, partition: Option<TopicPartition>) -> bool {
-    match folder {
-        Folder::Root(_) => false,
-        Folder::Log(_, other) | Folder::Deleted(_, other) => Some(other) == partition,
+fn is_partition_directory(directory: DirectoryPath, partition: Option<TopicPartition>) -> bool {
+    match directory {
+        DirectoryPath::Root(_) => false,
+        DirectoryPath::Log(_, other) | DirectoryPath::Deleted(_, other) => Some(other) == partition,
     }
 }
 
-fn is_of(kind: FileKind, name: FileName) -> bool {
+fn is_file_kind(kind: FileKind, name: FileName) -> bool {
     match kind {
         FileKind::Segment => matches!(name, FileName::Segment(_)),
         FileKind::OffsetIndex => matches!(name, FileName::OffsetIndex(_)),
         FileKind::TimeIndex => matches!(name, FileName::TimeIndex(_)),
-        FileKind::Named(wanted) => name == wanted,
+        FileKind::Named(expected) => name == expected,
     }
 }

@@ -19,23 +19,23 @@ pub(crate) struct LinkFault {
     /// The receiving processes.
     pub to: SortedSet<ProcessIndex>,
     /// Whether the fault also applies in the reverse direction.
-    pub is_both_ways: bool,
+    pub is_bidirectional: bool,
     /// The type of message that the fault applies to, or `None` for all messages.
-    pub only: Option<MessageSpec>,
+    pub filter: Option<MessageSpec>,
     pub effect: LinkEffect,
 }
 
 /// The effect of a link fault on messages.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum LinkEffect {
-    Cut,
+    Partition,
     /// Drops messages with the given probability, in parts per million.
     Loss(u32),
     /// Delays each message by the first duration, plus random jitter of up to the second duration.
     Delay(Duration, Duration),
     /// Duplicates requests with the given probability, in parts per million.
     Duplicate(u32),
-    /// Forgets each connection that has been idle for the given time, or every open connection once (see `transport::forgetting`).
+    /// Forgets each connection that has been idle for the given time, or every open connection once (see `transport::idle_connections`).
     Forget(Option<Duration>),
 }
 
@@ -57,16 +57,16 @@ pub(crate) struct MessageFaults {
 }
 
 impl LinkFault {
-    pub(crate) fn holds(&self, from: ProcessIndex, to: ProcessIndex) -> bool {
-        let is_along = self.from.contains(&from) && self.to.contains(&to);
-        is_along || (self.is_both_ways && self.from.contains(&to) && self.to.contains(&from))
+    pub(crate) fn applies_to(&self, from: ProcessIndex, to: ProcessIndex) -> bool {
+        let matches_direction = self.from.contains(&from) && self.to.contains(&to);
+        matches_direction || (self.is_bidirectional && self.from.contains(&to) && self.to.contains(&from))
     }
 
     /// Returns the links that the fault cuts, as a sorted set of (sender, receiver) pairs.
-    pub(crate) fn cut_links(&self) -> SortedSet<(ProcessIndex, ProcessIndex)> {
-        let senders = self.from.iter().filter(|_| self.effect == LinkEffect::Cut);
+    pub(crate) fn blocked_links(&self) -> SortedSet<(ProcessIndex, ProcessIndex)> {
+        let senders = self.from.iter().filter(|_| self.effect == LinkEffect::Partition);
         let pairs = senders.flat_map(|from| self.to.iter().map(|to| (*from, *to))).filter(|(from, to)| from != to);
-        pairs.flat_map(|(from, to)| [Some((from, to)), self.is_both_ways.then_some((to, from))]).flatten().collect()
+        pairs.flat_map(|(from, to)| [Some((from, to)), self.is_bidirectional.then_some((to, from))]).flatten().collect()
     }
 }
 
@@ -82,20 +82,23 @@ impl LinkFaults {
     }
 
     /// Returns the fault that blocks all traffic from `from` to `to`, if any.
-    pub(crate) fn cut(&self, from: ProcessIndex, to: ProcessIndex) -> Option<FaultIndex> {
-        self.0.iter().find(|other| other.effect == LinkEffect::Cut && other.holds(from, to)).map(|cut| cut.fault)
+    pub(crate) fn blocking_fault(&self, from: ProcessIndex, to: ProcessIndex) -> Option<FaultIndex> {
+        self.0
+            .iter()
+            .find(|other| other.effect == LinkEffect::Partition && other.applies_to(from, to))
+            .map(|blocking_fault| blocking_fault.fault)
     }
 
     /// Returns the fault that forgets a connection between two processes after it has been idle for `idle`.
-    pub(crate) fn forgets(&self, client: ProcessIndex, server: ProcessIndex, idle: Duration) -> Option<FaultIndex> {
+    pub(crate) fn expiring_fault(&self, client: ProcessIndex, server: ProcessIndex, idle: Duration) -> Option<FaultIndex> {
         let has_expired = |other: &&LinkFault| matches!(other.effect, LinkEffect::Forget(Some(timeout)) if idle > timeout);
-        self.0.iter().filter(has_expired).find(|other| other.holds(client, server)).map(|other| other.fault)
+        self.0.iter().filter(has_expired).find(|other| other.applies_to(client, server)).map(|other| other.fault)
     }
 
     /// Returns whether a fault drops every message in at least one direction between two processes.
-    pub(crate) fn separates(&self, one: ProcessIndex, other: ProcessIndex) -> bool {
-        let mut total = self.0.iter().filter(|fault| matches!(fault.effect, LinkEffect::Cut | LinkEffect::Loss(1_000_000..)));
-        total.any(|fault| fault.only.is_none() && (fault.holds(one, other) || fault.holds(other, one)))
+    pub(crate) fn separates(&self, a: ProcessIndex, other: ProcessIndex) -> bool {
+        let mut total = self.0.iter().filter(|fault| matches!(fault.effect, LinkEffect::Partition | LinkEffect::Loss(1_000_000..)));
+        total.any(|fault| fault.filter.is_none() && (fault.applies_to(a, other) || fault.applies_to(other, a)))
     }
 
     /// Returns the combined effect of the active link faults, other than network partitions, on a message. `message` is `None` for
@@ -103,22 +106,22 @@ impl LinkFaults {
     #[inline]
     pub(crate) fn for_message(&self, from: ProcessIndex, to: ProcessIndex, message: Option<MessageSpec>) -> MessageFaults {
         let mut faults = MessageFaults::default();
-        for LinkFault { fault, effect, only, .. } in self.0.iter().filter(|link_fault| link_fault.holds(from, to)) {
+        for LinkFault { fault, effect, filter, .. } in self.0.iter().filter(|link_fault| link_fault.applies_to(from, to)) {
             // A connection reset has no API key, so faults for a specific message type do not apply to it.
-            if only.is_some() && *only != message {
+            if filter.is_some() && *filter != message {
                 continue;
             }
             // A single random choice decides whether the message is affected, and the resulting event names a single fault. The
             // probabilities of overlapping faults are therefore not summed. The fault with the highest probability applies, and
             // ties go to the first fault.
-            let likelier = |old: Option<(FaultIndex, u32)>, ppm| old.filter(|(_, old)| *old >= ppm).or(Some((*fault, ppm)));
+            let max_probability = |old: Option<(FaultIndex, u32)>, ppm| old.filter(|(_, old)| *old >= ppm).or(Some((*fault, ppm)));
             match *effect {
-                LinkEffect::Cut | LinkEffect::Forget(_) => {}
-                LinkEffect::Loss(ppm) => faults.loss = likelier(faults.loss, ppm),
-                LinkEffect::Duplicate(ppm) => faults.duplicate = likelier(faults.duplicate, ppm),
-                LinkEffect::Delay(by, jitter) => {
+                LinkEffect::Partition | LinkEffect::Forget(_) => {}
+                LinkEffect::Loss(ppm) => faults.loss = max_probability(faults.loss, ppm),
+                LinkEffect::Duplicate(ppm) => faults.duplicate = max_probability(faults.duplicate, ppm),
+                LinkEffect::Delay(delay, jitter) => {
                     let (first, sum) = faults.delay.unwrap_or((*fault, Duration::ZERO));
-                    faults.delay = Some((first, sum.plus(by)));
+                    faults.delay = Some((first, sum.plus(delay)));
                     faults.jitter = faults.jitter.plus(jitter);
                 }
             }
@@ -132,24 +135,28 @@ mod tests {
     use super::*;
     use tribunal_model::event::ApiKey;
 
-    fn link_fault(fault: u16, from: &[usize], to: &[usize], is_both_ways: bool, effect: LinkEffect) -> LinkFault {
+    fn link_fault(fault: u16, from: &[usize], to: &[usize], is_bidirectional: bool, effect: LinkEffect) -> LinkFault {
         let to_set = |indexes: &[usize]| indexes.iter().copied().map(ProcessIndex::new).collect();
-        LinkFault { fault: FaultIndex(fault), from: to_set(from), to: to_set(to), is_both_ways, only: None, effect }
+        LinkFault { fault: FaultIndex(fault), from: to_set(from), to: to_set(to), is_bidirectional, filter: None, effect }
     }
 
     #[test]
-    fn overlapping_cuts_compose() {
+    fn overlapping_partitions_compose() {
         let (a, b, c) = (ProcessIndex::new(0), ProcessIndex::new(1), ProcessIndex::new(2));
         let mut faults = LinkFaults::default();
-        faults.begin(link_fault(0, &[0], &[1, 2], true, LinkEffect::Cut));
-        faults.begin(link_fault(1, &[1], &[0], false, LinkEffect::Cut));
-        assert_eq!(faults.cut(c, a), Some(FaultIndex(0)));
-        assert_eq!(faults.end(FaultIndex(0)).map(|ended| ended.cut_links().len()), Some(4));
-        assert_eq!((faults.cut(b, a), faults.cut(a, b)), (Some(FaultIndex(1)), None), "the second cut still applies, one way");
+        faults.begin(link_fault(0, &[0], &[1, 2], true, LinkEffect::Partition));
+        faults.begin(link_fault(1, &[1], &[0], false, LinkEffect::Partition));
+        assert_eq!(faults.blocking_fault(c, a), Some(FaultIndex(0)));
+        assert_eq!(faults.end(FaultIndex(0)).map(|ended| ended.blocked_links().len()), Some(4));
+        assert_eq!(
+            (faults.blocking_fault(b, a), faults.blocking_fault(a, b)),
+            (Some(FaultIndex(1)), None),
+            "the second cut still applies, one way"
+        );
     }
 
     #[test]
-    fn delays_add_up_and_the_likelier_loss_counts() {
+    fn sums_delays_and_uses_highest_loss() {
         let mut faults = LinkFaults::default();
         faults.begin(link_fault(0, &[0], &[1], false, LinkEffect::Delay(Duration(5), Duration::ZERO)));
         faults.begin(link_fault(1, &[0], &[1], true, LinkEffect::Delay(Duration(7), Duration(2))));
@@ -162,10 +169,10 @@ mod tests {
     }
 
     #[test]
-    fn a_loss_of_one_kind_of_message_leaves_the_others_alone() {
+    fn filtered_loss_affects_only_matching_messages() {
         let vote = MessageSpec { api: ApiKey::Vote, is_response: false };
         let mut faults = LinkFaults::default();
-        faults.begin(LinkFault { only: Some(vote), ..link_fault(0, &[0], &[1], false, LinkEffect::Loss(10)) });
+        faults.begin(LinkFault { filter: Some(vote), ..link_fault(0, &[0], &[1], false, LinkEffect::Loss(10)) });
         let loss = |message| faults.for_message(ProcessIndex::new(0), ProcessIndex::new(1), message).loss;
         assert_eq!(loss(Some(vote)), Some((FaultIndex(0), 10)));
         assert_eq!(loss(Some(MessageSpec { is_response: true, ..vote })), None);

@@ -28,7 +28,7 @@ use super::chaos::RandomTask;
 use super::env::SimEnv;
 use super::process::{Instance, ProcessIndex, Slots};
 use super::report::FaultEffect;
-use super::transport::Way;
+use super::transport::Direction;
 use tribunal_model::event::{ConnectionNumber, Event, FaultIndex};
 use tribunal_model::time::{Duration, Instant};
 use tribunal_scenario::{FAULTS_MAX, FaultAction, FaultSpec, When};
@@ -36,7 +36,7 @@ use tribunal_scenario::{FAULTS_MAX, FaultAction, FaultSpec, When};
 /// A scheduled task for a fault or for a connection that a fault has affected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum FaultTask {
-    Strike(FaultIndex),
+    Inject(FaultIndex),
     Heal(FaultIndex),
     /// Restarts a server that the fault shut down.
     Restart(FaultIndex, ProcessIndex),
@@ -45,21 +45,21 @@ pub(super) enum FaultTask {
     /// Advances a rolling restart if its next step is due.
     ContinueRolling(FaultIndex),
     /// Injects a scripted fault that has `bounded = true`, unless it would exceed the limits on random faults.
-    StrikeBounded(FaultIndex),
+    InjectBounded(FaultIndex),
     /// Generates a random fault.
     Random(RandomTask),
     /// Retransmits a message that was lost on a link.
-    Retransmit(ConnectionNumber, Way),
+    Retransmit(ConnectionNumber, Direction),
     /// Retries establishing a connection.
     Connect(ConnectionNumber),
     /// Sends a response that a fault has delayed.
-    Answer(ConnectionNumber),
+    DelayedResponse(ConnectionNumber),
     /// Ends the throttle time of a connection.
     Unmute(ConnectionNumber),
     /// Notifies a server that a connection has ended.
     Hangup(ConnectionNumber),
     /// Marks a certificate as expired. The value is the certificate's index in the scenario.
-    Expire(u32),
+    ExpireCertificate(u32),
     /// Refreshes a token or marks it as expired. The value is the index among the users who have tokens.
     Token(u32),
 }
@@ -67,21 +67,21 @@ pub(super) enum FaultTask {
 impl FaultTask {
     /// Returns the sort key for tasks that are due at the same instant. Faults run first, in the order of the scenario file.
     /// Connection tasks run next, and random faults are generated last. A bounded fault takes the place of a random fault.
-    pub(super) fn order(self) -> u64 {
+    pub(super) fn sort_key(self) -> u64 {
         match self {
-            Self::Strike(fault) => u64::from(fault.0) * 2,
+            Self::Inject(fault) => u64::from(fault.0) * 2,
             Self::Heal(fault) | Self::Restart(fault, _) | Self::ContinueRolling(fault) | Self::Flap(fault) => {
                 u64::from(fault.0) * 2 + 1
             }
-            Self::StrikeBounded(fault) => (1 << 42) + u64::from(fault.0),
-            Self::Random(task) => (1 << 63) + task.order(),
-            Self::Expire(number) => (1 << 40) + u64::from(number),
+            Self::InjectBounded(fault) => (1 << 42) + u64::from(fault.0),
+            Self::Random(task) => (1 << 63) + task.sort_key(),
+            Self::ExpireCertificate(number) => (1 << 40) + u64::from(number),
             Self::Token(number) => (1 << 41) + u64::from(number),
-            Self::Retransmit(connection, way) => (2 << 32) + u64::from(connection.0) * 2 + way as u64,
+            Self::Retransmit(connection, direction) => (2 << 32) + u64::from(connection.0) * 2 + direction as u64,
             Self::Connect(connection) => (1 << 32) + u64::from(connection.0),
             Self::Unmute(connection) => (1 << 37) + u64::from(connection.0),
             Self::Hangup(connection) => (1 << 38) + u64::from(connection.0),
-            Self::Answer(connection) => (1 << 36) + u64::from(connection.0),
+            Self::DelayedResponse(connection) => (1 << 36) + u64::from(connection.0),
         }
     }
 }
@@ -94,13 +94,13 @@ pub(super) fn is_random(fault: FaultIndex) -> bool {
 pub(super) struct FaultRecord {
     pub spec: Arc<FaultSpec>,
     /// The time at which the fault was injected.
-    struck: Option<Instant>,
+    injected_at: Option<Instant>,
     /// The affected processes. Roles are resolved only once, so this list does not change while the fault is active.
     pub victims: Vec<Instance>,
     /// The number of processes that have been restarted after this fault's controlled shutdown.
-    returned: usize,
+    restarted: usize,
     pub rolling: RollingRestart,
-    pub is_over: bool,
+    pub has_ended: bool,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -117,11 +117,11 @@ impl Faults {
         let count = self.records.len() - usize::from(self.random_count);
         let fault = FaultIndex(u16::try_from(count).expect("the scenario parser rejects more than 32,768 faults"));
         match &spec.when {
-            When::At(at) => env.schedule_fault(*at, FaultTask::Strike(fault)),
+            When::At(at) => env.schedule_fault(*at, FaultTask::Inject(fault)),
             When::After(trigger, delay) => self.triggers.add(fault, trigger.clone(), *delay),
             When::Bounded(at) => {
                 env.bounded.insert(fault);
-                env.schedule_fault(*at, FaultTask::StrikeBounded(fault));
+                env.schedule_fault(*at, FaultTask::InjectBounded(fault));
             }
         }
         self.records.insert(fault, FaultRecord::new(spec));
@@ -133,7 +133,7 @@ impl Faults {
         for due in self.triggers.observe(index, env.id(index), event.at, &event.fact, &env.roles) {
             // The process that emitted the triggering event has already run at this instant, so the fault fires at least 1 µs
             // later.
-            env.schedule_fault(env.now.plus(due.delay.max(Duration(1))), FaultTask::Strike(due.fault));
+            env.schedule_fault(env.now.plus(due.delay.max(Duration(1))), FaultTask::Inject(due.fault));
         }
     }
 
@@ -152,7 +152,9 @@ impl Faults {
     /// Returns whether this incarnation is down because of an active fault that will restart the process later.
     pub(super) fn holds_down(&self, instance: Instance) -> bool {
         let keeps_down = |action: &FaultAction| matches!(action, FaultAction::Crash { .. } | FaultAction::ShutDown { .. });
-        self.records.values().any(|record| !record.is_over && keeps_down(&record.spec.action) && record.victims.contains(&instance))
+        self.records
+            .values()
+            .any(|record| !record.has_ended && keeps_down(&record.spec.action) && record.victims.contains(&instance))
     }
 
     pub(super) fn scripted(&self) -> Vec<FaultSpec> {
@@ -160,9 +162,9 @@ impl Faults {
     }
 
     /// Returns the random faults that were injected, in order.
-    pub(super) fn random_struck(&self) -> Vec<FaultSpec> {
+    pub(super) fn injected_random(&self) -> Vec<FaultSpec> {
         let random = self.records.range(FaultIndex::FIRST_RANDOM..).map(|(_, record)| record);
-        random.filter(|record| record.struck.is_some()).map(|record| FaultSpec::clone(&record.spec)).collect()
+        random.filter(|record| record.injected_at.is_some()).map(|record| FaultSpec::clone(&record.spec)).collect()
     }
 
     /// Returns the impact of each fault so far, listing scripted faults before random faults.
@@ -171,8 +173,8 @@ impl Faults {
             let mut effect = env.impact(fault);
             // The recorded impact does not yet include the downtime of processes that are still down or paused.
             let stops = matches!(record.spec.action, FaultAction::Crash { .. } | FaultAction::Pause { .. });
-            let span = record.struck.map_or(Duration::ZERO, |struck| env.now.since(struck));
-            for victim in record.victims.iter().filter(|_| stops && !record.is_over) {
+            let span = record.injected_at.map_or(Duration::ZERO, |injected_at| env.now.since(injected_at));
+            for victim in record.victims.iter().filter(|_| stops && !record.has_ended) {
                 let slot = &slots[victim.index];
                 if slots.is_current(*victim) && (!slot.is_up || slot.pauses > 0) {
                     effect.stopped = effect.stopped.plus(span);
@@ -201,12 +203,12 @@ impl IndexMut<FaultIndex> for Faults {
 impl FaultRecord {
     fn new(spec: FaultSpec) -> Self {
         let (spec, rolling) = (Arc::new(spec), RollingRestart::default());
-        Self { spec, struck: None, victims: Vec::new(), returned: 0, rolling, is_over: false }
+        Self { spec, injected_at: None, victims: Vec::new(), restarted: 0, rolling, has_ended: false }
     }
 
     /// Binds the fault to the current incarnations of its targets.
     pub(super) fn begin(&mut self, targets: &[ProcessIndex], slots: &Slots, now: Instant) {
-        self.struck = Some(now);
+        self.injected_at = Some(now);
         self.victims = targets.iter().map(|index| slots.instance(*index)).collect();
         if let FaultAction::RollingRestart { between, .. } | FaultAction::Upgrade { between, .. } = self.spec.action {
             self.rolling = RollingRestart::new(targets, between);
@@ -215,7 +217,7 @@ impl FaultRecord {
 
     /// Ends the fault and returns how long it was active.
     pub(super) fn end(&mut self, now: Instant) -> Duration {
-        self.is_over = true;
-        now.since(self.struck.unwrap_or(now))
+        self.has_ended = true;
+        now.since(self.injected_at.unwrap_or(now))
     }
 }

@@ -25,7 +25,7 @@ pub(crate) struct RollingRestart {
     /// The incarnation that received the current shutdown request.
     current: Option<Instance>,
     /// The pause between restarting one server and shutting down the next server.
-    between: Duration,
+    pause: Duration,
 }
 
 /// The next action of a rolling restart.
@@ -37,8 +37,8 @@ pub(crate) enum RollingStep {
 }
 
 impl RollingRestart {
-    pub(super) fn new(servers: &[ProcessIndex], between: Duration) -> Self {
-        Self { remaining: servers.iter().copied().collect(), current: None, between }
+    pub(super) fn new(servers: &[ProcessIndex], pause: Duration) -> Self {
+        Self { remaining: servers.iter().copied().collect(), current: None, pause }
     }
 
     pub fn next_step(&mut self, slots: &Slots, env: &SimEnv) -> RollingStep {
@@ -53,30 +53,30 @@ impl RollingRestart {
             return if slot.is_up { RollingStep::Wait(CHECK_INTERVAL) } else { RollingStep::Start(server.index) };
         }
         // Wait for the restarted server to recover, because having two servers down at once could make partitions unavailable.
-        if !is_back(slot, env) {
+        if !has_recovered(slot, env) {
             return RollingStep::Wait(CHECK_INTERVAL);
         }
         self.current = None;
-        RollingStep::Wait(self.between)
+        RollingStep::Wait(self.pause)
     }
 }
 
 /// Returns whether a restarted server has recovered in all of its roles.
-fn is_back(slot: &Slot, env: &SimEnv) -> bool {
-    let is_controller_back = slot.is_in_quorum || !env.setup.controllers.contains(&slot.id);
-    let is_broker_back = match slot.id {
+fn has_recovered(slot: &Slot, env: &SimEnv) -> bool {
+    let is_controller_ready = slot.is_in_quorum || !env.setup.controllers.contains(&slot.id);
+    let is_broker_ready = match slot.id {
         ProcessId::Broker(broker) => slot.is_unfenced && env.roles.is_in_sync(broker),
         ProcessId::World | ProcessId::Controller(_) | ProcessId::Client(_) => true,
     };
-    slot.is_up && is_controller_back && is_broker_back
+    slot.is_up && is_controller_ready && is_broker_ready
 }
 
 impl Faults {
     /// Schedules the restart of a terminated process if a fault requested its shutdown.
     pub fn schedule_restarts(&self, slot: &mut Slot, env: &mut SimEnv) {
         for fault in std::mem::take(&mut slot.shutdown_faults) {
-            if let Some(lasts) = self[fault].spec.lasts {
-                env.schedule_fault(env.now.plus(lasts), FaultTask::Restart(fault, slot.index));
+            if let Some(duration) = self[fault].spec.lasts {
+                env.schedule_fault(env.now.plus(duration), FaultTask::Restart(fault, slot.index));
             }
         }
     }
@@ -84,8 +84,8 @@ impl Faults {
 
 impl FaultRecord {
     /// Counts a target that restarts after its controlled shutdown. The fault is over when all of its targets have restarted.
-    pub fn note_return(&mut self) {
-        self.returned += 1;
-        self.is_over = self.returned == self.victims.len();
+    pub fn record_restart(&mut self) {
+        self.restarted += 1;
+        self.has_ended = self.restarted == self.victims.len();
     }
 }

@@ -49,7 +49,7 @@ impl TargetResolver<'_> {
     pub fn on_both_sides(&self, action: &FaultAction) -> Option<ProcessId> {
         // Servers send some kinds of message to each other, so a fault for one API can have the same servers on both sides.
         let (from, to) =
-            action.sides().filter(|_| self.link_fault(FaultIndex(0), action).is_some_and(|link| link.only.is_none()))?;
+            action.sides().filter(|_| self.link_fault(FaultIndex(0), action).is_some_and(|link| link.filter.is_none()))?;
         let to = self.resolve_all(to);
         self.resolve_all(from).into_iter().find(|index| to.contains(index)).map(|index| self.setup.id(index))
     }
@@ -57,15 +57,15 @@ impl TargetResolver<'_> {
     /// Builds the link fault for an action. Returns `None` if the action does not affect links or if either end of the link matches
     /// no process.
     pub(crate) fn link_fault(&self, fault: FaultIndex, action: &FaultAction) -> Option<LinkFault> {
-        let (from, to, is_both_ways, effect, only) = match action {
-            FaultAction::Cut { from, to, one_way } => (from, to, !one_way, LinkEffect::Cut, None),
-            FaultAction::Loss { from, to, ppm, only } => (from, to, false, LinkEffect::Loss(*ppm), *only),
-            FaultAction::Flap { from, to, one_way, .. } => (from, to, !one_way, LinkEffect::Cut, None),
-            FaultAction::Delay { from, to, by, only } => (from, to, false, LinkEffect::Delay(*by, Duration::ZERO), *only),
-            FaultAction::Jitter { from, to, least, most, only } => {
-                (from, to, false, LinkEffect::Delay(*least, Duration(most.0.saturating_sub(least.0))), *only)
+        let (from, to, is_bidirectional, effect, filter) = match action {
+            FaultAction::Cut { from, to, one_way } => (from, to, !one_way, LinkEffect::Partition, None),
+            FaultAction::Loss { from, to, ppm, only: filter } => (from, to, false, LinkEffect::Loss(*ppm), *filter),
+            FaultAction::Flap { from, to, one_way, .. } => (from, to, !one_way, LinkEffect::Partition, None),
+            FaultAction::Delay { from, to, by, only: filter } => (from, to, false, LinkEffect::Delay(*by, Duration::ZERO), *filter),
+            FaultAction::Jitter { from, to, least: min, most: max, only: filter } => {
+                (from, to, false, LinkEffect::Delay(*min, Duration(max.0.saturating_sub(min.0))), *filter)
             }
-            FaultAction::Duplicate { from, to, ppm, only } => (from, to, false, LinkEffect::Duplicate(*ppm), *only),
+            FaultAction::Duplicate { from, to, ppm, only: filter } => (from, to, false, LinkEffect::Duplicate(*ppm), *filter),
             FaultAction::ForgetConnections { from, to, idle } => (from, to, true, LinkEffect::Forget(*idle), None),
             _ => return None,
         };
@@ -73,7 +73,7 @@ impl TargetResolver<'_> {
         if from.is_empty() || to.is_empty() {
             return None;
         }
-        Some(LinkFault { fault, from: from.into_iter().collect(), to: to.into_iter().collect(), is_both_ways, only, effect })
+        Some(LinkFault { fault, from: from.into_iter().collect(), to: to.into_iter().collect(), is_bidirectional, filter, effect })
     }
 
     /// Returns the processes that match the targets, without duplicates.

@@ -40,7 +40,7 @@ impl Triggers {
     ) -> Vec<WaitingFault> {
         // Count client actions even if no fault is waiting. A fault may be added later, and its trigger counts actions from the
         // start of the run.
-        let done = if let Fact::Client(fact) = fact {
+        let counted = if let Fact::Client(fact) = fact {
             if self.actions.len() <= index.as_usize() {
                 self.actions.resize(index.as_usize() + 1, ActionCounter::default());
             }
@@ -48,11 +48,13 @@ impl Triggers {
         } else {
             None
         };
-        self.records.follow(fact);
+        self.records.observe(fact);
         if self.waiting.is_empty() {
             return Vec::new();
         }
-        let named = |topic: &str, partition| roles.partition_named(topic, partition);
-        self.waiting.extract_if(.., |waiting| waiting.trigger.is_met(process, done, &self.records, fact, named)).collect()
+        let find_partition = |topic: &str, partition| roles.partition_named(topic, partition);
+        self.waiting
+            .extract_if(.., |waiting| waiting.trigger.matches(process, counted, &self.records, fact, find_partition))
+            .collect()
     }
 }

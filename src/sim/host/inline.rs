@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use madsim::runtime::Runtime;
 
-use super::plain::turn;
+use super::plain::run_turn;
 use super::sender::EventSender;
 use super::{HostKind, RunOptions, RunSummary, summary};
 use crate::world::World;
@@ -15,12 +15,12 @@ pub(super) fn run(scenario: &Scenario, options: &RunOptions, mut events: EventSe
     Runtime::with_seed_and_config(options.madsim_seed, madsim::Config::default()).block_on(async {
         let mut world = World::new(scenario, options.seed, &options.pins, true);
         let mut madsim_now = world.now();
-        while turn(&mut world) {
+        while run_turn(&mut world) {
             madsim::time::advance(Duration::from_micros(world.now().since(madsim_now).0));
             madsim_now = world.now();
-            events.take(&mut world);
+            events.collect(&mut world);
         }
-        events.take(&mut world);
+        events.collect(&mut world);
         events.flush();
         summary(&world, HostKind::Inline)
     })

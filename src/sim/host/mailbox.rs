@@ -7,23 +7,23 @@ use std::task::{Poll, Waker};
 /// A slot that holds at most one value and at most one waiting task.
 #[derive(Debug)]
 pub(super) struct Mailbox<T> {
-    inside: Mutex<(Option<T>, Option<Waker>)>,
+    inner: Mutex<(Option<T>, Option<Waker>)>,
 }
 
 impl<T> Default for Mailbox<T> {
     fn default() -> Self {
-        Self { inside: Mutex::new((None, None)) }
+        Self { inner: Mutex::new((None, None)) }
     }
 }
 
 impl<T> Mailbox<T> {
     /// Stores a value and wakes the waiting task.
     pub(super) fn put(&self, value: T) {
-        let mut inside = self.inside.lock().unwrap_or_else(PoisonError::into_inner);
-        inside.0 = Some(value);
-        let waker = inside.1.take();
+        let mut inner = self.inner.lock().unwrap_or_else(PoisonError::into_inner);
+        inner.0 = Some(value);
+        let waker = inner.1.take();
         // Release the lock first, because the waker runs runtime code that must not execute under the lock.
-        drop(inside);
+        drop(inner);
         if let Some(waker) = waker {
             waker.wake();
         }
@@ -32,11 +32,11 @@ impl<T> Mailbox<T> {
     /// Waits for a value and removes it.
     pub(super) async fn take(&self) -> T {
         poll_fn(|task| {
-            let mut inside = self.inside.lock().unwrap_or_else(PoisonError::into_inner);
-            match inside.0.take() {
+            let mut inner = self.inner.lock().unwrap_or_else(PoisonError::into_inner);
+            match inner.0.take() {
                 Some(value) => Poll::Ready(value),
                 None => {
-                    inside.1 = Some(task.waker().clone());
+                    inner.1 = Some(task.waker().clone());
                     Poll::Pending
                 }
             }

@@ -60,7 +60,7 @@ pub struct RunOptions {
 impl RunOptions {
     /// Returns the options for running the given seed on the plain host.
     #[must_use]
-    pub fn of(seed: u64) -> Self {
+    pub fn from_seed(seed: u64) -> Self {
         Self { host: HostKind::Plain, seed, pins: Vec::new(), madsim_seed: 0 }
     }
 }

@@ -34,7 +34,7 @@ impl NodeHostState {
         self.world.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn turn_of(&self, index: ProcessIndex) -> &Mailbox<Turn> {
+    fn turn_mailbox(&self, index: ProcessIndex) -> &Mailbox<Turn> {
         self.turns.get(index.as_usize()).expect("every process has a mailbox")
     }
 }
@@ -67,30 +67,30 @@ async fn run_turns(world: World, mut events: EventSender) -> RunSummary {
         let (turn, changes, now) = {
             let mut world = shared.world();
             let turn = world.begin();
-            events.take(&mut world);
+            events.collect(&mut world);
             (turn, world.take_process_changes(), world.now())
         };
         madsim::time::advance(Duration::from_micros(now.since(madsim_now).0));
         madsim_now = now;
         // Start and kill the madsim nodes first, because the next input may be for a process that has just started.
-        follow(&shared, &mut nodes, changes).await;
+        sync_nodes(&shared, &mut nodes, changes).await;
         let Some(turn) = turn else { break };
-        shared.turn_of(turn.process_index()).put(turn);
+        shared.turn_mailbox(turn.process_index()).put(turn);
         let turn = shared.finished.take().await;
         let changes = {
             let mut world = shared.world();
             world.end(turn);
-            events.take(&mut world);
+            events.collect(&mut world);
             world.take_process_changes()
         };
-        follow(&shared, &mut nodes, changes).await;
+        sync_nodes(&shared, &mut nodes, changes).await;
     }
     events.flush();
     summary(&shared.world(), HostKind::Nodes)
 }
 
 /// Starts and kills madsim nodes to mirror the processes that the simulation has started and stopped.
-async fn follow(shared: &Arc<NodeHostState>, nodes: &mut [Option<NodeHandle>], changes: Vec<ProcessChange>) {
+async fn sync_nodes(shared: &Arc<NodeHostState>, nodes: &mut [Option<NodeHandle>], changes: Vec<ProcessChange>) {
     for change in changes {
         match change {
             ProcessChange::Started(index) => {
@@ -122,7 +122,7 @@ async fn run_process(shared: Arc<NodeHostState>, index: ProcessIndex) {
     let _guard = TaskGuard(Arc::clone(&shared));
     let mut machine = shared.world().build(index);
     loop {
-        let mut turn = shared.turn_of(index).take().await;
+        let mut turn = shared.turn_mailbox(index).take().await;
         shared.world().step_with(&mut machine, &mut turn);
         shared.finished.put(turn);
     }

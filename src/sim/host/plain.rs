@@ -6,7 +6,7 @@ use tribunal_scenario::Scenario;
 
 pub(super) fn run(scenario: &Scenario, options: &RunOptions, observe: Observer<'_>) -> RunSummary {
     let mut world = World::new(scenario, options.seed, &options.pins, true);
-    while turn(&mut world) {
+    while run_turn(&mut world) {
         world.drain(observe);
     }
     world.drain(observe);
@@ -14,7 +14,7 @@ pub(super) fn run(scenario: &Scenario, options: &RunOptions, observe: Observer<'
 }
 
 /// Lets the next process handle one input. The simulation must own its state machines. Returns `false` if the run is over.
-pub(super) fn turn(world: &mut World) -> bool {
+pub(super) fn run_turn(world: &mut World) -> bool {
     let mut next = world.begin();
     let Some(turn) = &mut next else { return false };
     world.step(turn);

@@ -5,9 +5,9 @@ use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use crate::world::{LocatedEvent, World};
 
 /// The number of events in a batch.
-const BATCH: usize = 1_024;
+const BATCH_SIZE: usize = 1_024;
 /// The maximum number of batches that can be queued for the observer.
-const BATCHES: usize = 16;
+const QUEUED_BATCHES_MAX: usize = 16;
 
 /// The sending end of the event channel. The sender is used inside the madsim runtime.
 #[doc(hidden)]
@@ -19,15 +19,15 @@ pub struct EventSender {
 impl EventSender {
     #[doc(hidden)]
     pub fn channel() -> (Self, Receiver<Vec<LocatedEvent>>) {
-        let (channel, batches) = sync_channel(BATCHES);
-        (Self { batch: Vec::with_capacity(BATCH + 64), channel }, batches)
+        let (channel, batches) = sync_channel(QUEUED_BATCHES_MAX);
+        (Self { batch: Vec::with_capacity(BATCH_SIZE + 64), channel }, batches)
     }
 
     /// Collects the simulation's new events and sends them once a batch is full.
     #[doc(hidden)]
-    pub fn take(&mut self, world: &mut World) {
+    pub fn collect(&mut self, world: &mut World) {
         world.take_events(&mut self.batch);
-        if self.batch.len() >= BATCH {
+        if self.batch.len() >= BATCH_SIZE {
             self.flush();
         }
     }
@@ -36,7 +36,7 @@ impl EventSender {
     /// the error.
     #[doc(hidden)]
     pub fn flush(&mut self) {
-        let batch = std::mem::replace(&mut self.batch, Vec::with_capacity(BATCH + 64));
+        let batch = std::mem::replace(&mut self.batch, Vec::with_capacity(BATCH_SIZE + 64));
         self.channel.send(batch).ok();
     }
 }

@@ -22,7 +22,7 @@ impl Session {
 
     /// Advances the run until one process has handled one input. Returns `false` if the run is over.
     pub fn turn(&mut self, observe: Observer<'_>) -> bool {
-        let is_running = plain::turn(&mut self.world);
+        let is_running = plain::run_turn(&mut self.world);
         self.world.drain(observe);
         is_running
     }

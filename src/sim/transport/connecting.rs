@@ -13,15 +13,15 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use super::network::{Connection, Flight};
-use super::{Inbound, Obstacle, Transport};
+use super::network::{Connection, InFlightMessage};
+use super::{BlockReason, Inbound, Transport};
 use crate::env::SimEnv;
 use crate::faults::FaultTask;
 use crate::process::{ProcessIndex, Slots};
-use tribunal_model::choice::{ChoiceKind, Odds, Subject};
+use tribunal_model::choice::{ChoiceKind, Distribution, Subject};
 use tribunal_model::event::{CloseReason, ConnectionNumber, DropReason, NetworkFact, Purpose};
 use tribunal_model::ids::ProcessId;
-use tribunal_model::time::{Duration, Instant, Trail};
+use tribunal_model::time::{CausalContext, Duration, Instant};
 
 /// The times at which the operating system sends a SYN, relative to the first attempt. The last entry is the time at which the
 /// connection attempt fails.
@@ -40,25 +40,25 @@ const SYN_TIMES: [Duration; 12] = [
     Duration::from_millis(134_700),
 ];
 /// The `Subject` ID that identifies random choices about connection setup. This ID does not collide with any Kafka API key.
-const CONNECTING: u64 = 2_000;
+const CONNECT_SUBJECT: u64 = 2_000;
 
 /// A connection that is still being established.
 #[derive(Clone, Debug)]
 pub(super) struct ConnectionAttempt {
-    since: Instant,
+    started_at: Instant,
     /// The number of SYN attempts that have been lost.
     lost_syns: usize,
     /// The time at which the client's connection setup timeout expires.
     deadline: Instant,
-    obstacle: Obstacle,
+    block_reason: BlockReason,
     /// The requests that are waiting for the connection, in send order.
-    held: VecDeque<Arc<Flight>>,
+    queued: VecDeque<Arc<InFlightMessage>>,
 }
 
 impl ConnectionAttempt {
     /// Returns the time of the next SYN or of the client's timeout, whichever comes first.
     fn due(&self) -> Instant {
-        let next = SYN_TIMES.get(self.lost_syns).map_or(self.deadline, |after| self.since.plus(*after));
+        let next = SYN_TIMES.get(self.lost_syns).map_or(self.deadline, |after| self.started_at.plus(*after));
         next.min(self.deadline)
     }
 }
@@ -69,15 +69,15 @@ impl Transport {
     pub(super) fn begin_connecting(
         &mut self,
         opened: Connection,
-        trail: Trail,
+        causal_context: CausalContext,
         slots: &Slots,
         env: &mut SimEnv,
     ) -> ConnectionNumber {
         let Connection { number: connection, client, server, purpose, .. } = opened;
-        env.emit(env.id(client), trail, NetworkFact::ConnectionOpened { server: env.id(server), purpose, connection });
-        if let Some(obstacle) = self.send_syn(&opened, slots, env) {
+        env.emit(env.id(client), causal_context, NetworkFact::ConnectionOpened { server: env.id(server), purpose, connection });
+        if let Some(block_reason) = self.send_syn(&opened, slots, env) {
             let deadline = env.now.plus(self.setup_timeout(&opened, env));
-            let attempt = ConnectionAttempt { since: env.now, lost_syns: 1, deadline, obstacle, held: VecDeque::new() };
+            let attempt = ConnectionAttempt { started_at: env.now, lost_syns: 1, deadline, block_reason, queued: VecDeque::new() };
             env.schedule_fault(attempt.due(), FaultTask::Connect(connection));
             self.attempts.insert(connection, attempt);
         }
@@ -86,71 +86,71 @@ impl Transport {
 
     /// Returns the connections that a process is still trying to establish.
     #[inline]
-    pub fn connecting_of(&self, client: ProcessIndex, slots: &Slots) -> Vec<(ProcessId, Purpose)> {
+    pub fn pending_connections(&self, client: ProcessIndex, slots: &Slots) -> Vec<(ProcessId, Purpose)> {
         if self.attempts.is_empty() {
             return Vec::new();
         }
         let connections = self.attempts.keys().filter_map(|number| self.network.get(*number));
-        let own = connections.filter(|connection| connection.client == client);
-        own.map(|connection| (slots[connection.server].id, connection.purpose)).collect()
+        let client_connections = connections.filter(|connection| connection.client == client);
+        client_connections.map(|connection| (slots[connection.server].id, connection.purpose)).collect()
     }
 
     /// Holds a request until its connection is established. Returns the request if the connection is already established.
-    pub(super) fn wait_for_connection(&mut self, flight: Arc<Flight>, env: &mut SimEnv) -> Option<Arc<Flight>> {
+    pub(super) fn wait_for_connection(&mut self, message: Arc<InFlightMessage>, env: &mut SimEnv) -> Option<Arc<InFlightMessage>> {
         if self.attempts.is_empty() {
-            return Some(flight);
+            return Some(message);
         }
-        let Some(attempt) = self.attempts.get_mut(&flight.connection) else { return Some(flight) };
-        flight.report_held(attempt.obstacle, env);
-        attempt.held.push_back(flight);
+        let Some(attempt) = self.attempts.get_mut(&message.connection) else { return Some(message) };
+        message.report_blocked(attempt.block_reason, env);
+        attempt.queued.push_back(message);
         None
     }
 
     /// Retries the connection handshake. If the setup timeout has expired, returns a reset for the client instead.
-    pub fn connect_again(&mut self, number: ConnectionNumber, slots: &Slots, env: &mut SimEnv) -> Option<Inbound> {
+    pub fn retry_connect(&mut self, number: ConnectionNumber, slots: &Slots, env: &mut SimEnv) -> Option<Inbound> {
         let mut attempt = self.attempts.remove(&number)?;
         let connection @ Connection { client, server, purpose, .. } = *self.network.get(number)?;
         if env.now >= attempt.deadline || attempt.lost_syns + 1 >= SYN_TIMES.len() {
             *self.setup_failures.entry((client, server, purpose)).or_default() += 1;
-            self.drop_held(attempt.held, attempt.obstacle, env);
+            self.drop_blocked(attempt.queued, attempt.block_reason, env);
             return Some(self.time_out(connection, CloseReason::SetupTimedOut));
         }
-        if let Some(obstacle) = self.send_syn(&connection, slots, env) {
+        if let Some(block_reason) = self.send_syn(&connection, slots, env) {
             attempt.lost_syns += 1;
-            attempt.obstacle = obstacle;
+            attempt.block_reason = block_reason;
             env.schedule_fault(attempt.due(), FaultTask::Connect(number));
             self.attempts.insert(number, attempt);
             return None;
         }
         // The server may have restarted since the client started connecting.
         self.network.get_mut(number)?.server_incarnation = slots[server].incarnation;
-        for flight in attempt.held {
-            let latency = self.latency_again(&flight, env);
-            self.schedule(flight, latency, env);
+        for message in attempt.queued {
+            let latency = self.retransmission_latency(&message, env);
+            self.schedule(message, latency, env);
         }
         None
     }
 
     /// Drops the waiting requests of a client that has abandoned its connection attempt.
-    pub(super) fn stop_connecting(&mut self, number: ConnectionNumber, why: DropReason, env: &mut SimEnv) {
+    pub(super) fn stop_connecting(&mut self, number: ConnectionNumber, reason: DropReason, env: &mut SimEnv) {
         if let Some(attempt) = self.attempts.remove(&number) {
-            self.drop_held(attempt.held, (why, None), env);
+            self.drop_blocked(attempt.queued, (reason, None), env);
         }
     }
 
     /// Attempts the TCP handshake, and returns the reason if the handshake fails.
-    fn send_syn(&mut self, connection: &Connection, slots: &Slots, env: &mut SimEnv) -> Option<Obstacle> {
+    fn send_syn(&mut self, connection: &Connection, slots: &Slots, env: &mut SimEnv) -> Option<BlockReason> {
         let Connection { client, server, purpose, .. } = *connection;
-        if let Some(fault) = self.links.cut(client, server).or_else(|| self.links.cut(server, client)) {
+        if let Some(fault) = self.links.blocking_fault(client, server).or_else(|| self.links.blocking_fault(server, client)) {
             return Some((DropReason::Cut, Some(fault)));
         }
-        if slots[server].is_silent() {
+        if slots[server].is_powered_off() {
             return Some((DropReason::DeadPeer, None));
         }
         // Make the random choice only if a packet loss fault is active.
-        let subject = Subject::link(env.id(client), env.id(server), CONNECTING);
+        let subject = Subject::link(env.id(client), env.id(server), CONNECT_SUBJECT);
         if let Some((fault, ppm)) = self.links.for_message(client, server, None).loss
-            && env.choices.choose(ChoiceKind::Loss, subject, Odds::Chance { ppm }) == 1
+            && env.choices.choose(ChoiceKind::Loss, subject, Distribution::Chance { ppm }) == 1
         {
             return Some((DropReason::Loss, Some(fault)));
         }
@@ -165,16 +165,17 @@ impl Transport {
     /// Returns the client's setup timeout for this connection.
     fn setup_timeout(&self, connection: &Connection, env: &mut SimEnv) -> Duration {
         let longest = SYN_TIMES.last().copied().unwrap_or(Duration::ZERO);
-        if connection.is_outside {
+        if connection.is_external {
             // External clients enforce their own timeouts.
             return longest;
         }
-        let (first, most) = env.setup.connection_setup_timeouts(connection.client);
+        let (first, max) = env.setup.connection_setup_timeouts(connection.client);
         let peer = (connection.client, connection.server, connection.purpose);
         let failures = self.setup_failures.get(&peer).copied().unwrap_or(0);
-        let usual = first.0.saturating_mul(1 << failures.min(16)).min(most.0);
-        let odds = Odds::Range { low: usual - usual / 5, high: usual + usual / 5, quiet: usual };
-        let subject = Subject::link(env.id(connection.client), env.id(connection.server), CONNECTING + connection.purpose.number());
-        Duration(env.choices.choose(ChoiceKind::Backoff, subject, odds)).min(most).min(longest)
+        let base = first.0.saturating_mul(1 << failures.min(16)).min(max.0);
+        let distribution = Distribution::Range { low: base - base / 5, high: base + base / 5, quiet: base };
+        let subject =
+            Subject::link(env.id(connection.client), env.id(connection.server), CONNECT_SUBJECT + connection.purpose.number());
+        Duration(env.choices.choose(ChoiceKind::Backoff, subject, distribution)).min(max).min(longest)
     }
 }

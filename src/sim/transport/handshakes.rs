@@ -16,8 +16,8 @@
 use std::sync::Arc;
 
 use super::Transport;
-use super::network::Flight;
-use super::retransmission::Way;
+use super::network::InFlightMessage;
+use super::retransmission::Direction;
 use super::tokens::UserToken;
 use crate::env::SimEnv;
 use crate::faults::FaultTask;
@@ -27,13 +27,13 @@ use tribunal_model::context::Command;
 use tribunal_model::event::{CloseReason, ConnectionNumber, DropReason, FaultIndex, NetworkFact, WorldFact};
 use tribunal_model::ids::{ProcessId, Step};
 use tribunal_model::protocol::{AlterUserScramCredentialsRequest, CreateAclsRequest, CredentialChange, DeleteAclsRequest};
-use tribunal_model::security::{ANONYMOUS, AclFilter, Identity, Login, Peer, ScramMechanism, Secret};
+use tribunal_model::security::{ANONYMOUS, AclFilter, Authentication, Identity, Peer, ScramMechanism, Secret};
 use tribunal_model::sorted::{SortedMap, SortedSet};
-use tribunal_model::time::{Duration, Instant, Timestamp, Trail};
+use tribunal_model::time::{CausalContext, Duration, Instant, Timestamp};
 use tribunal_scenario::{Holder, Scenario, Security, SecurityFault, Validity};
 
 /// The minimum number of stored authentication sessions at which the simulator starts removing the sessions of closed connections.
-const SESSIONS_KEPT: usize = 256;
+const SWEEP_THRESHOLD: usize = 256;
 
 /// The authentication state of a simulation. Most simulations do not enable security.
 #[derive(Clone, Debug)]
@@ -50,7 +50,7 @@ pub(crate) struct Handshakes {
     sweep_at: usize,
     /// The pairs of processes for which certificate validation has failed since their last successful connection. In each pair, the
     /// first process rejected the certificate of the second.
-    refusals: SortedSet<(ProcessIndex, ProcessIndex)>,
+    rejections: SortedSet<(ProcessIndex, ProcessIndex)>,
 }
 
 #[derive(Clone, Debug)]
@@ -58,16 +58,16 @@ struct AuthSession {
     /// The client's identity, or `None` for a server or the operator.
     peer: Option<Arc<Peer>>,
     /// The time at which a simulated client must reauthenticate.
-    ends: Option<Instant>,
-    is_refused: bool,
+    expires_at: Option<Instant>,
+    is_rejected: bool,
     /// Whether the session's connection had already been removed when sessions were last cleaned up. The session is kept until the
     /// next cleanup, because requests from the connection may still be in a server's inbox.
     is_stale: bool,
 }
 
 /// Returns the credential and ACL records that bootstrap a scenario's metadata log.
-pub(crate) fn first_records(security: &Security) -> Vec<MetadataRecord> {
-    let with_password = security.users.iter().filter(|user| user.can_log_in());
+pub(crate) fn bootstrap_records(security: &Security) -> Vec<MetadataRecord> {
+    let with_password = security.users.iter().filter(|user| user.can_authenticate());
     let passwords = with_password.flat_map(|user| CredentialChange::all(&user.name, Some(Secret::FIRST)));
     let acls = security.users.iter().flat_map(|user| &user.acls).map(|acl| MetadataRecord::Acl(Arc::new(acl.clone()), true));
     passwords.map(MetadataRecord::Credential).chain(acls).collect()
@@ -81,12 +81,12 @@ impl Handshakes {
         let has_authorizer = cluster.config.has_authorizer() || cluster.servers.iter().any(|server| server.config.has_authorizer());
         if !has_authorizer
             && scenario.security.certificates.is_empty()
-            && !scenario.faults.iter().any(|fault| fault.action.is_of_security())
+            && !scenario.faults.iter().any(|fault| fault.action.is_security_fault())
         {
             return None;
         }
         for (number, (_, validity)) in (0..).zip(&scenario.security.certificates) {
-            env.schedule_fault(Instant(u64::try_from(validity.until_us).unwrap_or(0)), FaultTask::Expire(number));
+            env.schedule_fault(Instant(u64::try_from(validity.until_us).unwrap_or(0)), FaultTask::ExpireCertificate(number));
         }
         let operator = scenario.clocks.iter().rfind(|clock| clock.process == scenario.admin.process);
         Some(Box::new(Self {
@@ -96,8 +96,8 @@ impl Handshakes {
             passwords: SortedMap::new(),
             tokens: (0..).zip(scenario.tokens(seed)).map(|(number, spec)| UserToken::issue(number, spec, env)).collect(),
             sessions: SortedMap::new(),
-            sweep_at: SESSIONS_KEPT,
-            refusals: SortedSet::new(),
+            sweep_at: SWEEP_THRESHOLD,
+            rejections: SortedSet::new(),
         }))
     }
 
@@ -117,14 +117,14 @@ impl Handshakes {
     }
 
     pub fn validity_of(&self, holder: &Holder) -> Option<(Timestamp, Timestamp)> {
-        self.certificates.get(holder).map(|validity| (self.dated(validity.from_us), self.dated(validity.until_us)))
+        self.certificates.get(holder).map(|validity| (self.to_timestamp(validity.from_us), self.to_timestamp(validity.until_us)))
     }
 
     pub fn token_of(&self, user: &str) -> Option<(Instant, Instant)> {
         self.tokens.iter().find(|token| token.is_for(user)).map(UserToken::validity)
     }
 
-    fn dated(&self, since_start_us: i64) -> Timestamp {
+    fn to_timestamp(&self, since_start_us: i64) -> Timestamp {
         Timestamp(Timestamp::RUN_START.0.saturating_add(self.start_us.saturating_add(since_start_us).div_euclid(1_000)))
     }
 
@@ -133,27 +133,27 @@ impl Handshakes {
     }
 
     /// Returns the identity and credentials that a simulated client presents.
-    fn login_of(&self, client: ProcessId, name: &str) -> Peer {
+    fn credentials_for(&self, client: ProcessId, name: &str) -> Peer {
         let user = self.user_of(client);
-        let login = match user {
-            None => Login::Anonymous,
-            Some(user) if self.certificates.contains_key(&Holder::User(user.clone())) => Login::Certificate,
-            Some(user) => Login::Password(ScramMechanism::Sha512, self.password_of(user)),
+        let auth = match user {
+            None => Authentication::Anonymous,
+            Some(user) if self.certificates.contains_key(&Holder::User(user.clone())) => Authentication::Certificate,
+            Some(user) => Authentication::Password(ScramMechanism::Sha512, self.password_of(user)),
         };
-        Peer { identity: Arc::new(Identity::of_user(user.map_or(ANONYMOUS, String::as_str), name)), login: Some(login) }
+        Peer { identity: Arc::new(Identity::from_user(user.map_or(ANONYMOUS, String::as_str), name)), login: Some(auth) }
     }
 
     /// Replaces a client's password with the current token, if its user has tokens. Returns the token's remaining lifetime by the
     /// server's clock, which reads `now`.
     fn present_token(&self, peer: &mut Peer, now: Timestamp) -> Option<Duration> {
         let (issued, expires) = self.token_of(peer.identity.user())?;
-        let [issued, expires] = [issued, expires].map(|at| self.dated(i64::try_from(at.0).unwrap_or(i64::MAX)));
-        peer.login = Some(Login::of_token(Some(issued), expires, now));
+        let [issued, expires] = [issued, expires].map(|at| self.to_timestamp(i64::try_from(at.0).unwrap_or(i64::MAX)));
+        peer.login = Some(Authentication::from_token(Some(issued), expires, now));
         Some(Duration::from_millis(u64::try_from(expires.0.saturating_sub(now.0)).unwrap_or(0)))
     }
 
     /// Marks a connection's credentials as received by the server, so that later requests omit them.
-    pub(super) fn note_login(&mut self, connection: ConnectionNumber, peer: &Peer) {
+    pub(super) fn record_auth(&mut self, connection: ConnectionNumber, peer: &Peer) {
         if let Some(session) = self.sessions.get_mut(&connection).filter(|_| peer.login.is_some()) {
             session.peer = Some(Arc::new(Peer { identity: Arc::clone(&peer.identity), login: None }));
         }
@@ -161,9 +161,9 @@ impl Handshakes {
 
     /// Validates the certificates on both sides of a connection. If a certificate is rejected, returns the step of the event that
     /// reports the rejection.
-    fn validate_certificates(&mut self, flight: &Flight, slots: &Slots, env: &mut SimEnv) -> Option<Step> {
+    fn validate_certificates(&mut self, message: &InFlightMessage, slots: &Slots, env: &mut SimEnv) -> Option<Step> {
         // The server presents its certificate first.
-        for (validator, presenter) in [(flight.from, flight.to), (flight.to, flight.from)] {
+        for (validator, presenter) in [(message.from, message.to), (message.to, message.from)] {
             let holder = self.holder_of(env.id(presenter));
             let Some(((from, until), holder)) = holder.and_then(|holder| Some((self.validity_of(&holder)?, holder))) else {
                 continue;
@@ -172,18 +172,18 @@ impl Handshakes {
             if (from..=until).contains(&now) {
                 continue;
             }
-            let off_ms = now.0.saturating_sub(if now < from { from.0 } else { until.0 });
-            let is_repeated = !self.refusals.insert((validator, presenter));
+            let outside_validity_ms = now.0.saturating_sub(if now < from { from.0 } else { until.0 });
+            let is_repeated = !self.rejections.insert((validator, presenter));
             let fact = NetworkFact::CertificateRefused {
                 peer: env.id(presenter),
                 holder: Arc::new(holder.to_string()),
-                off_ms,
+                off_ms: outside_validity_ms,
                 is_repeated,
             };
-            return Some(env.emit(env.id(validator), flight.trail(), fact));
+            return Some(env.emit(env.id(validator), message.causal_context(), fact));
         }
-        let pair = [(flight.from, flight.to), (flight.to, flight.from)];
-        self.refusals.retain(|refusal| !pair.contains(refusal));
+        let pair = [(message.from, message.to), (message.to, message.from)];
+        self.rejections.retain(|rejection| !pair.contains(rejection));
         None
     }
 }
@@ -200,58 +200,68 @@ impl Transport {
         if handshakes.certificates.get(holder) == Some(validity) {
             let process = if let Holder::Server(server) = holder { *server } else { ProcessId::World };
             let fact = WorldFact::CertificateExpired { holder: Arc::new(holder.to_string()) };
-            env.emit(process, Trail::NONE, fact);
+            env.emit(process, CausalContext::NONE, fact);
         }
     }
 
     /// Performs the handshake before a server reads a request. Returns the client's identity if the server must authenticate or
     /// authorize the client. If authentication fails, drops the request and returns an error.
     #[inline(never)]
-    pub(super) fn shake_hands(&mut self, flight: &Flight, slots: &Slots, env: &mut SimEnv) -> Result<Option<Arc<Peer>>, ()> {
+    pub(super) fn handshake(
+        &mut self,
+        message: &InFlightMessage,
+        slots: &Slots,
+        env: &mut SimEnv,
+    ) -> Result<Option<Arc<Peer>>, ()> {
         let Some(handshakes) = &mut self.handshakes else { return Ok(None) };
-        let known = handshakes.sessions.get(&flight.connection);
-        if let Some(session) = known.filter(|session| !session.is_refused && session.ends.is_none_or(|ends| env.now < ends)) {
+        let existing = handshakes.sessions.get(&message.connection);
+        if let Some(session) =
+            existing.filter(|session| !session.is_rejected && session.expires_at.is_none_or(|expires_at| env.now < expires_at))
+        {
             return Ok(session.peer.clone());
         }
-        let (is_new, was_refused) = (known.is_none(), known.is_some_and(|session| session.is_refused));
-        let refusal = if is_new { handshakes.validate_certificates(flight, slots, env) } else { None };
-        if was_refused || refusal.is_some() {
-            refusal.into_iter().for_each(|cause| self.refuse_connection(flight.connection, cause, env));
-            flight.report_drop(DropReason::Closed, None, env);
+        let (is_new, was_rejected) = (existing.is_none(), existing.is_some_and(|session| session.is_rejected));
+        let rejection = if is_new { handshakes.validate_certificates(message, slots, env) } else { None };
+        if was_rejected || rejection.is_some() {
+            rejection.into_iter().for_each(|cause| self.reject_connection(message.connection, cause, env));
+            message.report_drop(DropReason::Closed, None, env);
             return Err(());
         }
-        let client = env.id(flight.from);
-        let needs_login = matches!(client, ProcessId::Client(_)) && flight.from != env.setup.admin();
-        let mut peer = needs_login.then(|| handshakes.login_of(client, env.setup.name_at(flight.from)));
-        let token_lasts = peer.as_mut().and_then(|peer| handshakes.present_token(peer, slots[flight.to].clock.wall(env.now)));
-        let uses_sasl = peer.as_ref().is_some_and(|peer| matches!(peer.login, Some(Login::Password(..) | Login::Token)));
-        let max_reauth = env.setup.server_config(flight.to).map(|config| config.max_reauth);
-        let lasts = max_reauth.filter(|lasts| uses_sasl && *lasts > Duration::ZERO).into_iter().chain(token_lasts).min();
+        let client = env.id(message.from);
+        let needs_auth = matches!(client, ProcessId::Client(_)) && message.from != env.setup.admin();
+        let mut peer = needs_auth.then(|| handshakes.credentials_for(client, env.setup.name_at(message.from)));
+        let token_lifetime = peer.as_mut().and_then(|peer| handshakes.present_token(peer, slots[message.to].clock.wall(env.now)));
+        let uses_sasl =
+            peer.as_ref().is_some_and(|peer| matches!(peer.login, Some(Authentication::Password(..) | Authentication::Token)));
+        let max_reauth = env.setup.server_config(message.to).map(|config| config.max_reauth);
+        let lifetime =
+            max_reauth.filter(|lifetime| uses_sasl && *lifetime > Duration::ZERO).into_iter().chain(token_lifetime).min();
         let peer = peer.map(Arc::new);
-        self.begin_session(flight.connection, peer.clone(), lasts.map(|lasts| env.now.plus(lasts)));
+        self.begin_session(message.connection, peer.clone(), lifetime.map(|lifetime| env.now.plus(lifetime)));
         Ok(peer)
     }
 
     /// Stores the identity of a connection's client, and the time at which the client must reauthenticate.
-    pub fn begin_session(&mut self, connection: ConnectionNumber, peer: Option<Arc<Peer>>, ends: Option<Instant>) {
-        let Some(all) = &mut self.handshakes else { return };
-        if all.sessions.len() >= all.sweep_at {
-            all.sessions
+    pub fn begin_session(&mut self, connection: ConnectionNumber, peer: Option<Arc<Peer>>, expires_at: Option<Instant>) {
+        let Some(handshakes) = &mut self.handshakes else { return };
+        if handshakes.sessions.len() >= handshakes.sweep_at {
+            handshakes
+                .sessions
                 .retain(|number, session| self.network.get(*number).is_some() || !std::mem::replace(&mut session.is_stale, true));
-            let open = all.sessions.values().filter(|session| !session.is_stale).count();
-            all.sweep_at = all.sessions.len() + open.max(SESSIONS_KEPT);
+            let open = handshakes.sessions.values().filter(|session| !session.is_stale).count();
+            handshakes.sweep_at = handshakes.sessions.len() + open.max(SWEEP_THRESHOLD);
         }
-        all.sessions.insert(connection, AuthSession { peer, ends, is_refused: false, is_stale: false });
+        handshakes.sessions.insert(connection, AuthSession { peer, expires_at, is_rejected: false, is_stale: false });
     }
 
     /// Closes a connection whose credentials were rejected. `cause` is the step of the event that reports the rejection.
-    pub fn refuse_connection(&mut self, number: ConnectionNumber, cause: Step, env: &mut SimEnv) {
-        let refused = AuthSession { peer: None, ends: None, is_refused: true, is_stale: false };
-        self.handshakes.iter_mut().for_each(|all| drop(all.sessions.insert(number, refused.clone())));
+    pub fn reject_connection(&mut self, number: ConnectionNumber, cause: Step, env: &mut SimEnv) {
+        let rejected = AuthSession { peer: None, expires_at: None, is_rejected: true, is_stale: false };
+        self.handshakes.iter_mut().for_each(|handshakes| drop(handshakes.sessions.insert(number, rejected.clone())));
         let Some(connection) = self.network.get_mut(number) else { return };
         // Delay the disconnect so that a client with a wrong password cannot keep the broker busy (KIP-306).
         let delay = env.setup.server_config(connection.server).map_or(Duration::ZERO, |config| config.failed_authentication_delay);
-        let last_arrival = connection.last_arrival(Way::Responses);
+        let last_arrival = connection.last_arrival(Direction::Responses);
         *last_arrival = env.now.plus(delay).max(*last_arrival);
         self.close_by_server(number, cause, CloseReason::Refused, env);
     }
@@ -261,24 +271,30 @@ impl Transport {
         &mut self,
         fault: FaultIndex,
         action: &SecurityFault,
-        trail: Trail,
+        causal_context: CausalContext,
         env: &mut SimEnv,
     ) -> Option<Command> {
         let request = match action {
-            SecurityFault::Revoke(acls) => DeleteAclsRequest { filters: acls.iter().cloned().map(AclFilter::of).collect() }.into(),
+            SecurityFault::Revoke(acls) => {
+                DeleteAclsRequest { filters: acls.iter().cloned().map(AclFilter::from_acl).collect() }.into()
+            }
             SecurityFault::ChangePassword(user) => {
                 AlterUserScramCredentialsRequest { changes: CredentialChange::all(user, Some(secret_of(fault))) }.into()
             }
             SecurityFault::TokenOutage(user) => {
-                self.token_mut(user)?.begin_outage(fault, trail);
+                self.token_mut(user)?.begin_outage(fault, causal_context);
                 return None;
             }
             SecurityFault::RenewCertificates(holders) => {
                 let from_us = i64::try_from(env.now.0).unwrap_or(i64::MAX);
-                let validity = Validity { from_us, until_us: from_us.saturating_add(Validity::USUAL_US) };
+                let validity = Validity { from_us, until_us: from_us.saturating_add(Validity::DEFAULT_US) };
                 for holder in holders {
-                    self.handshakes.iter_mut().for_each(|all| _ = all.certificates.insert(holder.clone(), validity));
-                    env.emit(ProcessId::World, trail, WorldFact::CertificateRenewed { holder: Arc::new(holder.to_string()) });
+                    self.handshakes.iter_mut().for_each(|handshakes| _ = handshakes.certificates.insert(holder.clone(), validity));
+                    env.emit(
+                        ProcessId::World,
+                        causal_context,
+                        WorldFact::CertificateRenewed { holder: Arc::new(holder.to_string()) },
+                    );
                     env.add_impact(Some(fault), |impact| impact.orders += 1);
                 }
                 return None;
@@ -299,7 +315,7 @@ impl Transport {
     }
 
     pub fn update_token(&mut self, number: u32, env: &mut SimEnv) {
-        if let Some(token) = self.handshakes.as_mut().and_then(|all| all.tokens.get_mut(number as usize)) {
+        if let Some(token) = self.handshakes.as_mut().and_then(|handshakes| handshakes.tokens.get_mut(number as usize)) {
             token.update(env);
         }
     }

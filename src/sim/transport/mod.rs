@@ -6,82 +6,82 @@
 //!
 //! * `network` stores the connections, and `delivery` follows a message from its sender to its receiver.
 //! * `retransmission` and `connecting` model TCP's behavior under network faults.
-//! * `forgetting` models idle and forgotten connections, and `throttling` mutes the connections of throttled clients.
+//! * `idle_connections` models idle and forgotten connections, and `throttling` mutes the connections of throttled clients.
 //! * `handshakes` and `tokens` authenticate connections.
-//! * `answers` applies response faults, and `watching` reports closed connections to servers.
+//! * `response_faults` applies response faults, and `disconnects` reports closed connections to servers.
 
-mod answers;
 mod connecting;
 mod delivery;
-mod forgetting;
+mod disconnects;
 mod handshakes;
+mod idle_connections;
 mod network;
+mod response_faults;
 mod retransmission;
 mod throttling;
 mod tokens;
-mod watching;
 
 use std::sync::Arc;
 use tribunal_model::sorted::SortedMap;
 
 use self::handshakes::Handshakes;
-pub(super) use self::handshakes::first_records;
-pub(super) use self::network::Flight;
-pub(super) use self::retransmission::Way;
+pub(super) use self::handshakes::bootstrap_records;
+pub(super) use self::network::InFlightMessage;
+pub(super) use self::retransmission::Direction;
 use super::env::SimEnv;
 use super::faults::links::{LinkEffect, LinkFault, LinkFaults};
 use super::process::ProcessIndex;
-use tribunal_model::choice::{ChoiceKind, Odds, Subject};
+use tribunal_model::choice::{ChoiceKind, Distribution, Subject};
 use tribunal_model::context::{Message, Outgoing};
 use tribunal_model::event::{ConnectionNumber, DropReason, FaultFact, FaultIndex, GroupId, MemberId, Purpose};
 use tribunal_model::ids::{ProcessId, Step};
 use tribunal_model::security::Peer;
-use tribunal_model::time::{Duration, Trail};
+use tribunal_model::time::{CausalContext, Duration};
 use tribunal_scenario::Scenario;
 
 /// The `Subject` ID that identifies random choices about messages to and from a dependency. This ID does not collide with any Kafka
 /// API key.
-const DEPENDENCY: u64 = 3_000;
+const DEPENDENCY_SUBJECT: u64 = 3_000;
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Transport {
     network: network::Network,
     /// The retransmission state for each connection and direction in which a message was lost.
-    recoveries: SortedMap<(ConnectionNumber, Way), retransmission::Recovery>,
+    retransmissions: SortedMap<(ConnectionNumber, Direction), retransmission::Recovery>,
     /// The connections that are still being established.
     attempts: SortedMap<ConnectionNumber, connecting::ConnectionAttempt>,
     /// The number of consecutive connection setup timeouts for each combination of client, server and purpose.
     setup_failures: SortedMap<(ProcessIndex, ProcessIndex, Purpose), u32>,
     links: LinkFaults,
     /// Whether a fault that forgets connections has fired.
-    may_forget: bool,
+    may_drop_connections: bool,
     /// The `client.id` of each external connection for which it differs from the name of the client's process.
     client_ids: SortedMap<ConnectionNumber, Arc<str>>,
     /// The client and the server of each connection that its server watches.
     watched: SortedMap<ConnectionNumber, (ProcessIndex, ProcessIndex)>,
-    answers: answers::AnswerFaults,
+    response_faults: response_faults::ResponseFaults,
     /// The authentication state, which is boxed because most runs do not enable security.
     handshakes: Option<Box<Handshakes>>,
 }
 
 /// The reason why messages are blocked, and the fault that is responsible, if any.
-type Obstacle = (DropReason, Option<FaultIndex>);
+type BlockReason = (DropReason, Option<FaultIndex>);
 
 /// A message that has reached its receiver, which has not read it yet.
 pub(super) enum Inbound {
-    Process(Arc<Flight>),
+    Process(Arc<InFlightMessage>),
     /// A response or a reset for an external client.
-    Outside(Arc<Flight>),
+    External(Arc<InFlightMessage>),
 }
 
 /// The messages that a terminated process has not sent, and those that it has not read.
-pub(super) type Unfinished = (Vec<Outgoing>, Vec<Arc<Flight>>);
+pub(super) type UndeliveredMessages = (Vec<Outgoing>, Vec<Arc<InFlightMessage>>);
 
 /// The result of reading a request from a connection.
 #[allow(clippy::large_enum_variant, reason = "nearly every request is accepted, and a box would allocate for each one")]
 pub(super) enum Admission {
     /// The state machine handles the request. The values are the request, its causes and the identity of its client.
-    Accepted(Message, Trail, Option<Arc<Peer>>),
+    Accepted(Message, CausalContext, Option<Arc<Peer>>),
     /// The connection failed authentication, so the request was dropped.
     Unauthenticated,
     Rejected(Rejection),
@@ -94,7 +94,7 @@ pub(super) struct Rejection {
     /// The group members that the broker must remove before it reads any other request.
     pub removed: Vec<(GroupId, MemberId)>,
     /// The requests that were waiting for the response.
-    pub readable: Vec<Arc<Flight>>,
+    pub readable: Vec<Arc<InFlightMessage>>,
 }
 
 impl Transport {
@@ -110,12 +110,12 @@ impl Transport {
 
     /// Returns whether the client's end of a connection is open.
     pub fn is_open(&self, connection: ConnectionNumber) -> bool {
-        self.network.get(connection).is_some_and(|known| known.is_open)
+        self.network.get(connection).is_some_and(|conn| conn.is_open)
     }
 
     /// Returns whether a controller may still handle a heartbeat or a registration that a broker has sent.
-    pub fn has_heartbeats_of(&self, broker: ProcessIndex) -> bool {
-        self.network.has_requests_of(broker, Purpose::Heartbeat)
+    pub fn has_pending_heartbeats(&self, broker: ProcessIndex) -> bool {
+        self.network.has_pending_requests(broker, Purpose::Heartbeat)
     }
 
     pub fn links(&self) -> &LinkFaults {
@@ -127,38 +127,42 @@ impl Transport {
         self.handshakes.as_deref()
     }
 
-    pub fn begin_link_fault(&mut self, link_fault: LinkFault, trail: Trail, env: &mut SimEnv) {
-        for (from, to) in link_fault.cut_links() {
-            env.emit(ProcessId::World, trail, FaultFact::LinkCut { fault: link_fault.fault, from: env.id(from), to: env.id(to) });
+    pub fn begin_link_fault(&mut self, link_fault: LinkFault, causal_context: CausalContext, env: &mut SimEnv) {
+        for (from, to) in link_fault.blocked_links() {
+            env.emit(
+                ProcessId::World,
+                causal_context,
+                FaultFact::LinkCut { fault: link_fault.fault, from: env.id(from), to: env.id(to) },
+            );
         }
-        self.may_forget |= matches!(link_fault.effect, LinkEffect::Forget(_));
+        self.may_drop_connections |= matches!(link_fault.effect, LinkEffect::Forget(_));
         if link_fault.effect == LinkEffect::Forget(None) {
-            return self.forget_open_connections(&link_fault, trail, env);
+            return self.drop_open_connections(&link_fault, causal_context, env);
         }
         self.links.begin(link_fault);
     }
 
     /// Repairs the links affected by a fault. Returns `false` if the fault is not currently affecting any links.
-    pub fn end_link_fault(&mut self, fault: FaultIndex, trail: Trail, env: &mut SimEnv) -> bool {
+    pub fn end_link_fault(&mut self, fault: FaultIndex, causal_context: CausalContext, env: &mut SimEnv) -> bool {
         let Some(ended) = self.links.end(fault) else { return false };
-        for (from, to) in ended.cut_links() {
-            env.emit(ProcessId::World, trail, FaultFact::LinkHealed { fault, from: env.id(from), to: env.id(to) });
+        for (from, to) in ended.blocked_links() {
+            env.emit(ProcessId::World, causal_context, FaultFact::LinkHealed { fault, from: env.id(from), to: env.id(to) });
         }
         true
     }
 
     /// Returns the delay that link faults add to a message between a service and a dependency, or `None` if the message is lost.
-    pub fn carry_to_dependency(&mut self, from: ProcessId, to: ProcessId, env: &mut SimEnv) -> Option<Duration> {
-        let (sender, receiver, subject) = (env.index_of(from), env.index_of(to), Subject::link(from, to, DEPENDENCY));
-        let (faults, cut) = (self.links.for_message(sender, receiver, None), self.links.cut(sender, receiver));
-        let is_lost = |(_, ppm): &(_, u32)| env.choices.choose(ChoiceKind::Loss, subject, Odds::Chance { ppm: *ppm }) == 1;
-        if let Some(fault) = cut.or_else(|| faults.loss.filter(is_lost).map(|(fault, _)| fault)) {
+    pub fn dependency_delay(&mut self, from: ProcessId, to: ProcessId, env: &mut SimEnv) -> Option<Duration> {
+        let (sender, receiver, subject) = (env.index_of(from), env.index_of(to), Subject::link(from, to, DEPENDENCY_SUBJECT));
+        let (faults, blocked) = (self.links.for_message(sender, receiver, None), self.links.blocking_fault(sender, receiver));
+        let is_lost = |(_, ppm): &(_, u32)| env.choices.choose(ChoiceKind::Loss, subject, Distribution::Chance { ppm: *ppm }) == 1;
+        if let Some(fault) = blocked.or_else(|| faults.loss.filter(is_lost).map(|(fault, _)| fault)) {
             env.add_impact(Some(fault), |impact| impact.held += 1);
             return None;
         }
-        let Some((fault, by)) = faults.delay else { return Some(Duration::ZERO) };
+        let Some((fault, extra_delay)) = faults.delay else { return Some(Duration::ZERO) };
         env.add_impact(Some(fault), |impact| impact.delayed += 1);
-        let odds = Odds::Range { low: 0, high: faults.jitter.0, quiet: faults.jitter.0 / 2 };
-        Some(by.plus(Duration(env.choices.choose(ChoiceKind::Delay, subject, odds))))
+        let distribution = Distribution::Range { low: 0, high: faults.jitter.0, quiet: faults.jitter.0 / 2 };
+        Some(extra_delay.plus(Duration(env.choices.choose(ChoiceKind::Delay, subject, distribution))))
     }
 }

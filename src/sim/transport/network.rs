@@ -12,16 +12,16 @@
 use std::sync::Arc;
 
 use super::Inbound;
-use super::retransmission::Way;
+use super::retransmission::Direction;
 use crate::process::{Instance, ProcessIndex};
 use tribunal_model::event::{CloseReason, ConnectionNumber, FaultIndex, Purpose};
 use tribunal_model::ids::{CorrelationId, Incarnation, Step};
 use tribunal_model::protocol::{Request, Response};
-use tribunal_model::time::{Duration, Instant, Trail};
+use tribunal_model::time::{CausalContext, Duration, Instant};
 
 /// A message in flight.
 #[derive(Clone, Debug)]
-pub struct Flight {
+pub struct InFlightMessage {
     /// The step number of the message's `MessageSent` event.
     pub sent: Step,
     /// The step number of the request that led to this message.
@@ -37,15 +37,15 @@ pub struct Flight {
     pub throttle: Duration,
 }
 
-impl Flight {
+impl InFlightMessage {
     /// Returns the connection and direction in which this message travels.
-    pub(super) fn stream(&self) -> (ConnectionNumber, Way) {
-        (self.connection, Way::of(&self.body))
+    pub(super) fn stream(&self) -> (ConnectionNumber, Direction) {
+        (self.connection, Direction::from_body(&self.body))
     }
 
     /// Returns the causes of an event that reports what happened to this message.
-    pub(super) fn trail(&self) -> Trail {
-        Trail { cause: self.sent, origin: self.origin }
+    pub(super) fn causal_context(&self) -> CausalContext {
+        CausalContext { cause: self.sent, origin: self.origin }
     }
 }
 
@@ -73,9 +73,9 @@ pub(super) struct Connection {
     /// Whether a pinned choice suppresses resets, which keeps the client from noticing that the server has terminated.
     pub is_reset_suppressed: bool,
     /// Whether the connection belongs to an external client (see the `outside` module).
-    pub is_outside: bool,
+    pub is_external: bool,
     /// Whether the connection is closed, has no remaining work and can be removed.
-    is_forgotten: bool,
+    is_finished: bool,
     /// The number of messages in flight in both directions.
     pub in_flight: u32,
     /// Whether the server has read a request and not yet responded to it.
@@ -95,10 +95,10 @@ pub(super) struct Connection {
 impl Connection {
     /// Returns the arrival time of the most recently sent message in the given direction. Later messages must arrive after that
     /// time.
-    pub(super) fn last_arrival(&mut self, way: Way) -> &mut Instant {
-        match way {
-            Way::Requests => &mut self.last_request,
-            Way::Responses => &mut self.last_response,
+    pub(super) fn last_arrival(&mut self, direction: Direction) -> &mut Instant {
+        match direction {
+            Direction::Requests => &mut self.last_request,
+            Direction::Responses => &mut self.last_response,
         }
     }
 
@@ -117,26 +117,26 @@ impl Connection {
     }
 
     /// Addresses a response or a reset to this connection's client.
-    pub(super) fn to_client(self, flight: Arc<Flight>) -> Inbound {
-        if self.is_outside { Inbound::Outside(flight) } else { Inbound::Process(flight) }
+    pub(super) fn to_client(self, message: Arc<InFlightMessage>) -> Inbound {
+        if self.is_external { Inbound::External(message) } else { Inbound::Process(message) }
     }
 
     /// Returns the sender and receiver for the given direction.
-    pub(super) fn ends(&self, way: Way) -> (ProcessIndex, ProcessIndex) {
-        match way {
-            Way::Requests => (self.client, self.server),
-            Way::Responses => (self.server, self.client),
+    pub(super) fn endpoints(&self, direction: Direction) -> (ProcessIndex, ProcessIndex) {
+        match direction {
+            Direction::Requests => (self.client, self.server),
+            Direction::Responses => (self.server, self.client),
         }
     }
 }
 
 /// The reason why a connection is opened.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Opener {
+pub(super) enum OpenReason {
     /// A simulated process sends all of its requests with one [`Purpose`] on the connection.
     Process,
     /// An external client may have several connections to the same server.
-    Outside,
+    External,
     /// The connection carries one duplicate request. The client's end is already closed, so the response is dropped.
     Duplicate,
 }
@@ -150,12 +150,12 @@ pub(super) struct Network {
     indexes: Vec<usize>,
     /// The number of finished connections in `connections`. Finished connections are removed once they make up half of the list,
     /// which keeps the amortized cost constant.
-    forgotten: usize,
+    finished_count: usize,
     /// The open connections of each client.
     routes: Vec<Vec<(ProcessIndex, Purpose, ConnectionNumber)>>,
-    launched: u64,
+    sent_count: u64,
     /// The requests that are waiting for the response to an earlier request on their connection, in arrival order.
-    waiting: Vec<Arc<Flight>>,
+    waiting: Vec<Arc<InFlightMessage>>,
 }
 
 impl Network {
@@ -172,11 +172,11 @@ impl Network {
     /// Returns the client's open connection to a server for the given [`Purpose`].
     pub(super) fn route(&self, client: ProcessIndex, server: ProcessIndex, purpose: Purpose) -> Option<ConnectionNumber> {
         let routes = self.routes.get(client.as_usize())?;
-        routes.iter().find(|(to, what, _)| *to == server && *what == purpose).map(|(_, _, number)| *number)
+        routes.iter().find(|(to, route_purpose, _)| *to == server && *route_purpose == purpose).map(|(_, _, number)| *number)
     }
 
     /// Opens a connection to one incarnation of a server.
-    pub(super) fn open(&mut self, client: ProcessIndex, server: Instance, purpose: Purpose, opener: Opener) -> Connection {
+    pub(super) fn open(&mut self, client: ProcessIndex, server: Instance, purpose: Purpose, open_reason: OpenReason) -> Connection {
         let number = ConnectionNumber(u32::try_from(self.indexes.len()).expect("a run opens fewer than 2^32 connections"));
         let connection = Connection {
             number,
@@ -184,12 +184,12 @@ impl Network {
             server: server.index,
             server_incarnation: server.incarnation,
             purpose,
-            is_open: opener != Opener::Duplicate,
+            is_open: open_reason != OpenReason::Duplicate,
             is_closed_by_server: false,
             is_reset_suppressed: false,
-            is_outside: opener == Opener::Outside,
-            is_forgotten: false,
-            in_flight: u32::from(opener == Opener::Duplicate),
+            is_external: open_reason == OpenReason::External,
+            is_finished: false,
+            in_flight: u32::from(open_reason == OpenReason::Duplicate),
             is_serving: false,
             last_used: None,
             dropped_by: None,
@@ -200,7 +200,7 @@ impl Network {
         };
         self.indexes.push(self.connections.len());
         self.connections.push(connection);
-        if let Some(routes) = self.routes.get_mut(client.as_usize()).filter(|_| opener == Opener::Process) {
+        if let Some(routes) = self.routes.get_mut(client.as_usize()).filter(|_| open_reason == OpenReason::Process) {
             routes.push((server.index, purpose, number));
         }
         connection
@@ -219,16 +219,16 @@ impl Network {
     }
 
     /// Closes and returns all connections of a client that has terminated.
-    pub(super) fn forget_client(&mut self, client: ProcessIndex) -> Vec<ConnectionNumber> {
+    pub(super) fn close_client(&mut self, client: ProcessIndex) -> Vec<ConnectionNumber> {
         // Emit no per-connection events, because the event for the process's termination covers them.
         let routed = self.routes.get(client.as_usize()).into_iter().flatten().map(|(_, _, number)| *number);
-        let outside = self.connections.iter().filter(|connection| connection.is_outside && connection.client == client);
-        let closed: Vec<_> = routed.chain(outside.map(|connection| connection.number)).collect();
+        let external = self.connections.iter().filter(|connection| connection.is_external && connection.client == client);
+        let closed: Vec<_> = routed.chain(external.map(|connection| connection.number)).collect();
         closed.iter().for_each(|number| _ = self.close(*number));
         closed
     }
 
-    pub(super) fn all(&self) -> impl Iterator<Item = &Connection> {
+    pub(super) fn iter(&self) -> impl Iterator<Item = &Connection> {
         self.connections.iter()
     }
 
@@ -237,7 +237,7 @@ impl Network {
     }
 
     /// Returns whether a server may still read or respond to a request that `client` sent for this purpose.
-    pub(super) fn has_requests_of(&self, client: ProcessIndex, purpose: Purpose) -> bool {
+    pub(super) fn has_pending_requests(&self, client: ProcessIndex, purpose: Purpose) -> bool {
         let is_busy = |connection: &Connection| connection.in_flight > 0 || connection.is_serving;
         self.connections
             .iter()
@@ -247,16 +247,16 @@ impl Network {
     /// Looks up a connection. Returns `None` if the connection is closed and has no messages in flight.
     pub(super) fn get(&self, number: ConnectionNumber) -> Option<&Connection> {
         let connection = self.connections.get(*self.indexes.get(number.0 as usize)?)?;
-        (connection.number == number && !connection.is_forgotten).then_some(connection)
+        (connection.number == number && !connection.is_finished).then_some(connection)
     }
 
     pub(super) fn get_mut(&mut self, number: ConnectionNumber) -> Option<&mut Connection> {
         let connection = self.connections.get_mut(*self.indexes.get(number.0 as usize)?)?;
-        (connection.number == number && !connection.is_forgotten).then_some(connection)
+        (connection.number == number && !connection.is_finished).then_some(connection)
     }
 
     /// Notes that a message on this connection is no longer in flight.
-    pub(super) fn landed(&mut self, number: ConnectionNumber) {
+    pub(super) fn record_arrival(&mut self, number: ConnectionNumber) {
         if let Some(connection) = self.get_mut(number) {
             connection.in_flight -= 1;
         }
@@ -264,29 +264,29 @@ impl Network {
     }
 
     /// Accepts an arriving request. Returns `None` if the request must wait until the server responds to the previous request.
-    pub(super) fn admit(&mut self, flight: Arc<Flight>) -> Option<Arc<Flight>> {
-        let Some(connection) = self.get_mut(flight.connection) else { return Some(flight) };
+    pub(super) fn admit(&mut self, message: Arc<InFlightMessage>) -> Option<Arc<InFlightMessage>> {
+        let Some(connection) = self.get_mut(message.connection) else { return Some(message) };
         if connection.is_serving || connection.muted_until.is_some() {
-            self.waiting.push(flight);
+            self.waiting.push(message);
             return None;
         }
-        connection.is_serving = flight.body.wants_answer();
-        Some(flight)
+        connection.is_serving = message.body.expects_response();
+        Some(message)
     }
 
     /// Returns the queued requests that become readable once the server has sent a response. Requests are returned up to and
     /// including the first one that expects a response.
-    pub(super) fn next_requests(&mut self, number: ConnectionNumber) -> Vec<Arc<Flight>> {
+    pub(super) fn next_requests(&mut self, number: ConnectionNumber) -> Vec<Arc<InFlightMessage>> {
         let mut next = Vec::new();
         if let Some(connection) = self.get_mut(number).filter(|connection| connection.muted_until.is_some()) {
             connection.is_serving = false;
             return next;
         }
-        while let Some(index) = self.waiting.iter().position(|flight| flight.connection == number) {
-            let flight = self.waiting.remove(index);
-            let wants_answer = flight.body.wants_answer();
-            next.push(flight);
-            if wants_answer {
+        while let Some(index) = self.waiting.iter().position(|message| message.connection == number) {
+            let message = self.waiting.remove(index);
+            let expects_response = message.body.expects_response();
+            next.push(message);
+            if expects_response {
                 return next;
             }
         }
@@ -298,24 +298,25 @@ impl Network {
     }
 
     /// Ends a connection's throttle time if it has passed, and returns the next request that was waiting.
-    pub(super) fn unmute(&mut self, number: ConnectionNumber, now: Instant) -> Option<Arc<Flight>> {
+    pub(super) fn unmute(&mut self, number: ConnectionNumber, now: Instant) -> Option<Arc<InFlightMessage>> {
         let connection = self.get_mut(number).filter(|connection| connection.muted_until == Some(now))?;
         connection.muted_until = None;
         if connection.is_serving {
             return None;
         }
-        let Some(index) = self.waiting.iter().position(|flight| flight.connection == number) else {
+        let Some(index) = self.waiting.iter().position(|message| message.connection == number) else {
             self.prune(number);
             return None;
         };
-        let flight = self.waiting.remove(index);
-        self.admit(flight)
+        let message = self.waiting.remove(index);
+        self.admit(message)
     }
 
     /// Removes and returns a server's unread requests. If the server is closing one connection, `number` identifies that
     /// connection. If the server has terminated, `number` is `None` and all connections are affected.
-    pub(super) fn take_unread(&mut self, server: ProcessIndex, number: Option<ConnectionNumber>) -> Vec<Arc<Flight>> {
-        let is_unread = |flight: &Arc<Flight>| flight.to == server && number.is_none_or(|number| number == flight.connection);
+    pub(super) fn take_unread(&mut self, server: ProcessIndex, number: Option<ConnectionNumber>) -> Vec<Arc<InFlightMessage>> {
+        let is_unread =
+            |message: &Arc<InFlightMessage>| message.to == server && number.is_none_or(|number| number == message.connection);
         let (unread, rest) = std::mem::take(&mut self.waiting).into_iter().partition(is_unread);
         self.waiting = rest;
         // The server will never respond to the requests that it was processing on these connections.
@@ -332,40 +333,40 @@ impl Network {
     }
 
     /// Creates a reset for a connection's client. `origin` is the event that explains the reset, if there is one.
-    pub(super) fn reset(&mut self, connection: Connection, origin: Step, why: CloseReason) -> Flight {
+    pub(super) fn reset(&mut self, connection: Connection, origin: Step, reason: CloseReason) -> InFlightMessage {
         let Connection { number: connection, client: to, server: from, purpose, .. } = connection;
-        Flight {
+        InFlightMessage {
             sent: Step::NONE,
             origin,
             from,
             to,
             connection,
             purpose,
-            body: Body::Reset(why),
-            sequence: self.next_launch(),
+            body: Body::Reset(reason),
+            sequence: self.next_sequence(),
             throttle: Duration::ZERO,
         }
     }
 
-    /// Returns the next [`Flight::sequence`] number.
-    pub(super) fn next_launch(&mut self) -> u64 {
-        self.launched += 1;
-        self.launched
+    /// Returns the next [`InFlightMessage::sequence`] number.
+    pub(super) fn next_sequence(&mut self) -> u64 {
+        self.sent_count += 1;
+        self.sent_count
     }
 
     /// Removes a connection if it is closed and has no remaining work.
     fn prune(&mut self, number: ConnectionNumber) {
         // Requests that the client sent before closing the connection are still processed in order.
-        let is_over = |connection: &&mut Connection| !connection.is_open && connection.is_idle();
-        let Some(connection) = self.get_mut(number).filter(is_over) else { return };
-        connection.is_forgotten = true;
-        self.forgotten += 1;
-        if self.forgotten * 2 > self.connections.len() {
-            self.connections.retain(|connection| !connection.is_forgotten);
-            self.forgotten = 0;
+        let is_finished = |connection: &&mut Connection| !connection.is_open && connection.is_idle();
+        let Some(connection) = self.get_mut(number).filter(is_finished) else { return };
+        connection.is_finished = true;
+        self.finished_count += 1;
+        if self.finished_count * 2 > self.connections.len() {
+            self.connections.retain(|connection| !connection.is_finished);
+            self.finished_count = 0;
             for (index, connection) in self.connections.iter().enumerate() {
-                if let Some(known) = self.indexes.get_mut(connection.number.0 as usize) {
-                    *known = index;
+                if let Some(index_slot) = self.indexes.get_mut(connection.number.0 as usize) {
+                    *index_slot = index;
                 }
             }
         }

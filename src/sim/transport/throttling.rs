@@ -7,14 +7,14 @@
 use std::sync::Arc;
 
 use super::Transport;
-use super::network::Flight;
+use super::network::InFlightMessage;
 use crate::env::SimEnv;
 use crate::faults::FaultTask;
 use tribunal_model::event::ConnectionNumber;
 use tribunal_model::time::Duration;
 
 /// The time that a broker gets to handle a request with `acks=0` on a connection that was muted.
-const UNANSWERED_REQUEST_TIME: Duration = Duration::from_millis(1);
+const ACKS_ZERO_HANDLING_TIME: Duration = Duration::from_millis(1);
 
 impl Transport {
     /// Mutes a connection for `time`. The next response on the connection reports this throttle time.
@@ -27,11 +27,11 @@ impl Transport {
     }
 
     /// Ends the throttle time of a connection. Returns the request that the server may now read.
-    pub fn unmute(&mut self, number: ConnectionNumber, env: &mut SimEnv) -> Option<Arc<Flight>> {
+    pub fn unmute(&mut self, number: ConnectionNumber, env: &mut SimEnv) -> Option<Arc<InFlightMessage>> {
         let next = self.network.unmute(number, env.now)?;
         // No response will release the request after this one. Wait briefly instead, because this request may be throttled too.
-        if !next.body.wants_answer() {
-            self.mute(number, UNANSWERED_REQUEST_TIME, false, env);
+        if !next.body.expects_response() {
+            self.mute(number, ACKS_ZERO_HANDLING_TIME, false, env);
         }
         Some(next)
     }

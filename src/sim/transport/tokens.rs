@@ -16,7 +16,7 @@ use crate::env::SimEnv;
 use crate::faults::FaultTask;
 use tribunal_model::event::{FaultIndex, WorldFact};
 use tribunal_model::ids::ProcessId;
-use tribunal_model::time::{Duration, Instant, Trail};
+use tribunal_model::time::{CausalContext, Duration, Instant};
 use tribunal_scenario::TokenSpec;
 
 /// The token that a user's clients currently present.
@@ -27,10 +27,10 @@ pub(super) struct UserToken {
     spec: TokenSpec,
     issued: Instant,
     /// The cause of the coming expiry, if the refresh has failed.
-    failed_refresh: Option<Trail>,
+    failed_refresh: Option<CausalContext>,
     is_expired: bool,
     /// The active `token-outage` faults, each with the event at which it fired.
-    outages: Vec<(FaultIndex, Trail)>,
+    outages: Vec<(FaultIndex, CausalContext)>,
 }
 
 impl UserToken {
@@ -66,23 +66,23 @@ impl UserToken {
         }
         let user = Arc::new(self.spec.user.clone());
         if self.spec.is_refreshed && self.outages.is_empty() {
-            env.emit(ProcessId::World, Trail::NONE, WorldFact::TokenRefreshed { user: Arc::clone(&user) });
+            env.emit(ProcessId::World, CausalContext::NONE, WorldFact::TokenRefreshed { user: Arc::clone(&user) });
             *self = Self::issue(self.number, self.spec.clone(), env);
-        } else if let Some((fault, trail)) = self.outages.last().copied().filter(|_| self.spec.is_refreshed) {
+        } else if let Some((fault, causal_context)) = self.outages.last().copied().filter(|_| self.spec.is_refreshed) {
             env.add_impact(Some(fault), |impact| impact.orders += 1);
             if self.failed_refresh.is_none() {
-                let cause = env.emit(ProcessId::World, trail, WorldFact::TokenRefreshFailed { user: Arc::clone(&user) });
-                self.failed_refresh = Some(Trail { cause, ..Trail::NONE });
+                let cause = env.emit(ProcessId::World, causal_context, WorldFact::TokenRefreshFailed { user: Arc::clone(&user) });
+                self.failed_refresh = Some(CausalContext { cause, ..CausalContext::NONE });
                 env.schedule_fault(self.expiry(), FaultTask::Token(self.number));
             }
         }
         if env.now >= self.expiry() && !std::mem::replace(&mut self.is_expired, true) {
-            env.emit(ProcessId::World, self.failed_refresh.unwrap_or(Trail::NONE), WorldFact::TokenExpired { user });
+            env.emit(ProcessId::World, self.failed_refresh.unwrap_or(CausalContext::NONE), WorldFact::TokenExpired { user });
         }
     }
 
-    pub(super) fn begin_outage(&mut self, fault: FaultIndex, trail: Trail) {
-        self.outages.push((fault, trail));
+    pub(super) fn begin_outage(&mut self, fault: FaultIndex, causal_context: CausalContext) {
+        self.outages.push((fault, causal_context));
     }
 
     pub(super) fn end_outage(&mut self, fault: FaultIndex, env: &mut SimEnv) {

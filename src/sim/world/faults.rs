@@ -18,7 +18,7 @@ use crate::transport::Inbound;
 use tribunal_model::context::{Command, Effect};
 use tribunal_model::event::{ConnectionNumber, CrashKind, FaultFact, FaultIndex, WorldFact};
 use tribunal_model::ids::ProcessId;
-use tribunal_model::time::Trail;
+use tribunal_model::time::CausalContext;
 use tribunal_scenario::FaultAction;
 
 impl World {
@@ -32,40 +32,40 @@ impl World {
         let Self { transport, slots, env, .. } = self;
         let mut inbound = None;
         match task {
-            FaultTask::Expire(number) => transport.expire_certificate(number, env),
+            FaultTask::ExpireCertificate(number) => transport.expire_certificate(number, env),
             FaultTask::Token(number) => transport.update_token(number, env),
-            FaultTask::Retransmit(connection, way) => inbound = transport.retransmit(connection, way, slots, env),
-            FaultTask::Connect(connection) => inbound = transport.connect_again(connection, slots, env),
-            FaultTask::Answer(connection) => self.send_late_answer(connection),
+            FaultTask::Retransmit(connection, direction) => inbound = transport.retransmit(connection, direction, slots, env),
+            FaultTask::Connect(connection) => inbound = transport.retry_connect(connection, slots, env),
+            FaultTask::DelayedResponse(connection) => self.send_delayed_response(connection),
             FaultTask::Unmute(connection) => inbound = transport.unmute(connection, env).map(Inbound::Process),
             FaultTask::Hangup(connection) => {
                 if let Some(server) = transport.hang_up(connection, env) {
                     slots[server].deliver_after_faults(PendingInput::Command(Command::ConnectionClosed(connection)), env);
                 }
             }
-            FaultTask::Strike(fault) => self.strike(fault),
+            FaultTask::Inject(fault) => self.fire_fault(fault),
             FaultTask::Heal(fault) => self.heal(fault),
             FaultTask::Restart(fault, index) => self.restart_after_shutdown(fault, index),
             FaultTask::Flap(fault) => self.flap(fault),
-            FaultTask::ContinueRolling(fault) => self.continue_rolling_restart(fault, Trail::NONE),
-            FaultTask::StrikeBounded(fault) => self.strike_if_tolerated(fault),
+            FaultTask::ContinueRolling(fault) => self.continue_rolling_restart(fault, CausalContext::NONE),
+            FaultTask::InjectBounded(fault) => self.fire_if_tolerated(fault),
             FaultTask::Random(task) => {
-                if let Some(fault) = self.chaos.draw(task, &mut self.faults, slots, env) {
-                    self.strike(fault);
+                if let Some(fault) = self.chaos.generate(task, &mut self.faults, slots, env) {
+                    self.fire_fault(fault);
                 }
             }
         }
-        let Self { transport, slots, env, outside, .. } = self;
+        let Self { transport, slots, env, external, .. } = self;
         match inbound {
-            Some(Inbound::Process(flight)) => slots[flight.to].deliver_after_faults(PendingInput::Message(flight), env),
-            Some(Inbound::Outside(flight)) => outside.receive(flight, transport, env),
+            Some(Inbound::Process(message)) => slots[message.to].deliver_after_faults(PendingInput::Message(message), env),
+            Some(Inbound::External(message)) => external.receive(message, transport, env),
             None => {}
         }
     }
 
     /// Sends a response whose injected delay has expired.
-    fn send_late_answer(&mut self, connection: ConnectionNumber) {
-        let Some((server, outgoing)) = self.transport.take_late_answer(connection) else { return };
+    fn send_delayed_response(&mut self, connection: ConnectionNumber) {
+        let Some((server, outgoing)) = self.transport.take_delayed_response(connection) else { return };
         let slot = &mut self.slots[server];
         if slot.pauses > 0 {
             // A paused process cannot send, so add the response to the process's pending effects. The response is sent when the
@@ -79,72 +79,76 @@ impl World {
         self.slots[server].wake(&mut self.env);
     }
 
-    fn strike_if_tolerated(&mut self, fault: FaultIndex) {
+    fn fire_if_tolerated(&mut self, fault: FaultIndex) {
         let (action, bounds) = (&self.faults[fault].spec.action, self.chaos.bounds(&self.slots, &self.env));
         if self.targets().resolve_all(action.victims()).into_iter().all(|victim| bounds.tolerates(action, victim)) {
-            self.strike(fault);
+            self.fire_fault(fault);
         } else {
-            self.env.miss(fault);
+            self.env.report_no_target(fault);
         }
     }
 
-    fn strike(&mut self, fault: FaultIndex) {
+    fn fire_fault(&mut self, fault: FaultIndex) {
         let spec = Arc::clone(&self.faults[fault].spec);
         if self.targets().has_no_target(&spec.action) {
-            return self.env.miss(fault);
+            return self.env.report_no_target(fault);
         }
         // Resolve the affected processes and links before changing anything, because a crash could change which process has a
         // targeted role.
         let targets = self.targets().resolve_all(spec.action.victims());
         let link_fault = self.targets().link_fault(fault, &spec.action);
         let target = if let [only] = targets.as_slice() { Some(self.env.id(*only)) } else { None };
-        let struck = self.env.emit(ProcessId::World, Trail::NONE, FaultFact::FaultStruck { fault, target });
+        let injected = self.env.emit(ProcessId::World, CausalContext::NONE, FaultFact::FaultStruck { fault, target });
         self.faults[fault].begin(&targets, &self.slots, self.env.now);
-        let trail = Trail { cause: struck, ..Trail::NONE };
+        let causal_context = CausalContext { cause: injected, ..CausalContext::NONE };
         match &spec.action {
-            FaultAction::RollingRestart { .. } | FaultAction::Upgrade { .. } => return self.continue_rolling_restart(fault, trail),
+            FaultAction::RollingRestart { .. } | FaultAction::Upgrade { .. } => {
+                return self.continue_rolling_restart(fault, causal_context);
+            }
             FaultAction::Security(action) => {
-                if let Some(command) = self.transport.begin_security_fault(fault, action, trail, &mut self.env) {
-                    self.chaos.order(Some(fault), command, &mut self.slots, &mut self.env);
+                if let Some(command) = self.transport.begin_security_fault(fault, action, causal_context, &mut self.env) {
+                    self.chaos.send_admin_command(Some(fault), command, &mut self.slots, &mut self.env);
                 }
             }
-            FaultAction::Order(command) => self.chaos.order(Some(fault), command.clone(), &mut self.slots, &mut self.env),
-            FaultAction::Answer(answer) => self.transport.begin_answer_fault(fault, answer),
-            action => targets.into_iter().for_each(|index| self.strike_process(fault, index, action, trail)),
+            FaultAction::Order(command) => {
+                self.chaos.send_admin_command(Some(fault), command.clone(), &mut self.slots, &mut self.env)
+            }
+            FaultAction::Answer(response_fault) => self.transport.begin_response_fault(fault, response_fault),
+            action => targets.into_iter().for_each(|index| self.apply_fault_to(fault, index, action, causal_context)),
         }
         if let Some(link_fault) = link_fault {
-            self.transport.begin_link_fault(link_fault, trail, &mut self.env);
+            self.transport.begin_link_fault(link_fault, causal_context, &mut self.env);
         }
-        if let FaultAction::Flap { every, .. } = &spec.action {
-            self.env.schedule_fault(self.env.now.plus(*every), FaultTask::Flap(fault));
+        if let FaultAction::Flap { every: interval, .. } = &spec.action {
+            self.env.schedule_fault(self.env.now.plus(*interval), FaultTask::Flap(fault));
         }
-        // For a controlled shutdown, `lasts` is measured from the exit of each process (see `schedule_restarts`).
-        let lasts = spec.lasts.filter(|_| !matches!(spec.action, FaultAction::ShutDown { .. }));
-        if let Some(lasts) = lasts {
-            self.env.schedule_fault(self.env.now.plus(lasts), FaultTask::Heal(fault));
+        // For a controlled shutdown, `duration` is measured from the exit of each process (see `schedule_restarts`).
+        let duration = spec.lasts.filter(|_| !matches!(spec.action, FaultAction::ShutDown { .. }));
+        if let Some(duration) = duration {
+            self.env.schedule_fault(self.env.now.plus(duration), FaultTask::Heal(fault));
         }
     }
 
-    fn strike_process(&mut self, fault: FaultIndex, index: ProcessIndex, action: &FaultAction, trail: Trail) {
+    fn apply_fault_to(&mut self, fault: FaultIndex, index: ProcessIndex, action: &FaultAction, causal_context: CausalContext) {
         let (slot, env) = (&mut self.slots[index], &mut self.env);
         match action {
             FaultAction::Crash { kind, .. } => match crash_point(env.is_bounded(fault), slot.id, &mut env.choices) {
                 last_effect @ 1.. if slot.is_up => slot.pending_crash = Some(PendingCrash { fault, kind: *kind, last_effect }),
-                _ => self.crash(index, *kind, Some(fault), trail),
+                _ => self.crash(index, *kind, Some(fault), causal_context),
             },
             FaultAction::Restart { .. } => {
                 if !slot.is_up {
-                    self.restart(index, Some(fault), trail);
+                    self.restart(index, Some(fault), causal_context);
                     self.env.add_impact(Some(fault), |impact| impact.started += 1);
                 }
             }
-            FaultAction::Pause { .. } => slot.pause(trail, env),
-            FaultAction::ClockJump { by_us, .. } => slot.jump_clock(*by_us, Some(fault), trail, env),
-            FaultAction::ClockDrift { ppm, .. } => slot.drift_clock(*ppm, Some(fault), trail, env),
-            FaultAction::ShutDown { .. } => slot.request_shutdown(fault, trail, env),
+            FaultAction::Pause { .. } => slot.pause(causal_context, env),
+            FaultAction::ClockJump { by_us, .. } => slot.jump_clock(*by_us, Some(fault), causal_context, env),
+            FaultAction::ClockDrift { ppm, .. } => slot.drift_clock(*ppm, Some(fault), causal_context, env),
+            FaultAction::ShutDown { .. } => slot.request_shutdown(fault, causal_context, env),
             FaultAction::Disk { .. } => slot.begin_disk_fault(fault, action, env),
             FaultAction::DiskCapacity { bytes, .. } => Arc::make_mut(&mut slot.disk).limit_capacity(fault, *bytes),
-            FaultAction::LoseFile { file, .. } => slot.lose_files(fault, file, trail, env),
+            FaultAction::LoseFile { file, .. } => slot.lose_files(fault, file, causal_context, env),
             FaultAction::SwitchProtocol { .. } => {
                 slot.is_protocol_switched = !slot.is_protocol_switched;
                 env.add_impact(Some(fault), |impact| impact.orders += 1);
@@ -173,7 +177,7 @@ impl World {
         }
         let keeps_victims_down = matches!(spec.action, FaultAction::Crash { .. } | FaultAction::Disk { .. });
         if keeps_victims_down && self.env.is_bounded(fault) {
-            self.retire_disks(fault, &victims);
+            self.power_off_faulty_disks(fault, &victims);
             // Keep the server down while its lost replicas are still in sync according to the committed metadata (see
             // `chaos::bounds`).
             if victims
@@ -185,8 +189,8 @@ impl World {
         }
         let span = self.faults[fault].end(self.env.now);
         let target = if let [only] = victims.as_slice() { Some(self.env.id(only.index)) } else { None };
-        let healed = self.env.emit(ProcessId::World, Trail::NONE, FaultFact::FaultHealed { fault, target });
-        let trail = Trail { cause: healed, ..Trail::NONE };
+        let healed = self.env.emit(ProcessId::World, CausalContext::NONE, FaultFact::FaultHealed { fault, target });
+        let causal_context = CausalContext { cause: healed, ..CausalContext::NONE };
         for victim in victims {
             let index = victim.index;
             // If another fault has restarted the process in the meantime, this fault must not affect the new incarnation.
@@ -196,7 +200,7 @@ impl World {
             match &spec.action {
                 FaultAction::Crash { .. } if is_current && !is_up => {
                     env.add_impact(Some(fault), |impact| impact.stopped = impact.stopped.plus(span));
-                    self.restart(index, Some(fault), trail);
+                    self.restart(index, Some(fault), causal_context);
                 }
                 FaultAction::Crash { .. } => {
                     // If the process handled no input during the fault, its crash is still pending and must be canceled.
@@ -204,45 +208,45 @@ impl World {
                 }
                 FaultAction::Pause { .. } if is_current && is_up => {
                     env.add_impact(Some(fault), |impact| impact.stopped = impact.stopped.plus(span));
-                    slot.resume(trail, env);
+                    slot.resume(causal_context, env);
                 }
                 // Clocks belong to the hardware, so restore them even if the process has restarted or is down.
-                FaultAction::ClockJump { by_us, .. } => slot.jump_clock(by_us.saturating_neg(), None, trail, env),
-                FaultAction::ClockDrift { .. } => slot.drift_clock(env.setup.first_drift(index), None, trail, env),
+                FaultAction::ClockJump { by_us, .. } => slot.jump_clock(by_us.saturating_neg(), None, causal_context, env),
+                FaultAction::ClockDrift { .. } => slot.drift_clock(env.setup.initial_drift(index), None, causal_context, env),
                 FaultAction::Disk { .. } => {
                     slot.end_disk_fault(fault);
                     // A broker halts when its disk fails. After a random disk fault, the simulator restarts the broker
                     // automatically. After a scripted disk fault, the scenario must restart the broker.
                     if env.is_bounded(fault) && !is_up && !self.faults.holds_down(self.slots.instance(index)) {
-                        self.restart(index, Some(fault), trail);
+                        self.restart(index, Some(fault), causal_context);
                     }
                 }
                 FaultAction::DiskCapacity { .. } => slot.end_disk_fault(fault),
                 _ => {}
             }
         }
-        self.transport.end_link_fault(fault, trail, &mut self.env);
-        self.transport.end_answer_fault(fault);
+        self.transport.end_link_fault(fault, causal_context, &mut self.env);
+        self.transport.end_response_fault(fault);
         if let FaultAction::Security(action) = &spec.action
             && let Some(command) = self.transport.end_security_fault(fault, action, &mut self.env)
         {
-            self.chaos.order(Some(fault), command, &mut self.slots, &mut self.env);
+            self.chaos.send_admin_command(Some(fault), command, &mut self.slots, &mut self.env);
         }
     }
 
     /// Toggles the links of a flapping fault between failed and healthy.
     fn flap(&mut self, fault: FaultIndex) {
         let spec = Arc::clone(&self.faults[fault].spec);
-        let FaultAction::Flap { every, .. } = &spec.action else { return };
-        if self.faults[fault].is_over {
+        let FaultAction::Flap { every: interval, .. } = &spec.action else { return };
+        if self.faults[fault].has_ended {
             return;
         }
-        if !self.transport.end_link_fault(fault, Trail::NONE, &mut self.env)
+        if !self.transport.end_link_fault(fault, CausalContext::NONE, &mut self.env)
             && let Some(link_fault) = self.targets().link_fault(fault, &spec.action)
         {
-            self.transport.begin_link_fault(link_fault, Trail::NONE, &mut self.env);
+            self.transport.begin_link_fault(link_fault, CausalContext::NONE, &mut self.env);
         }
-        self.env.schedule_fault(self.env.now.plus(*every), FaultTask::Flap(fault));
+        self.env.schedule_fault(self.env.now.plus(*interval), FaultTask::Flap(fault));
     }
 
     /// Restarts a process after a controlled shutdown. The fault ends when all of its targets have restarted.
@@ -255,40 +259,40 @@ impl World {
         // Another fault may already have restarted the process.
         let is_down = !self.slots[index].is_up && self.slots.is_current(victim);
         let record = &mut self.faults[fault];
-        record.note_return();
-        let mut trail = Trail::NONE;
-        if record.is_over {
+        record.record_restart();
+        let mut causal_context = CausalContext::NONE;
+        if record.has_ended {
             let target = if record.victims.len() == 1 { Some(self.slots[index].id) } else { None };
-            let healed = self.env.emit(ProcessId::World, Trail::NONE, FaultFact::FaultHealed { fault, target });
-            trail = Trail { cause: healed, ..Trail::NONE };
+            let healed = self.env.emit(ProcessId::World, CausalContext::NONE, FaultFact::FaultHealed { fault, target });
+            causal_context = CausalContext { cause: healed, ..CausalContext::NONE };
         }
         if is_down {
-            self.restart(index, Some(fault), trail);
+            self.restart(index, Some(fault), causal_context);
             self.env.add_impact(Some(fault), |impact| impact.started += 1);
         }
     }
 
     /// Advances a rolling restart if its next step is due.
-    fn continue_rolling_restart(&mut self, fault: FaultIndex, trail: Trail) {
+    fn continue_rolling_restart(&mut self, fault: FaultIndex, causal_context: CausalContext) {
         let mut wait = CHECK_INTERVAL;
         match self.faults[fault].rolling.next_step(&self.slots, &self.env) {
-            RollingStep::ShutDown(index) => self.slots[index].request_shutdown(fault, trail, &mut self.env),
+            RollingStep::ShutDown(index) => self.slots[index].request_shutdown(fault, causal_context, &mut self.env),
             RollingStep::Start(index) => {
                 if let FaultAction::Upgrade { release, .. } = self.faults[fault].spec.action {
                     self.slots[index].release = Some(release);
                     self.env.emit(
                         self.slots[index].id,
-                        trail,
+                        causal_context,
                         WorldFact::ReleaseInstalled { release: Arc::new(release.to_string()) },
                     );
                 }
-                self.restart(index, Some(fault), trail);
+                self.restart(index, Some(fault), causal_context);
                 self.env.add_impact(Some(fault), |impact| impact.started += 1);
             }
             RollingStep::Wait(time) => wait = time,
             RollingStep::End => {
                 self.faults[fault].end(self.env.now);
-                self.env.emit(ProcessId::World, trail, FaultFact::FaultHealed { fault, target: None });
+                self.env.emit(ProcessId::World, causal_context, FaultFact::FaultHealed { fault, target: None });
                 return;
             }
         }
@@ -296,12 +300,12 @@ impl World {
     }
 
     /// When a random disk fault ends, powers off the servers whose disks may have lost data because of that fault.
-    fn retire_disks(&mut self, fault: FaultIndex, victims: &[Instance]) {
+    fn power_off_faulty_disks(&mut self, fault: FaultIndex, victims: &[Instance]) {
         for victim in victims.iter().copied() {
             self.slots[victim.index].end_disk_fault(fault);
             let slot = &self.slots[victim.index];
             if slot.is_up && self.slots.is_current(victim) && slot.suspected_loss.is_some() {
-                self.crash(victim.index, CrashKind::Power, Some(fault), Trail::NONE);
+                self.crash(victim.index, CrashKind::Power, Some(fault), CausalContext::NONE);
             }
         }
     }

@@ -4,7 +4,7 @@ use super::World;
 use crate::disk::SimDisk;
 use crate::process::Process;
 use crate::report::FaultEffect;
-use crate::transport::Flight;
+use crate::transport::InFlightMessage;
 use tribunal_kafka::node::Node;
 use tribunal_model::choice::Pin;
 use tribunal_model::ids::{BrokerId, ProcessId, Step};
@@ -87,7 +87,7 @@ impl World {
     /// Returns the pinned choices that the run has not used.
     #[must_use]
     pub fn unmet_pins(&self) -> Vec<Pin> {
-        self.env.choices.unmet_pins()
+        self.env.choices.unused_pins()
     }
 
     /// Returns the impact of each fault, listing scripted faults before random faults.
@@ -103,7 +103,7 @@ impl World {
     }
 
     /// Returns the in-flight messages and their arrival times, in no particular order.
-    pub fn in_flight(&self) -> impl Iterator<Item = (Instant, &Flight)> {
+    pub fn in_flight(&self) -> impl Iterator<Item = (Instant, &InFlightMessage)> {
         self.env.queue.in_flight()
     }
 
@@ -126,7 +126,7 @@ impl World {
 
     /// Returns whether a random fault of this kind can be injected into the process now.
     #[must_use]
-    pub fn may_be_struck(&self, process: ProcessId, kind: ChaosKind) -> bool {
-        self.chaos.bounds(&self.slots, &self.env).may_strike(kind, self.env.index_of(process))
+    pub fn may_inject(&self, process: ProcessId, kind: ChaosKind) -> bool {
+        self.chaos.bounds(&self.slots, &self.env).may_inject(kind, self.env.index_of(process))
     }
 }

@@ -12,7 +12,7 @@ use tribunal_kafka::node::Node;
 use tribunal_model::context::{Command, ServiceCall, ServiceReply};
 use tribunal_model::event::{ClientFact, CrashKind};
 use tribunal_model::ids::{Incarnation, ProcessId};
-use tribunal_model::time::{Duration, Instant, Timestamp, Trail};
+use tribunal_model::time::{CausalContext, Duration, Instant, Timestamp};
 
 impl World {
     /// Passes a call from a service to one of its clients. The call is lost if the process is down.
@@ -25,12 +25,12 @@ impl World {
 
     /// Removes and returns the replies that clients have produced for their services, in order.
     pub fn take_replies(&mut self) -> Vec<(ProcessId, ServiceReply)> {
-        self.outside.take_replies()
+        self.external.take_replies()
     }
 
     /// Returns the current incarnation of a process, or `None` if the process is down.
     #[must_use]
-    pub fn life(&self, process: ProcessId) -> Option<Incarnation> {
+    pub fn incarnation(&self, process: ProcessId) -> Option<Incarnation> {
         let slot = &self.slots[self.env.index_of(process)];
         Some(slot.incarnation).filter(|_| slot.is_up)
     }
@@ -65,7 +65,7 @@ impl World {
     pub fn end_service(&mut self, service: ProcessId, error: Option<String>) {
         let index = self.env.index_of(service);
         if self.slots[index].is_up {
-            self.exit(index, error, Trail::NONE);
+            self.exit(index, error, CausalContext::NONE);
         }
     }
 
@@ -73,7 +73,7 @@ impl World {
     pub fn kill_service(&mut self, service: ProcessId) {
         let index = self.env.index_of(service);
         if self.slots[index].is_up {
-            self.crash(index, CrashKind::Process, None, Trail::NONE);
+            self.crash(index, CrashKind::Process, None, CausalContext::NONE);
         }
     }
 
@@ -81,7 +81,7 @@ impl World {
     #[must_use]
     pub fn refuses_connections(&self, server: ProcessId) -> bool {
         let slot = &self.slots[self.env.index_of(server)];
-        !slot.is_up && !slot.is_silent()
+        !slot.is_up && !slot.is_powered_off()
     }
 
     /// Returns the servers that are running.
@@ -94,19 +94,19 @@ impl World {
 
     /// Applies the network faults to a message between a service and one of its dependencies. Returns the delay that the faults add,
     /// or `None` if the message is lost and must be retransmitted.
-    pub fn carry_to_dependency(&mut self, from: ProcessId, to: ProcessId) -> Option<Duration> {
-        self.transport.carry_to_dependency(from, to, &mut self.env)
+    pub fn dependency_delay(&mut self, from: ProcessId, to: ProcessId) -> Option<Duration> {
+        self.transport.dependency_delay(from, to, &mut self.env)
     }
 
-    /// Emits the event for a request that a dependency has executed for the service `by`.
+    /// Emits the event for a request that a dependency has executed for the service `caller`.
     #[track_caller]
-    pub fn note_dependency_call(&mut self, dependency: ProcessId, by: &str) {
-        self.env.emit(dependency, Trail::NONE, ClientFact::DependencyCalled { by: Arc::new(by.to_owned()) });
+    pub fn record_dependency_call(&mut self, dependency: ProcessId, caller: &str) {
+        self.env.emit(dependency, CausalContext::NONE, ClientFact::DependencyCalled { by: Arc::new(caller.to_owned()) });
     }
 
     /// Emits a service's log line as an event.
     #[track_caller]
     pub fn log(&mut self, service: ProcessId, line: String) {
-        self.env.emit(service, Trail::NONE, ClientFact::ServiceLogged { line: Arc::new(line) });
+        self.env.emit(service, CausalContext::NONE, ClientFact::ServiceLogged { line: Arc::new(line) });
     }
 }

@@ -3,63 +3,67 @@
 use std::sync::Arc;
 
 use super::{ProcessChange, Turn, World};
-use crate::process::{PendingInput, ProcessIndex, worse};
-use crate::transport::{Admission, Flight, Inbound, Rejection};
-use tribunal_model::context::{Command, Effect, Input, Moment};
+use crate::process::{PendingInput, ProcessIndex, more_severe};
+use crate::transport::{Admission, InFlightMessage, Inbound, Rejection};
+use tribunal_model::context::{Command, Effect, Input, StepInfo};
 use tribunal_model::event::{CloseReason, CrashKind, FaultIndex, Purpose, WorldFact};
 use tribunal_model::ids::Step;
-use tribunal_model::time::{Duration, Trail};
+use tribunal_model::time::{CausalContext, Duration};
 
 impl World {
     /// Starts a process that is down.
-    pub(super) fn start(&mut self, index: ProcessIndex, trail: Trail) {
-        let process = self.keeps_processes.then(|| Arc::new(self.build(index)));
-        self.slots[index].start(process, trail, &mut self.env);
-        self.process_changes.extend((!self.keeps_processes).then_some(ProcessChange::Started(index)));
+    pub(super) fn start(&mut self, index: ProcessIndex, causal_context: CausalContext) {
+        let process = self.owns_processes.then(|| Arc::new(self.build(index)));
+        self.slots[index].start(process, causal_context, &mut self.env);
+        self.process_changes.extend((!self.owns_processes).then_some(ProcessChange::Started(index)));
         // A server cannot read metadata records of a version that is newer than its release (`MetadataVersion.fromFeatureLevel`).
         let needed = self.env.setup.installer.cluster_release;
         if let Some(release) = self.slots[index].release.filter(|release| *release < needed) {
-            self.exit(index, Some(format!("Kafka {release} does not support the cluster's metadata.version {needed}")), trail);
+            self.exit(
+                index,
+                Some(format!("Kafka {release} does not support the cluster's metadata.version {needed}")),
+                causal_context,
+            );
         }
     }
 
     /// Crashes a process. If the process is already down, the crash can still destroy its disk or its unsynced data.
-    pub(super) fn crash(&mut self, index: ProcessIndex, kind: CrashKind, fault: Option<FaultIndex>, trail: Trail) {
+    pub(super) fn crash(&mut self, index: ProcessIndex, kind: CrashKind, fault: Option<FaultIndex>, causal_context: CausalContext) {
         let slot = &mut self.slots[index];
         if !slot.is_up {
-            slot.last_crash = worse(slot.last_crash, kind);
+            slot.last_crash = more_severe(slot.last_crash, kind);
             return;
         }
         let incarnation = slot.incarnation;
-        self.env.emit(self.env.id(index), trail, WorldFact::ProcessCrashed { incarnation, kind });
+        self.env.emit(self.env.id(index), causal_context, WorldFact::ProcessCrashed { incarnation, kind });
         self.env.add_impact(fault, |impact| impact.killed += 1);
         self.end_process(index, kind);
     }
 
     /// Terminates a process that exits on its own, either with a fatal error or after a controlled shutdown.
-    pub(super) fn exit(&mut self, index: ProcessIndex, error: Option<String>, trail: Trail) {
+    pub(super) fn exit(&mut self, index: ProcessIndex, error: Option<String>, causal_context: CausalContext) {
         let incarnation = self.slots[index].incarnation;
         let fact = match error {
-            Some(why) => WorldFact::ProcessHalted { incarnation, why: Arc::new(why) },
+            Some(reason) => WorldFact::ProcessHalted { incarnation, why: Arc::new(reason) },
             None => WorldFact::ProcessStopped { incarnation },
         };
-        self.env.emit(self.env.id(index), trail, fact);
+        self.env.emit(self.env.id(index), causal_context, fact);
         self.end_process(index, CrashKind::Process);
     }
 
     fn end_process(&mut self, index: ProcessIndex, kind: CrashKind) {
-        let unfinished = self.slots[index].end(kind, &mut self.env);
+        let undelivered = self.slots[index].terminate(kind, &mut self.env);
         self.faults.schedule_restarts(&mut self.slots[index], &mut self.env);
-        self.transport.end_process(index, kind, unfinished, &mut self.env);
-        self.process_changes.extend((!self.keeps_processes).then_some(ProcessChange::Ended(index)));
+        self.transport.end_process(index, kind, undelivered, &mut self.env);
+        self.process_changes.extend((!self.owns_processes).then_some(ProcessChange::Ended(index)));
     }
 
     /// Restarts a process that is down, after applying the data loss from its last crash.
-    pub(super) fn restart(&mut self, index: ProcessIndex, fault: Option<FaultIndex>, trail: Trail) {
+    pub(super) fn restart(&mut self, index: ProcessIndex, fault: Option<FaultIndex>, causal_context: CausalContext) {
         // Apply the data loss at restart rather than at the time of the crash. While the process is down, another crash fault can
         // destroy more data, or the simulator can decide to protect the disk from data loss.
-        let crash = self.slots[index].lose_data(fault, trail, &mut self.env);
-        self.start(index, trail);
+        let crash = self.slots[index].lose_data(fault, causal_context, &mut self.env);
+        self.start(index, causal_context);
         // The simulator automatically replaces a voter only if a random fault destroyed the voter's disk. After a scripted fault,
         // the scenario must contain the admin commands that replace the voter.
         if crash == CrashKind::DiskReplaced && fault.is_some_and(|fault| self.env.is_bounded(fault)) {
@@ -94,7 +98,7 @@ impl World {
 
     /// Sends the messages and closes the connections that a process requested while handling an input.
     pub(super) fn apply_effects(&mut self, from: ProcessIndex, mut effects: Vec<Effect>) {
-        let Self { transport, slots, env, outside, .. } = self;
+        let Self { transport, slots, env, external, .. } = self;
         for effect in effects.drain(..) {
             match effect {
                 Effect::Send(outgoing) => {
@@ -105,10 +109,10 @@ impl World {
                 Effect::Disconnect { reply_to: to } => {
                     transport.close_by_server(to.connection, Step::NONE, CloseReason::Reset, env);
                 }
-                Effect::RefuseLogin { reply_to, cause } => transport.refuse_connection(reply_to.connection, cause, env),
+                Effect::RefuseLogin { reply_to, cause } => transport.reject_connection(reply_to.connection, cause, env),
                 Effect::Mute { connection, time, has_response } => transport.mute(connection, time, has_response, env),
                 Effect::Watch(to) => transport.watch(to.connection, env.index_of(to.client), from, env),
-                Effect::HandOver(reply) => outside.hand_over(slots[from].id, *reply),
+                Effect::HandOver(reply) => external.queue_reply(slots[from].id, *reply),
                 // `World::end` terminates the process.
                 Effect::Halt { .. } | Effect::Exit => {}
             }
@@ -118,26 +122,26 @@ impl World {
 
     /// Handles a message's arrival at its destination. If the receiver is idle, returns the [`Turn`] in which it processes the
     /// message.
-    pub(super) fn arrive(&mut self, flight: Arc<Flight>) -> Option<Turn> {
-        let to = flight.to;
+    pub(super) fn arrive(&mut self, in_flight: Arc<InFlightMessage>) -> Option<Turn> {
+        let to = in_flight.to;
         // A stalled disk does not stop a broker from handling heartbeat responses, because Kafka handles them on a separate thread.
-        let is_heartbeat = flight.purpose == Purpose::Heartbeat && !flight.body.is_request();
-        match self.transport.arrive(flight, &self.slots, &mut self.env)? {
-            Inbound::Process(flight) if is_heartbeat && self.slots[to].can_heartbeat() => {
-                let (message, trail) = self.transport.read_response(flight, &mut self.env)?;
-                Some(self.turn(to, Input::Heartbeat(Some(message)), trail))
+        let is_heartbeat = in_flight.purpose == Purpose::Heartbeat && !in_flight.body.is_request();
+        match self.transport.arrive(in_flight, &self.slots, &mut self.env)? {
+            Inbound::Process(in_flight) if is_heartbeat && self.slots[to].can_heartbeat() => {
+                let (message, causal_context) = self.transport.read_response(in_flight, &mut self.env)?;
+                Some(self.new_turn(to, Input::Heartbeat(Some(message)), causal_context))
             }
-            Inbound::Process(flight) => self.deliver(to, PendingInput::Message(flight)),
-            Inbound::Outside(flight) => {
-                self.outside.receive(flight, &mut self.transport, &mut self.env);
+            Inbound::Process(in_flight) => self.deliver(to, PendingInput::Message(in_flight)),
+            Inbound::External(in_flight) => {
+                self.external.receive(in_flight, &mut self.transport, &mut self.env);
                 None
             }
         }
     }
 
-    pub(super) fn reach_deadline(&mut self, index: ProcessIndex) -> Option<Turn> {
+    pub(super) fn on_deadline(&mut self, index: ProcessIndex) -> Option<Turn> {
         if self.slots[index].can_heartbeat() {
-            return Some(self.turn(index, Input::Heartbeat(None), Trail::NONE));
+            return Some(self.new_turn(index, Input::Heartbeat(None), CausalContext::NONE));
         }
         self.slots[index].is_deadline_queued = true;
         self.deliver(index, PendingInput::Deadline)
@@ -151,7 +155,7 @@ impl World {
             return None;
         }
         // A new input must not overtake inputs that are already queued.
-        if slot.is_free() && slot.inbox.is_empty() {
+        if slot.is_ready() && slot.inbox.is_empty() {
             return self.begin_turn(index, input);
         }
         slot.inbox.push_back(input);
@@ -160,23 +164,25 @@ impl World {
 
     /// Creates the [`Turn`] that handles an input, unless the input became obsolete while it was queued.
     fn begin_turn(&mut self, index: ProcessIndex, input: PendingInput) -> Option<Turn> {
-        if let PendingInput::Message(flight) = &input {
-            self.slots[index].last_sender = Some(flight.from);
+        if let PendingInput::Message(in_flight) = &input {
+            self.slots[index].last_sender = Some(in_flight.from);
         }
-        let (input, trail) = match input {
-            PendingInput::Started(started) => (Input::Started, Trail { cause: started, ..Trail::NONE }),
-            PendingInput::Message(flight) if flight.body.is_request() => return self.begin_request(index, flight),
-            PendingInput::Message(flight) => {
-                let throttle = flight.throttle;
-                let (message, trail) = self.transport.read_response(flight, &mut self.env)?;
-                let mut turn = self.turn(index, Input::Message(message), trail);
+        let (input, causal_context) = match input {
+            PendingInput::Started(started) => (Input::Started, CausalContext { cause: started, ..CausalContext::NONE }),
+            PendingInput::Message(in_flight) if in_flight.body.is_request() => return self.begin_request(index, in_flight),
+            PendingInput::Message(in_flight) => {
+                let throttle = in_flight.throttle;
+                let (message, causal_context) = self.transport.read_response(in_flight, &mut self.env)?;
+                let mut turn = self.new_turn(index, Input::Message(message), causal_context);
                 turn.throttle = throttle;
                 return Some(turn);
             }
-            PendingInput::Command(command) => (Input::Command(command), Trail::NONE),
-            PendingInput::ShutDown(request) => (Input::Command(Command::ShutDown), Trail { cause: request, ..Trail::NONE }),
+            PendingInput::Command(command) => (Input::Command(command), CausalContext::NONE),
+            PendingInput::ShutDown(request) => {
+                (Input::Command(Command::ShutDown), CausalContext { cause: request, ..CausalContext::NONE })
+            }
             PendingInput::RemoveMember(group, member, cause) => {
-                (Input::Command(Command::RemoveMember(group, member)), Trail { cause, ..Trail::NONE })
+                (Input::Command(Command::RemoveMember(group, member)), CausalContext { cause, ..CausalContext::NONE })
             }
             PendingInput::Deadline => {
                 let slot = &mut self.slots[index];
@@ -186,17 +192,17 @@ impl World {
                     slot.set_deadline_timer(self.env.now, &mut self.env);
                     return None;
                 }
-                (Input::Deadline, Trail::NONE)
+                (Input::Deadline, CausalContext::NONE)
             }
         };
-        Some(self.turn(index, input, trail))
+        Some(self.new_turn(index, input, causal_context))
     }
 
     /// Creates the [`Turn`] that handles a request, unless authentication fails or a response fault rejects the request.
-    fn begin_request(&mut self, index: ProcessIndex, flight: Arc<Flight>) -> Option<Turn> {
-        match self.transport.read_request(flight, &self.slots, &mut self.env) {
-            Admission::Accepted(message, trail, peer) => {
-                let mut turn = self.turn(index, Input::Message(message), trail);
+    fn begin_request(&mut self, index: ProcessIndex, in_flight: Arc<InFlightMessage>) -> Option<Turn> {
+        match self.transport.read_request(in_flight, &self.slots, &mut self.env) {
+            Admission::Accepted(message, causal_context, peer) => {
+                let mut turn = self.new_turn(index, Input::Message(message), causal_context);
                 turn.out.peer = peer;
                 return Some(turn);
             }
@@ -214,17 +220,17 @@ impl World {
     }
 
     #[inline(always)]
-    fn turn(&mut self, index: ProcessIndex, input: Input, trail: Trail) -> Turn {
+    fn new_turn(&mut self, index: ProcessIndex, input: Input, causal_context: CausalContext) -> Turn {
         let (slot, now) = (&self.slots[index], self.env.now);
         let (mono, wall) = (slot.clock.mono(now), slot.clock.wall(now));
-        let moment = Moment { at: now, process: slot.id, incarnation: slot.incarnation, mono, wall, trail };
+        let step_info = StepInfo { at: now, process: slot.id, incarnation: slot.incarnation, mono, wall, trail: causal_context };
         let last_effect = slot.pending_crash.map(|crash| crash.last_effect);
         self.env.add_impact(slot.clock_fault, |impact| impact.readings_skewed += 1);
-        let connecting = self.transport.connecting_of(index, &self.slots);
+        let connecting = self.transport.pending_connections(index, &self.slots);
         let (out, is_for_heartbeat) = (self.env.events.outbox(last_effect, connecting), matches!(input, Input::Heartbeat(_)));
         Turn {
             index,
-            moment,
+            step_info,
             input: Some(input),
             out,
             deadline: None,

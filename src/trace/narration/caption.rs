@@ -10,7 +10,7 @@ use tribunal_model::error::ErrorCode;
 use tribunal_model::ids::Offset;
 use tribunal_model::time::Duration;
 
-use super::{counted, listed, plural};
+use super::{counted, join_names, plural};
 
 /// A process as it is named in a caption.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -75,9 +75,9 @@ impl Display for Records {
         let noun = if self.keys.len() == 1 { noun.to_owned() } else { plural(noun) };
         let is_name = |key: &String| key.len() > 2 && key.starts_with(char::is_uppercase) && key.chars().all(char::is_alphabetic);
         if self.keys.iter().all(is_name) {
-            write!(f, "{} {noun}", listed(&self.keys.iter().map(|key| format!("{key}’s")).collect::<Vec<_>>()))
+            write!(f, "{} {noun}", join_names(&self.keys.iter().map(|key| format!("{key}’s")).collect::<Vec<_>>()))
         } else {
-            write!(f, "{noun} {}", listed(&self.keys))
+            write!(f, "{noun} {}", join_names(&self.keys))
         }
     }
 }
@@ -177,7 +177,7 @@ pub enum Caption {
     /// The state of a record at the end of the run.
     Ending {
         record: Records,
-        fate: Fate,
+        fate: RecordOutcome,
     },
 }
 
@@ -301,7 +301,7 @@ pub enum Gap {
 /// The state of a record at the end of a run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-pub enum Fate {
+pub enum RecordOutcome {
     Safe {
         brokers: usize,
     },
@@ -334,7 +334,9 @@ pub enum Fate {
 impl Display for Caption {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
         f.write_str(&match self {
-            Self::Send { producer, records, broker, kind, replicated_by } => send(producer, records, broker, *kind, replicated_by),
+            Self::Send { producer, records, broker, kind, replicated_by } => {
+                send_text(producer, records, broker, *kind, replicated_by)
+            }
             Self::SendFailed { producer, record, code } => {
                 format!("{} fails to send {record}: {}.", producer.subject(), code.name())
             }
@@ -342,7 +344,7 @@ impl Display for Caption {
                 format!("{} gets no acknowledgment for {record} and stops trying.", producer.subject())
             }
             Self::AwaitingReplication { record } => format!("{} is not acknowledged yet: no follower has it.", capitalized(record)),
-            Self::Shared { actors, action, records } => shared(actors, *action, records),
+            Self::Shared { actors, action, records } => shared_text(actors, *action, records),
             Self::TransactionEnded { is_committed: true } => "The transaction is committed.".to_owned(),
             Self::TransactionEnded { is_committed: false } => "The transaction is aborted. Its records stay in the log.".to_owned(),
             Self::Truncated { broker, records, kind } => match kind {
@@ -381,7 +383,7 @@ impl Display for Caption {
             Self::Resumed { process } => format!("{} resumes.", process.subject()),
             Self::DiskStalled { process } => format!("The disk on {process} slows down."),
             Self::Isolated { broker } => format!("A network partition isolates {broker}."),
-            Self::LinkFailed { ends: [one, other] } => format!("The network link between {one} and {other} fails."),
+            Self::LinkFailed { ends: [first, second] } => format!("The network link between {first} and {second} fails."),
             Self::SeveralLinksFailed => "Several network links fail.".to_owned(),
             Self::Elected { leader, gap } => match gap {
                 Some(Gap::NeverReplicated(records)) => format!("{leader} becomes the leader but never replicated {records}."),
@@ -390,7 +392,7 @@ impl Display for Caption {
             },
             Self::ElectedOffscreen { leader } => format!("{leader}, which is not shown, becomes the leader."),
             Self::NoLeader => "No broker is eligible to become the leader.".to_owned(),
-            Self::Ending { record, fate } => ending(record, fate),
+            Self::Ending { record, fate: outcome } => outcome_text(record, outcome),
         })
     }
 }
@@ -405,7 +407,7 @@ impl Outage {
     }
 }
 
-fn send(producer: &Actor, records: &Records, broker: &Actor, kind: SendKind, replicated_by: &[Actor]) -> String {
+fn send_text(producer: &Actor, records: &Records, broker: &Actor, kind: SendKind, replicated_by: &[Actor]) -> String {
     let subject = if (kind, producer) == (SendKind::First, &Actor::Shop) { "A shop".to_owned() } else { producer.subject() };
     let sentence = match kind {
         SendKind::First if replicated_by.is_empty() => format!("{subject} sends {records} to {broker}, the leader."),
@@ -426,16 +428,16 @@ fn send(producer: &Actor, records: &Records, broker: &Actor, kind: SendKind, rep
     format!("{sentence} {} {}.", clause(replicated_by, "replicate"), records.pronoun())
 }
 
-fn shared(actors: &[Actor], action: Action, records: &Records) -> String {
-    let it = records.pronoun();
+fn shared_text(actors: &[Actor], action: Action, records: &Records) -> String {
+    let pronoun = records.pronoun();
     let (verb, rest) = match action {
         Action::Replicate => ("replicate", records.to_string()),
         Action::ReplicateAgain => ("replicate", format!("{records} from the new leader")),
         Action::Acknowledge { wait, durability } => {
             let wait = wait.map(|wait| format!(" after {}", seconds(wait))).unwrap_or_default();
             let durability = match durability {
-                Some(Durability::LeaderOnly) => format!(", but no follower has {it}"),
-                Some(Durability::Replicas(count)) => format!(", now that {} have {it}", counted(count, "replica")),
+                Some(Durability::LeaderOnly) => format!(", but no follower has {pronoun}"),
+                Some(Durability::Replicas(count)) => format!(", now that {} have {pronoun}", counted(count, "replica")),
                 None => String::new(),
             };
             ("acknowledge", format!("{records}{wait}{durability}"))
@@ -447,7 +449,7 @@ fn shared(actors: &[Actor], action: Action, records: &Records) -> String {
         Action::Read => ("read", records.to_string()),
         Action::ReadWithOthers(count) => ("read", format!("{records} along with {}", counted(count, "other record"))),
         Action::ReadAgain => ("read", format!("{records} again")),
-        Action::ReadAfterOtherMember => ("read", format!("{records} too, because the group has not committed {it}")),
+        Action::ReadAfterOtherMember => ("read", format!("{records} too, because the group has not committed {pronoun}")),
         Action::ReadInOpenTransaction => ("read", format!("{records} while the transaction is still open")),
         Action::SkipTo(offset) => ("resume", format!("at committed offset {offset}, skipping {records}")),
         Action::Process => ("process", records.to_string()),
@@ -457,23 +459,25 @@ fn shared(actors: &[Actor], action: Action, records: &Records) -> String {
     format!("{} {rest}.", clause(actors, verb))
 }
 
-fn ending(record: &Records, fate: &Fate) -> String {
-    let predicate = match fate {
-        Fate::Safe { brokers: 1 } => "is on only 1 broker, so a single disk failure would lose it".to_owned(),
-        Fate::Safe { brokers } => format!("is safe on {}", counted(brokers, "broker")),
-        Fate::NotOnLeader { brokers } => format!("is on {}, but not on the leader", counted(brokers, "broker")),
-        Fate::OnlyOnDownBroker => "is only on a broker that is down".to_owned(),
-        Fate::InOpenTransaction => "is in the log, but its transaction is still open".to_owned(),
-        Fate::NeverWritten => "was never written to the log".to_owned(),
-        Fate::Discarded => "is not in any log and was never acknowledged".to_owned(),
-        Fate::Lost => "is lost, even though it was acknowledged".to_owned(),
-        Fate::Deleted(Deletion::Retention | Deletion::Compaction) => "was deleted by the topic’s cleanup policy".to_owned(),
-        Fate::Deleted(Deletion::WholeLog) => "was deleted along with its log".to_owned(),
-        Fate::Aborted { hidden_from } if hidden_from.is_empty() => "was in an aborted transaction".to_owned(),
-        Fate::Aborted { hidden_from } => format!("was aborted, so {} never read it", names(hidden_from)),
-        Fate::Skipped { consumer } => return format!("{} never processed {record}.", consumer.subject()),
-        Fate::Duplicated { copies } => format!("is in the log {}", times(*copies)),
-        Fate::Reprocessed { count, consumers } => format!("was processed {}, by {}", times(*count), names(consumers)),
+fn outcome_text(record: &Records, outcome: &RecordOutcome) -> String {
+    let predicate = match outcome {
+        RecordOutcome::Safe { brokers: 1 } => "is on only 1 broker, so a single disk failure would lose it".to_owned(),
+        RecordOutcome::Safe { brokers } => format!("is safe on {}", counted(brokers, "broker")),
+        RecordOutcome::NotOnLeader { brokers } => format!("is on {}, but not on the leader", counted(brokers, "broker")),
+        RecordOutcome::OnlyOnDownBroker => "is only on a broker that is down".to_owned(),
+        RecordOutcome::InOpenTransaction => "is in the log, but its transaction is still open".to_owned(),
+        RecordOutcome::NeverWritten => "was never written to the log".to_owned(),
+        RecordOutcome::Discarded => "is not in any log and was never acknowledged".to_owned(),
+        RecordOutcome::Lost => "is lost, even though it was acknowledged".to_owned(),
+        RecordOutcome::Deleted(Deletion::Retention | Deletion::Compaction) => {
+            "was deleted by the topic’s cleanup policy".to_owned()
+        }
+        RecordOutcome::Deleted(Deletion::WholeLog) => "was deleted along with its log".to_owned(),
+        RecordOutcome::Aborted { hidden_from } if hidden_from.is_empty() => "was in an aborted transaction".to_owned(),
+        RecordOutcome::Aborted { hidden_from } => format!("was aborted, so {} never read it", names(hidden_from)),
+        RecordOutcome::Skipped { consumer } => return format!("{} never processed {record}.", consumer.subject()),
+        RecordOutcome::Duplicated { copies: replicas } => format!("is in the log {}", times(*replicas)),
+        RecordOutcome::Reprocessed { count, consumers } => format!("was processed {}, by {}", times(*count), names(consumers)),
     };
     format!("{} {predicate}.", capitalized(record))
 }
@@ -548,7 +552,7 @@ fn clause(actors: &[Actor], verb: &str) -> String {
 }
 
 fn names(actors: &[Actor]) -> String {
-    listed(&actors.iter().map(Actor::to_string).collect::<Vec<_>>())
+    join_names(&actors.iter().map(Actor::to_string).collect::<Vec<_>>())
 }
 
 fn capitalized(text: &impl Display) -> String {
@@ -566,3 +570,7 @@ fn seconds(time: Duration) -> String {
     let tenths = time.as_millis() / 100;
     format!("{}.{} s", tenths / 10, tenths % 10)
 }
+
+// These former names remain available for existing programs.
+#[doc(hidden)]
+pub use self::RecordOutcome as Fate;

@@ -3,15 +3,15 @@
 
 use crate::{Names, fold};
 use tribunal_model::event::{
-    ApiKey, ClientFact, ControllerFact, Event, Fact, FaultFact, GroupFact, LogFact, Mark, MessageFacts, QuorumRole, RaftFact,
-    ReplicaFact, WorldFact, event_at, is_internal,
+    ApiKey, ClientFact, ControllerFact, Event, Fact, FaultFact, GroupFact, LogFact, MessageFacts, QuorumRole, RaftFact,
+    ReplicaFact, Symbol, WorldFact, event_at, is_internal,
 };
 use tribunal_model::ids::{Offset, ProcessId, Step, TopicPartition};
 
 /// The number of preceding events to search for the records that a message carries.
-const SEARCHED: u32 = 512;
+const SEARCH_LIMIT: u32 = 512;
 /// The maximum displayed length of a record key, in characters.
-const KEY: usize = 10;
+const KEY_WIDTH: usize = 10;
 
 /// The context that is needed to build the label for an event.
 #[derive(Clone, Copy)]
@@ -24,19 +24,19 @@ pub struct LabelContext<'a> {
 
 impl<'a> LabelContext<'a> {
     /// Prepends a version of the label that includes the partition name, if `names_partition` is set.
-    fn about(self, partition: Option<TopicPartition>, mut words: Vec<String>) -> Vec<String> {
+    fn with_partition(self, partition: Option<TopicPartition>, mut labels: Vec<String>) -> Vec<String> {
         if self.names_partition
-            && let (Some(partition), Some(first)) = (partition, words.first())
+            && let (Some(partition), Some(first)) = (partition, labels.first())
             && partition != TopicPartition::METADATA
         {
-            words.insert(0, format!("{first} {}", self.names.partition(partition)));
+            labels.insert(0, format!("{first} {}", self.names.partition(partition)));
         }
-        words
+        labels
     }
 
     /// Returns the events shortly before a step, from newest to oldest.
     fn before(self, step: Step) -> impl Iterator<Item = &'a Event> {
-        (step.0.saturating_sub(SEARCHED)..step.0).rev().filter_map(move |step| event_at(self.events, Step(step)))
+        (step.0.saturating_sub(SEARCH_LIMIT)..step.0).rev().filter_map(move |step| event_at(self.events, Step(step)))
     }
 }
 
@@ -47,12 +47,12 @@ fn range(first: Offset, last: Offset) -> String {
 
 /// Returns the labels for a message, which are drawn on the arrow between two processes.
 #[must_use]
-pub fn message(sending: &Event, message: &MessageFacts, ctx: LabelContext<'_>) -> Vec<String> {
+pub fn message(send_event: &Event, message: &MessageFacts, ctx: LabelContext<'_>) -> Vec<String> {
     if let Some(error) = message.error {
         return vec![format!("! {}", error.name())];
     }
-    let words = match (message.api, message.is_response, message.offset) {
-        (ApiKey::Produce, false, _) => match keys_of(sending, message, ctx) {
+    let labels = match (message.api, message.is_response, message.offset) {
+        (ApiKey::Produce, false, _) => match key_label(send_event, message, ctx) {
             Some(keys) => vec![format!("produce {keys}"), format!("send {keys}"), "produce".to_owned()],
             None => vec!["produce".to_owned()],
         },
@@ -68,7 +68,7 @@ pub fn message(sending: &Event, message: &MessageFacts, ctx: LabelContext<'_>) -
         (ApiKey::Fetch, true, Some(end)) if message.diverging.is_some() => {
             vec![format!("diverged at {end}"), format!("ends at {end}")]
         }
-        (ApiKey::Fetch, true, Some(base)) if message.batches > 0 => match last_of(sending, message, base, ctx) {
+        (ApiKey::Fetch, true, Some(base)) if message.batches > 0 => match last_offset(send_event, message, base, ctx) {
             Some(last) if last == base => vec![format!("offset {base}"), format!("rec {base}")],
             Some(last) => vec![format!("offsets {}", range(base, last)), range(base, last)],
             None => vec![format!("offsets {base}…"), format!("{base}…")],
@@ -76,13 +76,13 @@ pub fn message(sending: &Event, message: &MessageFacts, ctx: LabelContext<'_>) -
         (ApiKey::Fetch, true, Some(end)) => vec![format!("no records, HW {end}"), format!("HW {end}")],
         (api, is_response, _) => {
             let ok = if is_response { " ok" } else { "" };
-            return [api.text(), short(api)].into_iter().map(|name| format!("{name}{ok}")).collect();
+            return [api.text(), short_name(api)].into_iter().map(|name| format!("{name}{ok}")).collect();
         }
     };
-    ctx.about(message.partition, words)
+    ctx.with_partition(message.partition, labels)
 }
 
-fn short(api: ApiKey) -> &'static str {
+fn short_name(api: ApiKey) -> &'static str {
     match api {
         ApiKey::JoinGroup => "join",
         ApiKey::SyncGroup => "sync",
@@ -101,12 +101,12 @@ fn short(api: ApiKey) -> &'static str {
 }
 
 /// Returns the key of the first record in a produce request, followed by `…` if the request has more records.
-fn keys_of(sending: &Event, message: &MessageFacts, ctx: LabelContext<'_>) -> Option<String> {
+fn key_label(send_event: &Event, message: &MessageFacts, ctx: LabelContext<'_>) -> Option<String> {
     let partition = message.partition?;
-    let cause = sending.trail.cause.some()?;
-    let mut sends = ctx.before(sending.step).take_while(|event| event.step >= cause).filter_map(|event| match &event.fact {
+    let cause = send_event.trail.cause.to_option()?;
+    let mut sends = ctx.before(send_event.step).take_while(|event| event.step >= cause).filter_map(|event| match &event.fact {
         Fact::Client(ClientFact::SendInvoked { partition: to, record, .. })
-            if event.process == sending.process && *to == partition =>
+            if event.process == send_event.process && *to == partition =>
         {
             Some(record)
         }
@@ -114,18 +114,18 @@ fn keys_of(sending: &Event, message: &MessageFacts, ctx: LabelContext<'_>) -> Op
     });
     let last = sends.next()?;
     let first = sends.last();
-    let key = first.unwrap_or(last).key.as_ref().map(|key| ctx.names.keys(partition).words(key, KEY))?;
+    let key = first.unwrap_or(last).key.as_ref().map(|key| ctx.names.keys(partition).format_key(key, KEY_WIDTH))?;
     Some(if first.is_some() { format!("{key}…") } else { key })
 }
 
 /// Returns the last offset of a fetched batch, if the sender appended that batch recently.
-fn last_of(sending: &Event, message: &MessageFacts, base: Offset, ctx: LabelContext<'_>) -> Option<Offset> {
+fn last_offset(send_event: &Event, message: &MessageFacts, base: Offset, ctx: LabelContext<'_>) -> Option<Offset> {
     if message.batches != 1 {
         return None;
     }
-    ctx.before(sending.step).find_map(|event| match &event.fact {
+    ctx.before(send_event.step).find_map(|event| match &event.fact {
         Fact::Log(LogFact::RecordsAppended { partition, batch } | LogFact::RecordsReplicated { partition, batch, .. })
-            if event.process == sending.process && Some(*partition) == message.partition && batch.base == base =>
+            if event.process == send_event.process && Some(*partition) == message.partition && batch.base == base =>
         {
             Some(batch.last)
         }
@@ -136,7 +136,7 @@ fn last_of(sending: &Event, message: &MessageFacts, base: Offset, ctx: LabelCont
 /// Returns the labels for an event, which appear on the process's timeline in the Messages view.
 #[must_use]
 pub fn event(event: &Event, ctx: LabelContext<'_>) -> Vec<String> {
-    let words = match &event.fact {
+    let labels = match &event.fact {
         Fact::Log(fact) => log(fact),
         Fact::Replica(fact) => replica(fact),
         Fact::Client(fact) => client(fact, ctx),
@@ -145,23 +145,23 @@ pub fn event(event: &Event, ctx: LabelContext<'_>) -> Vec<String> {
         Fact::World(fact) => world(fact),
         Fact::Fault(FaultFact::FaultStruck { fault, .. }) => Some(vec![ctx.names.fault(*fault).into_owned()]),
         Fact::Fault(FaultFact::FaultHealed { fault, .. }) => {
-            Some(vec![format!("end of fault: {}", ctx.names.fault_in_short(*fault))])
+            Some(vec![format!("end of fault: {}", ctx.names.fault_summary(*fault))])
         }
         Fact::Raft(fact) => raft(fact),
         Fact::Fault(_) | Fact::Network(_) | Fact::Transaction(_) | Fact::Share(_) => None,
     };
-    match words {
-        Some(words) => ctx.about(fold::partition(&event.fact), words),
+    match labels {
+        Some(labels) => ctx.with_partition(fold::partition(&event.fact), labels),
         None => vec![event.text(ctx.names, ctx.events).words],
     }
 }
 
 /// Returns the symbol for an event.
 #[must_use]
-pub fn mark(event: &Event, ctx: LabelContext<'_>) -> Mark {
+pub fn symbol(event: &Event, ctx: LabelContext<'_>) -> Symbol {
     match &event.fact {
         // Avoid formatting these events, because searching for their record keys is slow.
-        Fact::Client(ClientFact::SendAcknowledged { .. } | ClientFact::PollReturned { .. }) => Mark::Received,
+        Fact::Client(ClientFact::SendAcknowledged { .. } | ClientFact::PollReturned { .. }) => Symbol::Received,
         _ => event.text(ctx.names, ctx.events).mark,
     }
 }
@@ -204,7 +204,10 @@ fn replica(fact: &ReplicaFact) -> Option<Vec<String>> {
 fn client(fact: &ClientFact, ctx: LabelContext<'_>) -> Option<Vec<String>> {
     Some(match fact {
         ClientFact::SendInvoked { partition, record, .. } => {
-            let key = record.key.as_ref().map_or_else(|| "a record".to_owned(), |key| ctx.names.keys(*partition).words(key, KEY));
+            let key = record
+                .key
+                .as_ref()
+                .map_or_else(|| "a record".to_owned(), |key| ctx.names.keys(*partition).format_key(key, KEY_WIDTH));
             vec![format!("send {key}")]
         }
         ClientFact::SendAcknowledged { offset: Some(offset), .. } => {
@@ -234,17 +237,17 @@ fn client(fact: &ClientFact, ctx: LabelContext<'_>) -> Option<Vec<String>> {
         ClientFact::GroupLeft { .. } => vec!["leaves".to_owned()],
         ClientFact::MembershipLost { .. } => vec!["no longer a member".to_owned(), "removed".to_owned()],
         ClientFact::PollOverdue { .. } => vec!["polled too late".to_owned(), "too late".to_owned()],
-        ClientFact::PartitionsAssigned { partitions, .. } => owned("owns", partitions, ctx),
-        ClientFact::PartitionsRevoked { partitions, .. } => owned("revokes", partitions, ctx),
-        ClientFact::PartitionsLost { partitions, .. } => owned("loses", partitions, ctx),
+        ClientFact::PartitionsAssigned { partitions, .. } => assignment_labels("owns", partitions, ctx),
+        ClientFact::PartitionsRevoked { partitions, .. } => assignment_labels("revokes", partitions, ctx),
+        ClientFact::PartitionsLost { partitions, .. } => assignment_labels("loses", partitions, ctx),
         _ => return None,
     })
 }
 
-fn owned(verb: &str, partitions: &[TopicPartition], ctx: LabelContext<'_>) -> Vec<String> {
+fn assignment_labels(verb: &str, partitions: &[TopicPartition], ctx: LabelContext<'_>) -> Vec<String> {
     let names: Vec<String> = partitions.iter().map(|partition| ctx.names.partition(*partition)).collect();
-    let all = if names.is_empty() { "nothing".to_owned() } else { names.join(", ") };
-    vec![format!("{verb} {all}"), format!("{verb} {}", partitions.len())]
+    let list = if names.is_empty() { "nothing".to_owned() } else { names.join(", ") };
+    vec![format!("{verb} {list}"), format!("{verb} {}", partitions.len())]
 }
 
 fn controller(fact: &ControllerFact) -> Option<Vec<String>> {
@@ -312,8 +315,8 @@ fn world(fact: &WorldFact) -> Option<Vec<String>> {
 /// Returns the labels for several events of the same kind in one process, such as `24 × send`. The `last` argument holds the labels
 /// of the most recent of these events.
 #[must_use]
-pub fn several(count: usize, last: &[String]) -> Vec<String> {
-    let verbs = last.iter().filter_map(|words| words.split([' ', ':']).next());
+pub fn repeated(count: usize, last: &[String]) -> Vec<String> {
+    let verbs = last.iter().filter_map(|label| label.split([' ', ':']).next());
     let mut verbs: Vec<&str> = verbs.filter(|verb| verb.starts_with(char::is_alphabetic)).collect();
     verbs.dedup();
     let shortest = verbs.last().map(|verb| format!("{count}×{verb}"));
@@ -338,12 +341,16 @@ pub fn role(process: ProcessId, is_producer: bool) -> &'static str {
 pub fn without_acks(event: &Event, names: &Names, events: &[Event]) -> String {
     match &event.fact {
         Fact::Client(ClientFact::SendInvoked { partition, record, .. }) => {
-            let key = record.key.as_ref().map(|key| format!("\"{}\"", names.keys(*partition).words(key, 24)));
+            let key = record.key.as_ref().map(|key| format!("\"{}\"", names.keys(*partition).format_key(key, 24)));
             format!("sends {} to {}", key.as_deref().unwrap_or("a record"), names.partition(*partition))
         }
-        Fact::Client(ClientFact::SendAcknowledged { partition, offset: Some(offset), by: Some(by), .. }) => {
-            format!("receives the acknowledgment for offset {offset} of {} from {by}", names.partition(*partition))
+        Fact::Client(ClientFact::SendAcknowledged { partition, offset: Some(offset), by: Some(broker), .. }) => {
+            format!("receives the acknowledgment for offset {offset} of {} from {broker}", names.partition(*partition))
         }
         _ => event.text(names, events).words,
     }
 }
+
+// These former names remain available for existing programs.
+#[doc(hidden)]
+pub use self::{repeated as several, symbol as mark};

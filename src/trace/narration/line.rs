@@ -9,18 +9,18 @@
 use crate::cause;
 use tribunal_model::event::{Event, EventText, Names};
 
-pub use tribunal_model::event::Mark;
+pub use tribunal_model::event::Symbol;
 
 /// Formats an event as one line. `events` holds the run's retained events, starting at step 0.
 #[must_use]
 pub fn line(event: &Event, names: &Names, events: &[Event]) -> String {
     let EventText { mark, words } = event.text(names, events);
-    let because = match cause::cause_of(event) {
+    let cause_text = match cause::cause_of(event) {
         Some(cause) => format!("({} because {cause})", event.step),
         None => format!("({})", event.step),
     };
     let (time, process) = (event.at.to_string(), names.process(event.process));
-    format!("{time:>8}  {process:<4} {} {words:<58} {because}", mark.sign())
+    format!("{time:>8}  {process:<4} {} {words:<58} {cause_text}", mark.as_char())
 }
 
 /// The text of an event.
@@ -41,5 +41,9 @@ pub fn told(event: &Event, names: &Names, events: &[Event]) -> EventText {
 #[doc(hidden)]
 #[must_use]
 pub fn is_beat(event: &Event) -> bool {
-    event.is_beat()
+    event.is_key_event()
 }
+
+// These former names remain available for existing programs.
+#[doc(hidden)]
+pub use self::Symbol as Mark;

@@ -9,21 +9,21 @@
 //! | [`label`] | `truncate 2 → 1` | the Messages view |
 //! | [`line`](mod@line) | the base sentence with its time, process, step and cause | `run --long`, `explain`, `diff` |
 //! | [`timeline`] | `truncates offset 1 of orders-0 to match the new leader` | `run` |
-//! | [`story`] | a few sentences about an event, its causes and the next key event | the terminal UI |
+//! | [`explanation`] | a few sentences about an event, its causes and the next key event | the terminal UI |
 //! | [`caption`] | `b1 and b2 replicate Bob’s order.` | the animation |
-//! | [`life`] | the history of one record | `--follow` |
+//! | [`record_history`] | the history of one record | `--follow` |
 //!
 //! All plurals come from [`counted`].
 
 #[doc(hidden)]
 pub mod caption;
 #[doc(hidden)]
-pub mod label;
+pub mod explanation;
 #[doc(hidden)]
-pub mod life;
+pub mod label;
 pub mod line;
 #[doc(hidden)]
-pub mod story;
+pub mod record_history;
 pub mod timeline;
 
 pub use tribunal_model::event::{counted, plural};
@@ -31,10 +31,14 @@ pub use tribunal_model::event::{counted, plural};
 /// Joins names as in a sentence: `b1`, `b1 and b2`, `b1, b2 and b3`.
 #[must_use]
 #[doc(hidden)]
-pub fn listed<T: AsRef<str>>(names: &[T]) -> String {
+pub fn join_names<T: AsRef<str>>(names: &[T]) -> String {
     match names.iter().map(AsRef::as_ref).collect::<Vec<_>>().as_slice() {
         [] => String::new(),
         [only] => (*only).to_owned(),
         [rest @ .., last] => format!("{} and {last}", rest.join(", ")),
     }
 }
+
+// These former names remain available for existing programs.
+#[doc(hidden)]
+pub use self::{explanation as story, join_names as listed, record_history as life};

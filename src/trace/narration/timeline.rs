@@ -4,14 +4,14 @@
 //! shows faults, elections, truncations and violations, and summarizes the events between them.
 
 use tribunal_model::event::{
-    ApiKey, ClientFact, DiskFault, Event, EventText, Fact, FaultFact, LogFact, Mark, Names, NetworkFact, ReplicaFact,
+    ApiKey, ClientFact, DiskFault, Event, EventText, Fact, FaultFact, LogFact, Names, NetworkFact, ReplicaFact, Symbol,
     TruncationReason, WorldFact, event_at, is_internal,
 };
 use tribunal_model::ids::{BrokerId, Digest, LeaderEpoch, Offset, ProcessId, Step, TopicPartition};
 use tribunal_model::sorted::SortedSet;
 use tribunal_model::time::Instant;
 
-use super::{counted, listed};
+use super::{counted, join_names};
 use crate::fold::{self, Part};
 use crate::view::{PartitionView, View};
 
@@ -34,7 +34,7 @@ pub struct TimelineLine {
     pub subject: String,
     pub text: String,
     /// The kind of event, or `None` for a summary of several events.
-    pub mark: Option<Mark>,
+    pub mark: Option<Symbol>,
 }
 
 /// The record that a timeline follows.
@@ -51,18 +51,18 @@ pub struct FollowedRecord {
 /// Returns the timeline of a whole run. The steps in `violations` are always shown.
 #[must_use]
 #[doc(hidden)]
-pub fn of_run(events: &[Event], names: &Names, violations: &[Step]) -> Vec<TimelineLine> {
-    let opening = fold::opening(events).unwrap_or_default();
+pub fn for_run(events: &[Event], names: &Names, violations: &[Step]) -> Vec<TimelineLine> {
+    let first_activity = fold::first_activity(events).unwrap_or_default();
     let is_user_partition = |partition: &TopicPartition| !is_internal(&names.topic(partition.topic));
     let is_key_event = |event: &&Event| match &event.fact {
         Fact::Fault(FaultFact::FaultStruck { .. }) => true,
         Fact::Replica(ReplicaFact::BecameLeader { partition, epoch, .. }) => {
-            *epoch > LeaderEpoch(0) && is_user_partition(partition) && event.step > opening
+            *epoch > LeaderEpoch(0) && is_user_partition(partition) && event.step > first_activity
         }
         Fact::Log(LogFact::LogTruncated { partition, .. }) => is_user_partition(partition),
         _ => false,
     };
-    let mut pinned: Vec<Step> = events.iter().filter(is_key_event).map(|event| shown_as(events, event).step).collect();
+    let mut pinned: Vec<Step> = events.iter().filter(is_key_event).map(|event| representative_event(events, event).step).collect();
     if pinned.len() > KEY_EVENTS_MAX {
         pinned.drain(KEY_EVENTS_MAX / 2..pinned.len() - KEY_EVENTS_MAX / 2);
     }
@@ -74,7 +74,7 @@ pub fn of_run(events: &[Event], names: &Names, violations: &[Step]) -> Vec<Timel
         // The timeline would still be too long, so show only the events that must always appear.
         parts = pinned.iter().copied().collect::<SortedSet<_>>().into_iter().map(Part::Shown).collect();
     }
-    Narrator::new(events, names, None).lines(&parts)
+    TimelineBuilder::new(events, names, None).lines(&parts)
 }
 
 /// For each error code, returns the first step at which a write was rejected or a send failed with that error. Write errors explain
@@ -104,11 +104,11 @@ fn silent_causes(events: &[Event]) -> impl Iterator<Item = Step> {
 /// Returns the timeline of one lost record.
 #[must_use]
 #[doc(hidden)]
-pub fn of_record(events: &[Event], names: &Names, record: &FollowedRecord) -> Vec<TimelineLine> {
+pub fn for_record(events: &[Event], names: &Names, record: &FollowedRecord) -> Vec<TimelineLine> {
     let last = record.steps.last().copied().unwrap_or_default();
     let earlier = || events.iter().take_while(|event| event.step <= last);
     let faults = earlier().filter(|event| matches!(event.fact, Fact::Fault(FaultFact::FaultStruck { .. })));
-    let faults: Vec<Step> = faults.map(|event| shown_as(events, event).step).collect();
+    let faults: Vec<Step> = faults.map(|event| representative_event(events, event).step).collect();
     let mut steps: SortedSet<Step> = faults.iter().rev().take(FAULTS_MAX).chain(&record.steps).copied().collect();
     // If the timeline shows a process crashing, it must also show the restart before any later action of that process.
     let mut stopped = SortedSet::new();
@@ -124,7 +124,7 @@ pub fn of_record(events: &[Event], names: &Names, record: &FollowedRecord) -> Ve
         }
     }
     let parts: Vec<Part> = steps.into_iter().map(Part::Shown).collect();
-    let mut lines = Narrator::new(events, names, Some(record)).lines(&parts);
+    let mut lines = TimelineBuilder::new(events, names, Some(record)).lines(&parts);
     let omitted = faults.len().saturating_sub(FAULTS_MAX);
     if let Some(first) = faults.first().and_then(|step| event_at(events, *step)).filter(|_| omitted > 0) {
         let summary = TimelineLine { at: first.at, subject: String::new(), text: counted(omitted, "earlier fault"), mark: None };
@@ -141,7 +141,7 @@ fn effects<'e>(events: &'e [Event], fault: &'e Event) -> impl Iterator<Item = &'
 
 /// Returns the event that best represents a fault. For example, "b3 crashes" is clearer than the event that reports the start of
 /// the crash fault.
-fn shown_as<'e>(events: &'e [Event], event: &'e Event) -> &'e Event {
+fn representative_event<'e>(events: &'e [Event], event: &'e Event) -> &'e Event {
     if !matches!(event.fact, Fact::Fault(FaultFact::FaultStruck { .. } | FaultFact::FaultHealed { .. })) {
         return event;
     }
@@ -157,7 +157,7 @@ fn shown_as<'e>(events: &'e [Event], event: &'e Event) -> &'e Event {
     }
 }
 
-struct Narrator<'a> {
+struct TimelineBuilder<'a> {
     events: &'a [Event],
     names: &'a Names,
     record: Option<&'a FollowedRecord>,
@@ -169,7 +169,7 @@ struct Narrator<'a> {
     previous: Option<Step>,
 }
 
-impl<'a> Narrator<'a> {
+impl<'a> TimelineBuilder<'a> {
     fn new(events: &'a [Event], names: &'a Names, record: Option<&'a FollowedRecord>) -> Self {
         Self { events, names, record, view: View::new(), applied: 0, previous: None }
     }
@@ -183,7 +183,7 @@ impl<'a> Narrator<'a> {
             match part {
                 Part::Shown(step) => {
                     let Some(event) = event_at(events, *step) else { continue };
-                    let effect = shown_as(events, event).step;
+                    let effect = representative_event(events, event).step;
                     let is_redundant = matches!(event.fact, Fact::Fault(FaultFact::FaultDrawn { .. }));
                     if !is_redundant && (effect == event.step || !is_shown(effect)) {
                         lines.push(self.line(event));
@@ -208,13 +208,15 @@ impl<'a> Narrator<'a> {
         let (subject, text) = match &event.fact {
             Fact::Fault(FaultFact::FaultStruck { fault, .. }) => match self.network_partition(event) {
                 Some(text) => ("network".to_owned(), text),
-                None => ("fault".to_owned(), self.names.fault_in_short(*fault)),
+                None => ("fault".to_owned(), self.names.fault_summary(*fault)),
             },
             Fact::Fault(FaultFact::FaultHealed { fault, .. }) => match self.network_partition(event) {
                 Some(text) => ("network".to_owned(), text),
-                None => ("fault".to_owned(), format!("ends: {}", self.names.fault_in_short(*fault))),
+                None => ("fault".to_owned(), format!("ends: {}", self.names.fault_summary(*fault))),
             },
-            _ => self.about_record(event).unwrap_or_else(|| (process(), self.about_replica(event).unwrap_or(words))),
+            _ => self
+                .describe_record_event(event)
+                .unwrap_or_else(|| (process(), self.describe_replica_event(event).unwrap_or(words))),
         };
         self.previous = Some(event.step);
         TimelineLine { at: event.at, subject, text, mark: Some(mark) }
@@ -230,19 +232,23 @@ impl<'a> Narrator<'a> {
         let (first, second) = *links.first()?;
         let senders_to = |target| links.iter().filter(|(_, to)| *to == target).map(|(from, _)| *from).collect::<SortedSet<_>>();
         let receivers_of = |source| links.iter().filter(|(from, _)| *from == source).map(|(_, to)| *to).collect::<SortedSet<_>>();
-        let (one, other) = (senders_to(second), receivers_of(first));
+        let (first_side, second_side) = (senders_to(second), receivers_of(first));
         let is_two_way = links.contains(&(second, first));
-        let (one, other) = if is_two_way && one.len() > other.len() { (other, one) } else { (one, other) };
-        let (left, right) = (self.processes(&one), self.processes(&other));
+        let (first_side, second_side) =
+            if is_two_way && first_side.len() > second_side.len() { (second_side, first_side) } else { (first_side, second_side) };
+        let (left, right) = (self.processes(&first_side), self.processes(&second_side));
         if matches!(fault.fact, Fact::Fault(FaultFact::FaultHealed { .. })) {
             return Some(format!("{left} can reach {right} again"));
         }
         if !is_two_way {
             return Some(format!("messages from {left} no longer reach {right}"));
         }
-        Some(match one.len() {
-            1 if self.leads(&one, &other) => {
-                format!("leader {left} is partitioned from its {} {right}", if other.len() == 1 { "follower" } else { "followers" })
+        Some(match first_side.len() {
+            1 if self.leads(&first_side, &second_side) => {
+                format!(
+                    "leader {left} is partitioned from its {} {right}",
+                    if second_side.len() == 1 { "follower" } else { "followers" }
+                )
             }
             1 => format!("{left} is partitioned from {right}"),
             _ => format!("{left} are partitioned from {right}"),
@@ -263,11 +269,11 @@ impl<'a> Narrator<'a> {
     }
 
     fn processes(&self, processes: &SortedSet<ProcessId>) -> String {
-        listed(&processes.iter().map(|process| self.names.process(*process)).collect::<Vec<_>>())
+        join_names(&processes.iter().map(|process| self.names.process(*process)).collect::<Vec<_>>())
     }
 
     /// Describes an event that affects the record being tracked. Returns the subject and the rest of the sentence.
-    fn about_record(&self, event: &Event) -> Option<(String, String)> {
+    fn describe_record_event(&self, event: &Event) -> Option<(String, String)> {
         let record = self.record.filter(|record| record.steps.contains(&event.step))?;
         let (process, offset) = (self.names.process(event.process).into_owned(), record.offset);
         Some(match &event.fact {
@@ -277,8 +283,8 @@ impl<'a> Narrator<'a> {
                     self.previous.filter(|step| record.steps.contains(step)).and_then(|step| event_at(self.events, step));
                 let is_after_send =
                     previous.is_some_and(|event| matches!(event.fact, Fact::Client(ClientFact::SendInvoked { .. })));
-                let it = if is_after_send { "it" } else { "the record" };
-                (leader_name, format!("acknowledges {it} at offset {offset}; {}", self.replication(record, *leader)))
+                let record_phrase = if is_after_send { "it" } else { "the record" };
+                (leader_name, format!("acknowledges {record_phrase} at offset {offset}; {}", self.replication(record, *leader)))
             }
             Fact::Replica(ReplicaFact::BecameLeader { end, .. }) if *end <= offset => {
                 (process, format!("becomes leader; its log ends before offset {offset}"))
@@ -286,7 +292,7 @@ impl<'a> Narrator<'a> {
             Fact::Replica(ReplicaFact::BecameLeader { .. }) => {
                 (process, format!("becomes leader; its log has a different record at offset {offset}"))
             }
-            Fact::Log(LogFact::LogTruncated { from, to, why, .. }) => (process, truncation(*to, *from, "", *why)),
+            Fact::Log(LogFact::LogTruncated { from, to, why: reason, .. }) => (process, truncation(*to, *from, "", *reason)),
             Fact::Log(LogFact::LogRecovered { .. } | LogFact::LogCreated { .. }) => {
                 (process, format!("recovers its log from disk; the record at offset {offset} is missing"))
             }
@@ -299,8 +305,9 @@ impl<'a> Narrator<'a> {
         let Some(partition) = self.view.partition(record.partition).filter(|partition| partition.replicas.len() > 1) else {
             return "the partition has no other replica".to_owned();
         };
-        let holders = partition.holders(record.offset, record.digest).filter(|replica| replica.broker != leader);
-        let followers: SortedSet<ProcessId> = holders.map(|replica| ProcessId::Broker(replica.broker)).collect();
+        let replicas_with_record =
+            partition.replicas_with_record(record.offset, record.digest).filter(|replica| replica.broker != leader);
+        let followers: SortedSet<ProcessId> = replicas_with_record.map(|replica| ProcessId::Broker(replica.broker)).collect();
         match followers.len() {
             0 => "no follower has it yet".to_owned(),
             1 => format!("{} has it too", self.processes(&followers)),
@@ -309,13 +316,13 @@ impl<'a> Narrator<'a> {
     }
 
     /// Describes elections, truncations and restarts. Unlike the full event text, the description omits epochs and high watermarks.
-    fn about_replica(&self, event: &Event) -> Option<String> {
+    fn describe_replica_event(&self, event: &Event) -> Option<String> {
         Some(match &event.fact {
             Fact::Replica(ReplicaFact::BecameLeader { partition, .. }) => {
                 format!("becomes leader of {}", self.names.partition(*partition))
             }
-            Fact::Log(LogFact::LogTruncated { partition, from, to, why }) if to < from => {
-                truncation(*to, *from, &format!(" of {}", self.names.partition(*partition)), *why)
+            Fact::Log(LogFact::LogTruncated { partition, from, to, why: reason }) if to < from => {
+                truncation(*to, *from, &format!(" of {}", self.names.partition(*partition)), *reason)
             }
             Fact::World(WorldFact::ProcessStarted { incarnation }) if incarnation.0 > 1 => "restarts".to_owned(),
             _ => return None,
@@ -324,13 +331,17 @@ impl<'a> Narrator<'a> {
 }
 
 /// Describes the removal of the offsets from `first` to `end`, excluding `end`.
-fn truncation(first: Offset, end: Offset, partition: &str, why: TruncationReason) -> String {
+fn truncation(first: Offset, end: Offset, partition: &str, truncation_reason: TruncationReason) -> String {
     let last = Offset(end.0.saturating_sub(1));
     let offsets = if first >= last { format!("offset {first}") } else { format!("offsets {first} to {last}") };
-    let reason = match why {
+    let reason = match truncation_reason {
         TruncationReason::DivergingEpoch => "to match the new leader",
         TruncationReason::HighWatermark => "to return to its high watermark",
         TruncationReason::BehindLogStart => "because the leader's log starts later",
     };
     format!("truncates {offsets}{partition} {reason}")
 }
+
+// These former names remain available for existing programs.
+#[doc(hidden)]
+pub use self::{for_record as of_record, for_run as of_run};

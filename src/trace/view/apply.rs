@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use super::View;
 use super::found_or_insert;
-use super::partition::{Acked, PartitionView, ReplicaView, Role};
+use super::partition::{AckedRecord, PartitionView, ReplicaView, Role};
 use super::server::{ProcessState, ProcessView};
 use tribunal_model::event::{ClientFact, CrashKind, Event, Fact, FaultFact, TransactionFact, WorldFact};
 use tribunal_model::ids::{BrokerId, Offset, ProcessId, TopicPartition};
@@ -54,29 +54,31 @@ impl View {
         match fact {
             WorldFact::RunStarted { run } => {
                 let mut processes: Vec<ProcessView> = run.processes.iter().map(|(id, _)| ProcessView::new(*id)).collect();
-                processes.stable_sort_by_key(|known| known.process);
+                processes.stable_sort_by_key(|entry| entry.process);
                 self.processes = Arc::new(processes);
             }
             WorldFact::ProcessStarted { incarnation } => {
-                let known = self.process_mut(process);
-                (known.state, known.incarnation) = (ProcessState::Up, *incarnation);
-                self.change_replicas_of(process, |replica| replica.is_up = true);
+                let entry = self.process_mut(process);
+                (entry.state, entry.incarnation) = (ProcessState::Up, *incarnation);
+                self.update_replicas(process, |replica| replica.is_up = true);
             }
             WorldFact::ProcessCrashed { kind, .. } => {
-                self.end(process, ProcessState::Down(*kind), *kind == CrashKind::DiskReplaced);
+                self.end_process(process, ProcessState::Down(*kind), *kind == CrashKind::DiskReplaced);
             }
-            WorldFact::ProcessHalted { .. } | WorldFact::AssertionFailed { .. } => self.end(process, ProcessState::Halted, false),
-            WorldFact::ProcessStopped { .. } => self.end(process, ProcessState::Stopped, false),
+            WorldFact::ProcessHalted { .. } | WorldFact::AssertionFailed { .. } => {
+                self.end_process(process, ProcessState::Halted, false)
+            }
+            WorldFact::ProcessStopped { .. } => self.end_process(process, ProcessState::Stopped, false),
             WorldFact::ShutdownRequested {} => self.process_mut(process).is_leaving = true,
             WorldFact::ProcessPaused {} => self.process_mut(process).state = ProcessState::Paused,
             WorldFact::ProcessResumed {} => self.process_mut(process).state = ProcessState::Up,
             WorldFact::ClockSet { offset_us, drift_ppm } => {
-                let known = self.process_mut(process);
-                (known.clock_offset_us, known.clock_drift_ppm) = (*offset_us, *drift_ppm);
+                let entry = self.process_mut(process);
+                (entry.clock_offset_us, entry.clock_drift_ppm) = (*offset_us, *drift_ppm);
             }
             WorldFact::ClockJumped { by_us } => {
-                let known = self.process_mut(process);
-                known.clock_offset_us = known.clock_offset_us.saturating_add(*by_us);
+                let entry = self.process_mut(process);
+                entry.clock_offset_us = entry.clock_offset_us.saturating_add(*by_us);
             }
             WorldFact::DiskReplaced { .. } => {
                 self.process_mut(process).lose_disk();
@@ -91,32 +93,32 @@ impl View {
         }
     }
 
-    /// Handles the termination of a process, which loses its in-memory state. If `disk_too` is true, the process also loses its
+    /// Handles the termination of a process, which loses its in-memory state. If `is_disk_lost` is true, the process also loses its
     /// disk.
-    fn end(&mut self, process: ProcessId, state: ProcessState, disk_too: bool) {
-        let known = self.process_mut(process);
-        known.state = state;
-        known.die();
-        if disk_too {
-            known.lose_disk();
+    fn end_process(&mut self, process: ProcessId, state: ProcessState, is_disk_lost: bool) {
+        let entry = self.process_mut(process);
+        entry.state = state;
+        entry.clear_volatile_state();
+        if is_disk_lost {
+            entry.lose_disk();
         }
-        self.lose_volatile_state(process, disk_too);
-        self.bury_consumer(process);
+        self.lose_volatile_state(process, is_disk_lost);
+        self.remove_consumer(process);
     }
 
-    /// Clears the replica roles of a terminated process. The process's logs are kept unless `disk_too` is true.
-    fn lose_volatile_state(&mut self, process: ProcessId, disk_too: bool) {
-        self.change_replicas_of(process, |replica| {
+    /// Clears the replica roles of a terminated process. The process's logs are kept unless `is_disk_lost` is true.
+    fn lose_volatile_state(&mut self, process: ProcessId, is_disk_lost: bool) {
+        self.update_replicas(process, |replica| {
             (replica.role, replica.isr, replica.is_up, replica.trouble) = (Role::None, None, false, None);
-            if disk_too {
+            if is_disk_lost {
                 replica.log.clear();
                 (replica.start, replica.end, replica.high_watermark) = (Offset::ZERO, Offset::ZERO, Offset::ZERO);
-                (replica.cleaned, replica.rolls) = Default::default();
+                (replica.cleaned, replica.segment_bases) = Default::default();
             }
         });
     }
 
-    pub(super) fn change_replicas_of(&mut self, process: ProcessId, change: impl Fn(&mut ReplicaView)) {
+    pub(super) fn update_replicas(&mut self, process: ProcessId, change: impl Fn(&mut ReplicaView)) {
         let ProcessId::Broker(broker) = process else { return };
         for partition in Arc::make_mut(&mut self.partitions) {
             if partition.replica(broker).is_none() {
@@ -129,13 +131,13 @@ impl View {
 
     fn apply_fault(&mut self, fact: &FaultFact) {
         match fact {
-            FaultFact::LinkCut { from, to, .. } => self.links.cut(*from, *to),
+            FaultFact::LinkCut { from, to, .. } => self.links.partition_link(*from, *to),
             FaultFact::LinkHealed { from, to, .. } => self.links.heal(*from, *to),
             FaultFact::FaultStruck { fault, .. } if !self.faults.contains(fault) => {
                 Arc::make_mut(&mut self.faults).push(*fault);
             }
             FaultFact::FaultHealed { fault, .. } if self.faults.contains(fault) => {
-                Arc::make_mut(&mut self.faults).retain(|known| known != fault);
+                Arc::make_mut(&mut self.faults).retain(|entry| entry != fault);
             }
             _ => {}
         }
@@ -146,14 +148,14 @@ impl View {
             // With acks=0, the producer receives neither an offset nor a durability guarantee.
             ClientFact::SendAcknowledged { partition, send, acks, offset: Some(offset), digest, .. } => {
                 let acked =
-                    Acked { producer: event.process, send: *send, acks: *acks, digest: *digest, key: None, step: event.step };
+                    AckedRecord { producer: event.process, send: *send, acks: *acks, digest: *digest, key: None, step: event.step };
                 if let Some(view) = self.partition_mut(*partition) {
-                    view.promise(*offset, acked);
+                    view.acknowledge(*offset, acked);
                 }
             }
-            ClientFact::PositionSet { partition, offset, .. } => self.read_on(event.process, *partition, *offset, None),
+            ClientFact::PositionSet { partition, offset, .. } => self.advance_consumer(event.process, *partition, *offset, None),
             ClientFact::PollReturned { poll } => {
-                self.read_on(event.process, poll.partition, poll.position, Some(poll.high_watermark));
+                self.advance_consumer(event.process, poll.partition, poll.position, Some(poll.high_watermark));
             }
             _ => self.apply_member(event.process, fact),
         }
@@ -161,7 +163,7 @@ impl View {
 
     pub(super) fn process_mut(&mut self, process: ProcessId) -> &mut ProcessView {
         let processes = Arc::make_mut(&mut self.processes);
-        let found = processes.binary_search_by_key(&process, |known| known.process);
+        let found = processes.binary_search_by_key(&process, |entry| entry.process);
         found_or_insert(found, processes, || ProcessView::new(process))
     }
 
@@ -171,7 +173,7 @@ impl View {
             return None;
         }
         let partitions = Arc::make_mut(&mut self.partitions);
-        let found = partitions.binary_search_by_key(&partition, |known| known.partition);
+        let found = partitions.binary_search_by_key(&partition, |entry| entry.partition);
         let min_insync = || self.topics.iter().find(|topic| topic.id == partition.topic).and_then(|topic| topic.min_insync);
         Some(Arc::make_mut(found_or_insert(found, partitions, || Arc::new(PartitionView::new(partition, min_insync())))))
     }

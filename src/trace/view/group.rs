@@ -36,7 +36,7 @@ pub struct GroupView {
     /// Every consumer that has ever been in the group, in the order in which they joined.
     pub consumers: Vec<ConsumerView>,
     /// Every partition that has ever been owned or assigned, in sorted order, with its owners.
-    pub owned: Vec<Arc<OwnedView>>,
+    pub owned: Vec<Arc<OwnershipView>>,
     /// The number of rejected commits.
     pub commits_refused: u32,
     /// The number of times that a member was fenced.
@@ -72,15 +72,15 @@ pub struct ConsumerView {
 
 /// A partition and its owners, according to the consumers.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct OwnedView {
+pub struct OwnershipView {
     pub partition: TopicPartition,
     /// The ownership periods, sorted by start time.
-    pub holdings: Vec<Holding>,
+    pub holdings: Vec<OwnershipPeriod>,
 }
 
 /// A period during which a consumer owned a partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Holding {
+pub struct OwnershipPeriod {
     pub process: ProcessId,
     pub from: Instant,
     /// The end of the period, or `None` if the consumer still owns the partition.
@@ -121,19 +121,19 @@ impl GroupView {
     /// Returns the coordinator's view of a member.
     #[must_use]
     pub fn member(&self, member: &MemberId) -> Option<&MemberView> {
-        self.members.get(self.members.binary_search_by(|known| known.member.cmp(member)).ok()?)
+        self.members.get(self.members.binary_search_by(|entry| entry.member.cmp(member)).ok()?)
     }
 
     /// Returns a consumer's own view of its membership.
     #[must_use]
     pub fn consumer(&self, process: ProcessId) -> Option<&ConsumerView> {
-        self.consumers.iter().find(|known| known.process == process)
+        self.consumers.iter().find(|entry| entry.process == process)
     }
 
     /// Returns a partition's ownership history.
     #[must_use]
-    pub fn owned(&self, partition: TopicPartition) -> Option<&OwnedView> {
-        let index = self.owned.binary_search_by_key(&partition, |known| known.partition).ok()?;
+    pub fn owned(&self, partition: TopicPartition) -> Option<&OwnershipView> {
+        let index = self.owned.binary_search_by_key(&partition, |entry| entry.partition).ok()?;
         self.owned.get(index).map(Arc::as_ref)
     }
 
@@ -144,25 +144,25 @@ impl GroupView {
     }
 
     pub(super) fn member_mut(&mut self, member: &MemberId) -> &mut MemberView {
-        let found = self.members.binary_search_by(|known| known.member.cmp(member));
+        let found = self.members.binary_search_by(|entry| entry.member.cmp(member));
         found_or_insert(found, &mut self.members, || MemberView::new(Arc::clone(member)))
     }
 
     pub(super) fn consumer_mut(&mut self, process: ProcessId) -> &mut ConsumerView {
-        let index = self.consumers.iter().position(|known| known.process == process).unwrap_or_else(|| {
+        let index = self.consumers.iter().position(|entry| entry.process == process).unwrap_or_else(|| {
             self.consumers.push(ConsumerView { process, member: None, epoch: -1, owns: Vec::new() });
             self.consumers.len() - 1
         });
         self.consumers.get_mut(index).expect("the entry was just found or inserted")
     }
 
-    pub(super) fn owned_mut(&mut self, partition: TopicPartition) -> &mut OwnedView {
-        let found = self.owned.binary_search_by_key(&partition, |known| known.partition);
-        Arc::make_mut(found_or_insert(found, &mut self.owned, || Arc::new(OwnedView { partition, holdings: Vec::new() })))
+    pub(super) fn owned_mut(&mut self, partition: TopicPartition) -> &mut OwnershipView {
+        let found = self.owned.binary_search_by_key(&partition, |entry| entry.partition);
+        Arc::make_mut(found_or_insert(found, &mut self.owned, || Arc::new(OwnershipView { partition, holdings: Vec::new() })))
     }
 
     /// Notes that the coordinator has moved the group to `epoch`.
-    pub(super) fn reach(&mut self, epoch: i32, at: Instant) {
+    pub(super) fn advance_epoch(&mut self, epoch: i32, at: Instant) {
         if self.epoch != epoch || self.epochs.is_empty() {
             self.epoch = epoch;
             Arc::make_mut(&mut self.epochs).push((at, epoch));
@@ -176,10 +176,10 @@ impl MemberView {
     }
 }
 
-impl OwnedView {
+impl OwnershipView {
     /// Returns the consumers that currently own the partition. It is a violation for a partition to have more than one owner.
     pub fn owners(&self) -> impl Iterator<Item = ProcessId> {
-        self.holdings.iter().filter(|holding| holding.end.is_none()).map(|holding| holding.process)
+        self.holdings.iter().filter(|period| period.end.is_none()).map(|period| period.process)
     }
 
     /// Returns the total time that the partition has had no owner, in microseconds. The total covers the period from the
@@ -188,22 +188,22 @@ impl OwnedView {
     pub fn idle_us(&self, now: Instant) -> u64 {
         let Some(first) = self.holdings.first() else { return 0 };
         let (mut idle, mut covered) = (0_u64, first.from);
-        for holding in &self.holdings {
+        for period in &self.holdings {
             // Ownership periods can overlap, because a removed consumer keeps its partitions until it learns of its removal.
-            if holding.from > covered {
-                idle = idle.saturating_add(holding.from.since(covered).0);
+            if period.from > covered {
+                idle = idle.saturating_add(period.from.since(covered).0);
             }
-            covered = covered.max(holding.end.unwrap_or(now));
+            covered = covered.max(period.end.unwrap_or(now));
         }
         if now > covered { idle.saturating_add(now.since(covered).0) } else { idle }
     }
 }
 
-impl Holding {
+impl OwnershipPeriod {
     /// Returns whether the period overlaps `from..end`.
     #[must_use]
     pub fn overlaps(&self, from: Instant, end: Instant) -> bool {
-        self.from < end && self.end.is_none_or(|over| over > from)
+        self.from < end && self.end.is_none_or(|ended_at| ended_at > from)
     }
 }
 
@@ -212,18 +212,19 @@ mod tests {
     use super::*;
 
     #[test]
-    fn idle_time_is_what_no_owner_covers() {
+    fn idle_time_excludes_owned_periods() {
         let client = ProcessId::Client;
-        let holding = |who, from, end: Option<u64>| Holding { process: client(who), from: Instant(from), end: end.map(Instant) };
-        let owned = OwnedView {
+        let period =
+            |id, from, end: Option<u64>| OwnershipPeriod { process: client(id), from: Instant(from), end: end.map(Instant) };
+        let owned = OwnershipView {
             partition: TopicPartition::METADATA,
-            holdings: vec![holding(1, 10, Some(20)), holding(2, 15, Some(30)), holding(1, 35, None)],
+            holdings: vec![period(1, 10, Some(20)), period(2, 15, Some(30)), period(1, 35, None)],
         };
         assert_eq!(owned.idle_us(Instant(40)), 5);
         assert_eq!(owned.owners().collect::<Vec<_>>(), [client(1)]);
-        let ended = OwnedView { holdings: vec![holding(1, 10, Some(20))], ..owned };
+        let ended = OwnershipView { holdings: vec![period(1, 10, Some(20))], ..owned };
         assert_eq!(ended.idle_us(Instant(50)), 30);
-        assert!(holding(1, 10, Some(20)).overlaps(Instant(19), Instant(25)));
-        assert!(!holding(1, 10, Some(20)).overlaps(Instant(20), Instant(25)));
+        assert!(period(1, 10, Some(20)).overlaps(Instant(19), Instant(25)));
+        assert!(!period(1, 10, Some(20)).overlaps(Instant(20), Instant(25)));
     }
 }

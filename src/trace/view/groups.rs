@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use super::View;
 use super::found_or_insert;
-use super::group::{Commit, ConsumerView, GroupView, Holding, MemberView};
+use super::group::{Commit, ConsumerView, GroupView, MemberView, OwnershipPeriod};
 use tribunal_model::event::{AssignmentFacts, ClientFact, GroupFact, GroupId, GroupKind, GroupState, offsets_partition};
 use tribunal_model::ids::{Offset, ProcessId, TopicPartition};
 use tribunal_model::sorted::StableSort;
@@ -29,18 +29,18 @@ impl View {
                 }
             }),
             GroupFact::OffsetCommitted { group, partition, offset, .. } => {
-                self.store(*partition, group, Some(*offset));
+                self.store_offset(*partition, group, Some(*offset));
                 self.group_mut(group).coordinator = Some(broker);
             }
             GroupFact::OffsetExpired { group, partition, .. } | GroupFact::OffsetDeleted { group, partition } => {
-                self.store(*partition, group, None);
+                self.store_offset(*partition, group, None);
             }
-            _ => self.decide(broker, fact),
+            _ => self.apply_to_group(broker, fact),
         }
     }
 
     /// Applies a coordinator event that concerns a single group.
-    fn decide(&mut self, broker: ProcessId, fact: &GroupFact) {
+    fn apply_to_group(&mut self, broker: ProcessId, fact: &GroupFact) {
         let Some(id) = fact.group() else { return };
         let at = self.at;
         self.group_mut(id).apply(broker, at, fact);
@@ -53,17 +53,17 @@ impl View {
                 self.group_mut(group).consumer_mut(process);
             }
             ClientFact::GroupJoined { group, member, epoch } => {
-                let known = self.group_mut(group).consumer_mut(process);
-                (known.member, known.epoch) = (Some(Arc::clone(member)), *epoch);
+                let entry = self.group_mut(group).consumer_mut(process);
+                (entry.member, entry.epoch) = (Some(Arc::clone(member)), *epoch);
             }
             ClientFact::GroupLeft { group, .. } => {
-                self.let_go(group, process, None);
-                self.forget_membership(group, process);
+                self.revoke(group, process, None);
+                self.clear_membership(group, process);
             }
-            ClientFact::MembershipLost { group, .. } => self.forget_membership(group, process),
-            ClientFact::PartitionsAssigned { group, epoch, partitions } => self.take(group, process, *epoch, partitions),
+            ClientFact::MembershipLost { group, .. } => self.clear_membership(group, process),
+            ClientFact::PartitionsAssigned { group, epoch, partitions } => self.assign(group, process, *epoch, partitions),
             ClientFact::PartitionsRevoked { group, partitions, .. } | ClientFact::PartitionsLost { group, partitions, .. } => {
-                self.let_go(group, process, Some(partitions));
+                self.revoke(group, process, Some(partitions));
             }
             ClientFact::RecordProcessed { partition, offset, .. } => {
                 if let Some(view) = self.partition_mut(*partition) {
@@ -78,66 +78,69 @@ impl View {
 
     fn pause(&mut self, process: ProcessId, partitions: &[TopicPartition], is_paused: bool) {
         for partition in partitions {
-            let readers = self.partition_mut(*partition).map(|view| view.readers.as_mut_slice()).unwrap_or_default();
-            readers.iter_mut().filter(|reader| reader.consumer == process).for_each(|reader| reader.is_paused = is_paused);
+            let consumers = self.partition_mut(*partition).map(|view| view.readers.as_mut_slice()).unwrap_or_default();
+            consumers
+                .iter_mut()
+                .filter(|consumer| consumer.consumer == process)
+                .for_each(|consumer| consumer.is_paused = is_paused);
         }
     }
 
-    fn take(&mut self, group: &GroupId, process: ProcessId, epoch: i32, partitions: &[TopicPartition]) {
+    fn assign(&mut self, group: &GroupId, process: ProcessId, epoch: i32, partitions: &[TopicPartition]) {
         let at = self.at;
         let group = self.group_mut(group);
-        let known = group.consumer_mut(process);
-        known.epoch = epoch;
-        known.owns.extend(partitions.iter().copied());
-        known.owns.stable_sort();
-        known.owns.dedup();
+        let entry = group.consumer_mut(process);
+        entry.epoch = epoch;
+        entry.owns.extend(partitions.iter().copied());
+        entry.owns.stable_sort();
+        entry.owns.dedup();
         for partition in partitions {
             let owned = group.owned_mut(*partition);
             if !owned.owners().any(|owner| owner == process) {
-                owned.holdings.push(Holding { process, from: at, end: None });
+                owned.holdings.push(OwnershipPeriod { process, from: at, end: None });
             }
         }
     }
 
     /// Ends a consumer's ownership of `partitions`, or of all its partitions if `partitions` is `None`.
-    fn let_go(&mut self, group: &GroupId, process: ProcessId, partitions: Option<&[TopicPartition]>) {
+    fn revoke(&mut self, group: &GroupId, process: ProcessId, partitions: Option<&[TopicPartition]>) {
         let at = self.at;
         let group = self.group_mut(group);
-        let known = group.consumer_mut(process);
-        let gone = partitions.map_or_else(|| known.owns.clone(), <[TopicPartition]>::to_vec);
-        known.owns.retain(|owned| !gone.contains(owned));
-        for partition in &gone {
+        let entry = group.consumer_mut(process);
+        let revoked = partitions.map_or_else(|| entry.owns.clone(), <[TopicPartition]>::to_vec);
+        entry.owns.retain(|owned| !revoked.contains(owned));
+        for partition in &revoked {
             let open = group.owned_mut(*partition).holdings.iter_mut().rev();
-            open.filter(|holding| holding.process == process && holding.end.is_none()).for_each(|holding| holding.end = Some(at));
+            open.filter(|period| period.process == process && period.end.is_none()).for_each(|period| period.end = Some(at));
         }
-        for partition in gone {
+        for partition in revoked {
             if let Some(view) = self.partition_mut(partition) {
                 // Discard this consumer's position. The next owner starts from the committed offset.
-                view.readers.retain(|reader| reader.consumer != process);
+                view.readers.retain(|consumer| consumer.consumer != process);
             }
         }
     }
 
-    fn forget_membership(&mut self, group: &GroupId, process: ProcessId) {
-        let known = self.group_mut(group).consumer_mut(process);
-        (known.member, known.epoch) = (None, -1);
+    fn clear_membership(&mut self, group: &GroupId, process: ProcessId) {
+        let entry = self.group_mut(group).consumer_mut(process);
+        (entry.member, entry.epoch) = (None, -1);
     }
 
     /// Releases the partitions and memberships of a terminated consumer.
-    pub(super) fn bury_consumer(&mut self, process: ProcessId) {
-        let is_alive = |group: &&Arc<GroupView>| group.consumer(process).is_some_and(ConsumerView::is_in);
-        let of: Vec<GroupId> = self.groups.iter().filter(is_alive).map(|group| Arc::clone(&group.group)).collect();
-        for group in of {
-            self.let_go(&group, process, None);
-            self.forget_membership(&group, process);
+    pub(super) fn remove_consumer(&mut self, process: ProcessId) {
+        let is_alive = |group: &&Arc<GroupView>| group.consumer(process).is_some_and(ConsumerView::is_active);
+        let group_ids: Vec<GroupId> = self.groups.iter().filter(is_alive).map(|group| Arc::clone(&group.group)).collect();
+        for group in group_ids {
+            self.revoke(&group, process, None);
+            self.clear_membership(&group, process);
         }
     }
 
-    fn store(&mut self, partition: TopicPartition, group: &GroupId, offset: Option<Offset>) {
+    fn store_offset(&mut self, partition: TopicPartition, group: &GroupId, offset: Option<Offset>) {
         let at = self.at;
         let Some(view) = self.partition_mut(partition) else { return };
-        let known = view.commits.iter().position(|commit| commit.group == *group);
-        match (offset, known.and_then(|index| view.commits.get_mut(index))) {
+        let entry = view.commits.iter().position(|commit| commit.group == *group);
+        match (offset, entry.and_then(|index| view.commits.get_mut(index))) {
             (Some(offset), Some(commit)) => (commit.offset, commit.at) = (offset, at),
             (Some(offset), None) => view.commits.push(Commit { group: Arc::clone(group), offset, at }),
             (None, _) => view.commits.retain(|commit| commit.group != *group),
@@ -146,20 +149,20 @@ impl View {
 
     /// Applies a change to every group that is stored in a `__consumer_offsets` partition.
     fn change_groups_in(&mut self, partition: TopicPartition, change: impl Fn(&mut GroupView)) {
-        let count = self.partitions.iter().filter(|known| known.partition.topic == partition.topic).count();
+        let count = self.partitions.iter().filter(|entry| entry.partition.topic == partition.topic).count();
         let count = u32::try_from(count).unwrap_or(u32::MAX);
         // The hash of the group ID selects a partition of `__consumer_offsets`, and the leader of that partition is the group's
         // coordinator (`GroupMetadataManager.partitionFor`).
-        let is_in = |group: &GroupView| offsets_partition(&group.group, count) == partition.partition;
-        if self.groups.iter().any(|group| is_in(group)) {
+        let is_in_partition = |group: &GroupView| offsets_partition(&group.group, count) == partition.partition;
+        if self.groups.iter().any(|group| is_in_partition(group)) {
             let groups = Arc::make_mut(&mut self.groups);
-            groups.iter_mut().filter(|group| is_in(group)).map(Arc::make_mut).for_each(change);
+            groups.iter_mut().filter(|group| is_in_partition(group)).map(Arc::make_mut).for_each(change);
         }
     }
 
     fn group_mut(&mut self, id: &GroupId) -> &mut GroupView {
         let groups = Arc::make_mut(&mut self.groups);
-        let found = groups.binary_search_by(|known| known.group.cmp(id));
+        let found = groups.binary_search_by(|entry| entry.group.cmp(id));
         Arc::make_mut(found_or_insert(found, groups, || Arc::new(GroupView::new(Arc::clone(id)))))
     }
 }
@@ -173,16 +176,16 @@ impl GroupView {
         match fact {
             GroupFact::GroupStateChanged { kind, state, epoch, .. } => {
                 (self.kind, self.state, self.since) = (Some(*kind), Some(*state), at);
-                self.reach(*epoch, at);
+                self.advance_epoch(*epoch, at);
             }
             GroupFact::MemberJoined { member, .. } => {
-                let known = self.member_mut(&member.member);
-                (known.client, known.instance) = (Some(Arc::clone(&member.client)), member.instance.clone());
+                let entry = self.member_mut(&member.member);
+                (entry.client, entry.instance) = (Some(Arc::clone(&member.client)), member.instance.clone());
             }
-            GroupFact::MemberLeft { member, .. } => self.members.retain(|known| known.member != *member),
+            GroupFact::MemberLeft { member, .. } => self.members.retain(|entry| entry.member != *member),
             GroupFact::AssignmentDecided { assignment, .. } => {
-                self.plan(assignment);
-                self.reach(assignment.epoch, at);
+                self.assignment(assignment);
+                self.advance_epoch(assignment.epoch, at);
             }
             GroupFact::MemberReconciled { member, epoch, owned, .. } => {
                 self.member_mut(member).reconciled = Some((*epoch, Arc::clone(owned)));
@@ -204,24 +207,24 @@ impl GroupView {
             GroupFact::GroupLoaded { kind, state, members, .. } => {
                 (self.kind, self.state, self.since) = (Some(*kind), Some(*state), at);
                 self.members.clear();
-                self.plan(members);
+                self.assignment(members);
                 // In the consumer protocol (KIP-848), the log stores each member's current assignment.
                 if *kind == GroupKind::Consumer {
                     for (member, owned) in &members.members {
                         self.member_mut(member).reconciled = Some((members.epoch, Arc::new(owned.clone())));
                     }
                 }
-                self.reach(members.epoch, at);
+                self.advance_epoch(members.epoch, at);
             }
             _ => {}
         }
     }
 
     /// Applies an assignment.
-    fn plan(&mut self, plan: &AssignmentFacts) {
-        self.assignor = Arc::new(plan.assignor.clone());
+    fn assignment(&mut self, assignment: &AssignmentFacts) {
+        self.assignor = Arc::new(assignment.assignor.clone());
         self.members.iter_mut().for_each(|member| member.target.clear());
-        for (member, target) in &plan.members {
+        for (member, target) in &assignment.members {
             self.member_mut(member).target.clone_from(target);
             for partition in target {
                 self.owned_mut(*partition);
@@ -233,7 +236,7 @@ impl GroupView {
 impl ConsumerView {
     /// Returns whether the consumer has a member ID or owns any partition.
     #[must_use]
-    pub fn is_in(&self) -> bool {
+    pub fn is_active(&self) -> bool {
         self.member.is_some() || !self.owns.is_empty()
     }
 }
@@ -242,6 +245,6 @@ impl MemberView {
     /// Returns whether the member has reached `epoch` and owns exactly its target assignment (KIP-848).
     #[must_use]
     pub fn has_reconciled(&self, epoch: i32) -> bool {
-        self.reconciled.as_ref().is_some_and(|(reached, owned)| *reached == epoch && **owned == self.target)
+        self.reconciled.as_ref().is_some_and(|(member_epoch, owned)| *member_epoch == epoch && **owned == self.target)
     }
 }

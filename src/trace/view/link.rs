@@ -60,7 +60,7 @@ pub(super) struct Links {
     /// The links, sorted by sender and then by receiver.
     links: Arc<Vec<LinkView>>,
     /// The messages in flight, in the order in which they were sent.
-    flights: Arc<Vec<MessageInFlight>>,
+    in_flight: Arc<Vec<MessageInFlight>>,
 }
 
 impl Links {
@@ -81,7 +81,7 @@ impl Links {
         found_or_insert(found, links, || LinkView { from, to, cuts: 0, in_flight: 0, waiting: 0, latency_us, lost: 0, last })
     }
 
-    pub(super) fn cut(&mut self, from: ProcessId, to: ProcessId) {
+    pub(super) fn partition_link(&mut self, from: ProcessId, to: ProcessId) {
         let link = self.link_mut(from, to);
         link.cuts = link.cuts.saturating_add(1);
     }
@@ -95,8 +95,8 @@ impl Links {
         match fact {
             NetworkFact::MessageSent { to, .. } => {
                 let (from, to) = (event.process, *to);
-                let flight = MessageInFlight { sent: event.step, at: event.at, from, to, copies: 1, is_waiting: false };
-                Arc::make_mut(&mut self.flights).push(flight);
+                let pending = MessageInFlight { sent: event.step, at: event.at, from, to, copies: 1, is_waiting: false };
+                Arc::make_mut(&mut self.in_flight).push(pending);
                 let link = self.link_mut(from, to);
                 link.in_flight = link.in_flight.saturating_add(1);
                 // Reset the delayed state, because a separate event will report any delay of the new message.
@@ -105,17 +105,17 @@ impl Links {
                 }
             }
             NetworkFact::MessageDelivered { sent, .. } => {
-                let Some(flight) = self.land(*sent) else { return };
-                let link = self.link_mut(flight.from, flight.to);
-                link.latency_us = Some(event.at.since(flight.at).0);
+                let Some(pending) = self.remove_in_flight(*sent) else { return };
+                let link = self.link_mut(pending.from, pending.to);
+                link.latency_us = Some(event.at.since(pending.at).0);
                 if link.last == LastMessage::Lost {
                     link.last = LastMessage::Fine;
                 }
             }
-            NetworkFact::MessageDropped { sent, why, .. } => {
-                let Some(flight) = self.land(*sent) else { return };
-                let link = self.link_mut(flight.from, flight.to);
-                match why {
+            NetworkFact::MessageDropped { sent, why: reason, .. } => {
+                let Some(pending) = self.remove_in_flight(*sent) else { return };
+                let link = self.link_mut(pending.from, pending.to);
+                match reason {
                     DropReason::Loss | DropReason::Silenced | DropReason::Forgotten => {
                         (link.lost, link.last) = (link.lost.saturating_add(1), LastMessage::Lost);
                     }
@@ -126,51 +126,51 @@ impl Links {
                 }
             }
             // A message that is waiting for retransmission is still in flight and will arrive late.
-            NetworkFact::MessageHeld { sent, why, .. } => {
-                let Some(flight) = self.flight_mut(*sent) else { return };
-                let was_waiting = std::mem::replace(&mut flight.is_waiting, true);
-                let (from, to) = (flight.from, flight.to);
+            NetworkFact::MessageHeld { sent, why: reason, .. } => {
+                let Some(pending) = self.in_flight_mut(*sent) else { return };
+                let was_waiting = std::mem::replace(&mut pending.is_waiting, true);
+                let (from, to) = (pending.from, pending.to);
                 let link = self.link_mut(from, to);
                 link.waiting = link.waiting.saturating_add(u32::from(!was_waiting));
                 // A link failure is displayed separately, so mark the message as lost only if the link is up.
-                if matches!(why, DropReason::Loss | DropReason::Silenced) && link.cuts == 0 {
+                if matches!(reason, DropReason::Loss | DropReason::Silenced) && link.cuts == 0 {
                     link.last = LastMessage::Lost;
                 }
             }
             NetworkFact::MessageDuplicated { sent, .. } => {
-                let Some(flight) = self.flight_mut(*sent) else { return };
-                flight.copies = flight.copies.saturating_add(1);
-                let (from, to) = (flight.from, flight.to);
+                let Some(pending) = self.in_flight_mut(*sent) else { return };
+                pending.copies = pending.copies.saturating_add(1);
+                let (from, to) = (pending.from, pending.to);
                 let link = self.link_mut(from, to);
                 link.in_flight = link.in_flight.saturating_add(1);
             }
             NetworkFact::MessageDelayed { sent, fault, .. } => {
-                let Some((from, to)) = self.flight_mut(*sent).map(|flight| (flight.from, flight.to)) else { return };
+                let Some((from, to)) = self.in_flight_mut(*sent).map(|pending| (pending.from, pending.to)) else { return };
                 self.link_mut(from, to).last = if fault.is_some() { LastMessage::Delayed } else { LastMessage::Fine };
             }
             _ => {}
         }
     }
 
-    fn flight_mut(&mut self, sent: Step) -> Option<&mut MessageInFlight> {
-        let index = self.flights.binary_search_by_key(&sent, |flight| flight.sent).ok()?;
-        Arc::make_mut(&mut self.flights).get_mut(index)
+    fn in_flight_mut(&mut self, sent: Step) -> Option<&mut MessageInFlight> {
+        let index = self.in_flight.binary_search_by_key(&sent, |message| message.sent).ok()?;
+        Arc::make_mut(&mut self.in_flight).get_mut(index)
     }
 
     /// Removes one copy of a message from the messages in flight.
-    fn land(&mut self, sent: Step) -> Option<MessageInFlight> {
-        let index = self.flights.binary_search_by_key(&sent, |flight| flight.sent).ok()?;
-        let flights = Arc::make_mut(&mut self.flights);
-        let flight = flights.get_mut(index)?;
-        flight.copies = flight.copies.saturating_sub(1);
-        let landed = *flight;
-        flight.is_waiting = false;
-        if landed.copies == 0 {
-            flights.remove(index);
+    fn remove_in_flight(&mut self, sent: Step) -> Option<MessageInFlight> {
+        let index = self.in_flight.binary_search_by_key(&sent, |message| message.sent).ok()?;
+        let in_flight = Arc::make_mut(&mut self.in_flight);
+        let message = in_flight.get_mut(index)?;
+        message.copies = message.copies.saturating_sub(1);
+        let removed = *message;
+        message.is_waiting = false;
+        if removed.copies == 0 {
+            in_flight.remove(index);
         }
-        let link = self.link_mut(landed.from, landed.to);
+        let link = self.link_mut(removed.from, removed.to);
         link.in_flight = link.in_flight.saturating_sub(1);
-        link.waiting = link.waiting.saturating_sub(u32::from(landed.is_waiting));
-        Some(landed)
+        link.waiting = link.waiting.saturating_sub(u32::from(removed.is_waiting));
+        Some(removed)
     }
 }

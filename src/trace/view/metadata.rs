@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::View;
-use super::server::{ProcessView, Registration, Standing};
+use super::server::{FencingState, ProcessView, Registration};
 use tribunal_model::event::{ConfigFacts, ControllerFact, QuorumRole, RaftFact, TopicFacts};
 use tribunal_model::ids::{BrokerEpoch, BrokerId, ProcessId, TopicId};
 
@@ -23,17 +23,19 @@ impl View {
     pub(super) fn apply_controller(&mut self, process: ProcessId, fact: &ControllerFact) {
         match fact {
             ControllerFact::BrokerRegistered { broker, incarnation, epoch, rack } => {
-                let (standing, rack) = (Standing::Fenced, rack.clone());
-                let registration = Registration { standing, epoch: *epoch, incarnation: *incarnation, rack };
+                let (fencing_state, rack) = (FencingState::Fenced, rack.clone());
+                let registration = Registration { standing: fencing_state, epoch: *epoch, incarnation: *incarnation, rack };
                 self.process_mut(ProcessId::Broker(*broker)).registration = Some(registration);
             }
-            ControllerFact::BrokerFenced { broker, epoch } => self.stand(*broker, *epoch, Standing::Fenced),
-            ControllerFact::BrokerUnfenced { broker, epoch } => self.stand(*broker, *epoch, Standing::Alive),
-            ControllerFact::BrokerShuttingDown { broker, epoch } => self.stand(*broker, *epoch, Standing::ShuttingDown),
+            ControllerFact::BrokerFenced { broker, epoch } => self.set_fencing_state(*broker, *epoch, FencingState::Fenced),
+            ControllerFact::BrokerUnfenced { broker, epoch } => self.set_fencing_state(*broker, *epoch, FencingState::Alive),
+            ControllerFact::BrokerShuttingDown { broker, epoch } => {
+                self.set_fencing_state(*broker, *epoch, FencingState::ShuttingDown)
+            }
             ControllerFact::TopicCreated { topic } => self.create(topic),
             ControllerFact::TopicDeleted { topic } => {
-                Arc::make_mut(&mut self.topics).iter_mut().filter(|known| known.id == *topic).for_each(|known| {
-                    known.is_deleted = true;
+                Arc::make_mut(&mut self.topics).iter_mut().filter(|entry| entry.id == *topic).for_each(|entry| {
+                    entry.is_deleted = true;
                 });
                 for partition in Arc::make_mut(&mut self.partitions) {
                     if partition.partition.topic == *topic {
@@ -53,7 +55,7 @@ impl View {
             ControllerFact::FeatureChanged { feature, level } => {
                 let features = Arc::make_mut(&mut self.features);
                 match features.iter_mut().find(|(name, _)| name == feature) {
-                    Some((_, known)) => *known = *level,
+                    Some((_, entry)) => *entry = *level,
                     None => features.push((Arc::clone(feature), *level)),
                 }
             }
@@ -65,18 +67,18 @@ impl View {
         }
     }
 
-    fn stand(&mut self, broker: BrokerId, epoch: BrokerEpoch, standing: Standing) {
-        let known = self.process_mut(ProcessId::Broker(broker));
-        let incarnation = known.incarnation;
-        match known.registration.as_mut().filter(|registration| registration.epoch == epoch) {
-            Some(registration) => registration.standing = standing,
-            None => known.registration = Some(Registration { standing, epoch, incarnation, rack: None }),
+    fn set_fencing_state(&mut self, broker: BrokerId, epoch: BrokerEpoch, fencing_state: FencingState) {
+        let entry = self.process_mut(ProcessId::Broker(broker));
+        let incarnation = entry.incarnation;
+        match entry.registration.as_mut().filter(|registration| registration.epoch == epoch) {
+            Some(registration) => registration.standing = fencing_state,
+            None => entry.registration = Some(Registration { standing: fencing_state, epoch, incarnation, rack: None }),
         }
     }
 
     fn create(&mut self, topic: &TopicFacts) {
         let min_insync = topic.config.iter().find(|(key, _)| key == MIN_INSYNC).and_then(|(_, value)| value.parse().ok());
-        if self.topics.iter().any(|known| known.id == topic.id) {
+        if self.topics.iter().any(|entry| entry.id == topic.id) {
             return;
         }
         let view = TopicView { id: topic.id, name: topic.name.clone(), min_insync, is_deleted: false };
@@ -121,9 +123,9 @@ impl View {
             RaftFact::MetadataApplied { end } => self.process_mut(process).applied = Some(*end),
             RaftFact::SnapshotTaken { end, .. } => self.process_mut(process).quorum.snapshot = Some(*end),
             RaftFact::SnapshotInstalled { end, .. } => {
-                let known = self.process_mut(process);
-                known.quorum.snapshot = Some(*end);
-                known.metadata_log = (*end, *end);
+                let entry = self.process_mut(process);
+                entry.quorum.snapshot = Some(*end);
+                entry.metadata_log = (*end, *end);
             }
             _ => {}
         }

@@ -10,7 +10,6 @@
 //! offsets of each server's metadata log, and how much of that log is committed and applied.
 
 mod apply;
-mod belief;
 mod group;
 mod groups;
 mod link;
@@ -18,6 +17,7 @@ mod metadata;
 mod pages;
 mod partition;
 mod replicas;
+mod role_status;
 mod server;
 mod transactions;
 
@@ -28,13 +28,13 @@ use tribunal_model::event::{Event, FaultIndex, TransactionFacts, TransactionStat
 use tribunal_model::ids::{BrokerId, LeaderEpoch, Offset, ProcessId, Step, TopicPartition};
 use tribunal_model::time::{Duration, Instant, Timestamp};
 
-pub use belief::Belief;
-pub use group::{Commit, ConsumerView, GroupView, Holding, MemberView, OwnedView};
+pub use group::{Commit, ConsumerView, GroupView, MemberView, OwnershipPeriod, OwnershipView};
 pub use link::{LastMessage, LinkView};
 pub use metadata::TopicView;
-pub use pages::Pages;
-pub use partition::{Acked, Cell, PartitionView, Reader, ReplicaView, Role};
-pub use server::{DiskView, ProcessState, ProcessView, QuorumView, Registration, Standing};
+pub use pages::PagedMap;
+pub use partition::{AckedRecord, PartitionConsumer, PartitionView, RecordView, ReplicaView, Role};
+pub use role_status::RoleStatus;
+pub use server::{DiskView, FencingState, ProcessState, ProcessView, QuorumView, Registration};
 pub use transactions::{LogTransactions, TransactionOutcome, TransactionRole};
 
 /// Returns the entry that a binary search of `entries` has `found`. If the search failed, inserts `new()` in sorted order first.
@@ -73,7 +73,7 @@ impl View {
 
     /// Creates the view that results from applying all `events`.
     #[must_use]
-    pub fn of(events: &[Event]) -> Self {
+    pub fn from_events(events: &[Event]) -> Self {
         let mut view = Self::new();
         for event in events {
             view.apply(event);
@@ -100,28 +100,29 @@ impl View {
 
     #[must_use]
     pub fn partition(&self, partition: TopicPartition) -> Option<&PartitionView> {
-        let index = self.partitions.binary_search_by_key(&partition, |known| known.partition).ok()?;
+        let index = self.partitions.binary_search_by_key(&partition, |entry| entry.partition).ok()?;
         self.partitions.get(index).map(Arc::as_ref)
     }
 
     /// Returns the latest committed state of every transactional ID.
     pub fn transactions(&self) -> impl Iterator<Item = (&TransactionalId, &TransactionFacts)> {
-        self.transactions.iter().map(|(id, (_, now))| (id, &**now))
+        self.transactions.iter().map(|(id, (_, transaction))| (id, &**transaction))
     }
 
     #[must_use]
     pub fn transaction(&self, id: &TransactionalId) -> Option<&TransactionFacts> {
-        self.transactions.get(id).map(|(_, now)| &**now)
+        self.transactions.get(id).map(|(_, transaction)| &**transaction)
     }
 
     /// Returns the time until the coordinator aborts a transaction for exceeding its timeout, according to the coordinator's clock.
     /// Returns `None` if the ID has no open transaction.
     #[must_use]
     pub fn transaction_time_left(&self, id: &TransactionalId) -> Option<Duration> {
-        let (coordinator, now) = self.transactions.get(id)?;
-        let started = now.started.filter(|_| now.state == TransactionState::Ongoing)?;
-        let offset = self.process(*coordinator).map_or(0, |known| known.clock_offset_us);
-        let end = started.plus(now.timeout).0.saturating_sub(Timestamp::RUN_START.0).saturating_mul(1_000).saturating_sub(offset);
+        let (coordinator, transaction) = self.transactions.get(id)?;
+        let started = transaction.started.filter(|_| transaction.state == TransactionState::Ongoing)?;
+        let offset = self.process(*coordinator).map_or(0, |entry| entry.clock_offset_us);
+        let end =
+            started.plus(transaction.timeout).0.saturating_sub(Timestamp::RUN_START.0).saturating_mul(1_000).saturating_sub(offset);
         Some(Duration(u64::try_from(end).unwrap_or(0).saturating_sub(self.at.0)))
     }
 
@@ -129,9 +130,9 @@ impl View {
     /// open transaction.
     #[doc(hidden)]
     pub fn transaction_age(&self, id: &TransactionalId) -> Option<Duration> {
-        let (coordinator, now) = self.transactions.get(id)?;
-        let started = now.started.filter(|_| now.state == TransactionState::Ongoing)?;
-        let offset = self.process(*coordinator).map_or(0, |known| known.clock_offset_us);
+        let (coordinator, transaction) = self.transactions.get(id)?;
+        let started = transaction.started.filter(|_| transaction.state == TransactionState::Ongoing)?;
+        let offset = self.process(*coordinator).map_or(0, |entry| entry.clock_offset_us);
         let start = started.0.saturating_sub(Timestamp::RUN_START.0).saturating_mul(1_000).saturating_sub(offset);
         Some(self.at.since(Instant(u64::try_from(start).unwrap_or(0).min(self.at.0))))
     }
@@ -143,7 +144,7 @@ impl View {
 
     #[must_use]
     pub fn group(&self, group: &str) -> Option<&GroupView> {
-        let index = self.groups.binary_search_by(|known| known.group.as_str().cmp(group)).ok()?;
+        let index = self.groups.binary_search_by(|entry| entry.group.as_str().cmp(group)).ok()?;
         self.groups.get(index).map(Arc::as_ref)
     }
 
@@ -155,7 +156,7 @@ impl View {
 
     #[must_use]
     pub fn process(&self, process: ProcessId) -> Option<&ProcessView> {
-        let index = self.processes.binary_search_by_key(&process, |known| known.process).ok()?;
+        let index = self.processes.binary_search_by_key(&process, |entry| entry.process).ok()?;
         self.processes.get(index)
     }
 
@@ -217,7 +218,7 @@ impl View {
     /// Returns the servers in the metadata quorum, which are the controllers and all other voters.
     pub fn quorum(&self) -> impl Iterator<Item = &ProcessView> {
         let members = self.processes.iter();
-        members.filter(|known| matches!(known.process, ProcessId::Controller(_)) || self.is_voter(known.process))
+        members.filter(|entry| matches!(entry.process, ProcessId::Controller(_)) || self.is_voter(entry.process))
     }
 
     /// Returns whether a broker is up and not paused.
@@ -228,13 +229,13 @@ impl View {
 
     /// Returns whether the link from `from` to `to` is down.
     #[must_use]
-    pub fn is_cut(&self, from: ProcessId, to: ProcessId) -> bool {
+    pub fn is_link_down(&self, from: ProcessId, to: ProcessId) -> bool {
         self.links.get(from, to).is_some_and(|link| link.cuts > 0)
     }
 
     /// Returns the peers whose link with `process` is down in either direction, in sorted order.
     #[must_use]
-    pub fn cut_from(&self, process: ProcessId) -> Vec<ProcessId> {
+    pub fn partitioned_peers(&self, process: ProcessId) -> Vec<ProcessId> {
         let mut peers: Vec<ProcessId> = self
             .links
             .iter()
@@ -250,3 +251,10 @@ impl View {
         peers
     }
 }
+
+// These former names remain available for existing programs.
+#[doc(hidden)]
+pub use self::{
+    AckedRecord as Acked, FencingState as Standing, OwnershipPeriod as Holding, OwnershipView as OwnedView, PagedMap as Pages,
+    PartitionConsumer as Reader, RecordView as Cell, RoleStatus as Belief,
+};

@@ -10,30 +10,30 @@ use tribunal_model::sorted::SortedMap;
 
 use tribunal_model::ids::Offset;
 
-const PAGE: u64 = 128;
+const PAGE_SIZE: u64 = 128;
 
 /// A copy-on-write map from offsets to values.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Pages<T> {
+pub struct PagedMap<T> {
     pages: Arc<SortedMap<u64, Arc<SortedMap<u64, T>>>>,
 }
 
-impl<T> Default for Pages<T> {
+impl<T> Default for PagedMap<T> {
     fn default() -> Self {
         Self { pages: Arc::new(SortedMap::new()) }
     }
 }
 
-impl<T: Clone> Pages<T> {
+impl<T: Clone> PagedMap<T> {
     /// Returns the value at an offset.
     #[must_use]
     pub fn get(&self, offset: Offset) -> Option<&T> {
-        self.pages.get(&(offset.0 / PAGE))?.get(&offset.0)
+        self.pages.get(&(offset.0 / PAGE_SIZE))?.get(&offset.0)
     }
 
     /// Sets the value at an offset.
     pub fn set(&mut self, offset: Offset, value: T) {
-        let page = Arc::make_mut(&mut self.pages).entry(offset.0 / PAGE).or_default();
+        let page = Arc::make_mut(&mut self.pages).entry(offset.0 / PAGE_SIZE).or_default();
         Arc::make_mut(page).insert(offset.0, value);
     }
 
@@ -43,31 +43,31 @@ impl<T: Clone> Pages<T> {
             return;
         }
         let pages = Arc::make_mut(&mut self.pages);
-        let Some(page) = pages.get_mut(&(offset.0 / PAGE)) else { return };
+        let Some(page) = pages.get_mut(&(offset.0 / PAGE_SIZE)) else { return };
         Arc::make_mut(page).remove(&offset.0);
         if page.is_empty() {
-            pages.remove(&(offset.0 / PAGE));
+            pages.remove(&(offset.0 / PAGE_SIZE));
         }
     }
 
     /// Removes all values at or above an offset.
-    pub fn cut_from(&mut self, offset: Offset) {
+    pub fn remove_from(&mut self, offset: Offset) {
         if self.last().is_none_or(|(last, _)| last < offset) {
             return;
         }
         let pages = Arc::make_mut(&mut self.pages);
-        pages.split_off(&(offset.0 / PAGE).saturating_add(1));
-        if let Some(page) = pages.get_mut(&(offset.0 / PAGE)) {
+        pages.split_off(&(offset.0 / PAGE_SIZE).saturating_add(1));
+        if let Some(page) = pages.get_mut(&(offset.0 / PAGE_SIZE)) {
             Arc::make_mut(page).split_off(&offset.0);
         }
         pages.retain(|_, page| !page.is_empty());
     }
 
     /// Removes all values below an offset.
-    pub fn cut_below(&mut self, offset: Offset) {
+    pub fn remove_below(&mut self, offset: Offset) {
         let pages = Arc::make_mut(&mut self.pages);
-        *pages = pages.split_off(&(offset.0 / PAGE));
-        if let Some(page) = pages.get_mut(&(offset.0 / PAGE)) {
+        *pages = pages.split_off(&(offset.0 / PAGE_SIZE));
+        if let Some(page) = pages.get_mut(&(offset.0 / PAGE_SIZE)) {
             let page = Arc::make_mut(page);
             *page = page.split_off(&offset.0);
         }
@@ -95,7 +95,7 @@ impl<T: Clone> Pages<T> {
     /// Returns the values in `from..end`, in offset order.
     pub fn range(&self, from: Offset, end: Offset) -> impl Iterator<Item = (Offset, &T)> {
         let last = end.0.max(from.0);
-        let pages = self.pages.range(from.0 / PAGE..=last / PAGE);
+        let pages = self.pages.range(from.0 / PAGE_SIZE..=last / PAGE_SIZE);
         pages.flat_map(move |(_, page)| page.range(from.0..last)).map(|(offset, value)| (Offset(*offset), value))
     }
 
@@ -120,16 +120,16 @@ mod tests {
         })]
 
         #[test]
-        fn pages_are_a_sorted_table_and_clones_do_not_hear_of_each_other(
+        fn matches_sorted_map_and_clones_are_independent(
             doings in proptest::collection::vec((0_u8..5, 0_u64..600), 0..120),
         ) {
-            let (mut pages, mut model) = (Pages::default(), SortedMap::new());
+            let (mut pages, mut model) = (PagedMap::default(), SortedMap::new());
             let mut earlier = Vec::new();
             for (doing, offset) in doings {
                 earlier.push((pages.clone(), model.clone()));
                 match doing {
-                    0 => { pages.cut_from(Offset(offset)); model.split_off(&offset); }
-                    1 => { pages.cut_below(Offset(offset / 4)); model = model.split_off(&(offset / 4)); }
+                    0 => { pages.remove_from(Offset(offset)); model.split_off(&offset); }
+                    1 => { pages.remove_below(Offset(offset / 4)); model = model.split_off(&(offset / 4)); }
                     2 => { pages.remove(Offset(offset)); model.remove(&offset); }
                     _ => { pages.set(Offset(offset), offset); model.insert(offset, offset); }
                 }

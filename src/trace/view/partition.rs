@@ -5,14 +5,14 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use super::group::Commit;
-use super::pages::Pages;
+use super::pages::PagedMap;
 use super::transactions::TransactionBounds;
 use tribunal_model::event::{Acks, BatchFacts, GroupId, PartitionFacts, ProducerFacts};
 use tribunal_model::ids::{BrokerId, BrokerSet, Digest, LeaderEpoch, Offset, ProcessId, SendId, Step, TopicPartition};
 use tribunal_model::time::Timestamp;
 
 /// The maximum distance, in offsets, to search backward across a compaction gap for the previous record.
-const LOOKED_BACK: u64 = 512;
+const LOOKBACK_MAX: u64 = 512;
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct PartitionView {
@@ -25,11 +25,11 @@ pub struct PartitionView {
     /// The assigned replicas in assignment order, followed by any other replicas in order of appearance.
     pub replicas: Vec<ReplicaView>,
     /// The acknowledged records by offset. If an offset was acknowledged twice, the map holds the later record.
-    pub acked: Pages<Acked>,
+    pub acked: PagedMap<AckedRecord>,
     /// The acknowledged records whose offsets were later acknowledged for a different record.
-    pub overwritten: Arc<Vec<(Offset, Acked)>>,
+    pub overwritten: Arc<Vec<(Offset, AckedRecord)>>,
     /// The partition's consumers, in the order in which they started reading.
-    pub readers: Vec<Reader>,
+    pub readers: Vec<PartitionConsumer>,
     /// The groups' committed offsets, ordered by each group's first commit.
     pub commits: Vec<Commit>,
     /// The offsets at which transactions begin and end.
@@ -61,9 +61,9 @@ pub struct ReplicaView {
     /// The reason why the replica is offline or its log is fenced.
     pub trouble: Option<Arc<String>>,
     pub is_deleted: bool,
-    pub(super) log: Pages<BatchRecord>,
+    pub(super) log: PagedMap<BatchRecord>,
     /// The offsets at which the replica has rolled a new segment, in ascending order.
-    pub(super) rolls: Arc<Vec<Offset>>,
+    pub(super) segment_bases: Arc<Vec<Offset>>,
 }
 
 /// The role in which a replica acts.
@@ -92,7 +92,7 @@ pub(super) struct BatchRecord {
 
 /// A record in a replica's log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Cell<'a> {
+pub struct RecordView<'a> {
     pub offset: Offset,
     /// The epoch of the leader that wrote the record.
     pub epoch: LeaderEpoch,
@@ -105,8 +105,8 @@ pub struct Cell<'a> {
     pub producer: Option<ProducerFacts>,
 }
 
-impl Cell<'_> {
-    /// Returns whether two `Cell` values represent the same record.
+impl RecordView<'_> {
+    /// Returns whether two `RecordView` values represent the same record.
     #[must_use]
     pub fn same_record(&self, other: &Self) -> bool {
         self.offset == other.offset && self.epoch == other.epoch && self.digest == other.digest
@@ -115,7 +115,7 @@ impl Cell<'_> {
 
 /// An acknowledged record.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Acked {
+pub struct AckedRecord {
     pub producer: ProcessId,
     pub send: SendId,
     pub acks: Acks,
@@ -129,7 +129,7 @@ pub struct Acked {
 
 /// A consumer of the partition.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Reader {
+pub struct PartitionConsumer {
     pub consumer: ProcessId,
     /// The next offset to read.
     pub position: Offset,
@@ -151,7 +151,7 @@ impl PartitionView {
             min_insync,
             is_deleted: false,
             replicas: Vec::new(),
-            acked: Pages::default(),
+            acked: PagedMap::default(),
             overwritten: Arc::new(Vec::new()),
             readers: Vec::new(),
             commits: Vec::new(),
@@ -161,7 +161,7 @@ impl PartitionView {
 
     /// Creates the view of a partition that has had no events. Each replica has a log end offset and high watermark of 0.
     #[must_use]
-    pub fn untouched(partition: TopicPartition, replicas: &[BrokerId]) -> Self {
+    pub fn empty(partition: TopicPartition, replicas: &[BrokerId]) -> Self {
         Self { replicas: replicas.iter().copied().map(ReplicaView::new).collect(), ..Self::new(partition, None) }
     }
 
@@ -186,7 +186,7 @@ impl PartitionView {
     /// Returns the leader according to the committed metadata, or `None` if that leader is not up. The followers replicate the log
     /// of the returned replica.
     #[must_use]
-    pub fn authority(&self) -> Option<&ReplicaView> {
+    pub fn live_leader(&self) -> Option<&ReplicaView> {
         self.leader().filter(|leader| leader.is_up)
     }
 
@@ -199,18 +199,18 @@ impl PartitionView {
     /// Returns whether a replica has legitimately removed the record at an offset, either through compaction or by advancing its
     /// log start offset.
     #[must_use]
-    pub fn is_forgotten(&self, offset: Offset) -> bool {
-        let is_compacted = |replica: &ReplicaView| offset < replica.end && replica.cell(offset).is_none();
+    pub fn is_cleaned_up(&self, offset: Offset) -> bool {
+        let is_compacted = |replica: &ReplicaView| offset < replica.end && replica.record(offset).is_none();
         self.replicas.iter().any(is_compacted)
     }
 
     /// Returns whether an acknowledged record is still readable or was legitimately removed. The result is based on the leader's
     /// log, or on the logs of all replicas if there is no live leader.
     #[must_use]
-    pub fn is_kept(&self, offset: Offset, digest: Digest) -> bool {
-        match self.authority() {
-            Some(leader) => offset < leader.end && leader.cell(offset).is_none_or(|cell| cell.digest == digest),
-            None => self.holders(offset, digest).next().is_some() || self.is_forgotten(offset),
+    pub fn is_accounted_for(&self, offset: Offset, digest: Digest) -> bool {
+        match self.live_leader() {
+            Some(leader) => offset < leader.end && leader.record(offset).is_none_or(|record| record.digest == digest),
+            None => self.replicas_with_record(offset, digest).next().is_some() || self.is_cleaned_up(offset),
         }
     }
 
@@ -228,20 +228,20 @@ impl PartitionView {
 
     /// Returns whether a replica's record diverges from the live leader's log and will therefore be truncated.
     #[must_use]
-    pub fn is_diverged(&self, broker: BrokerId, cell: &Cell<'_>) -> bool {
-        let Some(leader) = self.authority().filter(|leader| leader.broker != broker) else { return false };
+    pub fn is_diverged(&self, broker: BrokerId, record: &RecordView<'_>) -> bool {
+        let Some(leader) = self.live_leader().filter(|leader| leader.broker != broker) else { return false };
         let since = self.committed.as_ref().map_or(LeaderEpoch::ZERO, |committed| committed.epoch);
-        match leader.cell(cell.offset) {
-            Some(theirs) => !theirs.same_record(cell),
+        match leader.record(record.offset) {
+            Some(leader_record) => !leader_record.same_record(record),
             // A record past the leader's log end must come from an earlier leader, and the follower will truncate it (KIP-101). If
             // the leader has no record at an offset below its log end, compaction has removed the record.
-            None => cell.offset >= leader.end && cell.epoch < since,
+            None => record.offset >= leader.end && record.epoch < since,
         }
     }
 
     /// Returns the replicas that have the record with this digest at `offset`.
-    pub fn holders(&self, offset: Offset, digest: Digest) -> impl Iterator<Item = &ReplicaView> {
-        self.replicas.iter().filter(move |replica| replica.cell(offset).is_some_and(|cell| cell.digest == digest))
+    pub fn replicas_with_record(&self, offset: Offset, digest: Digest) -> impl Iterator<Item = &ReplicaView> {
+        self.replicas.iter().filter(move |replica| replica.record(offset).is_some_and(|record| record.digest == digest))
     }
 
     /// Returns a group's committed offset.
@@ -251,7 +251,7 @@ impl PartitionView {
     }
 
     #[must_use]
-    pub fn reader(&self, consumer: ProcessId) -> Option<&Reader> {
+    pub fn consumer_view(&self, consumer: ProcessId) -> Option<&PartitionConsumer> {
         self.readers.iter().find(|reader| reader.consumer == consumer)
     }
 
@@ -283,32 +283,32 @@ impl ReplicaView {
             isr: None,
             trouble: None,
             is_deleted: false,
-            log: Pages::default(),
-            rolls: Arc::default(),
+            log: PagedMap::default(),
+            segment_bases: Arc::default(),
         }
     }
 
     #[must_use]
-    pub fn cell(&self, offset: Offset) -> Option<Cell<'_>> {
-        self.log.get(offset).and_then(BatchRecord::cell)
+    pub fn record(&self, offset: Offset) -> Option<RecordView<'_>> {
+        self.log.get(offset).and_then(BatchRecord::record)
     }
 
     /// Returns the records in `from..end`, in offset order.
-    pub fn cells(&self, from: Offset, end: Offset) -> impl Iterator<Item = Cell<'_>> {
-        self.log.range(from, end).filter_map(|(_, record)| record.cell())
+    pub fn records(&self, from: Offset, end: Offset) -> impl Iterator<Item = RecordView<'_>> {
+        self.log.range(from, end).filter_map(|(_, record)| record.record())
     }
 
     /// Returns the epoch of the nearest record below an offset, or `None` if there is no record nearby.
     #[must_use]
     pub fn epoch_before(&self, offset: Offset) -> Option<LeaderEpoch> {
-        let near = offset.0.saturating_sub(LOOKED_BACK).max(self.start.0);
-        (near..offset.0).rev().find_map(|before| self.cell(Offset(before))).map(|cell| cell.epoch)
+        let search_start = offset.0.saturating_sub(LOOKBACK_MAX).max(self.start.0);
+        (search_start..offset.0).rev().find_map(|before| self.record(Offset(before))).map(|record| record.epoch)
     }
 
     /// Returns the last record in the log.
     #[must_use]
-    pub fn last(&self) -> Option<Cell<'_>> {
-        self.log.last().and_then(|(_, record)| record.cell())
+    pub fn last(&self) -> Option<RecordView<'_>> {
+        self.log.last().and_then(|(_, record)| record.record())
     }
 
     /// Returns the offsets in `from..end` whose records were removed by compaction.
@@ -319,8 +319,8 @@ impl ReplicaView {
 
     /// Returns the start offset and the end offset (exclusive) of each segment. The last segment is the active segment.
     pub fn segments(&self) -> impl Iterator<Item = (Offset, Offset)> {
-        let rolls = || self.rolls.iter().copied().filter(|base| (self.start.next()..=self.end).contains(base));
-        [self.start].into_iter().chain(rolls()).zip(rolls().chain([self.end]))
+        let segment_bases = || self.segment_bases.iter().copied().filter(|base| (self.start.next()..=self.end).contains(base));
+        [self.start].into_iter().chain(segment_bases()).zip(segment_bases().chain([self.end]))
     }
 
     /// Returns the timestamp that the log stores for a record.
@@ -346,9 +346,9 @@ impl ReplicaView {
 }
 
 impl BatchRecord {
-    fn cell(&self) -> Option<Cell<'_>> {
+    fn record(&self) -> Option<RecordView<'_>> {
         let record = self.batch.records.get(self.index)?;
-        Some(Cell {
+        Some(RecordView {
             offset: record.offset,
             epoch: self.batch.leader_epoch,
             key: record.key.as_ref(),

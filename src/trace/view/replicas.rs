@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::partition::{Acked, PartitionView, Reader, ReplicaView, Role};
+use super::partition::{AckedRecord, PartitionConsumer, PartitionView, ReplicaView, Role};
 use super::{GroupView, View};
 use tribunal_model::event::{LogFact, PartitionFacts, RecoveryFacts, ReplicaFact, TruncationReason};
 use tribunal_model::ids::{BrokerId, Offset, ProcessId, TopicPartition};
@@ -15,26 +15,26 @@ impl View {
                 let end = batch.last.next();
                 self.change_log(process, *partition, |replica| replica.append(batch), |(start, _)| (start, end));
             }
-            LogFact::LogTruncated { partition, to, why, .. } => {
+            LogFact::LogTruncated { partition, to, why: reason, .. } => {
                 // A log that is behind the leader's log start offset is deleted entirely and restarted at that offset.
-                let is_new = *why == TruncationReason::BehindLogStart;
-                let cut = |replica: &mut ReplicaView| replica.truncate(*to, is_new);
-                self.change_log(process, *partition, cut, |(start, _)| (if is_new { *to } else { start.min(*to) }, *to));
+                let is_new = *reason == TruncationReason::BehindLogStart;
+                let truncate = |replica: &mut ReplicaView| replica.truncate(*to, is_new);
+                self.change_log(process, *partition, truncate, |(start, _)| (if is_new { *to } else { start.min(*to) }, *to));
             }
             LogFact::LogStartAdvanced { partition, new, .. } => {
                 // An empty log ends at its start offset, even if the start offset is now lower than before.
                 let end_of = |(start, end): (Offset, Offset)| if start == end { *new } else { end.max(*new) };
                 let advance = |replica: &mut ReplicaView| {
-                    replica.log.cut_below(*new);
-                    replica.keep_rolls(|base| base > *new);
+                    replica.log.remove_below(*new);
+                    replica.retain_segments(|base| base > *new);
                     (replica.start, replica.end) = (*new, end_of((replica.start, replica.end)));
                 };
                 self.change_log(process, *partition, advance, |log| (*new, end_of(log)));
             }
             LogFact::SegmentRolled { partition, base } => {
                 let roll = |replica: &mut ReplicaView| {
-                    replica.keep_rolls(|known| known < *base);
-                    Arc::make_mut(&mut replica.rolls).push(*base);
+                    replica.retain_segments(|entry| entry < *base);
+                    Arc::make_mut(&mut replica.segment_bases).push(*base);
                 };
                 self.change_log(process, *partition, roll, |log| log);
             }
@@ -42,12 +42,12 @@ impl View {
                 let recover = |replica: &mut ReplicaView| replica.recover(recovery);
                 self.change_log(process, recovery.partition, recover, |_| (recovery.start, recovery.end));
             }
-            LogFact::LogFenced { partition, why, .. } => {
-                let why = Arc::clone(why);
-                self.change_log(process, *partition, |replica| replica.trouble = Some(why), |log| log);
+            LogFact::LogFenced { partition, why: reason, .. } => {
+                let reason = Arc::clone(reason);
+                self.change_log(process, *partition, |replica| replica.trouble = Some(reason), |log| log);
             }
-            LogFact::LogRefused { partition, why } => {
-                self.change_log(process, *partition, |replica| replica.go_offline(why), |log| log);
+            LogFact::LogRefused { partition, why: reason } => {
+                self.change_log(process, *partition, |replica| replica.go_offline(reason), |log| log);
             }
             LogFact::LogDirectoryFailed { directory, .. } => {
                 Arc::make_mut(&mut self.process_mut(process).disk.failed).push(*directory);
@@ -71,7 +71,7 @@ impl View {
                 let clean = |replica: &mut ReplicaView| {
                     cleaned.dropped.iter().for_each(|(offset, _)| replica.log.remove(*offset));
                     replica.cleaned = replica.cleaned.max(Some(cleaned.end));
-                    replica.keep_rolls(|base| base <= cleaned.base || base >= cleaned.end);
+                    replica.retain_segments(|base| base <= cleaned.base || base >= cleaned.end);
                 };
                 self.change_log(process, cleaned.partition, clean, |log| log);
             }
@@ -92,17 +92,17 @@ impl View {
     }
 
     /// Applies `change` to a broker's replica. For the metadata log, the view tracks only the start and end offsets, which the
-    /// `ends` closure updates.
+    /// `update_bounds` closure updates.
     fn change_log(
         &mut self,
         process: ProcessId,
         partition: TopicPartition,
         change: impl FnOnce(&mut ReplicaView),
-        ends: impl FnOnce((Offset, Offset)) -> (Offset, Offset),
+        update_bounds: impl FnOnce((Offset, Offset)) -> (Offset, Offset),
     ) {
         if partition == TopicPartition::METADATA {
-            let known = self.process_mut(process);
-            known.metadata_log = ends(known.metadata_log);
+            let entry = self.process_mut(process);
+            entry.metadata_log = update_bounds(entry.metadata_log);
         } else if let ProcessId::Broker(broker) = process
             && let Some(replica) = self.replica_mut(partition, broker)
         {
@@ -141,9 +141,9 @@ impl View {
                     replica.isr = Some((*isr, *maximal));
                 }
             }
-            ReplicaFact::ReplicaOffline { partition, why } => {
+            ReplicaFact::ReplicaOffline { partition, why: reason } => {
                 if let Some(replica) = self.replica_mut(*partition, broker) {
-                    replica.go_offline(why);
+                    replica.go_offline(reason);
                 }
             }
             ReplicaFact::ReplicaResigned { partition, .. } => {
@@ -156,18 +156,31 @@ impl View {
         }
     }
 
-    pub(super) fn read_on(&mut self, consumer: ProcessId, id: TopicPartition, position: Offset, high_watermark: Option<Offset>) {
+    pub(super) fn advance_consumer(
+        &mut self,
+        consumer: ProcessId,
+        id: TopicPartition,
+        position: Offset,
+        high_watermark: Option<Offset>,
+    ) {
         let Some(partition) = self.partition_mut(id) else { return };
-        if let Some(reader) = partition.readers.iter_mut().find(|reader| reader.consumer == consumer) {
-            (reader.position, reader.high_watermark) = (position, high_watermark.or(reader.high_watermark));
+        if let Some(consumer_view) = partition.readers.iter_mut().find(|consumer_view| consumer_view.consumer == consumer) {
+            (consumer_view.position, consumer_view.high_watermark) = (position, high_watermark.or(consumer_view.high_watermark));
             // Setting the position explicitly resets the processing progress.
-            reader.processed = reader.processed.filter(|_| high_watermark.is_some());
+            consumer_view.processed = consumer_view.processed.filter(|_| high_watermark.is_some());
             return;
         }
-        let is_member = |group: &&GroupView| group.consumer(consumer).is_some_and(|known| known.owns.contains(&id));
+        let is_member = |group: &&GroupView| group.consumer(consumer).is_some_and(|entry| entry.owns.contains(&id));
         let group = self.groups().find(is_member).map(|group| Arc::clone(&group.group));
         if let Some(partition) = self.partition_mut(id) {
-            partition.readers.push(Reader { consumer, position, high_watermark, group, processed: None, is_paused: false });
+            partition.readers.push(PartitionConsumer {
+                consumer,
+                position,
+                high_watermark,
+                group,
+                processed: None,
+                is_paused: false,
+            });
         }
     }
 }
@@ -182,18 +195,18 @@ impl PartitionView {
     }
 
     /// Applies the committed metadata. `dead` lists the replicas whose processes are down.
-    pub(super) fn commit(&mut self, now: &Arc<PartitionFacts>, dead: &[BrokerId]) {
-        for broker in &now.replicas {
+    pub(super) fn commit(&mut self, metadata: &Arc<PartitionFacts>, dead: &[BrokerId]) {
+        for broker in &metadata.replicas {
             self.replica_mut(*broker).is_up = !dead.contains(broker);
         }
-        let index_of = |broker: BrokerId| now.replicas.iter().position(|replica| *replica == broker).unwrap_or(usize::MAX);
+        let index_of = |broker: BrokerId| metadata.replicas.iter().position(|replica| *replica == broker).unwrap_or(usize::MAX);
         self.replicas.stable_sort_by_key(|replica| index_of(replica.broker));
-        self.committed = Some(Arc::clone(now));
+        self.committed = Some(Arc::clone(metadata));
     }
 
-    pub(super) fn promise(&mut self, offset: Offset, mut acked: Acked) {
-        let held = self.holders(offset, acked.digest).find_map(|replica| replica.cell(offset));
-        acked.key = held.and_then(|cell| cell.key.cloned());
+    pub(super) fn acknowledge(&mut self, offset: Offset, mut acked: AckedRecord) {
+        let stored = self.replicas_with_record(offset, acked.digest).find_map(|replica| replica.record(offset));
+        acked.key = stored.and_then(|record| record.key.cloned());
         // Two records can be acknowledged at the same offset only if the first record was lost.
         if let Some(earlier) = self.acked.get(offset).cloned().filter(|earlier| earlier.digest != acked.digest) {
             Arc::make_mut(&mut self.overwritten).push((offset, earlier));
@@ -203,26 +216,26 @@ impl PartitionView {
 
     /// Marks the partition's records below `end` as processed by the application.
     pub(super) fn process(&mut self, consumer: ProcessId, end: Offset) {
-        if let Some(reader) = self.readers.iter_mut().find(|reader| reader.consumer == consumer) {
-            reader.processed = Some(end);
+        if let Some(consumer_view) = self.readers.iter_mut().find(|consumer_view| consumer_view.consumer == consumer) {
+            consumer_view.processed = Some(end);
         }
     }
 }
 
 impl ReplicaView {
-    /// Forgets the segments whose base offset does not satisfy `is_kept`. The list is copied only if it changes.
-    fn keep_rolls(&mut self, is_kept: impl Fn(Offset) -> bool) {
-        if !self.rolls.iter().all(|base| is_kept(*base)) {
-            Arc::make_mut(&mut self.rolls).retain(|base| is_kept(*base));
+    /// Forgets the segments whose base offset does not satisfy `keep`. The list is copied only if it changes.
+    fn retain_segments(&mut self, keep: impl Fn(Offset) -> bool) {
+        if !self.segment_bases.iter().all(|base| keep(*base)) {
+            Arc::make_mut(&mut self.segment_bases).retain(|base| keep(*base));
         }
     }
 
-    fn truncate(&mut self, to: Offset, starts_anew: bool) {
-        self.keep_rolls(|base| base <= to && !starts_anew);
-        self.log.cut_from(to);
+    fn truncate(&mut self, to: Offset, is_reset: bool) {
+        self.retain_segments(|base| base <= to && !is_reset);
+        self.log.remove_from(to);
         self.end = to;
         self.cleaned = self.cleaned.map(|cleaned| cleaned.min(to));
-        if starts_anew {
+        if is_reset {
             self.log.clear();
             self.cleaned = None;
             self.start = to;
@@ -236,10 +249,10 @@ impl ReplicaView {
         }
         (self.start, self.end, self.high_watermark) = (recovery.start, recovery.end, recovery.high_watermark);
         (self.is_deleted, self.is_uncleanable) = (false, false);
-        self.keep_rolls(|base| base <= recovery.end);
+        self.retain_segments(|base| base <= recovery.end);
     }
 
-    fn go_offline(&mut self, why: &Arc<String>) {
-        (self.role, self.isr, self.trouble) = (Role::Offline, None, Some(Arc::clone(why)));
+    fn go_offline(&mut self, reason: &Arc<String>) {
+        (self.role, self.isr, self.trouble) = (Role::Offline, None, Some(Arc::clone(reason)));
     }
 }

@@ -50,7 +50,7 @@ pub enum ProcessState {
 /// A broker's registration in the committed metadata.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Registration {
-    pub standing: Standing,
+    pub standing: FencingState,
     /// The broker epoch.
     pub epoch: BrokerEpoch,
     /// The incarnation that registered.
@@ -60,7 +60,7 @@ pub struct Registration {
 
 /// The fencing state of a broker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Standing {
+pub enum FencingState {
     /// The broker is fenced.
     Fenced,
     /// The broker is unfenced.
@@ -130,21 +130,21 @@ impl ProcessView {
     /// Returns whether the broker is fenced in the metadata.
     #[must_use]
     pub fn is_fenced(&self) -> bool {
-        self.registration.as_ref().is_some_and(|registration| registration.standing == Standing::Fenced)
+        self.registration.as_ref().is_some_and(|registration| registration.standing == FencingState::Fenced)
     }
 
     /// Returns whether the broker is still unfenced even though it is down or has restarted since it registered.
     #[must_use]
-    pub fn is_misjudged(&self) -> bool {
+    pub fn has_stale_registration(&self) -> bool {
         let Some(registration) = &self.registration else { return false };
         match registration.standing {
-            Standing::Fenced => false,
-            Standing::Alive | Standing::ShuttingDown => self.is_dead() || registration.incarnation != self.incarnation,
+            FencingState::Fenced => false,
+            FencingState::Alive | FencingState::ShuttingDown => self.is_dead() || registration.incarnation != self.incarnation,
         }
     }
 
     /// Clears the process's in-memory state.
-    pub(super) fn die(&mut self) {
+    pub(super) fn clear_volatile_state(&mut self) {
         self.is_leaving = false;
         self.applied = None;
         self.disk.failed = Arc::default();

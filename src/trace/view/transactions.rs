@@ -7,20 +7,20 @@
 
 use tribunal_model::sorted::SortedMap;
 
-use super::pages::Pages;
-use super::partition::{Cell, PartitionView, ReplicaView};
+use super::pages::PagedMap;
+use super::partition::{PartitionView, RecordView, ReplicaView};
 use tribunal_model::event::LogFact;
 use tribunal_model::ids::{BrokerId, LeaderEpoch, Offset, ProducerEpoch, ProducerId, ProducerIdentity};
 
 /// The first record and the marker of each transaction, indexed by offset.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct TransactionBounds {
-    begun: Pages<Begun>,
-    markers: Pages<LoggedMarker>,
+    starts: PagedMap<TransactionStart>,
+    markers: PagedMap<LoggedMarker>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Begun {
+struct TransactionStart {
     producer: ProducerIdentity,
     leader_epoch: LeaderEpoch,
 }
@@ -68,12 +68,12 @@ pub struct LogTransactions {
 impl PartitionView {
     /// Stores the offset at which a transaction begins or ends. `leader` must have just appended the corresponding record.
     pub(super) fn apply_transaction(&mut self, leader: BrokerId, fact: &LogFact) {
-        let epoch_of = |offset| self.replica(leader).and_then(|replica| replica.cell(offset)).map(|cell| cell.epoch);
+        let epoch_of = |offset| self.replica(leader).and_then(|replica| replica.record(offset)).map(|record| record.epoch);
         let identity = |id: ProducerId, epoch: ProducerEpoch| ProducerIdentity { id, epoch };
         match fact {
             LogFact::TransactionBegan { producer, epoch, first, .. } => {
                 let leader_epoch = epoch_of(*first).unwrap_or_default();
-                self.transactions.begun.set(*first, Begun { producer: identity(*producer, *epoch), leader_epoch });
+                self.transactions.starts.set(*first, TransactionStart { producer: identity(*producer, *epoch), leader_epoch });
             }
             LogFact::TransactionEnded { producer, epoch, marker, is_committed, .. } => {
                 let leader_epoch = epoch_of(*marker).unwrap_or_default();
@@ -88,14 +88,15 @@ impl PartitionView {
     #[must_use]
     pub fn transactions_of(&self, replica: &ReplicaView) -> LogTransactions {
         // Treat records that were deleted by retention or compaction as part of the log.
-        let has = |offset: Offset, epoch: LeaderEpoch| {
-            offset < replica.end && replica.cell(offset).is_none_or(|cell| cell.epoch == epoch)
+        let is_in_log = |offset: Offset, epoch: LeaderEpoch| {
+            offset < replica.end && replica.record(offset).is_none_or(|record| record.epoch == epoch)
         };
         let mut found = LogTransactions::default();
-        for (first, begun) in self.transactions.begun.iter().filter(|(first, begun)| has(*first, begun.leader_epoch)) {
-            found.spans.entry(begun.producer.id).or_default().push(TransactionSpan { first, end: None });
+        for (first, start) in self.transactions.starts.iter().filter(|(first, start)| is_in_log(*first, start.leader_epoch)) {
+            found.spans.entry(start.producer.id).or_default().push(TransactionSpan { first, end: None });
         }
-        for (offset, marker) in self.transactions.markers.iter().filter(|(offset, marker)| has(*offset, marker.leader_epoch)) {
+        for (offset, marker) in self.transactions.markers.iter().filter(|(offset, marker)| is_in_log(*offset, marker.leader_epoch))
+        {
             found.markers.insert(offset, marker.is_commit);
             let spans = found.spans.get_mut(&marker.producer.id);
             // A transaction is ended by the first marker after its first record.
@@ -111,16 +112,16 @@ impl PartitionView {
 impl LogTransactions {
     /// Returns the role of a record in a transaction, or `None` if the record is not transactional.
     #[must_use]
-    pub fn role(&self, cell: &Cell<'_>) -> Option<TransactionRole> {
-        if let Some(is_commit) = self.markers.get(&cell.offset) {
+    pub fn role(&self, record: &RecordView<'_>) -> Option<TransactionRole> {
+        if let Some(is_commit) = self.markers.get(&record.offset) {
             return Some(TransactionRole::Marker { is_commit: *is_commit });
         }
-        let spans = self.spans.get(&cell.producer?.id)?;
-        let index = spans.partition_point(|span| span.first <= cell.offset).checked_sub(1)?;
+        let spans = self.spans.get(&record.producer?.id)?;
+        let index = spans.partition_point(|span| span.first <= record.offset).checked_sub(1)?;
         let outcome = match spans.get(index)?.end {
             None => TransactionOutcome::Open,
             // A record that follows the marker of its producer's last transaction does not belong to any transaction.
-            Some((marker, _)) if marker < cell.offset => return None,
+            Some((marker, _)) if marker < record.offset => return None,
             Some((_, true)) => TransactionOutcome::Committed,
             Some((_, false)) => TransactionOutcome::Aborted,
         };

@@ -1,13 +1,13 @@
 //! Tests when a deleted log or data loss on a disk counts as a violation.
 
-use super::testing::{Cluster, NOTHING, ORDERS, b, k, named, segment};
-use tribunal::check::{Promises, Status};
+use super::testing::{Cluster, NO_VIOLATIONS, ORDERS, b, find_result, k, segment};
+use tribunal::check::{Guarantees, Status};
 use tribunal::event::{Acks, ControllerFact, CrashKind, DiskFault, LogFact, ReplicaFact, WorldFact};
 use tribunal::ids::{Digest, Incarnation, LeaderEpoch, Offset, TopicId};
 use tribunal::time::Duration;
 
 #[test]
-fn a_topic_that_is_deleted_loses_nothing() {
+fn topic_deletion_is_not_data_loss() {
     let mut cluster = Cluster::new();
     cluster.produce(3, Acks::All);
     cluster.push(k(1), ControllerFact::TopicDeleted { topic: TopicId(1) });
@@ -17,13 +17,13 @@ fn a_topic_that_is_deleted_loses_nothing() {
     }
     cluster.wait(Duration::from_secs(20));
     cluster.finish();
-    assert_eq!(cluster.violated(), NOTHING);
-    let results = cluster.judge(Promises::default());
-    assert_eq!(named(&results, "acks-all-durable").status, Status::Ok, "no record is at risk either");
+    assert_eq!(cluster.violated(), NO_VIOLATIONS);
+    let results = cluster.evaluate(Guarantees::default());
+    assert_eq!(find_result(&results, "acks-all-durable").status, Status::Ok, "no record is at risk either");
 }
 
 #[test]
-fn a_replica_that_is_deleted_is_a_loss_only_while_the_controller_counts_on_it() {
+fn replica_deletion_is_loss_only_while_assigned() {
     let mut cluster = Cluster::new();
     cluster.produce(3, Acks::All);
     let mut early = cluster.clone();
@@ -33,40 +33,40 @@ fn a_replica_that_is_deleted_is_a_loss_only_while_the_controller_counts_on_it() 
     cluster.change_partition(Some(1));
     cluster.push(b(3), LogFact::LogDeleted { partition: ORDERS });
     cluster.produce(1, Acks::All);
-    assert_eq!(cluster.violated(), NOTHING, "the leader does not know yet, and that is no loss");
+    assert_eq!(cluster.violated(), NO_VIOLATIONS, "the leader does not know yet, and that is no loss");
 }
 
 /// A log's directory is renamed before its files are deleted, so a power failure may undo the rename and restore all of the log's
 /// records.
 #[test]
-fn a_deleted_log_may_come_back_as_it_was_until_another_is_begun() {
+fn deleted_log_may_reappear_until_recreated() {
     let mut cluster = Cluster::new();
     cluster.produce(3, Acks::All);
     cluster.isr = vec![1, 2];
     cluster.change_partition(Some(1));
     cluster.push(b(3), LogFact::LogDeleted { partition: ORDERS });
-    let mut anew = cluster.clone();
-    for cluster in [&mut cluster, &mut anew] {
+    let mut recreated = cluster.clone();
+    for cluster in [&mut cluster, &mut recreated] {
         cluster.push(b(3), WorldFact::ProcessCrashed { incarnation: Incarnation(1), kind: CrashKind::Power });
         cluster.restart(3);
     }
     cluster.recover(3, 3);
-    assert_eq!(cluster.violated(), NOTHING);
-    let mut created = anew.clone();
+    assert_eq!(cluster.violated(), NO_VIOLATIONS);
+    let mut created = recreated.clone();
     created.push(b(3), LogFact::LogCreated { partition: ORDERS });
-    assert_eq!(created.violated(), NOTHING);
-    anew.log_mut(3).truncate(1);
-    anew.recover(3, 1);
-    anew.log_mut(3).extend([(LeaderEpoch(0), Digest(7)), (LeaderEpoch(0), Digest(8))]);
-    anew.recover(3, 3);
-    assert_eq!(anew.violated(), ["log-matching", "recovery-prefix"], "what was not in it does not come back");
+    assert_eq!(created.violated(), NO_VIOLATIONS);
+    recreated.log_mut(3).truncate(1);
+    recreated.recover(3, 1);
+    recreated.log_mut(3).extend([(LeaderEpoch(0), Digest(7)), (LeaderEpoch(0), Digest(8))]);
+    recreated.recover(3, 3);
+    assert_eq!(recreated.violated(), ["log-matching", "recovery-prefix"], "what was not in it does not come back");
 }
 
 /// Regression test for seed 0x1c4 of the `quorum` chaos scenario. Broker b2 was paused when it was elected leader for epoch 1.
 /// Meanwhile, b3 lost its unsynced records and left the ISR, and b1 became leader for epoch 2. When b2 resumes, it first learns
 /// about epoch 1, in which the ISR still included b3.
 #[test]
-fn a_leader_of_an_epoch_long_past_may_count_on_a_copy_that_was_lost_since() {
+fn stale_leader_may_count_replica_lost_later() {
     let mut cluster = Cluster::new();
     cluster.produce(3, Acks::All);
     (cluster.leader, cluster.epoch) = (2, LeaderEpoch(1));
@@ -85,7 +85,7 @@ fn a_leader_of_an_epoch_long_past_may_count_on_a_copy_that_was_lost_since() {
     let late =
         ReplicaFact::BecameLeader { partition: ORDERS, epoch: LeaderEpoch(1), end: Offset(3), high_watermark: Offset(3), isr };
     cluster.push(b(2), late);
-    assert_eq!(cluster.violated(), NOTHING, "b2 does not know it yet");
+    assert_eq!(cluster.violated(), NO_VIOLATIONS, "b2 does not know it yet");
     wrong.isr = vec![1, 2, 3];
     wrong.elect(1);
     assert_eq!(wrong.violated(), ["committed-kept", "strong-isr", "weak-isr"], "who counts on it anew is wrong");
@@ -93,7 +93,7 @@ fn a_leader_of_an_epoch_long_past_may_count_on_a_copy_that_was_lost_since() {
 
 /// The check fails if an ISR member recovers fewer records than it had synced, unless that broker's disk reports a fault.
 #[test]
-fn a_failed_read_is_reported_after_the_recovery_and_excuses_it() {
+fn read_error_excuses_incomplete_recovery() {
     let mut cluster = Cluster::new();
     cluster.produce(3, Acks::All);
     cluster.push(b(3), LogFact::LogFlushed { partition: ORDERS, to: Offset(3) });
@@ -101,13 +101,13 @@ fn a_failed_read_is_reported_after_the_recovery_and_excuses_it() {
     cluster.restart(3);
     cluster.recover(3, 1);
     assert_eq!(cluster.violated(), ["committed-kept", "strong-isr", "weak-isr", "recovery-prefix"]);
-    cluster.push_at_once(b(3), WorldFact::DiskFaulted { file: segment(ORDERS), fault: DiskFault::BitRot });
-    assert_eq!(cluster.violated(), NOTHING);
+    cluster.push_in_same_call(b(3), WorldFact::DiskFaulted { file: segment(ORDERS), fault: DiskFault::BitRot });
+    assert_eq!(cluster.violated(), NO_VIOLATIONS);
 }
 
 /// A power failure removed a log's directory, so no recovery runs and only the broker's log end offset reveals the loss.
 #[test]
-fn a_log_that_begins_anew_without_a_word_is_a_log_read_back_empty() {
+fn silently_recreated_log_counts_as_recovered_empty() {
     let mut cluster = Cluster::new();
     cluster.produce(3, Acks::All);
     cluster.crash(3);
@@ -118,7 +118,7 @@ fn a_log_that_begins_anew_without_a_word_is_a_log_read_back_empty() {
     let mut synced = cluster.clone();
     cluster.follow(3);
     cluster.replicate(3);
-    assert_eq!(cluster.violated(), NOTHING);
+    assert_eq!(cluster.violated(), NO_VIOLATIONS);
     let flush = synced.events.iter().position(|event| event.process == b(3) && event.fact.name() == "RecordsReplicated");
     let index = flush.expect("b3 has replicated something") + 1;
     let flushed = LogFact::LogFlushed { partition: ORDERS, to: Offset(1) };
@@ -129,18 +129,18 @@ fn a_log_that_begins_anew_without_a_word_is_a_log_read_back_empty() {
 }
 
 #[test]
-fn a_sync_that_lied_makes_nothing_sure() {
+fn faulty_fsync_guarantees_no_durability() {
     let mut cluster = Cluster::new();
     cluster.produce(3, Acks::All);
     cluster.push(b(3), LogFact::LogFlushed { partition: ORDERS, to: Offset(3) });
-    let mut honest = cluster.clone();
+    let mut healthy_disk = cluster.clone();
     cluster.push(b(3), WorldFact::DiskFaulted { file: segment(ORDERS), fault: DiskFault::SyncLied });
-    for cluster in [&mut cluster, &mut honest] {
+    for cluster in [&mut cluster, &mut healthy_disk] {
         cluster.crash(3);
         cluster.push(b(3), WorldFact::DiskLost { file: segment(ORDERS), bytes: 100 });
         cluster.restart(3);
         cluster.recover(3, 1);
     }
-    assert_eq!(cluster.violated(), NOTHING);
-    assert_eq!(honest.violated(), ["recovery-prefix"]);
+    assert_eq!(cluster.violated(), NO_VIOLATIONS);
+    assert_eq!(healthy_disk.violated(), ["recovery-prefix"]);
 }

@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use super::testing::{CONSUMER, Cluster, ORDERS, b, k, named};
+use super::testing::{CONSUMER, Cluster, ORDERS, b, find_result, k};
 use super::testing_group::{g1, member};
-use tribunal::check::{Promises, Status};
+use tribunal::check::{Guarantees, Status};
 use tribunal::event::{ApiKey, ClientFact, CommitFacts, ControllerFact, GroupFact, OFFSETS_TOPIC, PositionReason, TopicFacts};
 use tribunal::ids::{LeaderEpoch, Offset, PartitionIndex, TopicId, TopicPartition};
 
@@ -13,7 +13,7 @@ fn commit(offset: u64) -> Arc<CommitFacts> {
 }
 
 /// Creates a group whose coordinator is b1.
-fn coordinated() -> Cluster {
+fn cluster_with_coordinator() -> Cluster {
     let mut cluster = Cluster::new();
     let topic =
         TopicFacts { id: TopicId(9), name: OFFSETS_TOPIC.into(), partitions: 1, replication_factor: 3, config: Cluster::config() };
@@ -24,26 +24,26 @@ fn coordinated() -> Cluster {
     cluster
 }
 
-/// Returns the check's status after the consumer fetches its committed offset and receives `answer`.
-fn fetched(mut cluster: Cluster, answer: u64) -> Status {
+/// Returns the check's status after the consumer fetches its committed offset and receives `returned_offset`.
+fn status_after_fetch(mut cluster: Cluster, returned_offset: u64) -> Status {
     cluster.exchange(CONSUMER, b(1), ApiKey::OffsetFetch);
-    cluster.go_on(CONSUMER, answer, PositionReason::Committed);
-    named(&cluster.judge(Promises::default()), "fetched-offset").status
+    cluster.set_position(CONSUMER, returned_offset, PositionReason::Committed);
+    find_result(&cluster.evaluate(Guarantees::default()), "fetched-offset").status
 }
 
 #[test]
-fn an_older_offset_is_right_only_as_that_of_a_commit_without_an_answer() {
-    let history = |is_first_answered: bool| {
-        let mut cluster = coordinated();
+fn older_offset_is_valid_only_for_unacked_commit() {
+    let history = |is_first_acked: bool| {
+        let mut cluster = cluster_with_coordinator();
         cluster.push(CONSUMER, ClientFact::CommitInvoked { commit: commit(2) });
-        if is_first_answered {
+        if is_first_acked {
             cluster.push(CONSUMER, ClientFact::CommitAnswered { commit: commit(2), code: None });
         }
         cluster.commit(CONSUMER, 4);
         cluster
     };
-    assert_eq!(fetched(history(true), 4), Status::Ok);
-    assert_eq!(fetched(history(false), 2), Status::Ok, "it may have been stored after the other");
-    assert_eq!(fetched(history(true), 2), Status::Violated);
-    assert_eq!(fetched(history(false), 3), Status::Violated, "no commit had this offset");
+    assert_eq!(status_after_fetch(history(true), 4), Status::Ok);
+    assert_eq!(status_after_fetch(history(false), 2), Status::Ok, "it may have been stored after the other");
+    assert_eq!(status_after_fetch(history(true), 2), Status::Violated);
+    assert_eq!(status_after_fetch(history(false), 3), Status::Violated, "no commit had this offset");
 }

@@ -1,29 +1,32 @@
 //! Uses a handwritten event history to test the check that validates the end offsets returned to consumers.
 
-use super::testing::{Cluster, ORDERS, b, named};
-use tribunal::check::{Promises, Status};
+use super::testing::{Cluster, ORDERS, b, find_result};
+use tribunal::check::{Guarantees, Status};
 use tribunal::event::{Acks, ApiKey, ClientFact, PositionReason};
 use tribunal::ids::{Offset, ProcessId};
 
-const OTHER: ProcessId = ProcessId::Client(77);
+const SECOND_CONSUMER: ProcessId = ProcessId::Client(77);
 
 /// Returns the check's status after one consumer has read four records and a second consumer has received `end` as the end offset.
-fn told(end: u64, is_committed: bool) -> Status {
+fn status_after_list_offsets(end: u64, is_committed: bool) -> Status {
     let mut cluster = Cluster::new();
     cluster.produce(4, Acks::All);
     cluster.poll();
-    cluster.exchange(OTHER, b(1), ApiKey::ListOffsets);
-    cluster.push(OTHER, ClientFact::PositionSet { partition: ORDERS, offset: Offset(end), epoch: None, why: PositionReason::End });
-    let mut promises = Promises::default();
+    cluster.exchange(SECOND_CONSUMER, b(1), ApiKey::ListOffsets);
+    cluster.push(
+        SECOND_CONSUMER,
+        ClientFact::PositionSet { partition: ORDERS, offset: Offset(end), epoch: None, why: PositionReason::End },
+    );
+    let mut guarantees = Guarantees::default();
     if is_committed {
-        promises.read_committed.insert(OTHER);
+        guarantees.read_committed.insert(SECOND_CONSUMER);
     }
-    named(&cluster.judge(promises), "latest-offset").status
+    find_result(&cluster.evaluate(guarantees), "latest-offset").status
 }
 
 #[test]
-fn nobody_is_told_an_end_before_what_another_has_read() {
-    assert_eq!(told(4, false), Status::Ok);
-    assert_eq!(told(3, false), Status::Violated);
-    assert_eq!(told(3, true), Status::NotExercised, "a transaction may be open there");
+fn end_offset_is_never_below_consumed_offset() {
+    assert_eq!(status_after_list_offsets(4, false), Status::Ok);
+    assert_eq!(status_after_list_offsets(3, false), Status::Violated);
+    assert_eq!(status_after_list_offsets(3, true), Status::NotExercised, "a transaction may be open there");
 }

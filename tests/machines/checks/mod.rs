@@ -2,17 +2,17 @@
 
 mod anomalies;
 mod disk;
-mod drawn;
 mod fetched_offset;
+mod generated;
 mod group;
 mod latest_offset;
+mod log_start;
 mod producer_sequences;
 mod progress;
 mod quorum;
 mod records;
 mod retention;
 mod shares;
-mod start;
 mod storage;
 mod testing;
 mod testing_controller;

@@ -2,14 +2,14 @@
 
 use std::sync::Arc;
 
-use super::testing::{Cluster, ORDERS, b, named};
-use tribunal::check::{Promises, Status};
+use super::testing::{Cluster, ORDERS, b, find_result};
+use tribunal::check::{Guarantees, Status};
 use tribunal::event::{BatchFacts, LogFact, ProducerFacts, TruncationReason};
 use tribunal::ids::{Digest, LeaderEpoch, Offset, PartitionIndex, ProducerEpoch, ProducerId, Sequence, TopicPartition};
 
 /// Returns the check's status after the leader appends one producer's batches, each given as epoch, first sequence number and
 /// record count.
-fn judged(batches: &[(u16, u32, u64)]) -> Status {
+fn status_after(batches: &[(u16, u32, u64)]) -> Status {
     let mut cluster = Cluster::new();
     let mut base = 0;
     for (epoch, first, count) in batches {
@@ -19,21 +19,21 @@ fn judged(batches: &[(u16, u32, u64)]) -> Status {
         cluster.push(b(1), LogFact::RecordsAppended { partition: ORDERS, batch: Arc::new(batch) });
         base += count;
     }
-    named(&cluster.judge(Promises::default()), "producer-sequences").status
+    find_result(&cluster.evaluate(Guarantees::default()), "producer-sequences").status
 }
 
 #[test]
-fn a_gap_a_repetition_and_an_old_epoch_are_found() {
-    assert_eq!(judged(&[(0, 0, 3)]), Status::NotExercised);
-    assert_eq!(judged(&[(0, 0, 3), (0, 3, 1), (1, 0, 2)]), Status::Ok);
-    assert_eq!(judged(&[(0, 0, 3), (0, 4, 1)]), Status::Violated);
-    assert_eq!(judged(&[(0, 0, 3), (0, 0, 3)]), Status::Violated);
-    assert_eq!(judged(&[(0, 0, 1), (1, 1, 1)]), Status::Violated);
-    assert_eq!(judged(&[(1, 0, 1), (0, 0, 1)]), Status::Violated);
+fn detects_gap_duplicate_and_stale_epoch() {
+    assert_eq!(status_after(&[(0, 0, 3)]), Status::NotExercised);
+    assert_eq!(status_after(&[(0, 0, 3), (0, 3, 1), (1, 0, 2)]), Status::Ok);
+    assert_eq!(status_after(&[(0, 0, 3), (0, 4, 1)]), Status::Violated);
+    assert_eq!(status_after(&[(0, 0, 3), (0, 0, 3)]), Status::Violated);
+    assert_eq!(status_after(&[(0, 0, 1), (1, 1, 1)]), Status::Violated);
+    assert_eq!(status_after(&[(1, 0, 1), (0, 0, 1)]), Status::Violated);
 }
 
 /// Returns the check's status after a producer's first batch, which starts at sequence number `first`.
-fn begun(before: Option<LogFact>, first: u32) -> Status {
+fn status_after_first_batch(before: Option<LogFact>, first: u32) -> Status {
     let mut cluster = Cluster::new();
     if let Some(fact) = before {
         cluster.push(b(1), fact);
@@ -41,20 +41,23 @@ fn begun(before: Option<LogFact>, first: u32) -> Status {
     let producer = ProducerFacts { id: ProducerId(7), epoch: ProducerEpoch(0), base_sequence: Sequence(first) };
     let batch = BatchFacts { producer: Some(producer), ..(*Cluster::batch(0, LeaderEpoch(0), &[Digest(1)])).clone() };
     cluster.push(b(1), LogFact::RecordsAppended { partition: ORDERS, batch: Arc::new(batch) });
-    named(&cluster.judge(Promises::default()), "producer-sequences").status
+    find_result(&cluster.evaluate(Guarantees::default()), "producer-sequences").status
 }
 
 #[test]
-fn a_producer_begins_at_0_unless_its_partition_has_lost_batches() {
-    assert_eq!(begun(None, 0), Status::NotExercised);
-    assert_eq!(begun(None, 5), Status::Violated);
-    assert_eq!(begun(Some(LogFact::ProducersForgotten { partition: ORDERS, producers: 1 }), 5), Status::NotExercised);
+fn sequence_starts_at_0_unless_batches_were_lost() {
+    assert_eq!(status_after_first_batch(None, 0), Status::NotExercised);
+    assert_eq!(status_after_first_batch(None, 5), Status::Violated);
+    assert_eq!(
+        status_after_first_batch(Some(LogFact::ProducersForgotten { partition: ORDERS, producers: 1 }), 5),
+        Status::NotExercised
+    );
     let other = TopicPartition { partition: PartitionIndex(8), ..ORDERS };
-    assert_eq!(begun(Some(LogFact::ProducersForgotten { partition: other, producers: 1 }), 5), Status::Violated);
+    assert_eq!(status_after_first_batch(Some(LogFact::ProducersForgotten { partition: other, producers: 1 }), 5), Status::Violated);
 }
 
 #[test]
-fn a_truncation_discards_the_state_of_a_producer_whose_batches_were_deleted() {
+fn truncation_discards_producer_state_of_deleted_batches() {
     let status = |is_deleted: bool, is_truncated: bool| {
         let mut cluster = Cluster::new();
         let append = |cluster: &mut Cluster, base, sequence| {
@@ -68,11 +71,11 @@ fn a_truncation_discards_the_state_of_a_producer_whose_batches_were_deleted() {
             cluster.push(b(1), LogFact::LogStartAdvanced { partition: ORDERS, old: Offset(0), new: Offset(1) });
         }
         if is_truncated {
-            let why = TruncationReason::HighWatermark;
-            cluster.push(b(1), LogFact::LogTruncated { partition: ORDERS, from: Offset(2), to: Offset(1), why });
+            let reason = TruncationReason::HighWatermark;
+            cluster.push(b(1), LogFact::LogTruncated { partition: ORDERS, from: Offset(2), to: Offset(1), why: reason });
         }
         append(&mut cluster, if is_truncated { 1 } else { 2 }, 9);
-        named(&cluster.judge(Promises::default()), "producer-sequences").status
+        find_result(&cluster.evaluate(Guarantees::default()), "producer-sequences").status
     };
     assert_eq!([status(true, true), status(true, false), status(false, true)], [Status::Ok, Status::Violated, Status::Violated]);
 }

@@ -1,14 +1,14 @@
 //! Tests that the checks detect two bugs: a leader counting a fetch from an earlier epoch, and a consumer no longer making
 //! progress.
 
-use super::testing::{CONSUMER, Cluster, ORDERS, b, named, set};
-use tribunal::check::{Promises, Status};
+use super::testing::{CONSUMER, Cluster, ORDERS, b, find_result, set};
+use tribunal::check::{Guarantees, Status};
 use tribunal::event::{Acks, ReplicaFact};
 use tribunal::ids::{BrokerId, Offset};
 use tribunal::time::Duration;
 
 #[test]
-fn a_leader_must_not_count_a_fetch_of_an_earlier_epoch() {
+fn leader_must_not_count_fetch_of_earlier_epoch() {
     let mut cluster = Cluster::new();
     let fetch = ReplicaFact::FollowerProgressed { partition: ORDERS, follower: BrokerId(2), end: Offset(0) };
     cluster.push(b(1), fetch.clone());
@@ -21,19 +21,19 @@ fn a_leader_must_not_count_a_fetch_of_an_earlier_epoch() {
 }
 
 #[test]
-fn a_reader_that_stands_still_before_a_record_does_not_converge() {
-    let status = |reads_on: bool| {
+fn stalled_consumer_does_not_converge() {
+    let status = |keeps_consuming: bool| {
         let mut cluster = Cluster::new();
         cluster.produce(2, Acks::All);
         cluster.poll();
         cluster.produce(1, Acks::All);
-        if reads_on {
+        if keeps_consuming {
             cluster.poll();
         }
         cluster.wait(Duration::from_secs(20));
         cluster.finish();
-        let results = cluster.judge(Promises { steady_readers: [CONSUMER].into(), ..Promises::default() });
-        named(&results, "converges").status
+        let results = cluster.evaluate(Guarantees { steady_readers: [CONSUMER].into(), ..Guarantees::default() });
+        find_result(&results, "converges").status
     };
     assert_eq!((status(true), status(false)), (Status::Ok, Status::Violated));
 }

@@ -2,17 +2,17 @@
 
 use std::sync::Arc;
 
-use super::anomalies::{ANOMALIES, lose_a_sole_copy, lose_what_only_the_leader_had};
-use super::testing::{Cluster, NOTHING, ORDERS, PRODUCER, b, named};
+use super::anomalies::{ANOMALIES, lose_only_replica, lose_unreplicated_record};
+use super::testing::{Cluster, NO_VIOLATIONS, ORDERS, PRODUCER, b, find_result};
 use tribunal::check::loss::Verdict;
-use tribunal::check::{CLAIMS, Checks, Promises, Status};
+use tribunal::check::{CLAIMS, Checks, Guarantees, Status};
 use tribunal::error::ErrorCode;
 use tribunal::event::{Acks, CleaningReason, ClientFact, LogFact, ReplicaFact, SentRecord, TruncationReason, WorldFact};
 use tribunal::ids::{Digest, Offset, PartitionIndex, ProcessId, SendId, TopicPartition};
 use tribunal::time::{Duration, Timestamp};
 
 /// Builds a valid history that exercises many features.
-pub(super) fn weather() -> Cluster {
+pub(super) fn valid_history() -> Cluster {
     let mut cluster = Cluster::new();
     cluster.begin_group();
     cluster.produce(3, Acks::All);
@@ -20,15 +20,15 @@ pub(super) fn weather() -> Cluster {
     cluster.process(&cluster.committed_from(0));
     cluster.crash(1);
     cluster.produce(2, Acks::Leader);
-    cluster.come_back(1);
+    cluster.restart_and_rejoin(1);
     cluster.elect(1);
     cluster.produce(2, Acks::All);
     cluster.crash(3);
-    cluster.come_back(3);
+    cluster.restart_and_rejoin(3);
     cluster.poll();
     cluster.clean(2);
     cluster.clean(1);
-    cluster.keep_status();
+    cluster.write_and_expire_status();
     cluster.add_voter();
     cluster.probe(2, 1, 1);
     cluster
@@ -56,78 +56,78 @@ const TESTED_ELSEWHERE: &[&str] = &[
 ];
 
 #[test]
-fn the_table_has_every_claim_and_each_has_its_anomaly() {
-    let claims: Vec<&str> = CLAIMS.iter().map(|claim| claim.name).collect();
-    let table: Vec<&str> = Checks::new(Promises::default()).finish().iter().map(|result| result.name).collect();
-    assert_eq!(table, claims);
+fn every_check_has_an_anomaly() {
+    let checks: Vec<&str> = CLAIMS.iter().map(|check| check.name).collect();
+    let table: Vec<&str> = Checks::new(Guarantees::default()).finish().iter().map(|result| result.name).collect();
+    assert_eq!(table, checks);
     let anomalies: Vec<&str> = ANOMALIES.iter().map(|anomaly| anomaly.name).collect();
-    let tested_here: Vec<&str> = claims.into_iter().filter(|name| !TESTED_ELSEWHERE.contains(name)).collect();
+    let tested_here: Vec<&str> = checks.into_iter().filter(|name| !TESTED_ELSEWHERE.contains(name)).collect();
     assert_eq!(anomalies, tested_here);
 }
 
 #[test]
-fn a_valid_history_with_crashes_and_elections_puts_every_claim_to_the_test_and_holds() {
-    let mut cluster = weather();
+fn valid_history_exercises_and_passes_every_check() {
+    let mut cluster = valid_history();
     cluster.wait(Duration::from_secs(20));
     cluster.finish();
-    for result in cluster.judge(Promises::default()).iter().filter(|result| !TESTED_ELSEWHERE.contains(&result.name)) {
+    for result in cluster.evaluate(Guarantees::default()).iter().filter(|result| !TESTED_ELSEWHERE.contains(&result.name)) {
         assert_eq!(result.status, Status::Ok, "{result:?}");
     }
 }
 
 #[test]
-fn every_check_finds_its_anomaly_and_only_its_companions_find_it_too() {
+fn each_anomaly_violates_exactly_its_checks() {
     for anomaly in ANOMALIES {
-        let mut cluster = weather();
+        let mut cluster = valid_history();
         (anomaly.inject)(&mut cluster);
-        let expected = CLAIMS.iter().map(|claim| claim.name);
-        let expected: Vec<&str> = expected.filter(|name| *name == anomaly.name || anomaly.companions.contains(name)).collect();
+        let expected = CLAIMS.iter().map(|check| check.name);
+        let expected: Vec<&str> = expected.filter(|name| *name == anomaly.name || anomaly.also_violates.contains(name)).collect();
         let violated = cluster.violated();
-        assert_eq!(promised(&violated), promised(&expected), "after the anomaly of {}", anomaly.name);
+        assert_eq!(guaranteed_checks(&violated), guaranteed_checks(&expected), "after the anomaly of {}", anomaly.name);
         assert!(violated.contains(&anomaly.name), "after the anomaly of {}", anomaly.name);
     }
 }
 
 #[test]
-fn an_empty_run_exercises_nothing() {
-    for result in Checks::new(Promises::default()).finish() {
+fn empty_run_exercises_nothing() {
+    for result in Checks::new(Guarantees::default()).finish() {
         assert_eq!(result.status, Status::NotExercised, "{result:?}");
     }
 }
 
 #[test]
-fn a_promise_that_is_not_made_is_never_called_ok_and_decides_only_when_it_is_named() {
-    let mut cluster = weather();
-    lose_a_sole_copy(&mut cluster);
-    let unclean = Promises { unclean_leader_election: true, ..Promises::default() };
-    let results = cluster.judge(unclean.clone());
-    let lost = named(&results, "acks-all-durable");
+fn advisory_check_affects_verdict_only_if_requested() {
+    let mut cluster = valid_history();
+    lose_only_replica(&mut cluster);
+    let unclean = Guarantees { unclean_leader_election: true, ..Guarantees::default() };
+    let results = cluster.evaluate(unclean.clone());
+    let lost = find_result(&results, "acks-all-durable");
     assert_eq!((lost.status, lost.decides), (Status::NotPromised, false));
     assert!(lost.detail.contains("in this run, an acknowledged record was lost"), "{}", lost.detail);
-    let advisory = named(&results, "any-ack-durable");
+    let advisory = find_result(&results, "any-ack-durable");
     assert_eq!((advisory.status, advisory.decides), (Status::Violated, false));
 
-    let named_too = Promises { named: ["acks-all-durable".to_owned()].into(), ..unclean };
-    let results = cluster.judge(named_too);
-    let lost = named(&results, "acks-all-durable");
+    let explicit = Guarantees { named: ["acks-all-durable".to_owned()].into(), ..unclean };
+    let results = cluster.evaluate(explicit);
+    let lost = find_result(&results, "acks-all-durable");
     assert_eq!((lost.status, lost.decides), (Status::Violated, true));
 }
 
 #[test]
-fn an_acknowledged_record_on_one_live_replica_of_three_is_at_risk() {
-    let mut cluster = weather();
-    let sent = cluster.invoke(Acks::Leader);
+fn acked_record_on_one_live_replica_is_at_risk() {
+    let mut cluster = valid_history();
+    let sent = cluster.start_send(Acks::Leader);
     let offset = cluster.append(&[sent.digest]);
     cluster.acknowledge(sent, Acks::Leader, offset);
-    let results = cluster.judge(Promises::default());
-    assert_eq!(named(&results, "any-ack-durable").status, Status::AtRisk);
-    assert_eq!(named(&results, "acks-all-durable").status, Status::Ok);
+    let results = cluster.evaluate(Guarantees::default());
+    assert_eq!(find_result(&results, "any-ack-durable").status, Status::AtRisk);
+    assert_eq!(find_result(&results, "acks-all-durable").status, Status::Ok);
 }
 
 #[test]
-fn a_retried_record_may_stand_twice_and_out_of_order_where_nothing_else_is_promised() {
+fn retry_may_duplicate_and_reorder_by_default() {
     let mut cluster = Cluster::new();
-    let (first, second) = (cluster.invoke(Acks::Leader), cluster.invoke(Acks::Leader));
+    let (first, second) = (cluster.start_send(Acks::Leader), cluster.start_send(Acks::Leader));
     for send in [first.send, second.send] {
         let code = ErrorCode::RequestTimedOut;
         cluster.push(PRODUCER, ClientFact::SendRetried { partition: ORDERS, first: send, records: 1, code });
@@ -138,17 +138,17 @@ fn a_retried_record_may_stand_twice_and_out_of_order_where_nothing_else_is_promi
     cluster.advance(base + 3);
     cluster.acknowledge(second, Acks::Leader, base);
     cluster.acknowledge(first, Acks::Leader, base + 1);
-    let results = cluster.judge(Promises::default());
-    assert_eq!(named(&results, "no-duplicates").status, Status::NotPromised);
-    assert_eq!(named(&results, "offset-order").status, Status::NotPromised);
-    let in_order = Promises { in_order: [PRODUCER].into(), ..Promises::default() };
-    assert_eq!(named(&cluster.judge(in_order), "offset-order").status, Status::Violated);
+    let results = cluster.evaluate(Guarantees::default());
+    assert_eq!(find_result(&results, "no-duplicates").status, Status::NotPromised);
+    assert_eq!(find_result(&results, "offset-order").status, Status::NotPromised);
+    let in_order = Guarantees { in_order: [PRODUCER].into(), ..Guarantees::default() };
+    assert_eq!(find_result(&cluster.evaluate(in_order), "offset-order").status, Status::Violated);
 }
 
 #[test]
-fn a_send_that_is_acknowledged_after_another_leader_was_elected_without_it_is_lost_there_and_then() {
-    let mut cluster = weather();
-    let (old, sent) = (cluster.leader, cluster.invoke(Acks::Leader));
+fn record_acked_by_deposed_leader_is_lost_immediately() {
+    let mut cluster = valid_history();
+    let (old, sent) = (cluster.leader, cluster.start_send(Acks::Leader));
     let offset = cluster.append(&[sent.digest]);
     cluster.crash(old);
     cluster.acknowledge(sent, Acks::Leader, offset);
@@ -156,8 +156,8 @@ fn a_send_that_is_acknowledged_after_another_leader_was_elected_without_it_is_lo
 }
 
 #[test]
-fn a_straggler_that_leads_an_epoch_long_past_breaks_nothing() {
-    let mut cluster = weather();
+fn stale_leader_violates_nothing() {
+    let mut cluster = valid_history();
     let (epoch, end) = (cluster.epoch, Offset(cluster.end(3)));
     cluster.crash(3);
     cluster.elect(2);
@@ -169,31 +169,31 @@ fn a_straggler_that_leads_an_epoch_long_past_breaks_nothing() {
 }
 
 #[test]
-fn the_old_truncation_rule_breaks_six_claims_and_its_verdict_names_the_new_one() {
-    let mut cluster = weather();
+fn old_truncation_rule_violates_six_checks() {
+    let mut cluster = valid_history();
     cluster.produce(1, Acks::All);
     cluster.crash(1);
-    cluster.cut(3, cluster.end(3) - 1, TruncationReason::HighWatermark);
+    cluster.truncate(3, cluster.end(3) - 1, TruncationReason::HighWatermark);
     cluster.crash(2);
     let violated = cluster.violated();
     let expected = ["acks-all-durable", "any-ack-durable", "committed-kept", "strong-isr", "weak-isr", "leader-completeness"];
     assert_eq!(violated, expected);
-    let results = cluster.judge(Promises::default());
-    let verdict = Verdict::of(&cluster.events, named(&results, "acks-all-durable"), None).to_string();
+    let results = cluster.evaluate(Guarantees::default());
+    let verdict = Verdict::from_events(&cluster.events, find_result(&results, "acks-all-durable"), None).to_string();
     assert!(verdict.contains("--set truncation=kip-279"), "{verdict}");
 }
 
 #[test]
-fn the_verdict_of_a_lost_acknowledgement_tells_its_story_in_twelve_lines() {
+fn lost_ack_verdict_fits_in_twelve_lines() {
     let mut cluster = Cluster::new();
     cluster.produce(4, Acks::Leader);
-    lose_what_only_the_leader_had(&mut cluster);
+    lose_unreplicated_record(&mut cluster);
     cluster.produce(1, Acks::Leader);
     cluster.restart(1);
     cluster.recover(1, 5);
     cluster.follow(1);
-    let results = cluster.judge(Promises { acks: [Acks::Leader].into(), ..Promises::default() });
-    let verdict = Verdict::of(&cluster.events, named(&results, "any-ack-durable"), None);
+    let results = cluster.evaluate(Guarantees { acks: [Acks::Leader].into(), ..Guarantees::default() });
+    let verdict = Verdict::from_events(&cluster.events, find_result(&results, "any-ack-durable"), None);
     assert!(verdict.lines().len() <= Verdict::LINES_MAX);
     let expected = r#"any-ack-durable violated at step 68 (0.069s): an acknowledged record was lost (orders-0, offset 4, key "5", value "5")
   Acked     at step 65 (0.066s): b1 acknowledged the record to p1 with acks=1 in leader epoch 0
@@ -212,13 +212,13 @@ fn the_verdict_of_a_lost_acknowledgement_tells_its_story_in_twelve_lines() {
 /// Regression test for seed 0x2a3 of `storm`. Broker b2 replicated a record, lost its disk and was fenced. The leader, b1, cannot
 /// reach the controller, so b1 still counts b2's replica when it later commits the record.
 #[test]
-fn a_leader_may_count_on_a_copy_whose_loss_only_the_controller_knows_of() {
-    let mut cluster = weather();
+fn leader_may_count_replica_it_does_not_know_is_lost() {
+    let mut cluster = valid_history();
     cluster.crash(3);
-    let sent = cluster.invoke(Acks::All);
+    let sent = cluster.start_send(Acks::All);
     let base = cluster.append(&[sent.digest]);
     cluster.replicate(2);
-    let known = cluster.isr.clone();
+    let leader_isr = cluster.isr.clone();
     cluster.crash(2);
     cluster.push(b(2), WorldFact::DiskReplaced { bytes: 100 });
     cluster.restart(2);
@@ -228,9 +228,9 @@ fn a_leader_may_count_on_a_copy_whose_loss_only_the_controller_knows_of() {
         ReplicaFact::ProduceCommitted { partition: ORDERS, base: Offset(base), last: Offset(base), isr, min_insync }
     };
     let mut unaware = cluster.clone();
-    unaware.push(b(1), committed(&known, 2));
+    unaware.push(b(1), committed(&leader_isr, 2));
     unaware.acknowledge(sent, Acks::All, base);
-    assert_eq!(unaware.violated(), NOTHING);
+    assert_eq!(unaware.violated(), NO_VIOLATIONS);
     cluster.push(b(1), committed(&[1], 2));
     assert_eq!(cluster.violated(), ["ack-on-min-isr"], "a leader that knows may not");
 }
@@ -238,65 +238,65 @@ fn a_leader_may_count_on_a_copy_whose_loss_only_the_controller_knows_of() {
 /// Regression test for seed 0x1d3 of chaos/compaction. A leader is paused before it learns that its follower has replicated a
 /// record. Before the old leader resumes, a new leader takes over and retention deletes the record from that follower.
 #[test]
-fn a_leader_may_count_on_a_copy_that_was_committed_and_is_below_the_log_start_by_now() {
-    let mut cluster = weather();
+fn leader_may_count_replica_after_log_start_advances() {
+    let mut cluster = valid_history();
     cluster.crash(3);
-    let sent = cluster.invoke(Acks::All);
+    let sent = cluster.start_send(Acks::All);
     let base = cluster.append(&[sent.digest]);
     cluster.replicate(2);
     let isr = super::testing::set(&cluster.isr);
-    let answer = ReplicaFact::ProduceCommitted { partition: ORDERS, base: Offset(base), last: Offset(base), isr, min_insync: 2 };
-    let let_go = LogFact::LogStartAdvanced { partition: ORDERS, old: Offset(0), new: Offset(base + 1) };
+    let response = ReplicaFact::ProduceCommitted { partition: ORDERS, base: Offset(base), last: Offset(base), isr, min_insync: 2 };
+    let start_advanced = LogFact::LogStartAdvanced { partition: ORDERS, old: Offset(0), new: Offset(base + 1) };
     let mut uncommitted = cluster.clone();
     cluster.advance(base + 1);
     for cluster in [&mut cluster, &mut uncommitted] {
         let (old, new) = (Offset(0), Offset(base + 1));
         cluster.push(b(2), ReplicaFact::HighWatermarkLearned { partition: ORDERS, old, new });
-        cluster.push(b(2), let_go.clone());
-        cluster.push(b(1), answer.clone());
+        cluster.push(b(2), start_advanced.clone());
+        cluster.push(b(1), response.clone());
     }
     cluster.acknowledge(sent, Acks::All, base);
-    assert_eq!(cluster.violated(), NOTHING);
+    assert_eq!(cluster.violated(), NO_VIOLATIONS);
     assert!(uncommitted.violated().contains(&"ack-on-min-isr"), "an uncommitted record must not be deleted");
 }
 
 /// An idempotent producer retries a batch. The leader recognizes the duplicate even though compaction has removed the batch's
 /// records.
 #[test]
-fn an_answer_for_records_that_were_cleaned_counts_the_copies_that_had_them() {
-    let mut cluster = weather();
+fn ack_of_compacted_records_counts_their_replicas() {
+    let mut cluster = valid_history();
     cluster.crash(3);
     cluster.produce(1, Acks::All);
     let last = Offset(cluster.high_watermark - 1);
     cluster.produce(1, Acks::All);
     cluster.drop_records(cluster.leader, &[(last.0, CleaningReason::Superseded)]);
-    let again = |isr: &[u16]| ReplicaFact::ProduceCommitted {
+    let retry_committed = |isr: &[u16]| ReplicaFact::ProduceCommitted {
         partition: ORDERS,
         base: last,
         last,
         isr: super::testing::set(isr),
         min_insync: 2,
     };
-    let (mut alone, mut unaware, isr) = (cluster.clone(), cluster.clone(), cluster.isr.clone());
+    let (mut single_replica, mut unaware, isr) = (cluster.clone(), cluster.clone(), cluster.isr.clone());
     // The leader does not know yet that its follower has lost its disk.
     unaware.crash(2);
     unaware.push(b(2), WorldFact::DiskReplaced { bytes: 100 });
     unaware.restart(2);
     for mut cluster in [cluster, unaware] {
-        cluster.push(b(cluster.leader), again(&isr));
+        cluster.push(b(cluster.leader), retry_committed(&isr));
         assert!(!cluster.violated().contains(&"ack-on-min-isr"));
     }
-    alone.push(b(alone.leader), again(&[alone.leader]));
-    assert!(alone.violated().contains(&"ack-on-min-isr"));
+    single_replica.push(b(single_replica.leader), retry_committed(&[single_replica.leader]));
+    assert!(single_replica.violated().contains(&"ack-on-min-isr"));
 }
 
 /// Regression test from a chaos run with min.insync.replicas=1. Broker b3 was the leader in epoch 1 and never learned that b2 took
 /// over in epoch 2. Meanwhile, the controller moved on to epoch 3.
 #[test]
-fn who_leads_an_epoch_long_past_is_not_who_leads_by_now() {
-    let mut cluster = weather();
+fn stale_leader_is_not_treated_as_current() {
+    let mut cluster = valid_history();
     cluster.crash(3);
-    let sent = cluster.invoke(Acks::All);
+    let sent = cluster.start_send(Acks::All);
     cluster.isr = vec![2];
     cluster.leader = 2;
     cluster.epoch = cluster.epoch.next();
@@ -305,23 +305,23 @@ fn who_leads_an_epoch_long_past_is_not_who_leads_by_now() {
     cluster.epoch = epoch.next();
     cluster.change_partition(None);
     cluster.epoch = epoch;
-    cluster.take_roles();
+    cluster.apply_roles();
     let base = cluster.append(&[sent.digest]);
     cluster.advance(base + 1);
-    cluster.answer(base, base);
+    cluster.commit_produce(base, base);
     cluster.acknowledge(sent, Acks::All, base);
-    assert_eq!(cluster.violated(), NOTHING);
+    assert_eq!(cluster.violated(), NO_VIOLATIONS);
 }
 
 /// Records above the high watermark may still be lost, so a leader must not expose them to consumers.
 #[test]
-fn what_was_read_must_not_be_taken_back() {
-    let mut cluster = weather();
-    let digest = cluster.invoke(Acks::Leader).digest;
+fn consumed_records_must_not_be_truncated() {
+    let mut cluster = valid_history();
+    let digest = cluster.start_send(Acks::Leader).digest;
     let base = cluster.append(&[digest]);
     let epoch = cluster.epoch;
     cluster.push_poll(vec![Cluster::read(base, epoch, digest)]);
-    assert_eq!(cluster.violated(), NOTHING);
+    assert_eq!(cluster.violated(), NO_VIOLATIONS);
     cluster.crash(1);
     assert_eq!(cluster.violated(), ["committed-kept", "leader-completeness"]);
 }
@@ -329,17 +329,17 @@ fn what_was_read_must_not_be_taken_back() {
 /// The truncation event is emitted before the log is truncated. If the broker crashes in between, the records that the event
 /// reports as truncated may still be in the log. The log must not contain any other records at those offsets.
 #[test]
-fn a_reported_truncation_may_never_have_happened() {
-    let mut cluster = weather();
+fn reported_truncation_may_never_have_happened() {
+    let mut cluster = valid_history();
     let lost = cluster.log_mut(3).clone();
     cluster.crash(3);
     let end = cluster.end(3);
-    cluster.cut(3, end - 1, TruncationReason::DivergingEpoch);
+    cluster.truncate(3, end - 1, TruncationReason::DivergingEpoch);
     cluster.restart(3);
     let mut other = cluster.clone();
     cluster.log_mut(3).clone_from(&lost);
     cluster.recover(3, end);
-    assert_eq!(cluster.violated(), NOTHING);
+    assert_eq!(cluster.violated(), NO_VIOLATIONS);
     let epoch = tribunal::ids::LeaderEpoch(9);
     other.begin_epoch(3, epoch);
     other.log_mut(3).push((epoch, Digest(9)));
@@ -349,18 +349,18 @@ fn a_reported_truncation_may_never_have_happened() {
 
 /// With acks=1, the first record was acknowledged and then lost when its leader failed. The second record reused the same offset.
 #[test]
-fn a_lost_record_gives_its_offset_up_to_the_next_of_its_producer() {
+fn next_record_may_reuse_offset_of_lost_record() {
     let mut cluster = Cluster::new();
     cluster.produce(4, Acks::Leader);
-    lose_what_only_the_leader_had(&mut cluster);
+    lose_unreplicated_record(&mut cluster);
     cluster.produce(1, Acks::Leader);
-    let order = cluster.judge(Promises { acks: [Acks::Leader].into(), ..Promises::default() });
-    assert_eq!(named(&order, "offset-order").status, Status::Ok);
+    let order = cluster.evaluate(Guarantees { acks: [Acks::Leader].into(), ..Guarantees::default() });
+    assert_eq!(find_result(&order, "offset-order").status, Status::Ok);
 }
 
 /// A record may appear at a second offset only if the producer resent it.
 #[test]
-fn what_was_sent_once_is_read_at_one_offset() {
+fn record_sent_once_is_read_at_one_offset() {
     let mut cluster = Cluster::new();
     cluster.produce(1, Acks::All);
     cluster.poll();
@@ -371,23 +371,23 @@ fn what_was_sent_once_is_read_at_one_offset() {
     let retry = ClientFact::SendRetried { partition: ORDERS, first: SendId(1), records: 1, code: ErrorCode::RequestTimedOut };
     retried.push(PRODUCER, retry);
     retried.push_poll(vec![Cluster::read(1, epoch, digest)]);
-    assert_eq!(retried.violated(), NOTHING);
+    assert_eq!(retried.violated(), NO_VIOLATIONS);
 }
 
 #[test]
-fn a_verdict_on_any_other_check_says_what_was_found() {
-    let mut cluster = weather();
+fn generic_verdict_describes_violation() {
+    let mut cluster = valid_history();
     let (old, new) = (Offset(cluster.high_watermark), Offset(99));
     cluster.push(b(2), ReplicaFact::HighWatermarkLearned { partition: ORDERS, old, new });
-    let results = cluster.judge(Promises::default());
-    let verdict = Verdict::of(&cluster.events, named(&results, "offset-bounds"), None).to_string();
+    let results = cluster.evaluate(Guarantees::default());
+    let verdict = Verdict::from_events(&cluster.events, find_result(&results, "offset-bounds"), None).to_string();
     let expected = "orders-0 on b2 has inconsistent offsets: log start offset 0, high watermark 99, log end offset 7";
     assert!(verdict.contains(expected), "{verdict}");
 }
 
 #[test]
-fn a_follower_that_begins_anew_at_the_leaders_log_start_matches_it_from_there() {
-    let mut cluster = weather();
+fn follower_reset_to_leader_log_start_matches_leader() {
+    let mut cluster = valid_history();
     cluster.crash(3);
     cluster.produce(2, Acks::All);
     cluster.restart(3);
@@ -405,11 +405,11 @@ fn a_follower_that_begins_anew_at_the_leaders_log_start_matches_it_from_there() 
     cluster.log_mut(3).clear();
     cluster.log_mut(3).extend(leader_log.into_iter().take(8));
     cluster.replicate(3);
-    assert_eq!(cluster.violated(), NOTHING);
+    assert_eq!(cluster.violated(), NO_VIOLATIONS);
 }
 
 #[test]
-fn the_sends_of_all_producers_to_the_busiest_partition_are_counted() {
+fn counts_all_sends_to_busiest_partition() {
     let mut cluster = Cluster::new();
     let (second, another_producer) = (TopicPartition { partition: PartitionIndex(1), ..ORDERS }, ProcessId::Client(9));
     let sends = [(PRODUCER, ORDERS), (PRODUCER, second), (another_producer, second), (PRODUCER, ORDERS), (PRODUCER, second)];
@@ -425,22 +425,22 @@ fn the_sends_of_all_producers_to_the_busiest_partition_are_counted() {
 /// The name of a check that tests a property that Kafka does not guarantee. A slow consumer may miss a tombstone even in a valid
 /// history. If an anomaly makes a consumer miss records, this check fails only when a missed record is the latest record for its
 /// key.
-const TOO_LATE: &str = "reader-up-to-date";
+const ADVISORY_CHECK: &str = "reader-up-to-date";
 
 /// Filters `names` down to the checks that always pass on a valid history.
-pub(super) fn promised(names: &[&'static str]) -> Vec<&'static str> {
-    names.iter().copied().filter(|name| *name != TOO_LATE).collect()
+pub(super) fn guaranteed_checks(names: &[&'static str]) -> Vec<&'static str> {
+    names.iter().copied().filter(|name| *name != ADVISORY_CHECK).collect()
 }
 
 /// If an idempotent producer retries a batch with a new producer epoch, the broker cannot detect the duplicate (KIP-360). The check
 /// allows such a duplicate only if another send expired earlier or if the original record was deleted.
 #[test]
-fn a_second_copy_needs_a_reason() {
-    let copies = |gives_up: bool, is_deleted: bool| {
-        let mut cluster = weather();
-        let lost = cluster.invoke(Acks::All);
-        let sent = cluster.invoke(Acks::All);
-        if gives_up {
+fn idempotent_duplicate_requires_known_cause() {
+    let duplicate_status = |times_out: bool, is_deleted: bool| {
+        let mut cluster = valid_history();
+        let lost = cluster.start_send(Acks::All);
+        let sent = cluster.start_send(Acks::All);
+        if times_out {
             let (send, digest, code) = (lost.send, lost.digest, ErrorCode::RequestTimedOut);
             cluster.push(PRODUCER, ClientFact::SendUnknown { partition: ORDERS, send, digest, code });
         }
@@ -456,10 +456,10 @@ fn a_second_copy_needs_a_reason() {
         let second = cluster.append(&[sent.digest]);
         cluster.replicate_all();
         cluster.advance(second + 1);
-        let promises = Promises { idempotent: [PRODUCER].into(), ..Promises::default() };
-        named(&cluster.judge(promises), "no-duplicates").status
+        let guarantees = Guarantees { idempotent: [PRODUCER].into(), ..Guarantees::default() };
+        find_result(&cluster.evaluate(guarantees), "no-duplicates").status
     };
-    assert_eq!(copies(false, false), Status::Violated);
-    assert_ne!(copies(true, false), Status::Violated);
-    assert_ne!(copies(false, true), Status::Violated);
+    assert_eq!(duplicate_status(false, false), Status::Violated);
+    assert_ne!(duplicate_status(true, false), Status::Violated);
+    assert_ne!(duplicate_status(false, true), Status::Violated);
 }

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use super::testing::{Cluster, NOTHING, ORDERS, b, k, segment};
-use tribunal::check::{Promises, Status};
+use super::testing::{Cluster, NO_VIOLATIONS, ORDERS, b, k, segment};
+use tribunal::check::{Guarantees, Status};
 use tribunal::event::{
     ConfigFacts, ControllerFact, CrashKind, DiskFault, LogFact, RaftFact, ReplicaFact, RetentionReason, WorldFact,
 };
@@ -42,34 +42,34 @@ fn catch_up(cluster: &mut Cluster) {
 }
 
 #[test]
-fn a_segment_goes_by_age_by_size_or_below_the_start_and_not_otherwise() {
+fn segment_is_deleted_only_by_age_size_or_log_start() {
     let mut old = segments();
     old.wait(DAY.plus(DAY).plus(DAY).plus(DAY).plus(DAY).plus(DAY).plus(DAY));
     old.expire(1, 0, 1, RetentionReason::Time);
-    assert_eq!(old.violated(), NOTHING);
+    assert_eq!(old.violated(), NO_VIOLATIONS);
     assert_eq!((old.counts().segments_deleted_early, old.counts().segments_deleted_late), (0, 0));
-    let young = |why| {
+    let delete_unexpired = |reason| {
         let mut cluster = segments();
-        cluster.expire(1, 0, 1, why);
+        cluster.expire(1, 0, 1, reason);
         cluster.violated()
     };
-    assert_eq!(young(RetentionReason::Time), ["retention-contract"]);
-    assert_eq!(young(RetentionReason::Size), ["retention-contract"], "300 bytes would be left of 400");
-    assert_eq!(young(RetentionReason::BelowLogStart), ["retention-contract"]);
+    assert_eq!(delete_unexpired(RetentionReason::Time), ["retention-contract"]);
+    assert_eq!(delete_unexpired(RetentionReason::Size), ["retention-contract"], "300 bytes would be left of 400");
+    assert_eq!(delete_unexpired(RetentionReason::BelowLogStart), ["retention-contract"]);
     let mut large = segments();
     large.store(&[value(0, 5)]);
     large.expire(1, 0, 1, RetentionReason::Size);
-    assert_eq!(large.violated(), NOTHING);
+    assert_eq!(large.violated(), NO_VIOLATIONS);
     large.expire(1, 1, 2, RetentionReason::Size);
     assert_eq!(large.violated(), ["retention-contract"], "one is enough");
     let mut moved = segments();
     moved.push(b(1), LogFact::LogStartAdvanced { partition: ORDERS, old: Offset(0), new: Offset(1) });
     moved.expire(1, 0, 1, RetentionReason::BelowLogStart);
-    assert_eq!(moved.violated(), NOTHING);
+    assert_eq!(moved.violated(), NO_VIOLATIONS);
 }
 
 #[test]
-fn the_oldest_goes_first_and_nothing_above_the_high_watermark() {
+fn deletes_oldest_first_and_below_high_watermark() {
     let week = Duration::from_secs(8 * 86_400);
     let mut middle = segments();
     middle.wait(week);
@@ -89,25 +89,25 @@ fn the_oldest_goes_first_and_nothing_above_the_high_watermark() {
 }
 
 #[test]
-fn a_broker_goes_by_the_old_rule_until_it_has_heard_of_the_new_one() {
+fn broker_uses_old_config_until_it_applies_new_one() {
     let mut cluster = segments();
     cluster.wait(Duration::from_secs(8 * 86_400));
     configure(&mut cluster, "retention.ms", "-1");
     let mut aware = cluster.clone();
     cluster.expire(1, 0, 1, RetentionReason::Time);
-    assert_eq!(cluster.violated(), NOTHING);
+    assert_eq!(cluster.violated(), NO_VIOLATIONS);
     catch_up(&mut aware);
     aware.expire(1, 0, 1, RetentionReason::Time);
     assert_eq!(aware.violated(), ["retention-contract"]);
 }
 
 #[test]
-fn a_clock_that_jumped_deletes_young_records_which_is_reported_and_no_violation() {
+fn deletion_after_clock_jump_is_not_violation() {
     let mut cluster = segments();
     cluster.push(b(1), WorldFact::ClockJumped { by_us: 8 * 86_400_000_000 });
     let mut other = cluster.clone();
     cluster.expire(1, 0, 1, RetentionReason::Time);
-    let results = cluster.judge(Promises::default());
+    let results = cluster.evaluate(Guarantees::default());
     let result = results.iter().find(|result| result.name == "retention-contract").expect("it is in the table");
     assert_eq!(result.status, Status::Ok);
     let expected = "the segment at offset 0 of orders-0 was deleted when its true age was only";
@@ -127,14 +127,14 @@ fn idle(cluster: &mut Cluster, hours: u64) {
 }
 
 #[test]
-fn a_due_segment_does_not_outlive_two_looks() {
+fn expired_segment_is_deleted_within_two_checks() {
     let mut cluster = segments();
     configure(&mut cluster, "cleanup.policy", "delete");
     configure(&mut cluster, "retention.ms", "1000");
     configure(&mut cluster, "retention.bytes", "-1");
     catch_up(&mut cluster);
     let mut compacted = cluster.clone();
-    let mut restless = cluster.clone();
+    let mut unstable = cluster.clone();
     let mut dead = cluster.clone();
     idle(&mut cluster, 1);
     assert!(cluster.violated().contains(&"retention-contract"), "{:?}", cluster.violated());
@@ -143,10 +143,10 @@ fn a_due_segment_does_not_outlive_two_looks() {
     idle(&mut compacted, 1);
     assert!(!compacted.violated().contains(&"retention-contract"));
     for _ in 0..4 {
-        idle_minutes(&mut restless, 12);
-        restless.push(b(1), WorldFact::ProcessResumed {});
+        idle_minutes(&mut unstable, 12);
+        unstable.push(b(1), WorldFact::ProcessResumed {});
     }
-    assert!(!restless.violated().contains(&"retention-contract"), "it stood still now and then");
+    assert!(!unstable.violated().contains(&"retention-contract"), "it stood still now and then");
     for broker in 1..=3 {
         let (incarnation, kind) = (Incarnation(1), CrashKind::Process);
         dead.push(b(broker), WorldFact::ProcessCrashed { incarnation, kind });
@@ -158,7 +158,7 @@ fn a_due_segment_does_not_outlive_two_looks() {
 /// Regression test for seed 0x516 of chaos/compaction. The last segment became eligible for deletion, and then new records above
 /// the high watermark were appended to it.
 #[test]
-fn a_segment_that_grows_beyond_the_high_watermark_is_not_due() {
+fn segment_past_high_watermark_is_not_deletable() {
     let mut cluster = Cluster::new();
     configure(&mut cluster, "cleanup.policy", "delete");
     configure(&mut cluster, "retention.ms", "1000");
@@ -166,9 +166,9 @@ fn a_segment_that_grows_beyond_the_high_watermark_is_not_due() {
     cluster.store(&[value(0, 1)]);
     catch_up(&mut cluster);
     idle_minutes(&mut cluster, 15);
-    let mut still = cluster.clone();
-    idle_minutes(&mut still, 15);
-    assert!(still.violated().contains(&"retention-contract"));
+    let mut unchanged = cluster.clone();
+    idle_minutes(&mut unchanged, 15);
+    assert!(unchanged.violated().contains(&"retention-contract"));
     cluster.append(&[value(0, 2)]);
     cluster.replicate_all();
     idle_minutes(&mut cluster, 15);
@@ -182,7 +182,7 @@ fn a_segment_that_grows_beyond_the_high_watermark_is_not_due() {
 /// Regression test for seeds 0x0 and 0x52 of chaos/compaction. A broker waited for its disk, restarted, and then waited for the
 /// controller.
 #[test]
-fn who_waits_for_a_disk_or_has_not_heard_of_its_replicas_owes_nothing() {
+fn retention_may_wait_for_disk_or_metadata() {
     let mut cluster = segments();
     configure(&mut cluster, "cleanup.policy", "delete");
     configure(&mut cluster, "retention.ms", "1000");
@@ -216,7 +216,7 @@ fn who_waits_for_a_disk_or_has_not_heard_of_its_replicas_owes_nothing() {
 /// Regression test for seed 0xa75 of chaos/compaction. The retention check used to discard its list of segments when a log was
 /// fenced. It then assumed that the log's oldest segment started at the next record written.
 #[test]
-fn a_log_that_was_fenced_begins_where_it_began() {
+fn fenced_log_keeps_its_start_offset() {
     let mut cluster = Cluster::new();
     configure(&mut cluster, "cleanup.policy", "delete");
     configure(&mut cluster, "retention.ms", "-1");

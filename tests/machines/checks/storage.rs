@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::testing::{CONSUMER, Cluster, NOTHING, ORDERS, b};
+use super::testing::{CONSUMER, Cluster, NO_VIOLATIONS, ORDERS, b};
 use super::testing_storage::DELETE_RETENTION;
 use tribunal::event::{CleaningReason, ClientFact, LogFact, PositionReason, ReplicaFact, TruncationReason, WorldFact};
 use tribunal::ids::{BrokerId, Digest, LeaderEpoch, Offset};
@@ -19,7 +19,7 @@ fn tombstone(key: u64, number: u64) -> Digest {
 
 /// Builds a log with four single-record batches. The records at offsets 0 and 1 share a key, and the records at offsets 2 and 3
 /// have other keys.
-fn stored() -> Cluster {
+fn uncompacted_cluster() -> Cluster {
     let mut cluster = Cluster::new();
     for digest in [value(0, 1), value(0, 2), value(1, 3), value(2, 4)] {
         cluster.store(&[digest]);
@@ -33,7 +33,7 @@ fn superseded(offsets: &[u64]) -> Vec<(u64, CleaningReason)> {
 
 /// Builds a compacted log whose first batch originally had four records, three of which shared a key. The
 /// cleaner removes the superseded records and keeps the remaining two records.
-fn cleaned() -> Cluster {
+fn compacted_cluster() -> Cluster {
     let mut cluster = Cluster::new();
     cluster.store(&[value(0, 1), value(0, 2), value(1, 3), value(0, 4)]);
     cluster.store(&[value(1, 5)]);
@@ -42,15 +42,15 @@ fn cleaned() -> Cluster {
 }
 
 /// Adds b3 back to the ISR.
-pub(super) fn join(cluster: &mut Cluster) {
+pub(super) fn rejoin_isr(cluster: &mut Cluster) {
     cluster.propose(3);
     cluster.isr = vec![1, 2, 3];
     cluster.change_isr();
 }
 
 #[test]
-fn a_copy_of_a_cleaned_log_holds_what_was_cleaned_away() {
-    let mut cluster = cleaned();
+fn replica_of_compacted_log_counts_as_complete() {
+    let mut cluster = compacted_cluster();
     cluster.crash(3);
     cluster.push(b(3), WorldFact::DiskReplaced { bytes: 100 });
     cluster.log_mut(3).clear();
@@ -60,17 +60,17 @@ fn a_copy_of_a_cleaned_log_holds_what_was_cleaned_away() {
     cluster.follow(3);
     let (mut broken, epoch) = (cluster.clone(), cluster.epoch);
     cluster.replicate(3);
-    join(&mut cluster);
+    rejoin_isr(&mut cluster);
     cluster.elect(3);
     cluster.clean(3);
     cluster.wait(Duration::from_secs(20));
     cluster.finish();
-    assert_eq!(cluster.violated(), NOTHING);
+    assert_eq!(cluster.violated(), NO_VIOLATIONS);
     // Offset 3 still exists, so a log that skips it is missing a record.
     let batch = Cluster::batch(4, epoch, &[value(1, 5)]);
     broken.begin_epoch(3, epoch);
     broken.push(b(3), LogFact::RecordsReplicated { partition: ORDERS, from: BrokerId(1), batch });
-    assert_eq!(broken.violated(), NOTHING, "an empty log may begin anywhere");
+    assert_eq!(broken.violated(), NO_VIOLATIONS, "an empty log may begin anywhere");
     let later = Cluster::batch(6, epoch, &[value(1, 6)]);
     broken.push(b(3), LogFact::RecordsReplicated { partition: ORDERS, from: BrokerId(1), batch: later });
     assert_eq!(broken.violated(), ["log-matching"]);
@@ -78,8 +78,8 @@ fn a_copy_of_a_cleaned_log_holds_what_was_cleaned_away() {
 
 /// The cleaner preserves a batch's first and last offset, whichever records it removes.
 #[test]
-fn what_is_missing_inside_a_batch_is_held_if_it_was_cleaned_away() {
-    let mut cluster = cleaned();
+fn compacted_gaps_inside_batch_are_not_loss() {
+    let mut cluster = compacted_cluster();
     cluster.crash(3);
     cluster.push(b(3), WorldFact::DiskReplaced { bytes: 100 });
     cluster.restart(3);
@@ -93,8 +93,8 @@ fn what_is_missing_inside_a_batch_is_held_if_it_was_cleaned_away() {
     cluster.push(b(3), LogFact::RecordsReplicated { partition: ORDERS, from: BrokerId(1), batch });
     let leader_log = cluster.log(1).clone();
     cluster.log_mut(3).clone_from(&leader_log);
-    join(&mut cluster);
-    assert_eq!(cluster.violated(), NOTHING);
+    rejoin_isr(&mut cluster);
+    assert_eq!(cluster.violated(), NO_VIOLATIONS);
     let (cluster, batch) = (&mut too_sparse.0, &mut too_sparse.1);
     batch.records.clear();
     cluster.push(b(3), LogFact::RecordsReplicated { partition: ORDERS, from: BrokerId(1), batch: Arc::new(batch.clone()) });
@@ -102,86 +102,86 @@ fn what_is_missing_inside_a_batch_is_held_if_it_was_cleaned_away() {
 }
 
 #[test]
-fn a_log_comes_back_without_what_its_cleaner_dropped_and_with_all_else() {
-    let mut cluster = cleaned();
-    let mut lacking = cluster.clone();
+fn recovered_log_lacks_only_compacted_records() {
+    let mut cluster = compacted_cluster();
+    let mut incomplete = cluster.clone();
     cluster.crash(1);
-    cluster.come_back(1);
-    assert_eq!(cluster.violated(), NOTHING);
-    lacking.crash(1);
-    lacking.cut_gaps(1, 0);
-    lacking.lack(1, &[0, 1, 2, 3]);
-    lacking.come_back(1);
-    assert_eq!(lacking.violated(), ["recovery-prefix"], "offset 3 was not cleaned away");
+    cluster.restart_and_rejoin(1);
+    assert_eq!(cluster.violated(), NO_VIOLATIONS);
+    incomplete.crash(1);
+    incomplete.truncate_gaps(1, 0);
+    incomplete.mark_missing(1, &[0, 1, 2, 3]);
+    incomplete.restart_and_rejoin(1);
+    assert_eq!(incomplete.violated(), ["recovery-prefix"], "offset 3 was not cleaned away");
 }
 
 /// Regression test for seed 0x1551 of chaos/compaction. The broker emitted a truncation event, but the disk operation that should
 /// have truncated the log then failed.
 #[test]
-fn what_was_cleaned_before_a_cut_that_was_never_made_may_be_missing() {
-    let mut cluster = cleaned();
-    let whole = cluster.log(1).to_vec();
-    cluster.cut(1, 0, TruncationReason::BehindLogStart);
+fn compaction_before_aborted_truncation_is_not_loss() {
+    let mut cluster = compacted_cluster();
+    let full_log = cluster.log(1).to_vec();
+    cluster.truncate(1, 0, TruncationReason::BehindLogStart);
     cluster.crash(1);
-    *cluster.log_mut(1) = whole;
-    let mut lacking = cluster.clone();
-    cluster.lack(1, &[0, 1, 2]);
-    cluster.come_back(1);
+    *cluster.log_mut(1) = full_log;
+    let mut incomplete = cluster.clone();
+    cluster.mark_missing(1, &[0, 1, 2]);
+    cluster.restart_and_rejoin(1);
     assert!(!cluster.violated().contains(&"recovery-prefix"), "{:?}", cluster.violated());
-    lacking.lack(1, &[0, 1, 2, 3]);
-    lacking.come_back(1);
-    assert!(lacking.violated().contains(&"recovery-prefix"));
+    incomplete.mark_missing(1, &[0, 1, 2, 3]);
+    incomplete.restart_and_rejoin(1);
+    assert!(incomplete.violated().contains(&"recovery-prefix"));
 }
 
 /// The broker crashes before it emits the event for a cleaner pass, and completes the segment swap at the next startup.
 #[test]
-fn a_cleaning_that_is_completed_by_the_next_start_is_judged_then() {
-    let mut cluster = stored();
+fn checks_compaction_completed_at_restart() {
+    let mut cluster = uncompacted_cluster();
     cluster.crash(1);
     let unreported = cluster.clone();
     cluster.push(b(1), LogFact::CleaningStarted { partition: ORDERS, first_dirty: Offset(0), end: Offset(3) });
     for (index, (mut cluster, dropped)) in [(cluster.clone(), 0), (cluster, 1), (unreported, 0)].into_iter().enumerate() {
-        cluster.lack(1, &[dropped]);
-        cluster.come_back(1);
+        cluster.mark_missing(1, &[dropped]);
+        cluster.restart_and_rejoin(1);
         let expected: &[&str] = [&[][..], &["compaction-contract"], &["recovery-prefix"]].get(index).copied().expect("three");
         assert_eq!(cluster.violated(), expected, "case {index}");
     }
 }
 
 #[test]
-fn a_reader_passes_over_what_was_cleaned_away_and_over_nothing_else() {
-    let mut cluster = cleaned();
-    let mut blind = cluster.clone();
+fn consumer_skips_only_compacted_records() {
+    let mut cluster = compacted_cluster();
+    let mut skipping = cluster.clone();
     cluster.push_poll(cluster.committed_from(0));
     assert_eq!(cluster.violated(), ["no-foreign-values"], "no producer sent these");
-    blind.push_poll(cluster.committed_from(4));
-    assert!(blind.violated().contains(&"no-poll-skip"), "{:?}", blind.violated());
-    let why = PositionReason::Reset;
-    let mut late = stored();
+    skipping.push_poll(cluster.committed_from(4));
+    assert!(skipping.violated().contains(&"no-poll-skip"), "{:?}", skipping.violated());
+    let reason = PositionReason::Reset;
+    let mut late = uncompacted_cluster();
     late.push(b(2), ReplicaFact::HighWatermarkLearned { partition: ORDERS, old: Offset(0), new: Offset(4) });
     late.push(b(2), LogFact::LogStartAdvanced { partition: ORDERS, old: Offset(0), new: Offset(2) });
-    late.push(CONSUMER, ClientFact::PositionSet { partition: ORDERS, offset: Offset(2), epoch: None, why });
-    assert_eq!(late.violated(), NOTHING, "any replica may be the one that is read from");
+    late.push(CONSUMER, ClientFact::PositionSet { partition: ORDERS, offset: Offset(2), epoch: None, why: reason });
+    assert_eq!(late.violated(), NO_VIOLATIONS, "any replica may be the one that is read from");
 }
 
 #[test]
-fn the_latest_record_of_a_key_stays_whatever_the_reason_that_is_given() {
-    for (offset, why, expected) in [
+fn latest_record_of_key_is_never_removed() {
+    for (offset, reason, expected) in [
         (0, CleaningReason::Superseded, &[][..]),
         (1, CleaningReason::Superseded, &["compaction-contract"][..]),
         (1, CleaningReason::Tombstone, &["compaction-contract"][..]),
         (1, CleaningReason::Keyless, &["compaction-contract"][..]),
         (9, CleaningReason::Superseded, &["compaction-contract"][..]),
     ] {
-        let mut cluster = stored();
-        cluster.drop_records(2, &[(offset, why)]);
-        assert_eq!(cluster.violated(), expected, "{offset} as {why:?}");
+        let mut cluster = uncompacted_cluster();
+        cluster.drop_records(2, &[(offset, reason)]);
+        assert_eq!(cluster.violated(), expected, "{offset} as {reason:?}");
     }
 }
 
 #[test]
-fn only_what_is_committed_supersedes() {
-    let mut cluster = stored();
+fn only_committed_records_supersede() {
+    let mut cluster = uncompacted_cluster();
     let mut early = cluster.clone();
     let base = early.append(&[value(1, 9)]);
     early.drop_records(1, &superseded(&[2]));
@@ -193,7 +193,7 @@ fn only_what_is_committed_supersedes() {
 }
 
 /// Builds a log with a value and the tombstone that deletes it.
-fn deleted() -> Cluster {
+fn cluster_with_tombstone() -> Cluster {
     let mut cluster = Cluster::new();
     for digest in [value(0, 1), tombstone(0, 2), value(1, 3), value(2, 4)] {
         cluster.store(&[digest]);
@@ -202,41 +202,41 @@ fn deleted() -> Cluster {
 }
 
 /// Makes a broker's cleaner remove the value and set the tombstone's delete horizon.
-fn begin_horizon(cluster: &mut Cluster, broker: u16, given: Duration) {
+fn set_delete_horizon(cluster: &mut Cluster, broker: u16, retention: Duration) {
     cluster.push(b(broker), LogFact::CleaningStarted { partition: ORDERS, first_dirty: Offset(0), end: Offset(3) });
-    let horizon = cluster.wall().plus(given);
+    let horizon = cluster.wall_clock().plus(retention);
     cluster.push_cleaned(broker, 3, &superseded(&[0]), vec![(Offset(1), horizon)]);
     cluster.finish_cleaning(broker, 3);
 }
 
 #[test]
-fn a_tombstone_is_there_until_its_horizon() {
-    let gone = [(1, CleaningReason::Tombstone)];
-    let mut cluster = deleted();
-    begin_horizon(&mut cluster, 1, DELETE_RETENTION);
+fn tombstone_remains_until_delete_horizon() {
+    let removed = [(1, CleaningReason::Tombstone)];
+    let mut cluster = cluster_with_tombstone();
+    set_delete_horizon(&mut cluster, 1, DELETE_RETENTION);
     let mut early = cluster.clone();
-    early.drop_records(1, &gone);
+    early.drop_records(1, &removed);
     assert_eq!(early.violated(), ["compaction-contract"]);
     cluster.wait(DELETE_RETENTION);
-    cluster.drop_records(1, &gone);
-    assert_eq!(cluster.violated(), NOTHING);
+    cluster.drop_records(1, &removed);
+    assert_eq!(cluster.violated(), NO_VIOLATIONS);
 
-    let mut short = deleted();
-    begin_horizon(&mut short, 1, Duration::from_millis(1));
+    let mut short = cluster_with_tombstone();
+    set_delete_horizon(&mut short, 1, Duration::from_millis(1));
     assert_eq!(short.violated(), ["compaction-contract"], "the horizon is too near");
 
-    let mut left = deleted();
-    left.push_cleaned(1, 3, &[], vec![(Offset(1), left.wall().plus(DELETE_RETENTION))]);
+    let mut left = cluster_with_tombstone();
+    left.push_cleaned(1, 3, &[], vec![(Offset(1), left.wall_clock().plus(DELETE_RETENTION))]);
     left.wait(DELETE_RETENTION.plus(Duration::from_millis(1)));
-    left.drop_records(1, &gone);
+    left.drop_records(1, &removed);
     assert_eq!(left.violated(), ["compaction-contract"], "the value is still there");
 }
 
 /// Under the old tombstone rule, a batch has no delete horizon, so a tombstone's retention period starts when the cleaner first
 /// processes the tombstone.
 #[test]
-fn a_tombstone_without_a_horizon_goes_by_when_it_was_first_cleaned() {
-    let mut cluster = deleted();
+fn legacy_tombstone_expires_from_first_compaction() {
+    let mut cluster = cluster_with_tombstone();
     cluster.push(b(1), LogFact::CleaningStarted { partition: ORDERS, first_dirty: Offset(0), end: Offset(3) });
     cluster.push_cleaned(1, 3, &superseded(&[0]), Vec::new());
     cluster.finish_cleaning(1, 3);
@@ -251,7 +251,7 @@ fn a_tombstone_without_a_horizon_goes_by_when_it_was_first_cleaned() {
 /// Reproduces museum exhibit S10. Broker b3 is offline while a tombstone is written and removed, so b3 resumes fetching from its
 /// log end offset and never sees the tombstone.
 #[test]
-fn a_leader_in_whose_log_a_deleted_key_lives_again_is_found() {
+fn detects_resurrected_key_on_leader() {
     let mut cluster = Cluster::new();
     cluster.store(&[value(0, 1)]);
     cluster.crash(3);
@@ -259,7 +259,7 @@ fn a_leader_in_whose_log_a_deleted_key_lives_again_is_found() {
         cluster.store(&[digest]);
     }
     for broker in [1, 2] {
-        begin_horizon(&mut cluster, broker, DELETE_RETENTION);
+        set_delete_horizon(&mut cluster, broker, DELETE_RETENTION);
     }
     let mut in_time = cluster.clone();
     cluster.wait(DELETE_RETENTION);
@@ -267,20 +267,20 @@ fn a_leader_in_whose_log_a_deleted_key_lives_again_is_found() {
         cluster.drop_records(broker, &[(1, CleaningReason::Tombstone)]);
     }
     for cluster in [&mut cluster, &mut in_time] {
-        cluster.come_back(3);
+        cluster.restart_and_rejoin(3);
     }
-    let mut cured = cluster.clone();
+    let mut repaired = cluster.clone();
     cluster.elect(3);
     assert_eq!(cluster.violated(), ["compaction-contract"]);
     in_time.elect(3);
-    assert_eq!(in_time.violated(), NOTHING, "the tombstone was still there to be fetched");
-    cured.store(&[value(0, 8)]);
-    cured.elect(3);
-    assert_eq!(cured.violated(), NOTHING, "a newer value says what is true");
+    assert_eq!(in_time.violated(), NO_VIOLATIONS, "the tombstone was still there to be fetched");
+    repaired.store(&[value(0, 8)]);
+    repaired.elect(3);
+    assert_eq!(repaired.violated(), NO_VIOLATIONS, "a newer value says what is true");
 }
 
 #[test]
-fn a_follower_that_fetches_only_the_latest_value_is_not_stale() {
+fn follower_that_fetches_only_latest_value_is_not_stale() {
     let mut cluster = Cluster::new();
     cluster.store(&[value(0, 1)]);
     cluster.crash(3);
@@ -288,23 +288,23 @@ fn a_follower_that_fetches_only_the_latest_value_is_not_stale() {
         cluster.store(&[digest]);
     }
     cluster.drop_records(1, &superseded(&[0, 1]));
-    cluster.come_back(3);
+    cluster.restart_and_rejoin(3);
     cluster.elect(3);
-    assert_eq!(cluster.violated(), NOTHING);
+    assert_eq!(cluster.violated(), NO_VIOLATIONS);
 }
 
 #[test]
-fn a_topic_that_was_never_to_be_compacted_is_left_alone() {
+fn non_compacted_topic_must_not_be_cleaned() {
     let mut cluster = Cluster::new();
-    cluster.keep_status();
+    cluster.write_and_expire_status();
     let clean = cluster.clone();
     let status = super::testing_storage::STATUS;
     let last = clean.events.len();
     cluster.drop_records(1, &[]);
     if let Some(event) = cluster.events.get_mut(last)
-        && let tribunal::event::Fact::Log(LogFact::SegmentCleaned { cleaned }) = &mut event.fact
+        && let tribunal::event::Fact::Log(LogFact::SegmentCleaned { cleaned: compacted_cluster }) = &mut event.fact
     {
-        Arc::make_mut(cleaned).partition = status;
+        Arc::make_mut(compacted_cluster).partition = status;
     }
     assert_eq!(cluster.violated(), ["compaction-contract"]);
 }

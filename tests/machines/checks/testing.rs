@@ -3,14 +3,14 @@
 //! The cluster has one partition, `orders-0`, on b1, b2 and b3, as well as a producer p1 and a consumer c1. Every method produces
 //! valid behavior, and tests create anomalies by pushing events directly.
 
-mod lives;
+mod lifecycle;
 
 use std::sync::Arc;
 
 use bytes::Bytes;
 
-use super::testing_storage::Cleanings;
-use tribunal::check::{CheckResult, Checks, Counts, Processing, Promises, Status};
+use super::testing_storage::CompactionState;
+use tribunal::check::{CheckResult, Checks, Counts, Guarantees, ProcessingGuarantees, Status};
 use tribunal::event::{
     Acks, BatchFacts, ClientFact, ControllerFact, Event, Fact, LogFact, PollFacts, PositionReason, ReadRecord, RecordFacts,
     ReplicaFact, RunFacts, SentRecord, TopicFacts, TruncationReason, WorldFact,
@@ -20,13 +20,13 @@ use tribunal::ids::{
     BrokerId, BrokerSet, Digest, DirectoryId, Incarnation, LeaderEpoch, Offset, PartitionIndex, ProcessId, SendId, Step, TopicId,
     TopicPartition, VoterKey,
 };
-use tribunal::time::{Duration, Instant, Timestamp, Trail};
+use tribunal::time::{CausalContext, Duration, Instant, Timestamp};
 
 pub(super) const ORDERS: TopicPartition = TopicPartition { topic: TopicId(1), partition: PartitionIndex(0) };
 pub(super) const PRODUCER: ProcessId = ProcessId::Client(1);
 pub(super) const CONSUMER: ProcessId = ProcessId::Client(2);
 /// A second consumer, which starts without partitions.
-pub(super) const SECOND: ProcessId = ProcessId::Client(3);
+pub(super) const SECOND_CONSUMER: ProcessId = ProcessId::Client(3);
 
 /// Returns a broker's process ID.
 pub(super) fn b(number: u16) -> ProcessId {
@@ -49,10 +49,10 @@ pub(super) fn set(numbers: &[u16]) -> BrokerSet {
 }
 
 /// The result of [`Cluster::violated`] when no check is violated.
-pub(super) const NOTHING: [&str; 0] = [];
+pub(super) const NO_VIOLATIONS: [&str; 0] = [];
 
 /// Returns the result of the named check.
-pub(super) fn named<'a>(results: &'a [CheckResult], name: &str) -> &'a CheckResult {
+pub(super) fn find_result<'a>(results: &'a [CheckResult], name: &str) -> &'a CheckResult {
     results.iter().find(|result| result.name == name).expect("every claim has a line in the table")
 }
 
@@ -81,8 +81,8 @@ pub(super) struct Cluster {
     epochs: [Vec<(LeaderEpoch, Offset)>; 3],
     pub(super) metadata_end: Offset,
     /// The offsets that the cleaners have removed.
-    pub(super) shelf: Cleanings,
-    lives: [u32; 3],
+    pub(super) compaction: CompactionState,
+    incarnations: [u32; 3],
     sends: u32,
     position: u64,
     now: Instant,
@@ -91,8 +91,8 @@ pub(super) struct Cluster {
 impl Cluster {
     /// Creates three brokers, with b1 as the leader in epoch 0.
     pub(super) fn new() -> Self {
-        let mut cluster = Self { isr: vec![1, 2, 3], leader: 1, lives: [1, 1, 1], ..Self::default() };
-        let names = [(b(1), "b1"), (b(2), "b2"), (b(3), "b3"), (PRODUCER, "p1"), (CONSUMER, "c1"), (SECOND, "c2")];
+        let mut cluster = Self { isr: vec![1, 2, 3], leader: 1, incarnations: [1, 1, 1], ..Self::default() };
+        let names = [(b(1), "b1"), (b(2), "b2"), (b(3), "b3"), (PRODUCER, "p1"), (CONSUMER, "c1"), (SECOND_CONSUMER, "c2")];
         let run = RunFacts {
             format: 1,
             version: "0".into(),
@@ -113,7 +113,7 @@ impl Cluster {
             TopicFacts { id: TopicId(1), name: "orders".into(), partitions: 1, replication_factor: 3, config: Self::config() };
         cluster.push(ProcessId::Controller(1), ControllerFact::TopicCreated { topic: Arc::new(topic) });
         cluster.change_partition(Some(1));
-        cluster.take_roles();
+        cluster.apply_roles();
         cluster.push(
             CONSUMER,
             ClientFact::PositionSet { partition: ORDERS, offset: Offset(0), epoch: None, why: PositionReason::Beginning },
@@ -124,12 +124,12 @@ impl Cluster {
     pub(super) fn push(&mut self, process: ProcessId, fact: impl Into<Fact>) -> Step {
         self.now = self.now.plus(Duration::from_millis(1));
         let step = Step(u32::try_from(self.events.len()).expect("a test's history is short"));
-        self.events.push(Event { step, at: self.now, process, trail: Trail::NONE, fact: fact.into() });
+        self.events.push(Event { step, at: self.now, process, trail: CausalContext::NONE, fact: fact.into() });
         step
     }
 
     /// Appends an event as if the same state machine call had emitted both this event and the previous event.
-    pub(super) fn push_at_once(&mut self, process: ProcessId, fact: impl Into<Fact>) {
+    pub(super) fn push_in_same_call(&mut self, process: ProcessId, fact: impl Into<Fact>) {
         let at = self.now;
         self.push(process, fact);
         if let Some(event) = self.events.last_mut() {
@@ -139,15 +139,15 @@ impl Cluster {
 
     /// Returns the counters computed from the events recorded so far.
     pub(super) fn counts(&self) -> Counts {
-        *self.observed(Promises::default()).counts()
+        *self.run_checks(Guarantees::default()).counts()
     }
 
-    pub(super) fn wait(&mut self, span: Duration) {
-        self.now = self.now.plus(span);
+    pub(super) fn wait(&mut self, duration: Duration) {
+        self.now = self.now.plus(duration);
     }
 
     /// Makes the application pass a new record to producer p1.
-    pub(super) fn invoke(&mut self, acks: Acks) -> Sent {
+    pub(super) fn start_send(&mut self, acks: Acks) -> Sent {
         self.sends += 1;
         let (send, digest) = (SendId(self.sends), Digest(u64::from(self.sends).wrapping_mul(0x9E37_79B9_97F4_A7C5)));
         let text = Bytes::from(self.sends.to_string());
@@ -192,7 +192,7 @@ impl Cluster {
         let (leader, from) = (self.leader, self.end(follower));
         let missing: Vec<_> = self.log(leader).iter().skip(usize::try_from(from).expect("small")).copied().collect();
         for (epoch, digest) in missing {
-            if self.copy_gap(leader, follower, epoch, digest) {
+            if self.replicate_gap(leader, follower, epoch, digest) {
                 continue;
             }
             let batch = Self::batch(self.end(follower), epoch, &[digest]);
@@ -223,7 +223,7 @@ impl Cluster {
         self.push(PRODUCER, fact)
     }
 
-    pub(super) fn answer(&mut self, base: u64, last: u64) {
+    pub(super) fn commit_produce(&mut self, base: u64, last: u64) {
         let isr = set(&self.isr);
         let fact = ReplicaFact::ProduceCommitted { partition: ORDERS, base: Offset(base), last: Offset(last), isr, min_insync: 1 };
         self.push(b(self.leader), fact);
@@ -231,7 +231,7 @@ impl Cluster {
 
     /// Sends `count` records from p1, replicates them to the whole ISR, and acknowledges them.
     pub(super) fn produce(&mut self, count: usize, acks: Acks) {
-        let sent: Vec<_> = (0..count).map(|_| self.invoke(acks)).collect();
+        let sent: Vec<_> = (0..count).map(|_| self.start_send(acks)).collect();
         let digests: Vec<Digest> = sent.iter().map(|sent| sent.digest).collect();
         let base = self.append(&digests);
         if acks == Acks::Leader {
@@ -242,7 +242,7 @@ impl Cluster {
         self.replicate_all();
         self.advance(base + count as u64);
         if acks == Acks::All {
-            self.answer(base, base + count as u64 - 1);
+            self.commit_produce(base, base + count as u64 - 1);
             for (offset, send) in (base..).zip(&sent) {
                 self.acknowledge(*send, acks, offset);
             }
@@ -289,7 +289,7 @@ impl Cluster {
     }
 
     /// Makes the elected broker the leader and the other ISR members its followers.
-    pub(super) fn take_roles(&mut self) {
+    pub(super) fn apply_roles(&mut self) {
         self.high_watermark = self.high_watermark.min(self.end(self.leader));
         let (leader, epoch, high_watermark) = (self.leader, self.epoch, Offset(self.high_watermark));
         let end = Offset(self.end(leader));
@@ -306,19 +306,19 @@ impl Cluster {
         let (end, high_watermark) = (Offset(self.end(follower)), Offset(self.end(follower).min(self.high_watermark)));
         let leader_id = Some(BrokerId(leader));
         self.push(b(follower), ReplicaFact::BecameFollower { partition: ORDERS, epoch, leader: leader_id, end, high_watermark });
-        let (mine, theirs) = (self.log(follower), self.log(leader));
-        let same = mine.iter().zip(theirs).take_while(|(one, other)| one == other).count();
-        if same < mine.len() {
-            self.cut(follower, same as u64, TruncationReason::DivergingEpoch);
+        let (follower_log, leader_log) = (self.log(follower), self.log(leader));
+        let common_prefix = follower_log.iter().zip(leader_log).take_while(|(left, right)| left == right).count();
+        if common_prefix < follower_log.len() {
+            self.truncate(follower, common_prefix as u64, TruncationReason::DivergingEpoch);
         }
     }
 
-    pub(super) fn cut(&mut self, broker: u16, to: u64, why: TruncationReason) -> Step {
+    pub(super) fn truncate(&mut self, broker: u16, to: u64, reason: TruncationReason) -> Step {
         let from = Offset(self.end(broker));
         self.log_mut(broker).truncate(usize::try_from(to).expect("small"));
-        self.cut_gaps(broker, to);
+        self.truncate_gaps(broker, to);
         self.epochs_of(broker);
-        self.push(b(broker), LogFact::LogTruncated { partition: ORDERS, from, to: Offset(to), why })
+        self.push(b(broker), LogFact::LogTruncated { partition: ORDERS, from, to: Offset(to), why: reason })
     }
 
     /// Elects another ISR member as leader.
@@ -326,7 +326,7 @@ impl Cluster {
         self.leader = leader;
         self.epoch = self.epoch.next();
         self.change_partition(Some(leader));
-        self.take_roles();
+        self.apply_roles();
     }
 
     pub(super) fn finish(&mut self) {
@@ -334,24 +334,24 @@ impl Cluster {
     }
 
     /// Runs all checks and returns their results.
-    pub(super) fn judge(&self, mut promises: Promises) -> Vec<CheckResult> {
-        for consumer in [CONSUMER, SECOND] {
-            let all = Processing { group: 0, at_least_once: true, at_most_once: true };
-            promises.processing.entry(consumer).or_insert(all);
+    pub(super) fn evaluate(&self, mut guarantees: Guarantees) -> Vec<CheckResult> {
+        for consumer in [CONSUMER, SECOND_CONSUMER] {
+            let processing = ProcessingGuarantees { group: 0, at_least_once: true, at_most_once: true };
+            guarantees.processing.entry(consumer).or_insert(processing);
         }
-        self.observed(promises).finish()
+        self.run_checks(guarantees).finish()
     }
 
     /// Returns the checks after they have observed the whole history.
-    fn observed(&self, promises: Promises) -> Checks {
-        let mut checks = Checks::new(promises);
+    fn run_checks(&self, guarantees: Guarantees) -> Checks {
+        let mut checks = Checks::new(guarantees);
         self.events.iter().for_each(|event| checks.observe(event));
         checks
     }
 
     /// Returns the names of the violated checks, in the order in which the report lists the checks.
     pub(super) fn violated(&self) -> Vec<&'static str> {
-        let results = self.judge(Promises::default());
+        let results = self.evaluate(Guarantees::default());
         results.iter().filter(|result| result.status == Status::Violated).map(|result| result.name).collect()
     }
 
@@ -363,7 +363,7 @@ impl Cluster {
         self.logs.get_mut(usize::from(broker - 1)).expect("brokers are 1 to 3")
     }
 
-    pub(super) fn life(&self, broker: u16) -> u32 {
-        *self.lives.get(usize::from(broker - 1)).expect("brokers are 1 to 3")
+    pub(super) fn incarnation(&self, broker: u16) -> u32 {
+        *self.incarnations.get(usize::from(broker - 1)).expect("brokers are 1 to 3")
     }
 }

@@ -42,15 +42,15 @@ impl Cluster {
 
     /// Registers a broker with the controller, which then unfences the broker.
     pub(super) fn register(&mut self, broker: u16, epoch: u64) {
-        let incarnation = Incarnation(self.life(broker));
+        let incarnation = Incarnation(self.incarnation(broker));
         let (id, epoch) = (BrokerId(broker), BrokerEpoch(epoch));
         self.push(k(1), ControllerFact::BrokerRegistered { broker: id, incarnation, epoch, rack: None });
         self.push(k(1), ControllerFact::BrokerUnfenced { broker: id, epoch });
     }
 
     /// Returns the broker epoch of a broker's current incarnation.
-    pub(super) fn registration(&self, broker: u16) -> BrokerEpoch {
-        BrokerEpoch(u64::from(broker) + 10 * u64::from(self.life(broker) - 1))
+    pub(super) fn broker_epoch(&self, broker: u16) -> BrokerEpoch {
+        BrokerEpoch(u64::from(broker) + 10 * u64::from(self.incarnation(broker) - 1))
     }
 
     /// Makes a broker look up an offset both through the index and by scanning.

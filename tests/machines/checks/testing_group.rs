@@ -42,10 +42,10 @@ impl Cluster {
         self.change_group(GroupState::PreparingRebalance, 0);
         self.join(CONSUMER, 1);
         self.change_group(GroupState::CompletingRebalance, 1);
-        self.plan(CONSUMER, 1);
+        self.compute_assignment(CONSUMER, 1);
         self.change_group(GroupState::Stable, 1);
-        self.give(CONSUMER, 1);
-        self.go_on(CONSUMER, 0, PositionReason::NoCommit);
+        self.assign(CONSUMER, 1);
+        self.set_position(CONSUMER, 0, PositionReason::NoCommit);
     }
 
     pub(super) fn change_group(&mut self, state: GroupState, epoch: i32) {
@@ -65,25 +65,25 @@ impl Cluster {
     }
 
     /// Computes an assignment that gives the partition to this consumer.
-    pub(super) fn plan(&mut self, consumer: ProcessId, epoch: i32) {
+    pub(super) fn compute_assignment(&mut self, consumer: ProcessId, epoch: i32) {
         let members = vec![(member(consumer), vec![ORDERS])];
         let assignment = AssignmentFacts { epoch, assignor: "range".to_owned(), members };
         self.push(b(1), GroupFact::AssignmentDecided { group: g1(), assignment: Arc::new(assignment) });
     }
 
     /// Makes a consumer take ownership of the partition.
-    pub(super) fn give(&mut self, consumer: ProcessId, epoch: i32) {
+    pub(super) fn assign(&mut self, consumer: ProcessId, epoch: i32) {
         self.push(consumer, ClientFact::PartitionsAssigned { group: g1(), epoch, partitions: Arc::new(vec![ORDERS]) });
     }
 
     /// Makes a consumer revoke the partition.
-    pub(super) fn take_back(&mut self, consumer: ProcessId, epoch: i32) {
+    pub(super) fn revoke(&mut self, consumer: ProcessId, epoch: i32) {
         self.push(consumer, ClientFact::PartitionsRevoked { group: g1(), epoch, partitions: Arc::new(vec![ORDERS]) });
     }
 
     /// Sets a consumer's position.
-    pub(super) fn go_on(&mut self, consumer: ProcessId, offset: u64, why: PositionReason) {
-        self.push(consumer, ClientFact::PositionSet { partition: ORDERS, offset: Offset(offset), epoch: None, why });
+    pub(super) fn set_position(&mut self, consumer: ProcessId, offset: u64, reason: PositionReason) {
+        self.push(consumer, ClientFact::PositionSet { partition: ORDERS, offset: Offset(offset), epoch: None, why: reason });
     }
 
     /// Makes c1's application process the given records and commit.
@@ -98,13 +98,13 @@ impl Cluster {
     }
 
     /// Makes c1's application skip a record.
-    pub(super) fn give_up(&mut self, record: &ReadRecord) {
+    pub(super) fn skip_record(&mut self, record: &ReadRecord) {
         let (partition, offset, digest) = (ORDERS, record.offset, record.digest);
         self.push(CONSUMER, ClientFact::RecordGivenUp { partition, offset, digest });
     }
 
     /// Makes the coordinator commit a member's offset and send the response.
-    pub(super) fn commit_and_hear(&mut self, consumer: ProcessId, offset: u64) {
+    pub(super) fn commit_and_respond(&mut self, consumer: ProcessId, offset: u64) {
         self.commit(consumer, offset);
         let facts = CommitFacts { group: g1(), member: member(consumer), epoch: 1, offsets: vec![(ORDERS, Offset(offset))] };
         self.push(consumer, ClientFact::CommitAnswered { commit: Arc::new(facts), code: None });
@@ -112,19 +112,19 @@ impl Cluster {
 
     /// Makes the coordinator commit a member's offset.
     pub(super) fn commit(&mut self, consumer: ProcessId, offset: u64) {
-        let decided = Step(u32::try_from(self.events.len()).expect("a test's history is short"));
-        self.commit_decided(consumer, offset, decided);
+        let accepted_at = Step(u32::try_from(self.events.len()).expect("a test's history is short"));
+        self.commit_accepted_at(consumer, offset, accepted_at);
     }
 
     /// Commits a member's offset that the coordinator accepted at an earlier step.
-    pub(super) fn commit_decided(&mut self, consumer: ProcessId, offset: u64, decided: Step) {
+    pub(super) fn commit_accepted_at(&mut self, consumer: ProcessId, offset: u64, accepted_at: Step) {
         let (group, member, offset) = (g1(), member(consumer), Offset(offset));
-        let planned = self.events.iter().rev().find_map(|event| match &event.fact {
+        let assigned_epoch = self.events.iter().rev().find_map(|event| match &event.fact {
             tribunal::event::Fact::Group(GroupFact::AssignmentDecided { assignment, .. }) => Some(assignment.epoch),
             _ => None,
         });
-        let epoch = planned.unwrap_or(1);
-        self.push(b(1), GroupFact::OffsetCommitted { group, partition: ORDERS, offset, member, epoch, decided });
+        let epoch = assigned_epoch.unwrap_or(1);
+        self.push(b(1), GroupFact::OffsetCommitted { group, partition: ORDERS, offset, member, epoch, decided: accepted_at });
     }
 
     /// Returns the committed records starting at `from`, as a poll would return them.

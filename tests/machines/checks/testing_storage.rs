@@ -7,7 +7,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use super::testing::{Cluster, ORDERS, b, k, set};
-use tribunal::check::Place;
+use tribunal::check::LogPosition;
 use tribunal::event::{
     CleanedFacts, CleaningReason, ControllerFact, LogFact, ReplicaFact, RetentionFacts, RetentionReason, TopicFacts,
 };
@@ -22,7 +22,7 @@ pub(super) const DELETE_RETENTION: Duration = Duration::from_millis(5);
 
 /// The offsets that are missing from each log, and the cleaner's state.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Cleanings {
+pub(super) struct CompactionState {
     gaps: [BTreeSet<u64>; 3],
     /// The base offset of each record's batch.
     bases: BTreeMap<u64, u64>,
@@ -47,8 +47,8 @@ impl Cluster {
 
     /// Returns a digest for a record with the given key.
     pub(super) fn digest_of(key: u64, number: u64, is_tombstone: bool) -> Digest {
-        let wanted = |digest: &Digest| digest.0 % 3 == key && Self::is_tombstone(*digest) == is_tombstone;
-        (number * 100..).map(Digest).find(wanted).expect("one of twelve")
+        let is_match = |digest: &Digest| digest.0 % 3 == key && Self::is_tombstone(*digest) == is_tombstone;
+        (number * 100..).map(Digest).find(is_match).expect("one of twelve")
     }
 
     /// Appends, replicates and commits one batch, and returns its first offset.
@@ -64,30 +64,30 @@ impl Cluster {
     }
 
     fn gaps(&self, broker: u16) -> &BTreeSet<u64> {
-        self.shelf.gaps.get(usize::from(broker - 1)).expect("brokers are 1 to 3")
+        self.compaction.gaps.get(usize::from(broker - 1)).expect("brokers are 1 to 3")
     }
 
     fn gaps_mut(&mut self, broker: u16) -> &mut BTreeSet<u64> {
-        self.shelf.gaps.get_mut(usize::from(broker - 1)).expect("brokers are 1 to 3")
+        self.compaction.gaps.get_mut(usize::from(broker - 1)).expect("brokers are 1 to 3")
     }
 
     /// Marks the records at these offsets as missing from a broker's disk.
-    pub(super) fn lack(&mut self, broker: u16, offsets: &[u64]) {
+    pub(super) fn mark_missing(&mut self, broker: u16, offsets: &[u64]) {
         self.gaps_mut(broker).extend(offsets);
     }
 
-    pub(super) fn cut_gaps(&mut self, broker: u16, to: u64) {
+    pub(super) fn truncate_gaps(&mut self, broker: u16, to: u64) {
         self.gaps_mut(broker).split_off(&to);
     }
 
     pub(super) fn begin_batch(&mut self, base: u64, count: usize) {
-        self.shelf.bases.extend((base..).take(count).map(|offset| (offset, base)));
-        self.shelf.horizons.remove(&base);
+        self.compaction.bases.extend((base..).take(count).map(|offset| (offset, base)));
+        self.compaction.horizons.remove(&base);
     }
 
     /// Advances a follower by one offset if the leader's log has a gap at the follower's log end offset. Returns whether there was
     /// a gap.
-    pub(super) fn copy_gap(&mut self, leader: u16, follower: u16, epoch: LeaderEpoch, digest: Digest) -> bool {
+    pub(super) fn replicate_gap(&mut self, leader: u16, follower: u16, epoch: LeaderEpoch, digest: Digest) -> bool {
         let offset = self.end(follower);
         let is_gap = self.is_gap(leader, offset);
         if is_gap {
@@ -97,7 +97,7 @@ impl Cluster {
         is_gap
     }
 
-    pub(super) fn wall(&self) -> Timestamp {
+    pub(super) fn wall_clock(&self) -> Timestamp {
         let now = self.events.last().map_or(Instant::ZERO, |event| event.at);
         Timestamp::RUN_START.plus(Duration(now.0))
     }
@@ -105,17 +105,17 @@ impl Cluster {
     /// Makes a broker's cleaner correctly compact its log up to the last committed record.
     pub(super) fn clean(&mut self, broker: u16) {
         let end = self.high_watermark.min(self.end(broker)).saturating_sub(1);
-        let there: Vec<(u64, Digest)> = (0..end).zip(self.log(broker)).map(|(offset, (_, digest))| (offset, *digest)).collect();
-        let there: Vec<_> = there.into_iter().filter(|(offset, _)| !self.is_gap(broker, *offset)).collect();
-        let latest: BTreeMap<u64, u64> = there.iter().map(|(offset, digest)| (digest.0 % 3, *offset)).collect();
+        let present: Vec<(u64, Digest)> = (0..end).zip(self.log(broker)).map(|(offset, (_, digest))| (offset, *digest)).collect();
+        let present: Vec<_> = present.into_iter().filter(|(offset, _)| !self.is_gap(broker, *offset)).collect();
+        let latest: BTreeMap<u64, u64> = present.iter().map(|(offset, digest)| (digest.0 % 3, *offset)).collect();
         self.push(b(broker), LogFact::CleaningStarted { partition: ORDERS, first_dirty: Offset(0), end: Offset(end) });
-        let (mut dropped, mut horizons, wall) = (Vec::new(), Vec::new(), self.wall());
-        for (offset, digest) in there {
-            let base = self.shelf.bases.get(&offset).copied().unwrap_or(offset);
+        let (mut dropped, mut horizons, wall) = (Vec::new(), Vec::new(), self.wall_clock());
+        for (offset, digest) in present {
+            let base = self.compaction.bases.get(&offset).copied().unwrap_or(offset);
             if latest.get(&(digest.0 % 3)) != Some(&offset) {
                 dropped.push((offset, CleaningReason::Superseded));
             } else if Self::is_tombstone(digest) {
-                match self.shelf.horizons.get(&base) {
+                match self.compaction.horizons.get(&base) {
                     // All replicas are in sync, so none of them can resurrect the deleted key.
                     Some(horizon) if *horizon <= wall && self.isr.len() == 3 => dropped.push((offset, CleaningReason::Tombstone)),
                     Some(_) => {}
@@ -123,7 +123,7 @@ impl Cluster {
                 }
             }
         }
-        self.shelf.horizons.extend(horizons.iter().map(|(base, horizon)| (base.0, *horizon)));
+        self.compaction.horizons.extend(horizons.iter().map(|(base, horizon)| (base.0, *horizon)));
         self.push_cleaned(broker, end, &dropped, horizons);
         self.finish_cleaning(broker, end);
     }
@@ -150,9 +150,9 @@ impl Cluster {
             partition: ORDERS,
             base: Offset(0),
             end: Offset(end),
-            wall: self.wall(),
+            wall: self.wall_clock(),
             kept: 0,
-            dropped: dropped.iter().map(|(offset, why)| (Offset(*offset), *why)).collect(),
+            dropped: dropped.iter().map(|(offset, reason)| (Offset(*offset), *reason)).collect(),
             horizons,
             bytes_before: 100,
             bytes_after: 100,
@@ -161,27 +161,27 @@ impl Cluster {
     }
 
     /// Makes a broker delete the records between two offsets to enforce retention.
-    pub(super) fn expire(&mut self, broker: u16, base: u64, end: u64, why: RetentionReason) {
-        self.delete_segment(broker, Place::new(ORDERS, Offset(base)), Offset(end), Offset(self.high_watermark), why);
+    pub(super) fn expire(&mut self, broker: u16, base: u64, end: u64, reason: RetentionReason) {
+        self.delete_segment(broker, LogPosition::new(ORDERS, Offset(base)), Offset(end), Offset(self.high_watermark), reason);
     }
 
-    fn delete_segment(&mut self, broker: u16, first: Place, end: Offset, high_watermark: Offset, why: RetentionReason) {
+    fn delete_segment(&mut self, broker: u16, first: LogPosition, end: Offset, high_watermark: Offset, reason: RetentionReason) {
         let segment = RetentionFacts {
             partition: first.partition,
             base: first.offset,
             end,
             size: 100,
             largest_timestamp: Timestamp::RUN_START,
-            wall: self.wall(),
+            wall: self.wall_clock(),
             log_size: 1_000,
             high_watermark,
-            why,
+            why: reason,
         };
         self.push(b(broker), LogFact::SegmentDeleted { segment: Arc::new(segment) });
     }
 
     /// Makes b1 write a segment for another topic and delete it when it expires.
-    pub(super) fn keep_status(&mut self) {
+    pub(super) fn write_and_expire_status(&mut self) {
         let config = vec![("retention.ms".to_owned(), "10".to_owned())];
         let topic = TopicFacts { id: STATUS.topic, name: "status".into(), partitions: 1, replication_factor: 1, config };
         self.push(k(1), ControllerFact::TopicCreated { topic: Arc::new(topic) });
@@ -192,7 +192,7 @@ impl Cluster {
         self.push(b(1), ReplicaFact::HighWatermarkAdvanced { partition, old: zero, new: one, epoch });
         self.push(b(1), LogFact::SegmentRolled { partition, base: one });
         self.wait(Duration::from_millis(20));
-        self.delete_segment(1, Place::new(partition, zero), one, one, RetentionReason::Time);
+        self.delete_segment(1, LogPosition::new(partition, zero), one, one, RetentionReason::Time);
         self.push(b(1), LogFact::LogStartAdvanced { partition, old: zero, new: one });
     }
 }

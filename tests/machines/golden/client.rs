@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use goldenscript::{ArgumentConsumer, Command as Line, Runner};
-use tribunal::choice::{Choices, Luck};
+use tribunal::choice::{Choices, Randomness};
 use tribunal::client::admin::{Admin, AdminSetup};
 use tribunal::client::consumer::{Consumer, ConsumerSetup, StartFrom};
 use tribunal::client::producer::{Producer, ProducerSetup};
@@ -17,47 +17,47 @@ use tribunal::ids::{BrokerId, CorrelationId, Offset, PartitionIndex, ProcessId, 
 use tribunal::protocol::{CreateTopicsRequest, NewTopic, Request, Response};
 use tribunal::time::{Duration, Instant, Timestamp};
 
-use crate::golden::scripts::{Outcome, broker_of, run_all, span_of};
-use tribunal_tests::desk::{self, ME};
+use crate::golden::scripts::{Outcome, parse_broker, parse_duration, run_all};
+use tribunal_tests::client_harness::{self, CLIENT_ID};
 
 #[test]
-fn the_scripts_tell_what_clients_do() {
-    run_all("client", Bench::default);
+fn client_golden_scripts() {
+    run_all("client", Harness::default);
 }
 
-#[path = "client_answers.rs"]
-mod answers;
+#[path = "client_responses.rs"]
+mod client_responses;
 #[path = "client_group.rs"]
 mod group;
 #[path = "client_print.rs"]
 mod print;
 
-use print::{describe, tell};
+use print::{format_fact, format_request};
 
 /// A request that the script has not responded to yet.
-struct Unanswered {
+struct PendingRequest {
     to: BrokerId,
     purpose: Purpose,
     correlation: CorrelationId,
     request: Request,
 }
 
-struct Bench {
+struct Harness {
     machine: Option<Box<dyn Machine>>,
     choices: Choices,
     now: Instant,
-    unanswered: Vec<Unanswered>,
+    pending: Vec<PendingRequest>,
     topic: TopicId,
 }
 
-impl Default for Bench {
+impl Default for Harness {
     fn default() -> Self {
-        let choices = Choices::new(0, Luck::None, &[]);
-        Self { machine: None, choices, now: Instant::ZERO, unanswered: Vec::new(), topic: TopicId(1) }
+        let choices = Choices::new(0, Randomness::None, &[]);
+        Self { machine: None, choices, now: Instant::ZERO, pending: Vec::new(), topic: TopicId(1) }
     }
 }
 
-impl Runner for Bench {
+impl Runner for Harness {
     type Command = Line;
 
     fn run(&mut self, line: &Line, _: &goldenscript::Context) -> Outcome<String> {
@@ -66,25 +66,25 @@ impl Runner for Bench {
             *self = Self::default();
         }
         let output = match line.name.as_str() {
-            "producer" => self.begin_producer(&mut args)?,
-            "consumer" => self.begin_consumer(&mut args)?,
-            "admin" => self.begin_admin(),
+            "producer" => self.start_producer(&mut args)?,
+            "consumer" => self.start_consumer(&mut args)?,
+            "admin" => self.start_admin(),
             "send" => self.send(&mut args)?,
             "create" | "describe" => self.command_admin(&line.name, &mut args)?,
             "wait" => self.wait(args.next_pos().ok_or("how long?")?)?,
             "lost" => {
                 let to = broker(args.next_pos().ok_or("whose connection?")?)?;
                 let purpose = if args.next_pos() == Some("coordinator") { Purpose::Coordinator } else { Purpose::Client };
-                self.unanswered.retain(|request| (request.to, request.purpose) != (to, purpose));
+                self.pending.retain(|request| (request.to, request.purpose) != (to, purpose));
                 self.step(Input::Message(Message::Disconnected { from: ProcessId::Broker(to), purpose }))?
             }
-            "metadata" => self.answer(ApiKey::Metadata, &mut args, Self::metadata)?,
-            "identity" => self.answer(ApiKey::InitProducerId, &mut args, Self::identity)?,
-            "produced" => self.answer(ApiKey::Produce, &mut args, Self::produced)?,
-            "fetched" => self.answer(ApiKey::Fetch, &mut args, Self::fetched)?,
-            "listed" => self.answer(ApiKey::ListOffsets, &mut args, Self::listed)?,
-            "ended" => self.answer(ApiKey::OffsetForLeaderEpoch, &mut args, Self::ended)?,
-            "created" => self.answer(ApiKey::CreateTopics, &mut args, Self::created)?,
+            "metadata" => self.respond(ApiKey::Metadata, &mut args, Self::metadata_response)?,
+            "identity" => self.respond(ApiKey::InitProducerId, &mut args, Self::init_producer_id_response)?,
+            "produced" => self.respond(ApiKey::Produce, &mut args, Self::produce_response)?,
+            "fetched" => self.respond(ApiKey::Fetch, &mut args, Self::fetch_response)?,
+            "listed" => self.respond(ApiKey::ListOffsets, &mut args, Self::list_offsets_response)?,
+            "ended" => self.respond(ApiKey::OffsetForLeaderEpoch, &mut args, Self::epoch_end_response)?,
+            "created" => self.respond(ApiKey::CreateTopics, &mut args, Self::create_topics_response)?,
             other => self.group(other, &mut args)?,
         };
         args.reject_next()?;
@@ -96,15 +96,15 @@ impl Runner for Bench {
 fn variants(args: &mut ArgumentConsumer<'_>) -> Outcome<Variants> {
     let mut variants = Variants::default();
     if let Some(chosen) = args.take_key("variant") {
-        let (name, word) = chosen.split_once(':').ok_or("variant=NAME:WORD")?;
-        variants.set(name, word)?;
+        let (name, value) = chosen.split_once(':').ok_or("variant=NAME:WORD")?;
+        variants.set(name, value)?;
     }
     Ok(variants)
 }
 
 /// Methods that start a client and send it commands.
-impl Bench {
-    fn begin_producer(&mut self, args: &mut ArgumentConsumer<'_>) -> Outcome<String> {
+impl Harness {
+    fn start_producer(&mut self, args: &mut ArgumentConsumer<'_>) -> Outcome<String> {
         let partition = args.take_key("partition").map(str::parse).transpose()?.map(PartitionIndex);
         let variants = variants(args)?;
         // Idempotence is off by default because most scripts test something else. Scripts that need it enable it explicitly.
@@ -113,7 +113,7 @@ impl Bench {
             config.set(key, value)?;
         }
         let setup = ProducerSetup {
-            process: ME,
+            process: CLIENT_ID,
             name: "p1".into(),
             bootstrap: brokers(),
             config,
@@ -126,7 +126,7 @@ impl Bench {
         self.step(Input::Started)
     }
 
-    fn begin_consumer(&mut self, args: &mut ArgumentConsumer<'_>) -> Outcome<String> {
+    fn start_consumer(&mut self, args: &mut ArgumentConsumer<'_>) -> Outcome<String> {
         let from = match args.take_key("from").unwrap_or("beginning") {
             "beginning" => StartFrom::Beginning,
             "configured" => StartFrom::Configured,
@@ -137,11 +137,11 @@ impl Bench {
             },
         };
         let subscribe: Vec<String> =
-            args.take_key("topics").into_iter().flat_map(|all| all.split(',')).map(str::to_owned).collect();
+            args.take_key("topics").into_iter().flat_map(|list| list.split(',')).map(str::to_owned).collect();
         let pattern = args.take_key("pattern").map(str::to_owned);
         let is_alone = subscribe.is_empty() && pattern.is_none();
         let mut assign = Vec::new();
-        for partition in args.take_key("assign").or(is_alone.then_some("0")).into_iter().flat_map(|all| all.split(',')) {
+        for partition in args.take_key("assign").or(is_alone.then_some("0")).into_iter().flat_map(|list| list.split(',')) {
             assign.push(("orders".to_owned(), PartitionIndex(partition.parse()?)));
         }
         let application = group::application(args)?;
@@ -153,7 +153,7 @@ impl Bench {
         let setup = ConsumerSetup {
             fails_on: None,
             share: None,
-            process: ME,
+            process: CLIENT_ID,
             name: "c1".into(),
             bootstrap: brokers(),
             config,
@@ -168,9 +168,9 @@ impl Bench {
         self.step(Input::Started)
     }
 
-    fn begin_admin(&mut self) -> String {
+    fn start_admin(&mut self) -> String {
         let setup = AdminSetup {
-            process: ME,
+            process: CLIENT_ID,
             name: "a1".into(),
             bootstrap: brokers(),
             request_timeout: Duration::from_secs(30),
@@ -210,9 +210,9 @@ impl Bench {
 }
 
 /// Methods that advance time and run the client's state machine.
-impl Bench {
+impl Harness {
     fn wait(&mut self, span: &str) -> Outcome<String> {
-        let until = self.now.plus(span_of(Some(span))?);
+        let until = self.now.plus(parse_duration(Some(span))?);
         let mut output = String::new();
         while let Some(due) = self.machine.as_ref().and_then(|machine| machine.next_deadline()).filter(|due| *due <= until) {
             assert!(due >= self.now, "a deadline in the past is never met");
@@ -225,7 +225,7 @@ impl Bench {
 
     fn step(&mut self, input: Input) -> Outcome<String> {
         let machine = self.machine.as_mut().ok_or("make a client first")?;
-        let out = desk::turn(machine.as_mut(), input, self.now, &mut self.choices);
+        let out = client_harness::step_client(machine.as_mut(), input, self.now, &mut self.choices);
         let mut requests = Vec::new();
         let mut closed = String::new();
         for effect in out.effects {
@@ -235,53 +235,53 @@ impl Bench {
                         return Err("clients answer no requests".into());
                     };
                     let ProcessId::Broker(to) = sent.to else { return Err("clients talk to brokers".into()) };
-                    requests.push(Unanswered { to, purpose, correlation, request });
+                    requests.push(PendingRequest { to, purpose, correlation, request });
                 }
                 Effect::Close { server, purpose } => {
-                    self.unanswered.retain(|request| (ProcessId::Broker(request.to), request.purpose) != (server, purpose));
-                    let whose = if purpose == Purpose::Coordinator { " as coordinator" } else { "" };
-                    writeln!(closed, "{} closes its connection to {server}{whose}", self.now)?;
+                    self.pending.retain(|request| (ProcessId::Broker(request.to), request.purpose) != (server, purpose));
+                    let suffix = if purpose == Purpose::Coordinator { " as coordinator" } else { "" };
+                    writeln!(closed, "{} closes its connection to {server}{suffix}", self.now)?;
                 }
                 Effect::Disconnect { .. } | Effect::RefuseLogin { .. } | Effect::Mute { .. } | Effect::Watch(_) => {
                     return Err("a client has no clients".into());
                 }
                 Effect::HandOver(_) => return Err("no service is tested here".into()),
-                Effect::Halt { why } => return Err(why.into()),
+                Effect::Halt { why: reason } => return Err(reason.into()),
                 Effect::Exit => writeln!(closed, "{} ends", self.now)?,
             }
         }
         let mut output = closed;
         let mut sent = requests.iter();
         for (event, _) in &out.events {
-            let reply = match &event.fact {
+            let text = match &event.fact {
                 Fact::Network(NetworkFact::MessageSent { .. }) => {
                     let Some(request) = sent.next() else { return Err("a message without a request".into()) };
-                    format!("→ {} {}", request.to, describe(&request.request))
+                    format!("→ {} {}", request.to, format_request(&request.request))
                 }
-                Fact::Client(fact) => tell(fact),
+                Fact::Client(fact) => format_fact(fact),
                 other => format!("{other:?}"),
             };
-            writeln!(output, "{} {reply}", self.now)?;
+            writeln!(output, "{} {text}", self.now)?;
         }
-        let has_answer =
-            |request: &Unanswered| !matches!(&request.request, Request::Produce(p) if p.acks == tribunal::event::Acks::None);
-        self.unanswered.extend(requests.into_iter().filter(has_answer));
+        let expects_response =
+            |request: &PendingRequest| !matches!(&request.request, Request::Produce(p) if p.acks == tribunal::event::Acks::None);
+        self.pending.extend(requests.into_iter().filter(expects_response));
         Ok(output)
     }
 }
 
-/// Methods that deliver broker responses. The responses themselves are built in `client_answers.rs`.
-impl Bench {
-    fn answer(
+/// Methods that deliver broker responses. The responses themselves are built in `client_responses.rs`.
+impl Harness {
+    fn respond(
         &mut self,
         api: ApiKey,
         args: &mut ArgumentConsumer<'_>,
         make: fn(&mut Self, &Request, &mut ArgumentConsumer<'_>) -> Outcome<Response>,
     ) -> Outcome<String> {
         let from = args.take_key("from").map(broker).transpose()?;
-        let fits = |request: &Unanswered| request.request.api() == api && from.is_none_or(|from| from == request.to);
-        let index = self.unanswered.iter().position(fits).ok_or_else(|| format!("no request {api:?} waits"))?;
-        let Unanswered { to, purpose, correlation, request } = self.unanswered.remove(index);
+        let is_match = |request: &PendingRequest| request.request.api() == api && from.is_none_or(|from| from == request.to);
+        let index = self.pending.iter().position(is_match).ok_or_else(|| format!("no request {api:?} waits"))?;
+        let PendingRequest { to, purpose, correlation, request } = self.pending.remove(index);
         let response = make(self, &request, args)?;
         let from = ProcessId::Broker(to);
         self.step(Input::Message(Message::Response { from, purpose, correlation, response }))
@@ -293,5 +293,5 @@ fn brokers() -> Vec<BrokerId> {
 }
 
 fn broker(text: &str) -> Outcome<BrokerId> {
-    broker_of(Some(text))
+    parse_broker(Some(text))
 }

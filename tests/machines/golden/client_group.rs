@@ -16,12 +16,12 @@ use tribunal::protocol::{
 };
 use tribunal::time::{Duration, Timestamp};
 
-use super::{Bench, Outcome, broker};
-use crate::golden::scripts::{code_of as code, span_of};
+use super::{Harness, Outcome, broker};
+use crate::golden::scripts::{parse_duration, parse_error_code as code};
 
 /// Parses the application settings from a script command.
 pub(super) fn application(args: &mut ArgumentConsumer<'_>) -> Outcome<ApplicationSetup> {
-    let span = |text: Option<&str>| text.map_or(Ok(Duration::ZERO), |text| span_of(Some(text)));
+    let span = |text: Option<&str>| text.map_or(Ok(Duration::ZERO), |text| parse_duration(Some(text)));
     let commit = match args.take_key("application").unwrap_or("auto") {
         "never" => CommitMode::Never,
         "auto" => CommitMode::Auto,
@@ -45,7 +45,7 @@ pub(super) fn application(args: &mut ArgumentConsumer<'_>) -> Outcome<Applicatio
     })
 }
 
-impl Bench {
+impl Harness {
     /// Runs one of the group commands.
     pub(super) fn group(&mut self, name: &str, args: &mut ArgumentConsumer<'_>) -> Outcome<String> {
         match name {
@@ -53,20 +53,20 @@ impl Bench {
                 let command = command(args)?;
                 self.step(Input::Command(Command::Consume(command)))
             }
-            "coordinator" => self.answer(ApiKey::FindCoordinator, args, coordinator),
-            "joined" => self.answer(ApiKey::JoinGroup, args, joined),
-            "synced" => self.answer(ApiKey::SyncGroup, args, synced),
-            "beat" => self.answer(ApiKey::Heartbeat, args, |_, _, args| {
+            "coordinator" => self.respond(ApiKey::FindCoordinator, args, find_coordinator_response),
+            "joined" => self.respond(ApiKey::JoinGroup, args, join_group_response),
+            "synced" => self.respond(ApiKey::SyncGroup, args, sync_group_response),
+            "beat" => self.respond(ApiKey::Heartbeat, args, |_, _, args| {
                 let error = args.next_pos().map(code).transpose()?;
                 Ok(HeartbeatResponse { error }.into())
             }),
-            "consumer_beat" => self.answer(ApiKey::ConsumerGroupHeartbeat, args, consumer_beat),
-            "offsets" => self.answer(ApiKey::OffsetFetch, args, offsets),
-            "committed" => self.answer(ApiKey::OffsetCommit, args, committed),
+            "consumer_beat" => self.respond(ApiKey::ConsumerGroupHeartbeat, args, consumer_heartbeat_response),
+            "offsets" => self.respond(ApiKey::OffsetFetch, args, offset_fetch_response),
+            "committed" => self.respond(ApiKey::OffsetCommit, args, offset_commit_response),
             "left" => {
-                let answer: fn(&mut Self, &Request, &mut ArgumentConsumer<'_>) -> Outcome<Response> =
+                let response: fn(&mut Self, &Request, &mut ArgumentConsumer<'_>) -> Outcome<Response> =
                     |_, _, _| Ok(LeaveGroupResponse { error: None, members: Vec::new() }.into());
-                self.answer(ApiKey::LeaveGroup, args, answer)
+                self.respond(ApiKey::LeaveGroup, args, response)
             }
             other => Err(format!("unknown command {other}").into()),
         }
@@ -74,21 +74,21 @@ impl Bench {
 }
 
 fn command(args: &mut ArgumentConsumer<'_>) -> Outcome<ConsumerCommand> {
-    let what = args.next_pos().ok_or("do what?")?;
-    let list = |text: &str| text.split(',').map(named).collect::<Outcome<Vec<_>>>();
-    let mut rest = || args.next_pos().ok_or("of what?");
-    Ok(match what {
-        "subscribe" => ConsumerCommand::Subscribe(rest()?.split(',').map(str::to_owned).collect()),
-        "pattern" => ConsumerCommand::SubscribePattern(rest()?.to_owned()),
-        "assign" => ConsumerCommand::Assign(list(rest()?)?),
+    let action = args.next_pos().ok_or("do what?")?;
+    let list = |text: &str| text.split(',').map(parse_partition).collect::<Outcome<Vec<_>>>();
+    let mut next_arg = || args.next_pos().ok_or("of what?");
+    Ok(match action {
+        "subscribe" => ConsumerCommand::Subscribe(next_arg()?.split(',').map(str::to_owned).collect()),
+        "pattern" => ConsumerCommand::SubscribePattern(next_arg()?.to_owned()),
+        "assign" => ConsumerCommand::Assign(list(next_arg()?)?),
         "unsubscribe" => ConsumerCommand::Unsubscribe,
-        "pause" => ConsumerCommand::Pause(list(rest()?)?),
-        "resume" => ConsumerCommand::Resume(list(rest()?)?),
+        "pause" => ConsumerCommand::Pause(list(next_arg()?)?),
+        "resume" => ConsumerCommand::Resume(list(next_arg()?)?),
         "commit" => ConsumerCommand::Commit,
         "close" => ConsumerCommand::Close,
         "seek" => {
-            let partition = named(rest()?)?;
-            let to = match rest()? {
+            let partition = parse_partition(next_arg()?)?;
+            let to = match next_arg()? {
                 "beginning" => SeekTo::Beginning,
                 "end" => SeekTo::End,
                 other => match other.strip_prefix('@') {
@@ -102,28 +102,28 @@ fn command(args: &mut ArgumentConsumer<'_>) -> Outcome<ConsumerCommand> {
     })
 }
 
-fn named(text: &str) -> Outcome<NamedPartition> {
+fn parse_partition(text: &str) -> Outcome<NamedPartition> {
     let (topic, partition) = text.rsplit_once('-').ok_or("orders-0?")?;
     Ok(NamedPartition { topic: topic.to_owned(), partition: PartitionIndex(partition.parse()?) })
 }
 
-fn coordinator(_: &mut Bench, request: &Request, args: &mut ArgumentConsumer<'_>) -> Outcome<Response> {
+fn find_coordinator_response(_: &mut Harness, request: &Request, args: &mut ArgumentConsumer<'_>) -> Outcome<Response> {
     let Request::FindCoordinator(request) = request else { return Err("not FindCoordinator".into()) };
-    let reply = args.next_pos().ok_or("who?")?;
-    let found = match broker(reply) {
+    let arg = args.next_pos().ok_or("who?")?;
+    let found = match broker(arg) {
         Ok(broker) => Ok(broker),
-        Err(_) => Err(code(reply)?),
+        Err(_) => Err(code(arg)?),
     };
     Ok(FindCoordinatorResponse { coordinators: request.groups.iter().map(|group| (group.clone(), found)).collect() }.into())
 }
 
-fn joined(_: &mut Bench, request: &Request, args: &mut ArgumentConsumer<'_>) -> Outcome<Response> {
+fn join_group_response(_: &mut Harness, request: &Request, args: &mut ArgumentConsumer<'_>) -> Outcome<Response> {
     let Request::JoinGroup(request) = request else { return Err("not JoinGroup".into()) };
     let error = args.next_pos().map(code).transpose()?;
     let member = args.take_key("member").map_or(request.member.clone(), |member| Arc::new(member.to_owned()));
     let mut members = Vec::new();
-    for reply in args.take_key("members").into_iter().flat_map(|all| all.split(',')) {
-        let (id, topics) = reply.split_once(':').ok_or("m1:orders?")?;
+    for arg in args.take_key("members").into_iter().flat_map(|list| list.split(',')) {
+        let (id, topics) = arg.split_once(':').ok_or("m1:orders?")?;
         let topics = topics.split('+').map(str::to_owned).collect();
         members.push((Arc::new(id.to_owned()), None, Subscription { topics, ..Subscription::default() }));
     }
@@ -139,48 +139,48 @@ fn joined(_: &mut Bench, request: &Request, args: &mut ArgumentConsumer<'_>) -> 
     Ok(response.into())
 }
 
-fn synced(_: &mut Bench, _: &Request, args: &mut ArgumentConsumer<'_>) -> Outcome<Response> {
-    let reply = args.next_pos().ok_or("what share?")?;
+fn sync_group_response(_: &mut Harness, _: &Request, args: &mut ArgumentConsumer<'_>) -> Outcome<Response> {
+    let arg = args.next_pos().ok_or("what share?")?;
     let mut response = SyncGroupResponse { error: None, protocol: None, assignment: Vec::new() };
-    match code(reply) {
+    match code(arg) {
         Ok(code) => response.error = Some(code),
-        Err(_) if reply == "-" => {}
-        Err(_) => response.assignment = reply.split(',').map(named).collect::<Outcome<Vec<_>>>()?,
+        Err(_) if arg == "-" => {}
+        Err(_) => response.assignment = arg.split(',').map(parse_partition).collect::<Outcome<Vec<_>>>()?,
     }
     Ok(response.into())
 }
 
-fn consumer_beat(bench: &mut Bench, request: &Request, args: &mut ArgumentConsumer<'_>) -> Outcome<Response> {
+fn consumer_heartbeat_response(harness: &mut Harness, request: &Request, args: &mut ArgumentConsumer<'_>) -> Outcome<Response> {
     let Request::ConsumerGroupHeartbeat(request) = request else { return Err("not ConsumerGroupHeartbeat".into()) };
     let error = args.next_pos().map(code).transpose()?;
     let epoch = args.take_key("epoch").map_or(Ok(request.epoch), str::parse)?;
     let assignment = match args.take_key("assigned") {
         None => None,
         Some("-") => Some(Vec::new()),
-        Some(all) => {
+        Some(list) => {
             // A bare index such as `0` refers to the default topic, and `t2-0` names another topic.
             let partition = |text: &str| match text.strip_prefix('t').and_then(|text| text.split_once('-')) {
                 Some((topic, index)) => Ok(TopicPartition::new(TopicId(topic.parse()?), PartitionIndex(index.parse()?))),
-                None => Ok(TopicPartition::new(bench.topic, PartitionIndex(text.parse()?))),
+                None => Ok(TopicPartition::new(harness.topic, PartitionIndex(text.parse()?))),
             };
-            Some(all.split(',').map(partition).collect::<Outcome<Vec<_>>>()?)
+            Some(list.split(',').map(partition).collect::<Outcome<Vec<_>>>()?)
         }
     };
-    let heartbeat_interval = span_of(Some(args.take_key("interval").unwrap_or("5s")))?;
+    let heartbeat_interval = parse_duration(Some(args.take_key("interval").unwrap_or("5s")))?;
     let response = ConsumerGroupHeartbeatResponse { error, member: request.member.clone(), epoch, heartbeat_interval, assignment };
     Ok(response.into())
 }
 
-fn offsets(_: &mut Bench, request: &Request, args: &mut ArgumentConsumer<'_>) -> Outcome<Response> {
+fn offset_fetch_response(_: &mut Harness, request: &Request, args: &mut ArgumentConsumer<'_>) -> Outcome<Response> {
     let Request::OffsetFetch(request) = request else { return Err("not OffsetFetch".into()) };
     let error = args.next_pos().map(code).transpose()?;
     let mut partitions = Vec::new();
     for partition in request.partitions.iter().flatten().filter(|_| error.is_none()) {
-        let reply = args.take_key(&partition.partition.to_string()).ok_or("each requested partition is answered")?;
-        let (offset, leader_epoch) = match reply.split_once("@e") {
+        let arg = args.take_key(&partition.partition.to_string()).ok_or("each requested partition is answered")?;
+        let (offset, leader_epoch) = match arg.split_once("@e") {
             Some((offset, epoch)) => (Some(Offset(offset.parse()?)), Some(LeaderEpoch(epoch.parse()?))),
-            None if reply == "none" => (None, None),
-            None => (Some(Offset(reply.parse()?)), None),
+            None if arg == "none" => (None, None),
+            None => (Some(Offset(arg.parse()?)), None),
         };
         let metadata = String::new();
         partitions.push(FetchedOffset { partition: partition.clone(), error: None, offset, leader_epoch, metadata });
@@ -188,7 +188,7 @@ fn offsets(_: &mut Bench, request: &Request, args: &mut ArgumentConsumer<'_>) ->
     Ok(OffsetFetchResponse { error, partitions }.into())
 }
 
-fn committed(_: &mut Bench, request: &Request, args: &mut ArgumentConsumer<'_>) -> Outcome<Response> {
+fn offset_commit_response(_: &mut Harness, request: &Request, args: &mut ArgumentConsumer<'_>) -> Outcome<Response> {
     let Request::OffsetCommit(request) = request else { return Err("not OffsetCommit".into()) };
     let error = args.next_pos().map(code).transpose()?;
     let partitions = request.partitions.iter().map(|item| (item.partition.clone(), error)).collect();
@@ -197,23 +197,28 @@ fn committed(_: &mut Bench, request: &Request, args: &mut ArgumentConsumer<'_>) 
 
 /// Formats a request for script output.
 pub(super) fn describe(request: &Request) -> String {
-    let names = |all: &[NamedPartition]| all.iter().map(ToString::to_string).collect::<Vec<_>>().join(",");
+    let names = |list: &[NamedPartition]| list.iter().map(ToString::to_string).collect::<Vec<_>>().join(",");
     match request {
         Request::FindCoordinator(request) => {
             format!("FindCoordinator {}", request.groups.iter().map(|group| group.as_str()).collect::<Vec<_>>().join(" "))
         }
         Request::JoinGroup(request) => {
-            let protocol = |(name, reply): &(String, Subscription)| {
-                format!("{name}({} owns [{}] of {})", reply.topics.join(","), names(&reply.owned), reply.generation)
+            let protocol = |(name, subscription): &(String, Subscription)| {
+                format!(
+                    "{name}({} owns [{}] of {})",
+                    subscription.topics.join(","),
+                    names(&subscription.owned),
+                    subscription.generation
+                )
             };
             let protocols: Vec<_> = request.protocols.iter().map(protocol).collect();
             let instance = request.instance.as_ref().map_or(String::new(), |name| format!(" static {name}"));
             format!("JoinGroup {} '{}'{instance} {}", request.group, request.member, protocols.join(" "))
         }
         Request::SyncGroup(request) => {
-            let share = |(member, share): &(Arc<String>, Vec<NamedPartition>)| format!(" {member}=[{}]", names(share));
-            let plan: String = request.assignments.iter().map(share).collect();
-            format!("SyncGroup {} '{}' generation {}{plan}", request.group, request.member, request.generation)
+            let assigned = |(member, assigned): &(Arc<String>, Vec<NamedPartition>)| format!(" {member}=[{}]", names(assigned));
+            let assignments: String = request.assignments.iter().map(assigned).collect();
+            format!("SyncGroup {} '{}' generation {}{assignments}", request.group, request.member, request.generation)
         }
         Request::Heartbeat(request) => {
             format!("Heartbeat {} '{}' generation {}", request.group, request.member, request.generation)
@@ -256,12 +261,12 @@ fn describe_heartbeat(request: &ConsumerGroupHeartbeatRequest) -> String {
     text
 }
 
-fn partitions(all: &[TopicPartition]) -> String {
-    all.iter().map(ToString::to_string).collect::<Vec<_>>().join(" ")
+fn partitions(list: &[TopicPartition]) -> String {
+    list.iter().map(ToString::to_string).collect::<Vec<_>>().join(" ")
 }
 
 /// Formats a group consumer's event for script output.
-pub(super) fn tell(fact: &ClientFact) -> String {
+pub(super) fn format_fact(fact: &ClientFact) -> String {
     let name = fact.name();
     let commit = |commit: &CommitFacts| {
         let offsets: Vec<_> = commit.offsets.iter().map(|(partition, offset)| format!("{partition}={offset}")).collect();
@@ -272,9 +277,9 @@ pub(super) fn tell(fact: &ClientFact) -> String {
         ClientFact::GroupJoined { group, member, epoch } => format!("{name} {group} as '{member}', epoch {epoch}"),
         ClientFact::GroupLeft { group, member } => format!("{name} {group} as '{member}'"),
         ClientFact::MembershipLost { group, member, code } => format!("{name} {group} as '{member}': {code}"),
-        ClientFact::PartitionsAssigned { epoch, partitions: all, .. }
-        | ClientFact::PartitionsRevoked { epoch, partitions: all, .. }
-        | ClientFact::PartitionsLost { epoch, partitions: all, .. } => format!("{name} epoch {epoch}: [{}]", partitions(all)),
+        ClientFact::PartitionsAssigned { epoch, partitions: list, .. }
+        | ClientFact::PartitionsRevoked { epoch, partitions: list, .. }
+        | ClientFact::PartitionsLost { epoch, partitions: list, .. } => format!("{name} epoch {epoch}: [{}]", partitions(list)),
         ClientFact::PollOverdue { group } => format!("{name} {group}"),
         ClientFact::RecordProcessed { partition, offset, .. } | ClientFact::RecordGivenUp { partition, offset, .. } => {
             format!("{name} {partition}: {offset}")
@@ -283,8 +288,8 @@ pub(super) fn tell(fact: &ClientFact) -> String {
         ClientFact::CommitAnswered { commit: facts, code } => {
             format!("{name} {}: {}", commit(facts), code.map_or("done".to_owned(), |code| code.to_string()))
         }
-        ClientFact::PartitionsPaused { partitions: all } | ClientFact::PartitionsResumed { partitions: all } => {
-            format!("{name} [{}]", partitions(all))
+        ClientFact::PartitionsPaused { partitions: list } | ClientFact::PartitionsResumed { partitions: list } => {
+            format!("{name} [{}]", partitions(list))
         }
         other => format!("{other:?}"),
     }

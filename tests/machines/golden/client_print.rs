@@ -8,7 +8,7 @@ use tribunal::record::RecordBatch;
 use super::group;
 
 /// Formats a request for script output.
-pub(super) fn describe(request: &Request) -> String {
+pub(super) fn format_request(request: &Request) -> String {
     let partition_name = |partition: TopicPartition| partition.to_string();
     let epoch = |epoch: Option<LeaderEpoch>| epoch.map_or("e?".to_owned(), |epoch| epoch.to_string());
     let list = |parts: Vec<String>| parts.join(" ");
@@ -50,7 +50,7 @@ pub(super) fn describe(request: &Request) -> String {
 }
 
 /// Formats an event for script output, omitting the digests.
-pub(super) fn tell(fact: &ClientFact) -> String {
+pub(super) fn format_fact(fact: &ClientFact) -> String {
     let name = fact.name();
     match fact {
         ClientFact::SendInvoked { partition, send, .. } => format!("{name} {send} to {partition}"),
@@ -66,9 +66,9 @@ pub(super) fn tell(fact: &ClientFact) -> String {
             format!("{name} to {partition}: {records} from {first} on, after {code}")
         }
         ClientFact::SendRefused { send, code } => format!("{name} {send}: {code}"),
-        ClientFact::PositionSet { partition, offset, epoch, why } => {
+        ClientFact::PositionSet { partition, offset, epoch, why: reason } => {
             let epoch = epoch.map_or("e?".to_owned(), |epoch| epoch.to_string());
-            format!("{name} {partition}: {offset}@{epoch}, {why:?}")
+            format!("{name} {partition}: {offset}@{epoch}, {reason:?}")
         }
         ClientFact::PollReturned { poll } => {
             let records: Vec<_> = poll.records.iter().map(|record| format!("{}@{}", record.offset, record.leader_epoch)).collect();
@@ -82,6 +82,6 @@ pub(super) fn tell(fact: &ClientFact) -> String {
             format!("{name} {partition}: position {position}, end {end}")
         }
         ClientFact::ReadFailed { partition, offset, code } => format!("{name} {partition}: at {offset}, {code}"),
-        other => group::tell(other),
+        other => group::format_fact(other),
     }
 }

@@ -10,21 +10,21 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
 use goldenscript::{Argument, ArgumentConsumer, Command, Context as Hints};
-use tribunal::choice::{Choices, Luck};
+use tribunal::choice::{Choices, Randomness};
 use tribunal::controller::Controller;
 use tribunal::ids::{BrokerEpoch, BrokerId, CorrelationId, ProcessId, TopicId, TopicPartition};
 use tribunal::protocol::{NamedPartition, Request, Response};
 use tribunal::replica::Role;
 use tribunal::time::Duration;
 use tribunal_tests::cluster::CLIENT;
-use tribunal_tests::{Answer, Cluster};
+use tribunal_tests::{Cluster, ReceivedResponse};
 
-use crate::golden::cluster_words::{answer, is_about, line};
+use crate::golden::cluster_print::{format_fact, format_response, matches_filter};
 use crate::golden::commands::{ClusterCommand, Process};
-use crate::golden::controller_requests::{self, Known};
-use crate::golden::controller_words::picture;
+use crate::golden::controller_print::format_image;
+use crate::golden::controller_requests::{self, ControllerView};
 use crate::golden::groups::Groups;
-use crate::golden::scripts::{Outcome, rest, run_all, span_of};
+use crate::golden::scripts::{Outcome, parse_duration, remaining_args, run_all};
 use crate::golden::{cluster_brokers, cluster_clients, cluster_disks};
 
 /// The state of a running script, including the cluster, the processes that the script stands in for, and the output printed so
@@ -37,45 +37,45 @@ pub struct World {
     topics: BTreeMap<String, TopicId>,
     /// The broker epochs from the registration responses.
     pub broker_epochs: BTreeMap<BrokerId, BrokerEpoch>,
-    requested: BTreeMap<CorrelationId, Sent>,
+    requests: BTreeMap<CorrelationId, SentRequest>,
     /// The time that passes after each request.
-    patience: Duration,
+    request_wait: Duration,
     /// Whether the current request is delivered without letting any time pass afterward.
-    is_hasty: bool,
+    skips_wait: bool,
     watched: BTreeSet<String>,
-    answers_shown: usize,
-    events_shown: usize,
+    responses_printed: usize,
+    events_printed: usize,
 }
 
 /// A request that the script has sent.
-struct Sent {
-    words: String,
+struct SentRequest {
+    label: String,
     /// The group member that sent the request, if any.
     member: String,
 }
 
 #[test]
-fn brokers_do_what_the_golden_scripts_say() {
+fn broker_golden_scripts() {
     run_all("replica-cluster", World::new);
 }
 
 #[test]
-fn a_broker_survives_the_disk_faults_of_the_scripts() {
+fn disk_fault_golden_scripts() {
     run_all("recovery_broker", World::new);
 }
 
 #[test]
-fn groups_do_what_the_golden_scripts_say() {
+fn group_golden_scripts() {
     run_all("groups", World::new);
 }
 
 #[test]
-fn a_controller_decides_what_the_scripts_say() {
+fn controller_golden_scripts() {
     run_all("controller", World::new);
 }
 
 #[test]
-fn controllers_take_over_from_each_other_as_the_scripts_say() {
+fn controller_failover_golden_scripts() {
     run_all("controller_quorum", World::new);
 }
 
@@ -84,21 +84,21 @@ impl goldenscript::Runner for World {
 
     fn run(&mut self, command: &Command, hints: &Hints) -> Outcome<String> {
         let Some(mut command) = ClusterCommand::run(command, &mut self.cluster)? else { return Ok(self.report()) };
-        let words = command.args.iter().filter(|word| matches!(word, Argument::Positional(_))).map(|word| format!(" {word}"));
-        let words: String = words.collect();
+        let label = command.args.iter().filter(|arg| matches!(arg, Argument::Positional(_))).map(|arg| format!(" {arg}"));
+        let label: String = label.collect();
         let server = take_server(&mut command);
         let mut args = command.consume_args();
-        self.groups.group_of(&mut args);
-        self.learn_topics();
-        self.is_hasty = hints.tags.contains("uncommitted");
+        self.groups.select_group(&mut args);
+        self.refresh_topics();
+        self.skips_wait = hints.tags.contains("uncommitted");
         match command.name.as_str() {
             "cluster" => self.start(&mut args)?,
-            "groups" => self.begin_groups()?,
-            "patience" => self.patience = span_of(args.next_pos())?,
-            "watch" => self.watched = rest(&mut args).into_iter().collect(),
+            "groups" => self.set_up_groups()?,
+            "patience" => self.request_wait = parse_duration(args.next_pos())?,
+            "watch" => self.watched = remaining_args(&mut args).into_iter().collect(),
             "stand_still" => {
-                self.cluster.now = self.cluster.now.plus(span_of(args.next_pos())?);
-                self.cluster.run(self.patience);
+                self.cluster.now = self.cluster.now.plus(parse_duration(args.next_pos())?);
+                self.cluster.run(self.request_wait);
             }
             "kill_after" => {
                 let effects = args.next_pos().ok_or("how many effects?")?.parse()?;
@@ -110,17 +110,17 @@ impl goldenscript::Runner for World {
             "log" => self.show_offsets_topic()?,
             "enter" => {
                 let name = args.next_pos().ok_or("a member is expected")?.to_owned();
-                self.groups.forget_id(&name);
+                self.groups.clear_member_id(&name);
                 for _ in 0..2 {
                     let request = self.groups.join(&name, &mut args)?.into();
-                    self.ask(CLIENT, server, request, format!("join{words}"), name.clone());
+                    self.send_request(CLIENT, server, request, format!("join{label}"), name.clone());
                 }
             }
             name if cluster_brokers::run(self, name, server, &mut args)? => {}
             name if cluster_disks::run(self, name, server, &mut args)? => {}
             name => {
                 let (from, request, member) = self.request(name, server, &mut args)?;
-                self.ask(from, server, request, format!("{name}{words}"), member);
+                self.send_request(from, server, request, format!("{name}{label}"), member);
             }
         }
         args.reject_next()?;
@@ -130,7 +130,7 @@ impl goldenscript::Runner for World {
 
 /// Removes and returns the command's first argument if it names a server.
 fn take_server(command: &mut Command) -> Option<ProcessId> {
-    let first = command.args.iter().position(|word| matches!(word, Argument::Positional(_)))?;
+    let first = command.args.iter().position(|arg| matches!(arg, Argument::Positional(_)))?;
     let Process(server) = command.args[first].to_string().parse().ok()?;
     command.args.remove(first);
     Some(server)
@@ -144,12 +144,12 @@ impl World {
             output: String::new(),
             topics: BTreeMap::new(),
             broker_epochs: BTreeMap::new(),
-            requested: BTreeMap::new(),
-            patience: Duration::ZERO,
-            is_hasty: false,
+            requests: BTreeMap::new(),
+            request_wait: Duration::ZERO,
+            skips_wait: false,
             watched: BTreeSet::new(),
-            answers_shown: 0,
-            events_shown: 0,
+            responses_printed: 0,
+            events_printed: 0,
         }
     }
 
@@ -157,10 +157,10 @@ impl World {
         let brokers: u16 = args.take_key("brokers").unwrap_or("3").parse()?;
         if let Some(controllers) = args.take_key("controllers") {
             // Randomness is needed because voters with identical timeouts would split the vote forever.
-            self.cluster = Cluster::of(controllers.parse()?, Choices::new(7, Luck::Seeded, &[]));
+            self.cluster = Cluster::with_controllers(controllers.parse()?, Choices::new(7, Randomness::Seeded, &[]));
         }
         if let Some(latency) = args.take_key("latency") {
-            self.cluster.latency = span_of(Some(latency))?;
+            self.cluster.latency = parse_duration(Some(latency))?;
         }
         self.cluster.halts = Some(Vec::new());
         // Use one offsets partition so that all groups share a coordinator.
@@ -181,20 +181,20 @@ impl World {
             self.cluster.start_all(brokers);
             self.cluster.run(Duration::from_millis(500));
         }
-        self.skip_news();
+        self.skip_output();
         Ok(())
     }
 
     /// Discards the output for everything that has happened so far.
-    pub fn skip_news(&mut self) {
+    pub fn skip_output(&mut self) {
         self.output.clear();
-        (self.events_shown, self.answers_shown) = (self.cluster.events.len(), self.cluster.answers.len());
+        (self.events_printed, self.responses_printed) = (self.cluster.events.len(), self.cluster.responses.len());
     }
 
     /// Starts printing group events, and gives each request enough time to get its response.
-    pub fn follow_groups(&mut self) {
+    pub fn watch_groups(&mut self) {
         self.watched.insert("groups".to_owned());
-        self.patience = Duration::from_millis(10);
+        self.request_wait = Duration::from_millis(10);
     }
 
     /// Returns the request for a script command, the request's sender, and the group member on whose behalf the request is sent.
@@ -208,10 +208,10 @@ impl World {
             let (from, request) = cluster_brokers::metadata_fetch(args)?;
             return Ok((from, request, String::new()));
         }
-        let asked = server.and_then(|server| self.controller(server)).or_else(|| self.controllers().next());
-        if let Some(controller) = asked {
-            let known = Known { epochs: &self.broker_epochs, image: controller.image() };
-            if let Some((from, request)) = controller_requests::request(name, args, &known)? {
+        let target = server.and_then(|server| self.controller(server)).or_else(|| self.controllers().next());
+        if let Some(controller) = target {
+            let view = ControllerView { epochs: &self.broker_epochs, image: controller.image() };
+            if let Some((from, request)) = controller_requests::request(name, args, &view)? {
                 return Ok((from, request, String::new()));
             }
         }
@@ -224,16 +224,16 @@ impl World {
         Ok((CLIENT, self.groups.request(name, &member, args, &id_of)?, member))
     }
 
-    pub fn ask(&mut self, from: ProcessId, server: Option<ProcessId>, request: Request, words: String, member: String) {
+    pub fn send_request(&mut self, from: ProcessId, server: Option<ProcessId>, request: Request, label: String, member: String) {
         let server = server.unwrap_or(self.groups.coordinator);
-        let correlation = self.cluster.ask_as(from, server, request);
-        self.requested.insert(correlation, Sent { words, member });
-        if self.is_hasty {
+        let correlation = self.cluster.send_request_as(from, server, request);
+        self.requests.insert(correlation, SentRequest { label, member });
+        if self.skips_wait {
             self.cluster.deliver_all();
-        } else if self.patience > Duration::ZERO {
-            self.cluster.run(self.patience);
+        } else if self.request_wait > Duration::ZERO {
+            self.cluster.run(self.request_wait);
         }
-        self.note_news();
+        self.print_new_output();
     }
 
     pub fn controller(&self, process: ProcessId) -> Option<&Controller> {
@@ -244,10 +244,10 @@ impl World {
         self.cluster.nodes().filter_map(|(_, node)| node?.controller())
     }
 
-    fn learn_topics(&mut self) {
-        let known = self.controllers().flat_map(|controller| controller.image().topics());
-        let known: Vec<_> = known.map(|topic| (topic.name.clone(), topic.id)).collect();
-        self.topics.extend(known);
+    fn refresh_topics(&mut self) {
+        let known_topics = self.controllers().flat_map(|controller| controller.image().topics());
+        let known_topics: Vec<_> = known_topics.map(|topic| (topic.name.clone(), topic.id)).collect();
+        self.topics.extend(known_topics);
     }
 
     /// Resolves a named partition to its topic ID and index.
@@ -257,33 +257,33 @@ impl World {
 
     /// Returns the events and responses since the last command.
     fn report(&mut self) -> String {
-        self.note_news();
+        self.print_new_output();
         std::mem::take(&mut self.output)
     }
 
     /// Prints the watched events, the reasons why servers halted, and the responses that have arrived.
-    fn note_news(&mut self) {
-        for event in self.cluster.events.iter().skip(self.events_shown) {
-            if self.watched.iter().any(|word| is_about(word, &event.fact))
-                && let Some(line) = line(&event.fact)
+    fn print_new_output(&mut self) {
+        for event in self.cluster.events.iter().skip(self.events_printed) {
+            if self.watched.iter().any(|arg| matches_filter(arg, &event.fact))
+                && let Some(line) = format_fact(&event.fact)
             {
                 writeln!(self.output, "{}: {line}", event.process).unwrap();
             }
         }
-        self.events_shown = self.cluster.events.len();
-        for (process, why) in self.cluster.halts.iter_mut().flat_map(std::mem::take) {
-            let why = if why == "ends in order" { why } else { format!("halts: {why}") };
-            writeln!(self.output, "{process}: {why}").unwrap();
+        self.events_printed = self.cluster.events.len();
+        for (process, reason) in self.cluster.halts.iter_mut().flat_map(std::mem::take) {
+            let reason = if reason == "ends in order" { reason } else { format!("halts: {reason}") };
+            writeln!(self.output, "{process}: {reason}").unwrap();
         }
-        for Answer { correlation, response, to, .. } in self.cluster.answers.iter().skip(self.answers_shown) {
+        for ReceivedResponse { correlation, response, to, .. } in self.cluster.responses.iter().skip(self.responses_printed) {
             if let (Response::BrokerRegistration(registered), ProcessId::Broker(broker)) = (response, to) {
                 self.broker_epochs.extend(registered.result.ok().map(|epoch| (*broker, epoch)));
             }
-            let Some(Sent { words, member }) = self.requested.get(correlation) else { continue };
-            writeln!(self.output, "{words}: {}", answer(response)).unwrap();
-            self.groups.hear(member, response);
+            let Some(SentRequest { label, member }) = self.requests.get(correlation) else { continue };
+            writeln!(self.output, "{label}: {}", format_response(response)).unwrap();
+            self.groups.handle_response(member, response);
         }
-        self.answers_shown = self.cluster.answers.len();
+        self.responses_printed = self.cluster.responses.len();
     }
 
     /// Prints one line for each replica, as seen by its broker.
@@ -315,9 +315,9 @@ impl World {
 
     fn show_image(&mut self, process: ProcessId) -> Outcome<()> {
         let controller = self.controller(process).ok_or("it is no controller that is up")?;
-        let standing = if controller.is_active() { "active" } else { "follows" };
-        let shown = format!("{standing}\n{}", picture(controller.image()));
-        self.output.push_str(&shown);
+        let status = if controller.is_active() { "active" } else { "follows" };
+        let text = format!("{status}\n{}", format_image(controller.image()));
+        self.output.push_str(&text);
         Ok(())
     }
 }

@@ -11,7 +11,7 @@ use tribunal_tests::fixtures::{fetch_from, fetch_request};
 
 use crate::golden::cluster::World;
 use crate::golden::controller_requests::broker;
-use crate::golden::scripts::{Outcome, rest};
+use crate::golden::scripts::{Outcome, remaining_args};
 
 /// The `broker.heartbeat.interval.ms` of the `fast` profile.
 const HEARTBEAT: Duration = Duration::from_millis(200);
@@ -25,11 +25,11 @@ pub fn run(world: &mut World, name: &str, server: Option<ProcessId>, args: &mut 
             let rack = args.take_key("rack").map(|rack| Arc::new(rack.to_owned()));
             for broker in brokers(args)? {
                 let request = BrokerRegistrationRequest { broker, incarnation, previous_broker_epoch: None, rack: rack.clone() };
-                world.ask(ProcessId::Broker(broker), Some(server), request.into(), String::new(), String::new());
+                world.send_request(ProcessId::Broker(broker), Some(server), request.into(), String::new(), String::new());
                 // Only the last heartbeat of this sequence is printed.
-                world.skip_news();
+                world.skip_output();
                 let request = heartbeat(world, server, broker)?;
-                world.ask(ProcessId::Broker(broker), Some(server), request, format!("admit {broker}"), String::new());
+                world.send_request(ProcessId::Broker(broker), Some(server), request, format!("admit {broker}"), String::new());
             }
         }
         "keep_alive" => {
@@ -38,7 +38,7 @@ pub fn run(world: &mut World, name: &str, server: Option<ProcessId>, args: &mut 
             for _ in 0..ms / HEARTBEAT.as_millis() {
                 for broker in brokers.iter().copied() {
                     let request = heartbeat(world, server, broker)?;
-                    world.cluster.ask_as(ProcessId::Broker(broker), server, request);
+                    world.cluster.send_request_as(ProcessId::Broker(broker), server, request);
                 }
                 world.cluster.run(HEARTBEAT);
             }
@@ -49,7 +49,7 @@ pub fn run(world: &mut World, name: &str, server: Option<ProcessId>, args: &mut 
 }
 
 fn brokers(args: &mut ArgumentConsumer<'_>) -> Outcome<Vec<BrokerId>> {
-    rest(args).iter().map(|name| broker(name)).collect()
+    remaining_args(args).iter().map(|name| broker(name)).collect()
 }
 
 /// Builds a heartbeat from a broker that is caught up with the metadata and requests no state change.

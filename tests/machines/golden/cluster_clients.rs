@@ -17,7 +17,7 @@ use tribunal_tests::fixtures::{batch_of_one, fetch_from, fetch_request, produce_
 
 use crate::golden::cluster::World;
 use crate::golden::controller_requests::resource;
-use crate::golden::groups::named;
+use crate::golden::groups::parse_partition;
 use crate::golden::scripts::Outcome;
 
 /// Builds a command's request, or returns `None` if the command is not recognized.
@@ -25,28 +25,28 @@ pub fn request(world: &World, name: &str, args: &mut ArgumentConsumer<'_>) -> Ou
     if !["produce", "fetch", "list_offsets", "delete_records", "metadata", "describe_config", "quorum"].contains(&name) {
         return Ok(None);
     }
-    let orders = named(args.take_key("partition").unwrap_or("0"));
+    let orders = parse_partition(args.take_key("partition").unwrap_or("0"));
     let partition = world.partition(&orders);
     let timeout = Duration::from_millis(args.take_key("timeout").unwrap_or("3000").parse()?);
-    let word = args.next_pos().unwrap_or_default();
+    let arg = args.next_pos().unwrap_or_default();
     Ok(Some(match name {
         "produce" => {
             let acks = args.take_key("acks").map_or(Ok(Acks::Leader), Acks::parse)?;
             let batch = match args.take_key("bytes") {
-                Some(length) => batch_of_length(word, length.parse()?),
-                None => batch_of_one(word),
+                Some(length) => batch_of_length(arg, length.parse()?),
+                None => batch_of_one(arg),
             };
             produce_request(partition, batch, acks, timeout).into()
         }
         "fetch" => {
             let current_leader_epoch = args.take_key("epoch").map(str::parse).transpose()?.map(LeaderEpoch);
-            let item = FetchPartition { current_leader_epoch, ..fetch_from(partition, Offset(word.parse()?)) };
+            let item = FetchPartition { current_leader_epoch, ..fetch_from(partition, Offset(arg.parse()?)) };
             let request = fetch_request(item, Duration::from_millis(args.take_key("wait").unwrap_or("50").parse()?));
             let rack = args.take_key("rack").map(|rack| Arc::new(rack.to_owned()));
             FetchRequest { min_bytes: args.take_key("min-bytes").unwrap_or("1").parse()?, rack, ..request }.into()
         }
         "list_offsets" => {
-            let spec = if word == "earliest" { OffsetSpec::Earliest } else { OffsetSpec::Latest };
+            let spec = if arg == "earliest" { OffsetSpec::Earliest } else { OffsetSpec::Latest };
             ListOffsetsRequest { partitions: vec![ListOffsetsPartition { partition, current_leader_epoch: None, spec }] }.into()
         }
         "delete_records" => {
@@ -54,11 +54,11 @@ pub fn request(world: &World, name: &str, args: &mut ArgumentConsumer<'_>) -> Ou
             DeleteRecordsRequest { partitions: vec![(orders, to)], timeout }.into()
         }
         "metadata" => {
-            let all = word == "all";
-            let topics = word.split('/').filter(|_| !all).map(str::to_owned).collect();
+            let all = arg == "all";
+            let topics = arg.split('/').filter(|_| !all).map(str::to_owned).collect();
             MetadataRequest { topics, all, may_create: args.take_key("creates") == Some("true") }.into()
         }
-        "describe_config" => DescribeConfigsRequest { resource: resource(word)? }.into(),
+        "describe_config" => DescribeConfigsRequest { resource: resource(arg)? }.into(),
         _ => DescribeQuorumRequest {}.into(),
     }))
 }

@@ -5,14 +5,14 @@ use std::fmt::Write as _;
 use goldenscript::ArgumentConsumer;
 use tribunal::context::DiskView;
 use tribunal::event::{DiskFault, FaultIndex};
-use tribunal::files::Folder;
+use tribunal::files::DirectoryPath;
 use tribunal::ids::{BrokerId, LogDirectory, ProcessId};
 use tribunal::sim::disk::{DiskRule, RuleScope};
 use tribunal::time::Duration;
 use tribunal_tests::TestDisk;
 
 use crate::golden::cluster::World;
-use crate::golden::groups::named;
+use crate::golden::groups::parse_partition;
 use crate::golden::scripts::Outcome;
 
 /// Runs a disk command. Returns false if the command is not recognized.
@@ -27,17 +27,17 @@ pub fn run(world: &mut World, name: &str, server: Option<ProcessId>, args: &mut 
                 other => return Err(format!("no such fault: {other}").into()),
             };
             let directory = args.next_pos().ok_or("in which directory?")?.parse()?;
-            let only = Some(RuleScope::Directory(LogDirectory(directory)));
+            let scope = Some(RuleScope::Directory(LogDirectory(directory)));
             let left = args.take_key("times").map(str::parse).transpose()?;
-            let rule = DiskRule { kind, only, left, id: FaultIndex(0), luck: 3, stall: Duration::ZERO };
+            let rule = DiskRule { kind, only: scope, left, id: FaultIndex(0), luck: 3, stall: Duration::ZERO };
             world.cluster.disk(server).add_rule(rule);
         }
         "fail_disk" => world.cluster.disk(server).set_failing(true),
         "room" => {
             let disk = world.cluster.disk(server);
-            let room: u64 = args.next_pos().ok_or("how many bytes?")?.parse()?;
+            let free_bytes: u64 = args.next_pos().ok_or("how many bytes?")?.parse()?;
             let used = disk.bytes();
-            disk.set_capacity(Some(used + room));
+            disk.set_capacity(Some(used + free_bytes));
         }
         "heal_disk" => {
             let disk = world.cluster.disk(server);
@@ -47,27 +47,27 @@ pub fn run(world: &mut World, name: &str, server: Option<ProcessId>, args: &mut 
         "restart" => {
             world.cluster.crash(server);
             if args.take_key("power") == Some("off") {
-                world.cluster.disk(server).lose_power_but(|_| 0);
+                world.cluster.disk(server).lose_power_keeping(|_| 0);
             }
             world.cluster.run(Duration::from_millis(1_500)); // wait until the controller has fenced the previous incarnation
             world.cluster.start(server);
             world.cluster.run(Duration::from_millis(1_500));
         }
         "folders" => {
-            for folder in DiskView::folders(world.cluster.disk(server)) {
-                writeln!(world.output, "{folder}")?;
+            for log_dir in DiskView::folders(world.cluster.disk(server)) {
+                writeln!(world.output, "{log_dir}")?;
             }
         }
         "lose_segment" => {
-            let wanted = world.partition(&named(args.next_pos().ok_or("of which partition?")?));
+            let target = world.partition(&parse_partition(args.next_pos().ok_or("of which partition?")?));
             let disk = world.cluster.disk(server);
-            let mut folders = DiskView::folders(disk).into_iter();
-            let folder = folders.find(|folder| matches!(folder, Folder::Log(_, other) if *other == wanted));
-            let folder = folder.ok_or("no such log")?;
-            let names = DiskView::files(disk, folder).into_iter().filter(|name| name.segment_base().is_some());
+            let mut directories = DiskView::folders(disk).into_iter();
+            let log_dir = directories.find(|log_dir| matches!(log_dir, DirectoryPath::Log(_, other) if *other == target));
+            let log_dir = log_dir.ok_or("no such log")?;
+            let names = DiskView::files(disk, log_dir).into_iter().filter(|name| name.segment_base().is_some());
             let name = names.rev().nth(1).ok_or("it has one segment")?;
-            disk.lose_file(folder.file(name)).ok_or("gone")?;
-            writeln!(world.output, "lost {}", folder.file(name))?;
+            disk.lose_file(log_dir.file(name)).ok_or("gone")?;
+            writeln!(world.output, "lost {}", log_dir.file(name))?;
         }
         _ => return Ok(false),
     }

@@ -8,7 +8,7 @@ use tribunal::ids::{BrokerId, ProcessId};
 use tribunal::time::Duration;
 
 use crate::golden::scripts::Outcome;
-use tribunal_tests::cluster::Member;
+use tribunal_tests::cluster::ClusterNode;
 use tribunal_tests::{Cluster, TestDisk};
 
 /// A process argument, such as `b1` for a broker or `k1` for a controller.
@@ -30,9 +30,9 @@ impl FromStr for Process {
 
 /// A duration argument, such as `20ms` or `2s`.
 #[derive(Clone, Copy)]
-pub struct Span(pub Duration);
+pub struct DurationArg(pub Duration);
 
-impl FromStr for Span {
+impl FromStr for DurationArg {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
@@ -60,7 +60,7 @@ pub enum ClusterCommand {
     /// Heals all network partitions.
     Heal,
     /// Advances time.
-    Wait(Span),
+    Wait(DurationArg),
     /// A command that is specific to the script's directory.
     #[command(other)]
     Other(Command),
@@ -68,20 +68,20 @@ pub enum ClusterCommand {
 
 impl ClusterCommand {
     /// Runs the command if all script runners share it. Otherwise, returns the command for the caller to handle.
-    pub fn run<M: Member>(command: &Command, cluster: &mut Cluster<M>) -> Outcome<Option<Command>> {
+    pub fn run<M: ClusterNode>(command: &Command, cluster: &mut Cluster<M>) -> Outcome<Option<Command>> {
         match Self::try_from(command)? {
             Self::Start(servers) => servers.into_iter().for_each(|Process(id)| cluster.start(id)),
             Self::Kill(servers) => servers.into_iter().for_each(|Process(id)| cluster.crash(id)),
             Self::PowerOff(servers) => {
                 for Process(id) in servers {
                     cluster.crash(id);
-                    cluster.disk(id).lose_power_but(|_| 0);
+                    cluster.disk(id).lose_power_keeping(|_| 0);
                 }
             }
-            Self::ShutDown(Process(id)) => cluster.order(id, Input::Command(Order::ShutDown)),
-            Self::Cut { one, others } => others.into_iter().for_each(|other| cluster.cut(one.0, other.0)),
+            Self::ShutDown(Process(id)) => cluster.deliver_input(id, Input::Command(Order::ShutDown)),
+            Self::Cut { one, others } => others.into_iter().for_each(|other| cluster.partition_link(one.0, other.0)),
             Self::Heal => cluster.heal(),
-            Self::Wait(Span(span)) => cluster.run(span),
+            Self::Wait(DurationArg(span)) => cluster.run(span),
             Self::Other(command) => return Ok(Some(command)),
         }
         Ok(None)

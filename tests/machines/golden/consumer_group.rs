@@ -18,12 +18,12 @@ use tribunal::protocol::{
 };
 use tribunal::time::Duration;
 
-use crate::golden::scripts::{Outcome, run_all, span_of};
-use tribunal_tests::groups::GroupDesk;
+use crate::golden::scripts::{Outcome, parse_duration, run_all};
+use tribunal_tests::groups::GroupHarness;
 
 #[test]
-fn groups_of_the_consumer_protocol_do_what_the_golden_scripts_say() {
-    run_all("consumer_group", Stage::new);
+fn consumer_protocol_golden_scripts() {
+    run_all("consumer_group", ScriptRunner::new);
 }
 
 #[path = "consumer_group_classic.rs"]
@@ -38,20 +38,20 @@ struct Client {
     assigned: Vec<TopicPartition>,
     topics: Vec<String>,
     pattern: Option<String>,
-    rebalance: Duration,
+    rebalance_timeout: Duration,
 }
 
-struct Stage {
-    desk: GroupDesk,
+struct ScriptRunner {
+    harness: GroupHarness,
     clients: BTreeMap<String, Client>,
     classic: Option<ClassicHandover>,
-    fresh: u32,
+    member_counter: u32,
     topics: u32,
-    shown: (i32, GroupState),
+    last_printed: (i32, GroupState),
     output: String,
 }
 
-impl goldenscript::Runner for Stage {
+impl goldenscript::Runner for ScriptRunner {
     type Command = Command;
 
     fn run(&mut self, command: &Command, _: &goldenscript::Context) -> Outcome<String> {
@@ -59,74 +59,74 @@ impl goldenscript::Runner for Stage {
         match command.name.as_str() {
             "topic" => self.topic(&mut args)?,
             "delete_topic" => {
-                let (topic, _) = self.desk.topics.topic(args.next_pos().unwrap()).unwrap();
-                self.desk.topics.remove(topic);
+                let (topic, _) = self.harness.topics.topic(args.next_pos().unwrap()).unwrap();
+                self.harness.topics.remove(topic);
             }
             "config" => {
                 while let Some((key, value)) = args.next_key() {
-                    self.desk.config.set(key, value)?;
+                    self.harness.config.set(key, value)?;
                 }
             }
             "join" | "upgrade" => self.join(command.name == "upgrade", &mut args)?,
-            "beat" => self.beat(&mut args)?,
-            "own" => self.own(&mut args),
+            "beat" => self.heartbeat(&mut args)?,
+            "own" => self.report_owned(&mut args),
             "leave" => self.leave(&mut args),
-            "wait" => self.desk.pass(span_of(args.next_pos())?),
-            "fail_over" => self.desk.fail_over(),
+            "wait" => self.harness.advance(parse_duration(args.next_pos())?),
+            "fail_over" => self.harness.fail_over(),
             "state" => self.state()?,
             "describe" => self.describe()?,
             "commit" | "fetch" => self.offsets(command.name == "commit", &mut args)?,
             "classic_join" => self.classic_join(&mut args)?,
             "classic_sync" => self.classic_sync(&mut args)?,
-            "classic_beat" => self.classic_beat(&mut args)?,
+            "classic_beat" => self.classic_heartbeat(&mut args)?,
             "classic_leave" => self.classic_leave(&mut args)?,
             "classic_group" => self.classic_group(&mut args)?,
             other => return Err(format!("no command {other}").into()),
         }
         args.reject_next()?;
-        self.tell_changes();
+        self.print_changes();
         Ok(std::mem::take(&mut self.output))
     }
 }
 
-impl Stage {
+impl ScriptRunner {
     fn new() -> Self {
         Self {
-            desk: GroupDesk::new(),
+            harness: GroupHarness::new(),
             clients: BTreeMap::new(),
             classic: None,
-            fresh: 0,
+            member_counter: 0,
             topics: 0,
-            shown: (0, GroupState::Empty),
+            last_printed: (0, GroupState::Empty),
             output: String::new(),
         }
     }
 
     fn topic(&mut self, args: &mut ArgumentConsumer<'_>) -> Outcome<()> {
         let name = args.next_pos().unwrap();
-        let known = self.desk.topics.topic(name).map(|(topic, _)| topic);
-        let topic = known.unwrap_or_else(|| {
+        let existing = self.harness.topics.topic(name).map(|(topic, _)| topic);
+        let topic = existing.unwrap_or_else(|| {
             self.topics += 1;
             TopicId(self.topics)
         });
-        self.desk.topics.put(name, topic, args.next_pos().unwrap().parse()?);
+        self.harness.topics.put(name, topic, args.next_pos().unwrap().parse()?);
         Ok(())
     }
 
     fn partitions(&self, text: Option<&str>) -> Outcome<Vec<TopicPartition>> {
-        let words = text.into_iter().flat_map(|text| text.split(',')).filter(|word| *word != "none");
-        words.map(|word| self.partition(word)).collect()
+        let tokens = text.into_iter().flat_map(|text| text.split(',')).filter(|token| *token != "none");
+        tokens.map(|token| self.partition(token)).collect()
     }
 
-    fn partition(&self, word: &str) -> Outcome<TopicPartition> {
-        let (topic, index) = word.rsplit_once('-').ok_or("a partition is topic-0")?;
-        let found = self.desk.topics.partition(topic, PartitionIndex(index.parse()?));
+    fn partition(&self, token: &str) -> Outcome<TopicPartition> {
+        let (topic, index) = token.rsplit_once('-').ok_or("a partition is topic-0")?;
+        let found = self.harness.topics.partition(topic, PartitionIndex(index.parse()?));
         found.ok_or_else(|| format!("no topic {topic}").into())
     }
 
     fn names(&self, partitions: &[TopicPartition]) -> String {
         let name = |partition: &TopicPartition| {
-            self.desk.topics.named(*partition).map_or_else(|| format!("{partition}"), |named| format!("{named}"))
+            self.harness.topics.named(*partition).map_or_else(|| format!("{partition}"), |named| format!("{named}"))
         };
         if partitions.is_empty() { "nothing".to_owned() } else { partitions.iter().map(name).collect::<Vec<_>>().join(" ") }
     }
@@ -149,17 +149,17 @@ impl Stage {
 
     fn join(&mut self, is_upgrade: bool, args: &mut ArgumentConsumer<'_>) -> Outcome<()> {
         let id = args.next_pos().unwrap().to_owned();
-        let topics = args.take_key("topics").map(words);
+        let topics = args.take_key("topics").map(split_list);
         let client = Client {
             epoch: 0,
             instance: args.take_key("instance").map(|name| InstanceId::new(name.to_owned())),
             topics: topics.clone().unwrap_or_default(),
             pattern: args.take_key("pattern").map(str::to_owned),
-            rebalance: Duration::from_millis(args.take_key("rebalance").unwrap_or("300000").parse()?),
+            rebalance_timeout: Duration::from_millis(args.take_key("rebalance").unwrap_or("300000").parse()?),
             ..Client::default()
         };
         let request = ConsumerGroupHeartbeatRequest {
-            rebalance_timeout: Some(client.rebalance),
+            rebalance_timeout: Some(client.rebalance_timeout),
             topics,
             pattern: client.pattern.clone(),
             assignor: args.take_key("assignor").map(str::to_owned),
@@ -167,85 +167,85 @@ impl Stage {
             ..Self::request(&id, &client)
         };
         self.clients.insert(id.clone(), client);
-        let answer = if is_upgrade {
+        let response = if is_upgrade {
             let classic = self.classic.take().ok_or("no classic group")?;
-            let environment = self.desk.environment();
-            match ConsumerGroup::upgrade(&self.desk.group.id, &classic, &request, environment) {
-                Ok(decision) => Ok(self.desk.take(decision)),
+            let environment = self.harness.environment();
+            match ConsumerGroup::upgrade(&self.harness.group.id, &classic, &request, environment) {
+                Ok(decision) => Ok(self.harness.apply(decision)),
                 Err(code) => {
                     self.classic = Some(classic);
                     Err(code)
                 }
             }
         } else {
-            self.desk.heartbeat(&request)
+            self.harness.heartbeat(&request)
         };
-        self.answer(&id, answer, false);
+        self.handle_response(&id, response, false);
         Ok(())
     }
 
-    fn beat(&mut self, args: &mut ArgumentConsumer<'_>) -> Outcome<()> {
+    fn heartbeat(&mut self, args: &mut ArgumentConsumer<'_>) -> Outcome<()> {
         let id = args.next_pos().unwrap().to_owned();
         let client = self.clients.get(&id).cloned().unwrap_or_default();
         let owned = args.take_key("owned");
         let request = ConsumerGroupHeartbeatRequest {
             epoch: args.take_key("epoch").map_or(Ok(client.epoch), str::parse)?,
             instance: args.take_key("instance").map(|name| InstanceId::new(name.to_owned())).or(client.instance.clone()),
-            topics: args.take_key("topics").map(words),
+            topics: args.take_key("topics").map(split_list),
             pattern: args.take_key("pattern").map(str::to_owned),
             assignor: args.take_key("assignor").map(str::to_owned),
             owned: owned.map(|owned| self.partitions(Some(owned))).transpose()?,
             ..Self::request(&id, &client)
         };
         let is_lost = args.next_pos() == Some("lost");
-        let answer = self.desk.heartbeat(&request);
-        self.answer(&id, answer, is_lost);
+        let response = self.harness.heartbeat(&request);
+        self.handle_response(&id, response, is_lost);
         Ok(())
     }
 
-    fn own(&mut self, args: &mut ArgumentConsumer<'_>) {
+    fn report_owned(&mut self, args: &mut ArgumentConsumer<'_>) {
         let id = args.next_pos().unwrap().to_owned();
         let client = self.clients.get_mut(&id).unwrap();
         client.owned = client.assigned.clone();
         let request = ConsumerGroupHeartbeatRequest {
-            rebalance_timeout: Some(client.rebalance),
+            rebalance_timeout: Some(client.rebalance_timeout),
             topics: Some(client.topics.clone()),
             pattern: client.pattern.clone(),
             owned: Some(client.owned.clone()),
             ..Self::request(&id, client)
         };
-        let answer = self.desk.heartbeat(&request);
-        self.answer(&id, answer, false);
+        let response = self.harness.heartbeat(&request);
+        self.handle_response(&id, response, false);
     }
 
     fn leave(&mut self, args: &mut ArgumentConsumer<'_>) {
         let id = args.next_pos().unwrap().to_owned();
         let client = self.clients.get(&id).cloned().unwrap_or_default();
         let epoch = if args.next_pos() == Some("for-a-while") { -2 } else { -1 };
-        let answer = self.desk.heartbeat(&ConsumerGroupHeartbeatRequest { epoch, ..Self::request(&id, &client) });
-        self.answer(&id, answer, true);
+        let response = self.harness.heartbeat(&ConsumerGroupHeartbeatRequest { epoch, ..Self::request(&id, &client) });
+        self.handle_response(&id, response, true);
     }
 
-    fn answer(&mut self, id: &str, answer: Result<ConsumerGroupHeartbeatResponse, ErrorCode>, is_lost: bool) {
-        self.tell_facts();
-        let reply = match &answer {
+    fn handle_response(&mut self, id: &str, response: Result<ConsumerGroupHeartbeatResponse, ErrorCode>, is_lost: bool) {
+        self.print_facts();
+        let text = match &response {
             Err(code) => code.name().to_owned(),
-            Ok(answer) => {
-                let share = answer.assignment.as_ref().map(|share| format!(": {}", self.names(share)));
-                format!("epoch {}{}", answer.epoch, share.unwrap_or_default())
+            Ok(response) => {
+                let assigned = response.assignment.as_ref().map(|assigned| format!(": {}", self.names(assigned)));
+                format!("epoch {}{}", response.epoch, assigned.unwrap_or_default())
             }
         };
-        writeln!(self.output, "{id} ← {reply}{}", if is_lost { " (lost)" } else { "" }).unwrap();
-        if let (Ok(answer), Some(client), false) = (answer, self.clients.get_mut(id), is_lost) {
-            client.epoch = answer.epoch;
-            client.assigned = answer.assignment.unwrap_or_else(|| client.assigned.clone());
+        writeln!(self.output, "{id} ← {text}{}", if is_lost { " (lost)" } else { "" }).unwrap();
+        if let (Ok(response), Some(client), false) = (response, self.clients.get_mut(id), is_lost) {
+            client.epoch = response.epoch;
+            client.assigned = response.assignment.unwrap_or_else(|| client.assigned.clone());
         }
     }
 
-    fn tell_facts(&mut self) {
-        for fact in std::mem::take(&mut self.desk.facts) {
-            let reply = self.fact(&fact);
-            writeln!(self.output, "{reply}").unwrap();
+    fn print_facts(&mut self) {
+        for fact in std::mem::take(&mut self.harness.facts) {
+            let text = self.fact(&fact);
+            writeln!(self.output, "{text}").unwrap();
         }
     }
 
@@ -255,10 +255,10 @@ impl Stage {
                 let instance = member.instance.as_ref().map(|name| format!(" as {name}")).unwrap_or_default();
                 format!("{} joins{instance}, wants {}", member.member, member.topics.join(" "))
             }
-            GroupFact::MemberLeft { member, why, .. } => format!("{member} is out: {why:?}"),
+            GroupFact::MemberLeft { member, why: reason, .. } => format!("{member} is out: {reason:?}"),
             GroupFact::AssignmentDecided { assignment, .. } => {
-                let shares = assignment.members.iter().map(|(id, share)| format!("{id} {}", self.names(share)));
-                format!("plan e{} ({}): {}", assignment.epoch, assignment.assignor, shares.collect::<Vec<_>>().join(" | "))
+                let assignments = assignment.members.iter().map(|(id, assigned)| format!("{id} {}", self.names(assigned)));
+                format!("plan e{} ({}): {}", assignment.epoch, assignment.assignor, assignments.collect::<Vec<_>>().join(" | "))
             }
             GroupFact::MemberReconciled { member, epoch, owned, .. } => {
                 format!("{member} is at e{epoch}, holds {}", self.names(owned))
@@ -269,24 +269,24 @@ impl Stage {
     }
 
     /// Prints how the last command changed the group, and asserts that a replay yields the same group.
-    fn tell_changes(&mut self) {
-        self.tell_facts();
-        assert_eq!(self.desk.replayed(), self.desk.group, "replay makes the same group");
-        let now = (self.desk.group.epoch(), self.desk.group.state());
-        if now != self.shown {
-            self.shown = now;
+    fn print_changes(&mut self) {
+        self.print_facts();
+        assert_eq!(self.harness.replay_log(), self.harness.group, "replay makes the same group");
+        let now = (self.harness.group.epoch(), self.harness.group.state());
+        if now != self.last_printed {
+            self.last_printed = now;
             writeln!(self.output, "group e{} {:?}", now.0, now.1).unwrap();
         }
-        if let Some(classic) = self.desk.downgraded.take() {
-            let shares = classic.members.iter().map(|member| format!("{} {}", member.member, self.names(&member.assignment)));
-            let shares = shares.collect::<Vec<_>>().join(" | ");
+        if let Some(classic) = self.harness.downgraded.take() {
+            let assignments = classic.members.iter().map(|member| format!("{} {}", member.member, self.names(&member.assignment)));
+            let assignments = assignments.collect::<Vec<_>>().join(" | ");
             let rebalances = if classic.rebalances { ", to rebalance" } else { "" };
-            writeln!(self.output, "classic g{} ({}): {shares}{rebalances}", classic.generation, classic.protocol).unwrap();
+            writeln!(self.output, "classic g{} ({}): {assignments}{rebalances}", classic.generation, classic.protocol).unwrap();
         }
     }
 
     fn state(&mut self) -> Outcome<()> {
-        let group = &self.desk.group;
+        let group = &self.harness.group;
         writeln!(self.output, "group e{} {:?}, plan e{}", group.epoch(), group.state(), group.target_epoch())?;
         let mut lines = Vec::new();
         for (id, member) in group.members() {
@@ -300,7 +300,7 @@ impl Stage {
     }
 
     fn describe(&mut self) -> Outcome<()> {
-        let described = self.desk.group.describe(self.desk.environment());
+        let described = self.harness.group.describe(self.harness.environment());
         assert_eq!(described.kind, GroupKind::Consumer);
         writeln!(self.output, "{:?} e{} {}", described.state, described.epoch, described.assignor)?;
         for DescribedMember { member, instance, epoch, topics, assignment, target, .. } in described.members {
@@ -319,23 +319,23 @@ impl Stage {
 
     fn offsets(&mut self, is_commit: bool, args: &mut ArgumentConsumer<'_>) -> Outcome<()> {
         let id = args.next_pos().unwrap_or("").to_owned();
-        let known = self.clients.get(&id).map_or(-1, |client| client.epoch);
-        let epoch = args.take_key("epoch").map_or(Ok(known), str::parse)?;
+        let client_epoch = self.clients.get(&id).map_or(-1, |client| client.epoch);
+        let epoch = args.take_key("epoch").map_or(Ok(client_epoch), str::parse)?;
         let member = MemberId::new(id.clone());
         let checked = if is_commit {
             {
                 let held: Vec<_> =
-                    self.desk.group.members().get(&member).map_or(Vec::new(), |member| member.current.held().collect());
-                self.desk.group.check_commit(&member, epoch, held.into_iter())
+                    self.harness.group.members().get(&member).map_or(Vec::new(), |member| member.current.held().collect());
+                self.harness.group.check_commit(&member, epoch, held.into_iter())
             }
         } else {
-            self.desk.group.check_fetch(Some(&MemberEpoch { member, epoch }))
+            self.harness.group.check_fetch(Some(&MemberEpoch { member, epoch }))
         };
         writeln!(self.output, "{id} ← {}", checked.err().map_or("may", ErrorCode::name))?;
         Ok(())
     }
 }
 
-fn words(text: &str) -> Vec<String> {
-    text.split(',').filter(|word| !word.is_empty()).map(str::to_owned).collect()
+fn split_list(text: &str) -> Vec<String> {
+    text.split(',').filter(|token| !token.is_empty()).map(str::to_owned).collect()
 }

@@ -11,18 +11,18 @@ use tribunal::event::{InstanceId, MemberId};
 use tribunal::protocol::{HeartbeatRequest, JoinGroupRequest, LeaveGroupRequest, Subscription, SyncGroupRequest};
 use tribunal::time::Duration;
 
-use super::{Client, Stage, words};
+use super::{Client, ScriptRunner, split_list};
 use crate::golden::scripts::Outcome;
 
-impl Stage {
+impl ScriptRunner {
     pub(super) fn classic_join(&mut self, args: &mut ArgumentConsumer<'_>) -> Outcome<()> {
         let name = args.next_pos().unwrap();
         let member = if name == "new" { "" } else { name };
         let client = self.clients.get(member).cloned().unwrap_or_default();
         let owned = self.partitions(args.take_key("owned"))?;
         let subscription = Subscription {
-            topics: args.take_key("topics").map_or(client.topics, words),
-            owned: owned.iter().filter_map(|partition| self.desk.topics.named(*partition)).collect(),
+            topics: args.take_key("topics").map_or(client.topics, split_list),
+            owned: owned.iter().filter_map(|partition| self.harness.topics.named(*partition)).collect(),
             generation: args.take_key("generation").map_or(Ok(client.epoch), str::parse)?,
             rack: None,
         };
@@ -36,22 +36,22 @@ impl Stage {
             rebalance_timeout: Duration::from_secs(60),
             protocols: protocols.map(|name| (name.to_owned(), subscription.clone())).collect(),
         };
-        self.fresh += 1;
-        let fresh = MemberId::new(format!("m{}", self.fresh));
-        let decision = self.desk.group.join(&request, &fresh, self.desk.environment());
-        let answer = decision.map(|decision| self.desk.take(decision));
-        self.tell_facts();
-        match answer {
+        self.member_counter += 1;
+        let new_id = MemberId::new(format!("m{}", self.member_counter));
+        let decision = self.harness.group.join(&request, &new_id, self.harness.environment());
+        let response = decision.map(|decision| self.harness.apply(decision));
+        self.print_facts();
+        match response {
             Err(code) => writeln!(self.output, "{name} ← {}", code.name())?,
-            Ok(answer) => {
-                let id = answer.member.to_string();
-                let reply = answer.error.map_or_else(|| format!("generation {}", answer.generation), |code| code.name().into());
-                writeln!(self.output, "{name} ← {id}: {reply}")?;
+            Ok(response) => {
+                let id = response.member.to_string();
+                let text = response.error.map_or_else(|| format!("generation {}", response.generation), |code| code.name().into());
+                writeln!(self.output, "{name} ← {id}: {text}")?;
                 let client = self.clients.entry(id).or_default();
                 client.topics = subscription.topics;
                 client.instance = request.instance;
-                if answer.error.is_none() {
-                    client.epoch = answer.generation;
+                if response.error.is_none() {
+                    client.epoch = response.generation;
                 }
             }
         }
@@ -69,19 +69,19 @@ impl Stage {
             protocol: None,
             assignments: Vec::new(),
         };
-        let decision = self.desk.group.sync(&request, self.desk.environment());
-        let reply = match decision.map(|decision| self.desk.take(decision)) {
+        let decision = self.harness.group.sync(&request, self.harness.environment());
+        let text = match decision.map(|decision| self.harness.apply(decision)) {
             Err(code) => code.name().to_owned(),
-            Ok(answer) => match answer.error {
+            Ok(response) => match response.error {
                 Some(code) => code.name().to_owned(),
-                None => answer.assignment.iter().map(ToString::to_string).collect::<Vec<_>>().join(" "),
+                None => response.assignment.iter().map(ToString::to_string).collect::<Vec<_>>().join(" "),
             },
         };
-        writeln!(self.output, "{id} ← {}", if reply.is_empty() { "nothing" } else { &reply })?;
+        writeln!(self.output, "{id} ← {}", if text.is_empty() { "nothing" } else { &text })?;
         Ok(())
     }
 
-    pub(super) fn classic_beat(&mut self, args: &mut ArgumentConsumer<'_>) -> Outcome<()> {
+    pub(super) fn classic_heartbeat(&mut self, args: &mut ArgumentConsumer<'_>) -> Outcome<()> {
         let id = args.next_pos().unwrap();
         let client = self.clients.get(id).cloned().unwrap_or_default();
         let request = HeartbeatRequest {
@@ -90,10 +90,10 @@ impl Stage {
             member: MemberId::new(id.to_owned()),
             instance: client.instance,
         };
-        let decision = self.desk.group.classic_heartbeat(&request);
-        let error = match decision.map(|decision| self.desk.take(decision)) {
+        let decision = self.harness.group.classic_heartbeat(&request);
+        let error = match decision.map(|decision| self.harness.apply(decision)) {
             Err(code) => Some(code),
-            Ok(answer) => answer.error,
+            Ok(response) => response.error,
         };
         writeln!(self.output, "{id} ← {}", error.map_or("lives", ErrorCode::name))?;
         Ok(())
@@ -101,16 +101,16 @@ impl Stage {
 
     pub(super) fn classic_leave(&mut self, args: &mut ArgumentConsumer<'_>) -> Outcome<()> {
         let mut members = Vec::new();
-        while let Some(word) = args.next_pos() {
-            let (id, instance) = word.split_once('/').map_or((word, None), |(id, instance)| (id, Some(instance)));
+        while let Some(arg) = args.next_pos() {
+            let (id, instance) = arg.split_once('/').map_or((arg, None), |(id, instance)| (id, Some(instance)));
             let id = if id == "any" { "" } else { id };
             members.push((MemberId::new(id.to_owned()), instance.map(|name| InstanceId::new(name.to_owned()))));
         }
         let request = LeaveGroupRequest { group: Arc::new("g1".to_owned()), members };
-        let decision = self.desk.group.classic_leave(&request, self.desk.environment());
-        let answer = self.desk.take(decision);
-        self.tell_facts();
-        for ((_, error), (id, instance)) in answer.members.iter().zip(&request.members) {
+        let decision = self.harness.group.classic_leave(&request, self.harness.environment());
+        let response = self.harness.apply(decision);
+        self.print_facts();
+        for ((_, error), (id, instance)) in response.members.iter().zip(&request.members) {
             let name = instance.as_ref().map_or_else(|| id.to_string(), |instance| format!("{id}/{instance}"));
             writeln!(self.output, "{name} ← {}", error.map_or("gone", ErrorCode::name))?;
         }
@@ -120,9 +120,9 @@ impl Stage {
     pub(super) fn classic_group(&mut self, args: &mut ArgumentConsumer<'_>) -> Outcome<()> {
         let generation = args.next_pos().unwrap().parse()?;
         let mut members = Vec::new();
-        while let Some((id, share)) = args.next_key() {
-            let assignment = self.partitions(Some(share))?;
-            let topics: Vec<String> = self.desk.topics.all().map(|(name, ..)| name.to_owned()).collect();
+        while let Some((id, assigned)) = args.next_key() {
+            let assignment = self.partitions(Some(assigned))?;
+            let topics: Vec<String> = self.harness.topics.all().map(|(name, ..)| name.to_owned()).collect();
             let client = Client { epoch: generation, topics: topics.clone(), ..Client::default() };
             self.clients.insert(id.to_owned(), client);
             members.push(HandoverMember {

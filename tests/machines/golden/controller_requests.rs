@@ -12,35 +12,35 @@ use tribunal::ids::{
 use tribunal::protocol::{
     AllocateProducerIdsRequest, AlterPartitionItem, AlterPartitionReassignmentsRequest, AlterPartitionRequest,
     BrokerHeartbeatRequest, BrokerRegistrationRequest, ConfigChange, ConfigResource, CreatePartitionsRequest, CreateTopicsRequest,
-    DeleteTopicsRequest, ElectLeadersRequest, ElectionType, IncrementalAlterConfigsRequest, IsrMember, ItemsDone, MorePartitions,
+    DeleteTopicsRequest, ElectLeadersRequest, ElectionType, IncrementalAlterConfigsRequest, IsrMember, ItemResults, MorePartitions,
     NamedPartition, NewTopic, Reassignment, Request, Response, UpdateFeaturesRequest,
 };
 use tribunal::time::Duration;
 
-use crate::golden::scripts::{Outcome, rest};
+use crate::golden::scripts::{Outcome, remaining_args};
 
 /// The script's view of the controller that it sends requests to.
-pub struct Known<'a> {
+pub struct ControllerView<'a> {
     /// The broker epochs from the registration responses.
     pub epochs: &'a BTreeMap<BrokerId, BrokerEpoch>,
     pub image: &'a MetadataImage,
 }
 
 /// Returns a command's request and its sender, or `None` if the command is not recognized.
-pub fn request(name: &str, args: &mut ArgumentConsumer<'_>, known: &Known<'_>) -> Outcome<Option<(ProcessId, Request)>> {
-    if let Some((broker, request)) = of_broker(name, args, known)? {
+pub fn request(name: &str, args: &mut ArgumentConsumer<'_>, view: &ControllerView<'_>) -> Outcome<Option<(ProcessId, Request)>> {
+    if let Some((broker, request)) = broker_request(name, args, view)? {
         return Ok(Some((ProcessId::Broker(broker), request)));
     }
-    Ok(of_operator(name, args)?.map(|request| (ProcessId::Client(1), request)))
+    Ok(admin_request(name, args)?.map(|request| (ProcessId::Client(1), request)))
 }
 
-fn of_broker(name: &str, args: &mut ArgumentConsumer<'_>, known: &Known<'_>) -> Outcome<Option<(BrokerId, Request)>> {
+fn broker_request(name: &str, args: &mut ArgumentConsumer<'_>, view: &ControllerView<'_>) -> Outcome<Option<(BrokerId, Request)>> {
     Ok(Some(match name {
         "register" => {
             let broker = broker(args.next_pos().ok_or("which broker?")?)?;
             let incarnation = Incarnation(args.take_key("life").map_or(Ok(1), str::parse)?);
             let previous_broker_epoch = match args.take_key("previous") {
-                Some("known") => known.epochs.get(&broker).copied(),
+                Some("known") => view.epochs.get(&broker).copied(),
                 Some(number) => Some(BrokerEpoch(number.parse()?)),
                 None => None,
             };
@@ -49,35 +49,35 @@ fn of_broker(name: &str, args: &mut ArgumentConsumer<'_>, known: &Known<'_>) -> 
         }
         "heartbeat" => {
             let broker = broker(args.next_pos().ok_or("whose heartbeat?")?)?;
-            (broker, heartbeat(broker, args, known)?.into())
+            (broker, heartbeat(broker, args, view)?.into())
         }
         "alter" => {
             let partition = args.next_pos().ok_or("which partition?")?;
             let leader = broker(args.take_key("by").ok_or("by whom?")?)?;
-            (leader, alter(partition, leader, args, known)?.into())
+            (leader, alter(partition, leader, args, view)?.into())
         }
         "producer_ids" => {
             let broker = broker(args.next_pos().ok_or("for whom?")?)?;
-            (broker, AllocateProducerIdsRequest { broker, broker_epoch: epoch_of(broker, args, known)? }.into())
+            (broker, AllocateProducerIdsRequest { broker, broker_epoch: resolve_epoch(broker, args, view)? }.into())
         }
         _ => return Ok(None),
     }))
 }
 
 /// Returns the broker epoch that the command specifies, or else the epoch from the broker's registration.
-fn epoch_of(broker: BrokerId, args: &mut ArgumentConsumer<'_>, known: &Known<'_>) -> Outcome<BrokerEpoch> {
-    let registered = known.epochs.get(&broker).copied().unwrap_or_default();
+fn resolve_epoch(broker: BrokerId, args: &mut ArgumentConsumer<'_>, view: &ControllerView<'_>) -> Outcome<BrokerEpoch> {
+    let registered = view.epochs.get(&broker).copied().unwrap_or_default();
     Ok(args.take_key("broker-epoch").map(str::parse).transpose()?.map_or(registered, BrokerEpoch))
 }
 
-fn heartbeat(broker: BrokerId, args: &mut ArgumentConsumer<'_>, known: &Known<'_>) -> Outcome<BrokerHeartbeatRequest> {
-    let epoch = epoch_of(broker, args, known)?;
-    let current_metadata_offset = args.take_key("applied").map(str::parse).transpose()?.map_or(known.image.end(), Offset);
-    let lost = args.take_key("offline").unwrap_or_default().split(',').filter(|name| !name.is_empty());
-    let offline_replicas = lost.map(|name| partition_in(known.image, name)).collect::<Outcome<Vec<_>>>()?;
+fn heartbeat(broker: BrokerId, args: &mut ArgumentConsumer<'_>, view: &ControllerView<'_>) -> Outcome<BrokerHeartbeatRequest> {
+    let epoch = resolve_epoch(broker, args, view)?;
+    let current_metadata_offset = args.take_key("applied").map(str::parse).transpose()?.map_or(view.image.end(), Offset);
+    let offline = args.take_key("offline").unwrap_or_default().split(',').filter(|name| !name.is_empty());
+    let offline_replicas = offline.map(|name| resolve_partition(view.image, name)).collect::<Outcome<Vec<_>>>()?;
     let (mut want_fence, mut want_shut_down) = (false, false);
-    while let Some(word) = args.next_pos() {
-        match word {
+    while let Some(arg) = args.next_pos() {
+        match arg {
             "want-fence" => want_fence = true,
             "want-shut-down" => want_shut_down = true,
             other => return Err(format!("unknown word {other}").into()),
@@ -86,14 +86,19 @@ fn heartbeat(broker: BrokerId, args: &mut ArgumentConsumer<'_>, known: &Known<'_
     Ok(BrokerHeartbeatRequest { broker, epoch, current_metadata_offset, want_fence, want_shut_down, offline_replicas })
 }
 
-fn alter(partition: &str, leader: BrokerId, args: &mut ArgumentConsumer<'_>, known: &Known<'_>) -> Outcome<AlterPartitionRequest> {
-    let partition = partition_in(known.image, partition)?;
-    let facts = known.image.partition(partition).cloned();
+fn alter(
+    partition: &str,
+    leader: BrokerId,
+    args: &mut ArgumentConsumer<'_>,
+    view: &ControllerView<'_>,
+) -> Outcome<AlterPartitionRequest> {
+    let partition = resolve_partition(view.image, partition)?;
+    let facts = view.image.partition(partition).cloned();
     let (epoch, version) = facts.map_or((LeaderEpoch(0), PartitionEpoch(0)), |facts| (facts.epoch, facts.partition_epoch));
     let number = |text: &str| text.parse::<u32>();
     let leader_epoch = args.take_key("leader-epoch").map(number).transpose()?.map_or(epoch, LeaderEpoch);
     let partition_epoch = args.take_key("partition-epoch").map(number).transpose()?.map_or(version, PartitionEpoch);
-    let broker_epoch = epoch_of(leader, args, known)?;
+    let broker_epoch = resolve_epoch(leader, args, view)?;
     let member = |text: &str| -> Outcome<IsrMember> {
         let (id, epoch) = text.split_once('@').map_or((text, None), |(id, epoch)| (id, Some(epoch)));
         let broker_epoch = epoch.map(str::parse).transpose()?.map(BrokerEpoch);
@@ -111,11 +116,11 @@ fn alter(partition: &str, leader: BrokerId, args: &mut ArgumentConsumer<'_>, kno
 }
 
 fn create(args: &mut ArgumentConsumer<'_>) -> Outcome<CreateTopicsRequest> {
-    let timeout = timeout_of(args)?;
+    let timeout = parse_timeout(args)?;
     let partitions = args.take_key("partitions").map_or(Ok(1), str::parse)?;
     let replication_factor = args.take_key("replicas").map_or(Ok(1), str::parse)?;
-    let written = args.take_key("assignment").unwrap_or_default();
-    let lists = written.split(';').filter(|list| !list.is_empty());
+    let assignment_arg = args.take_key("assignment").unwrap_or_default();
+    let lists = assignment_arg.split(';').filter(|list| !list.is_empty());
     let assignment = lists.map(|list| list.split(',').map(broker).collect()).collect::<Outcome<Vec<Vec<BrokerId>>>>()?;
     let mut config = Vec::new();
     while let Some((key, value)) = args.next_key() {
@@ -129,24 +134,28 @@ fn create(args: &mut ArgumentConsumer<'_>) -> Outcome<CreateTopicsRequest> {
     Ok(CreateTopicsRequest { topics, timeout })
 }
 
-fn of_operator(name: &str, args: &mut ArgumentConsumer<'_>) -> Outcome<Option<Request>> {
+fn admin_request(name: &str, args: &mut ArgumentConsumer<'_>) -> Outcome<Option<Request>> {
     Ok(Some(match name {
         "create" => create(args)?.into(),
-        "delete" => DeleteTopicsRequest { topics: rest(args), timeout: timeout_of(args)? }.into(),
+        "delete" => DeleteTopicsRequest { topics: remaining_args(args), timeout: parse_timeout(args)? }.into(),
         "add_partitions" => {
             let count = args.take_key("to").ok_or("how many?")?.parse()?;
-            let assignment = lists(args.take_key("assignment").unwrap_or_default())?;
-            let more = |topic| MorePartitions { topic, count, assignment: assignment.clone() };
-            CreatePartitionsRequest { topics: rest(args).into_iter().map(more).collect(), timeout: timeout_of(args)? }.into()
+            let assignment = parse_assignments(args.take_key("assignment").unwrap_or_default())?;
+            let new_partitions = |topic| MorePartitions { topic, count, assignment: assignment.clone() };
+            CreatePartitionsRequest {
+                topics: remaining_args(args).into_iter().map(new_partitions).collect(),
+                timeout: parse_timeout(args)?,
+            }
+            .into()
         }
         "reassign" | "cancel" => {
             let to = args.take_key("to").map(|text| text.split(',').filter(|id| !id.is_empty()).map(broker).collect());
             let replicas: Option<Vec<BrokerId>> = to.transpose()?;
             let mut partitions = Vec::new();
             while let Some(name) = args.next_pos() {
-                partitions.push(Reassignment { partition: named(name)?, replicas: replicas.clone() });
+                partitions.push(Reassignment { partition: parse_partition(name)?, replicas: replicas.clone() });
             }
-            AlterPartitionReassignmentsRequest { partitions, timeout: timeout_of(args)? }.into()
+            AlterPartitionReassignmentsRequest { partitions, timeout: parse_timeout(args)? }.into()
         }
         "elect" => {
             let kind = match args.next_pos() {
@@ -154,10 +163,10 @@ fn of_operator(name: &str, args: &mut ArgumentConsumer<'_>) -> Outcome<Option<Re
                 Some("unclean") => ElectionType::Unclean,
                 other => return Err(format!("no such election: {other:?}").into()),
             };
-            let names = rest(args);
+            let names = remaining_args(args);
             let is_all = names.iter().any(|name| name == "all");
-            let named = names.iter().filter(|_| !is_all).map(|name| named(name)).collect::<Outcome<Vec<_>>>()?;
-            ElectLeadersRequest { kind, partitions: (!is_all).then_some(named), timeout: timeout_of(args)? }.into()
+            let named = names.iter().filter(|_| !is_all).map(|name| parse_partition(name)).collect::<Outcome<Vec<_>>>()?;
+            ElectLeadersRequest { kind, partitions: (!is_all).then_some(named), timeout: parse_timeout(args)? }.into()
         }
         "set" | "unset" => {
             let resource = resource(args.next_pos().ok_or("whose?")?)?;
@@ -165,7 +174,7 @@ fn of_operator(name: &str, args: &mut ArgumentConsumer<'_>) -> Outcome<Option<Re
             while let Some((key, value)) = args.next_key() {
                 changes.push(ConfigChange { resource: resource.clone(), key: key.to_owned(), value: Some(value.to_owned()) });
             }
-            for key in rest(args) {
+            for key in remaining_args(args) {
                 changes.push(ConfigChange { resource: resource.clone(), key, value: None });
             }
             IncrementalAlterConfigsRequest { changes }.into()
@@ -173,7 +182,7 @@ fn of_operator(name: &str, args: &mut ArgumentConsumer<'_>) -> Outcome<Option<Re
         "feature" => {
             let mut updates = Vec::new();
             while let Some((name, level)) = args.next_key() {
-                updates.push((name.to_owned(), level_of(name, level)?));
+                updates.push((name.to_owned(), parse_level(name, level)?));
             }
             UpdateFeaturesRequest { updates }.into()
         }
@@ -182,19 +191,19 @@ fn of_operator(name: &str, args: &mut ArgumentConsumer<'_>) -> Outcome<Option<Re
 }
 
 /// Parses the request's timeout in milliseconds.
-fn timeout_of(args: &mut ArgumentConsumer<'_>) -> Outcome<Duration> {
+fn parse_timeout(args: &mut ArgumentConsumer<'_>) -> Outcome<Duration> {
     Ok(Duration::from_millis(args.take_key("timeout").unwrap_or("3000").parse()?))
 }
 
 /// Formats the response to an admin request.
-pub fn answer(response: &Response) -> String {
+pub fn format_response(response: &Response) -> String {
     match response {
-        Response::DeleteTopics(reply) => items(&reply.0),
-        Response::CreatePartitions(reply) => items(&reply.0),
-        Response::AlterPartitionReassignments(reply) => items(&reply.0),
-        Response::ElectLeaders(reply) => items(&reply.0),
-        Response::IncrementalAlterConfigs(reply) => items(&reply.0),
-        Response::UpdateFeatures(reply) => items(&reply.0),
+        Response::DeleteTopics(reply) => format_items(&reply.0),
+        Response::CreatePartitions(reply) => format_items(&reply.0),
+        Response::AlterPartitionReassignments(reply) => format_items(&reply.0),
+        Response::ElectLeaders(reply) => format_items(&reply.0),
+        Response::IncrementalAlterConfigs(reply) => format_items(&reply.0),
+        Response::UpdateFeatures(reply) => format_items(&reply.0),
         Response::AllocateProducerIds(reply) => match reply.result {
             Ok((first, count)) => format!("{count} producer ids from {first}"),
             Err(code) => code.to_string(),
@@ -203,20 +212,20 @@ pub fn answer(response: &Response) -> String {
     }
 }
 
-fn items(done: &ItemsDone) -> String {
-    let of = |(name, error): &(String, Option<tribunal::error::ErrorCode>)| match error {
+fn format_items(results: &ItemResults) -> String {
+    let format_item = |(name, error): &(String, Option<tribunal::error::ErrorCode>)| match error {
         Some(code) => format!("{name} {code}"),
         None => format!("{name} done"),
     };
-    match done.error {
+    match results.error {
         Some(code) => code.to_string(),
-        None if done.items.is_empty() => "nothing to do".to_owned(),
-        None => done.items.iter().map(of).collect::<Vec<_>>().join("; "),
+        None if results.items.is_empty() => "nothing to do".to_owned(),
+        None => results.items.iter().map(format_item).collect::<Vec<_>>().join("; "),
     }
 }
 
 /// Parses a feature level, given either as a number or as the name of a variant.
-fn level_of(name: &str, text: &str) -> Outcome<u16> {
+fn parse_level(name: &str, text: &str) -> Outcome<u16> {
     if let Ok(level) = text.parse() {
         return Ok(level);
     }
@@ -234,17 +243,17 @@ pub fn resource(text: &str) -> Outcome<ConfigResource> {
     })
 }
 
-fn named(name: &str) -> Outcome<NamedPartition> {
+fn parse_partition(name: &str) -> Outcome<NamedPartition> {
     let (topic, index) = name.rsplit_once('-').ok_or("a partition is topic-index")?;
     Ok(NamedPartition { topic: topic.to_owned(), partition: PartitionIndex(index.parse()?) })
 }
 
-fn lists(text: &str) -> Outcome<Vec<Vec<BrokerId>>> {
+fn parse_assignments(text: &str) -> Outcome<Vec<Vec<BrokerId>>> {
     text.split(';').filter(|list| !list.is_empty()).map(|list| list.split(',').map(broker).collect()).collect()
 }
 
 /// Resolves a partition name. An unknown topic maps to an ID that no controller knows.
-fn partition_in(image: &MetadataImage, name: &str) -> Outcome<TopicPartition> {
+fn resolve_partition(image: &MetadataImage, name: &str) -> Outcome<TopicPartition> {
     let (topic, index) = name.rsplit_once('-').ok_or("a partition is topic-index")?;
     let id = image.topic_by_name(topic).map_or(TopicId(99), |topic| topic.id);
     Ok(TopicPartition::new(id, PartitionIndex(index.parse()?)))

@@ -20,8 +20,8 @@ use tribunal_tests::fixtures::{fetch_from, fetch_request};
 
 use crate::golden::cluster::World;
 use crate::golden::groups_client::Client;
-use crate::golden::groups_words as words;
-use crate::golden::scripts::{Outcome, rest};
+use crate::golden::groups_print as words;
+use crate::golden::scripts::{Outcome, remaining_args};
 
 /// The group members that the script stands in for, and the group that the current command applies to.
 pub struct Groups {
@@ -30,31 +30,31 @@ pub struct Groups {
     group: GroupId,
     clients: BTreeMap<String, Client>,
     /// The offset up to which the `log` command has printed the offsets topic.
-    log_shown_to: Offset,
+    log_printed_to: Offset,
 }
 
 impl Default for Groups {
     fn default() -> Self {
         let coordinator = ProcessId::Broker(BrokerId(1));
-        Self { coordinator, group: GroupId::default(), clients: BTreeMap::new(), log_shown_to: Offset::ZERO }
+        Self { coordinator, group: GroupId::default(), clients: BTreeMap::new(), log_printed_to: Offset::ZERO }
     }
 }
 
 impl Groups {
     /// Selects the group that a command names.
-    pub fn group_of(&mut self, args: &mut ArgumentConsumer<'_>) {
+    pub fn select_group(&mut self, args: &mut ArgumentConsumer<'_>) {
         self.group = GroupId::new(args.take_key("group").unwrap_or("g1").to_owned());
     }
 
     /// Clears a member's ID, as if a new process had replaced the member.
-    pub fn forget_id(&mut self, name: &str) {
+    pub fn clear_member_id(&mut self, name: &str) {
         self.clients.entry(name.to_owned()).or_insert_with(Client::new).id = MemberId::default();
     }
 
     /// Updates a member's state from the response to its request.
-    pub fn hear(&mut self, name: &str, response: &Response) {
+    pub fn handle_response(&mut self, name: &str, response: &Response) {
         if let Some(client) = self.clients.get_mut(name) {
-            client.hear(response);
+            client.handle_response(response);
         }
     }
 
@@ -62,40 +62,44 @@ impl Groups {
     pub fn request(
         &mut self,
         name: &str,
-        who: &str,
+        member_name: &str,
         args: &mut ArgumentConsumer<'_>,
         id_of: &dyn Fn(NamedPartition) -> TopicPartition,
     ) -> Outcome<Request> {
         let group = self.group.clone();
         Ok(match name {
-            "join" => self.join(who, args)?.into(),
-            "sync" => self.sync(who, args)?.into(),
+            "join" => self.join(member_name, args)?.into(),
+            "sync" => self.sync(member_name, args)?.into(),
             "beat" => {
-                let Client { id, generation, instance, .. } = self.as_said(who, args)?;
+                let Client { id, generation, instance, .. } = self.with_overrides(member_name, args)?;
                 HeartbeatRequest { group, generation, member: id, instance }.into()
             }
             "leave" => {
-                let Client { id, instance, .. } = self.as_said(who, args)?;
+                let Client { id, instance, .. } = self.with_overrides(member_name, args)?;
                 LeaveGroupRequest { group, members: vec![(id, instance)] }.into()
             }
             "remove" => {
-                let names = std::iter::once(who.to_owned()).chain(rest(args));
+                let names = std::iter::once(member_name.to_owned()).chain(remaining_args(args));
                 let members = names.map(|name| (MemberId::default(), Some(Arc::new(name)))).collect();
                 LeaveGroupRequest { group, members }.into()
             }
-            "live" => self.live(who, args, id_of)?.into(),
-            "depart" => ConsumerGroupHeartbeatRequest { epoch: -1, ..self.live(who, args, id_of)? }.into(),
-            "commit" => self.commit(who, args)?.into(),
+            "live" => self.consumer_heartbeat(member_name, args, id_of)?.into(),
+            "depart" => ConsumerGroupHeartbeatRequest { epoch: -1, ..self.consumer_heartbeat(member_name, args, id_of)? }.into(),
+            "commit" => self.commit(member_name, args)?.into(),
             "fetch_offsets" | "fetch_offsets_as" => {
-                let as_member = if name == "fetch_offsets_as" { Some(self.as_said(who, args)?) } else { None };
-                let first = as_member.is_none().then(|| who.to_owned()).filter(|word| !word.is_empty());
-                let partitions: Vec<NamedPartition> = first.into_iter().chain(rest(args)).map(|word| named(&word)).collect();
+                let as_member = if name == "fetch_offsets_as" { Some(self.with_overrides(member_name, args)?) } else { None };
+                let first = as_member.is_none().then(|| member_name.to_owned()).filter(|token| !token.is_empty());
+                let partitions: Vec<NamedPartition> =
+                    first.into_iter().chain(remaining_args(args)).map(|token| parse_partition(&token)).collect();
                 let partitions = Some(partitions).filter(|partitions| !partitions.is_empty());
                 let member = as_member.map(|client| MemberEpoch { member: client.id, epoch: client.generation });
                 OffsetFetchRequest { group, member, partitions, require_stable: false }.into()
             }
             "delete_offsets" => {
-                let partitions = std::iter::once(who.to_owned()).chain(rest(args)).map(|word| named(&word)).collect();
+                let partitions = std::iter::once(member_name.to_owned())
+                    .chain(remaining_args(args))
+                    .map(|token| parse_partition(&token))
+                    .collect();
                 OffsetDeleteRequest { group, partitions }.into()
             }
             "describe_group" => DescribeGroupsRequest { groups: vec![group] }.into(),
@@ -107,55 +111,55 @@ impl Groups {
     }
 
     /// Returns a member's state with the command's overrides applied.
-    fn as_said(&mut self, who: &str, args: &mut ArgumentConsumer<'_>) -> Outcome<Client> {
-        self.clients.entry(who.to_owned()).or_insert_with(Client::new).as_said(args)
+    fn with_overrides(&mut self, member_name: &str, args: &mut ArgumentConsumer<'_>) -> Outcome<Client> {
+        self.clients.entry(member_name.to_owned()).or_insert_with(Client::new).with_overrides(args)
     }
 
-    pub fn join(&mut self, who: &str, args: &mut ArgumentConsumer<'_>) -> Outcome<JoinGroupRequest> {
-        let client = self.as_said(who, args)?;
-        let reply = Subscription { topics: client.topics, generation: -1, ..Subscription::default() };
+    pub fn join(&mut self, member_name: &str, args: &mut ArgumentConsumer<'_>) -> Outcome<JoinGroupRequest> {
+        let client = self.with_overrides(member_name, args)?;
+        let subscription = Subscription { topics: client.topics, generation: -1, ..Subscription::default() };
         Ok(JoinGroupRequest {
             group: self.group.clone(),
             member: client.id,
             instance: client.instance,
-            client: Arc::new(who.to_owned()),
+            client: Arc::new(member_name.to_owned()),
             session_timeout: client.session,
-            rebalance_timeout: client.rebalance,
-            protocols: client.protocols.into_iter().map(|name| (name, reply.clone())).collect(),
+            rebalance_timeout: client.rebalance_timeout,
+            protocols: client.protocols.into_iter().map(|name| (name, subscription.clone())).collect(),
         })
     }
 
-    fn sync(&mut self, who: &str, args: &mut ArgumentConsumer<'_>) -> Outcome<SyncGroupRequest> {
-        let client = self.as_said(who, args)?;
+    fn sync(&mut self, member_name: &str, args: &mut ArgumentConsumer<'_>) -> Outcome<SyncGroupRequest> {
+        let client = self.with_overrides(member_name, args)?;
         let protocol = args.take_key("protocol").map(str::to_owned);
         let mut assignments = Vec::new();
-        while let Some((name, share)) = args.next_key() {
+        while let Some((name, assigned)) = args.next_key() {
             let member = self.clients.get(name).map_or_else(|| MemberId::new(name.to_owned()), |client| client.id.clone());
-            assignments.push((member, list(share)));
+            assignments.push((member, parse_partitions(assigned)));
         }
         let (group, generation) = (self.group.clone(), client.generation);
         Ok(SyncGroupRequest { group, generation, member: client.id, instance: client.instance, protocol, assignments })
     }
 
-    fn live(
+    fn consumer_heartbeat(
         &mut self,
-        who: &str,
+        member_name: &str,
         args: &mut ArgumentConsumer<'_>,
         id_of: &dyn Fn(NamedPartition) -> TopicPartition,
     ) -> Outcome<ConsumerGroupHeartbeatRequest> {
         let topics = args.take_key("topics").map(|topics| topics.split('/').map(str::to_owned).collect());
-        let owned: Option<Vec<_>> = args.take_key("owned").map(|owned| list(owned).into_iter().map(id_of).collect());
-        let client = self.as_said(who, args)?;
+        let owned: Option<Vec<_>> = args.take_key("owned").map(|owned| parse_partitions(owned).into_iter().map(id_of).collect());
+        let client = self.with_overrides(member_name, args)?;
         let is_joining = client.generation <= 0;
-        let member = if client.id.is_empty() { MemberId::new(who.to_owned()) } else { client.id };
+        let member = if client.id.is_empty() { MemberId::new(member_name.to_owned()) } else { client.id };
         Ok(ConsumerGroupHeartbeatRequest {
             group: self.group.clone(),
             member,
             epoch: client.generation.max(0),
             instance: client.instance,
             rack: None,
-            client: Arc::new(who.to_owned()),
-            rebalance_timeout: is_joining.then_some(client.rebalance),
+            client: Arc::new(member_name.to_owned()),
+            rebalance_timeout: is_joining.then_some(client.rebalance_timeout),
             topics,
             pattern: None,
             assignor: None,
@@ -163,8 +167,9 @@ impl Groups {
         })
     }
 
-    fn commit(&mut self, who: &str, args: &mut ArgumentConsumer<'_>) -> Outcome<OffsetCommitRequest> {
-        let client = if who == "nobody" { Client::new().as_said(args)? } else { self.as_said(who, args)? };
+    fn commit(&mut self, member_name: &str, args: &mut ArgumentConsumer<'_>) -> Outcome<OffsetCommitRequest> {
+        let client =
+            if member_name == "nobody" { Client::new().with_overrides(args)? } else { self.with_overrides(member_name, args)? };
         let metadata = args.take_key("note").unwrap_or_default().to_owned();
         let mut partitions = Vec::new();
         while let Some((partition, offset)) = args.next_key() {
@@ -172,7 +177,7 @@ impl Groups {
                 Some((offset, epoch)) => (offset, Some(LeaderEpoch(epoch.parse()?))),
                 None => (offset, None),
             };
-            let (partition, offset) = (named(partition), Offset(offset.parse()?));
+            let (partition, offset) = (parse_partition(partition), Offset(offset.parse()?));
             partitions.push(OffsetToCommit { partition, offset, leader_epoch, metadata: metadata.clone() });
         }
         let (group, epoch) = (self.group.clone(), client.generation);
@@ -182,18 +187,18 @@ impl Groups {
 
 impl World {
     /// Creates the topics that the groups consume, and finds the coordinator.
-    pub fn begin_groups(&mut self) -> Outcome<()> {
+    pub fn set_up_groups(&mut self) -> Outcome<()> {
         let brokers = self.cluster.nodes().filter(|(process, _)| matches!(process, ProcessId::Broker(_))).count();
         let replication_factor = u16::try_from(brokers)?;
         for (name, partitions) in [("orders", 4), ("bills", 2)] {
             let (assignment, config) = (Vec::new(), Vec::new());
             let topic = NewTopic { name: name.to_owned(), partitions, replication_factor, assignment, config };
             let request = CreateTopicsRequest { topics: vec![topic], timeout: Duration::from_secs(3) };
-            self.ask_in_silence(ProcessId::Broker(BrokerId(1)), request.into());
+            self.request_silently(ProcessId::Broker(BrokerId(1)), request.into());
         }
         self.find_coordinator();
-        self.skip_news();
-        self.follow_groups();
+        self.skip_output();
+        self.watch_groups();
         Ok(())
     }
 
@@ -205,8 +210,8 @@ impl World {
         let server = self.cluster.nodes().find_map(is_broker_up).expect("a broker is up");
         for _ in 0..50 {
             let request = FindCoordinatorRequest { of: CoordinatorType::Group, groups: vec![self.groups.group.clone()] };
-            let requested = self.ask_in_silence(server, request.into());
-            if let Some(Response::FindCoordinator(found)) = self.cluster.answer(requested)
+            let correlation = self.request_silently(server, request.into());
+            if let Some(Response::FindCoordinator(found)) = self.cluster.response(correlation)
                 && let Some((_, Ok(leader))) = found.coordinators.first()
             {
                 self.groups.coordinator = ProcessId::Broker(*leader);
@@ -219,33 +224,35 @@ impl World {
     }
 
     /// Sends a request and waits for its response without printing it.
-    fn ask_in_silence(&mut self, server: ProcessId, request: Request) -> CorrelationId {
-        let correlation = self.cluster.ask(server, request);
+    fn request_silently(&mut self, server: ProcessId, request: Request) -> CorrelationId {
+        let correlation = self.cluster.send_request(server, request);
         self.cluster.run(Duration::from_millis(60));
         correlation
     }
 
     /// Prints the records committed to `__consumer_offsets` since the last call.
     pub fn show_offsets_topic(&mut self) -> Outcome<()> {
-        let from = self.groups.log_shown_to;
-        let item = fetch_from(self.partition(&named("__consumer_offsets-0")), from);
+        let from = self.groups.log_printed_to;
+        let item = fetch_from(self.partition(&parse_partition("__consumer_offsets-0")), from);
         let request = FetchRequest { min_bytes: 0, ..fetch_request(item, Duration::ZERO) };
-        let requested = self.ask_in_silence(self.groups.coordinator, request.into());
-        let Some(Response::Fetch(fetched)) = self.cluster.answer(requested) else { return Err("the log was not fetched".into()) };
+        let correlation = self.request_silently(self.groups.coordinator, request.into());
+        let Some(Response::Fetch(fetched)) = self.cluster.response(correlation) else {
+            return Err("the log was not fetched".into());
+        };
         let batches = fetched.partitions.iter().flat_map(|reply| reply.batches.iter().cloned()).collect();
         let (lines, end) = words::records(batches, from)?;
         self.output.push_str(&lines);
-        self.groups.log_shown_to = end;
+        self.groups.log_printed_to = end;
         Ok(())
     }
 }
 
-fn list(words: &str) -> Vec<NamedPartition> {
-    words.split('/').filter(|word| !word.is_empty() && *word != "none").map(named).collect()
+fn parse_partitions(text: &str) -> Vec<NamedPartition> {
+    text.split('/').filter(|token| !token.is_empty() && *token != "none").map(parse_partition).collect()
 }
 
 /// Parses a partition, where `2` refers to the `orders` topic and `bills-1` names another topic.
-pub fn named(word: &str) -> NamedPartition {
-    let (topic, index) = word.rsplit_once('-').unwrap_or(("orders", word));
+pub fn parse_partition(token: &str) -> NamedPartition {
+    let (topic, index) = token.rsplit_once('-').unwrap_or(("orders", token));
     NamedPartition { topic: topic.to_owned(), partition: PartitionIndex(index.parse().expect("a partition's number")) }
 }

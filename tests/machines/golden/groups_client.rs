@@ -19,7 +19,7 @@ pub struct Client {
     pub topics: Vec<String>,
     pub protocols: Vec<String>,
     pub session: Duration,
-    pub rebalance: Duration,
+    pub rebalance_timeout: Duration,
 }
 
 impl Client {
@@ -31,18 +31,18 @@ impl Client {
             topics: vec!["orders".to_owned()],
             protocols: vec!["range".to_owned()],
             session: Duration::from_millis(1_000),
-            rebalance: Duration::from_millis(2_000),
+            rebalance_timeout: Duration::from_millis(2_000),
         }
     }
 
-    pub fn hear(&mut self, response: &Response) {
+    pub fn handle_response(&mut self, response: &Response) {
         match response {
             Response::JoinGroup(joined) if joined.error.is_none() => {
                 (self.id, self.generation) = (joined.member.clone(), joined.generation);
             }
             Response::JoinGroup(joined) if self.id.is_empty() => self.id = joined.member.clone(),
-            Response::ConsumerGroupHeartbeat(beat) if beat.error.is_none() => {
-                (self.id, self.generation) = (beat.member.clone(), beat.epoch);
+            Response::ConsumerGroupHeartbeat(heartbeat) if heartbeat.error.is_none() => {
+                (self.id, self.generation) = (heartbeat.member.clone(), heartbeat.epoch);
             }
             _ => {}
         }
@@ -50,35 +50,35 @@ impl Client {
 
     /// Applies a command's arguments to the group member. Changes to the member's settings persist, but overrides of the member ID
     /// and generation apply only to the current request.
-    pub fn as_said(&mut self, args: &mut ArgumentConsumer<'_>) -> Outcome<Self> {
-        let words = |list: &str| list.split('/').filter(|word| !word.is_empty()).map(str::to_owned).collect();
+    pub fn with_overrides(&mut self, args: &mut ArgumentConsumer<'_>) -> Outcome<Self> {
+        let split_list = |list: &str| list.split('/').filter(|token| !token.is_empty()).map(str::to_owned).collect();
         if let Some(instance) = args.take_key("instance") {
             self.instance = Some(Arc::new(instance.to_owned()));
         }
         if let Some(topics) = args.take_key("topics") {
-            self.topics = words(topics);
+            self.topics = split_list(topics);
         }
         if let Some(protocols) = args.take_key("protocols") {
-            self.protocols = words(protocols);
+            self.protocols = split_list(protocols);
         }
         if let Some(session) = args.take_key("session") {
             self.session = millis(session)?;
         }
-        if let Some(rebalance) = args.take_key("rebalance") {
-            self.rebalance = millis(rebalance)?;
+        if let Some(rebalance_timeout) = args.take_key("rebalance") {
+            self.rebalance_timeout = millis(rebalance_timeout)?;
         }
-        let mut said = self.clone();
+        let mut overridden = self.clone();
         if let Some(id) = args.take_key("id") {
-            said.id = MemberId::new(if id == "none" { String::new() } else { id.to_owned() });
+            overridden.id = MemberId::new(if id == "none" { String::new() } else { id.to_owned() });
         }
         if let Some(generation) = args.take_key("generation").or(args.take_key("epoch")) {
-            said.generation = generation.parse()?;
+            overridden.generation = generation.parse()?;
         }
-        Ok(said)
+        Ok(overridden)
     }
 }
 
 /// Parses a duration in milliseconds.
-pub fn millis(word: &str) -> Outcome<Duration> {
-    Ok(Duration::from_millis(word.parse()?))
+pub fn millis(token: &str) -> Outcome<Duration> {
+    Ok(Duration::from_millis(token.parse()?))
 }

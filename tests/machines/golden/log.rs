@@ -9,27 +9,27 @@ use tribunal::config::{Profile, Switch, TombstoneClock, TopicConfig};
 use tribunal::context::{Context, Disk, DiskView};
 use tribunal::error::StorageError;
 use tribunal::event::{DiskFault, FaultIndex, TruncationReason};
-use tribunal::files::{FileName, FilePath, Folder};
+use tribunal::files::{DirectoryPath, FileName, FilePath};
 use tribunal::ids::{
     BrokerId, LeaderEpoch, LogDirectory, Offset, PartitionIndex, ProducerEpoch, ProducerId, ProducerIdentity, Sequence, TopicId,
     TopicPartition,
 };
 use tribunal::log::{
-    CleanerRules, Cleaning, Known, LoadError, LogLocation, PartitionLog, Progress, RetentionView, TransactionEnd, checkpoint,
+    CleanerRules, Cleaning, LoadError, LoadState, LogLocation, PartitionLog, Progress, RetentionView, TransactionEnd, checkpoint,
     finish_deletion,
 };
 use tribunal::record::control::ControlRecord;
 use tribunal::record::{BatchBuilder, BatchHeader, Compression, RecordBatch, encode, restamp, stamp_producer};
-use tribunal::sim::disk::{DiskRule, PowerLuck, RuleScope};
+use tribunal::sim::disk::{DiskRule, PowerLossModel, RuleScope};
 use tribunal::time::{Duration, Timestamp};
 
 use crate::golden::log_print::{batch_line, dump, files, segments, since_start, write_facts};
 use crate::golden::scripts::{Outcome, run_all};
 use tribunal_tests::fixtures::CLEANER_RULES;
-use tribunal_tests::{Bench, TestDisk, empty_disk};
+use tribunal_tests::{Harness, TestDisk, empty_disk};
 
 pub const PARTITION: TopicPartition = TopicPartition { topic: TopicId(1), partition: PartitionIndex(0) };
-const ROOT: Folder = Folder::Root(LogDirectory::FIRST);
+const ROOT: DirectoryPath = DirectoryPath::Root(LogDirectory::FIRST);
 
 #[derive(goldenscript::Command)]
 pub enum Command {
@@ -169,14 +169,14 @@ pub enum Command {
 }
 
 /// Specifies which unsynced data survives a power failure.
-struct Surviving {
+struct SurvivingData {
     keep: u64,
     torn: Option<u64>,
     names: bool,
 }
 
-impl PowerLuck for Surviving {
-    fn folder_survives(&mut self, _: Folder) -> bool {
+impl PowerLossModel for SurvivingData {
+    fn folder_survives(&mut self, _: DirectoryPath) -> bool {
         self.names
     }
     fn entry_survives(&mut self, _: FilePath) -> bool {
@@ -192,7 +192,7 @@ impl PowerLuck for Surviving {
 
 /// The log, its disk, and the settings from the script.
 pub struct Runner {
-    bench: Bench,
+    harness: Harness,
     location: LogLocation,
     config: TopicConfig,
     log: Option<PartitionLog>,
@@ -202,7 +202,13 @@ pub struct Runner {
 impl Runner {
     /// Creates a runner. Scripts about deleting records set `shows_writes` to false to hide the write events.
     pub fn new(shows_writes: bool) -> Self {
-        Self { bench: Bench::new(), location: PARTITION.into(), config: TopicConfig::of(Profile::Fast), log: None, shows_writes }
+        Self {
+            harness: Harness::new(),
+            location: PARTITION.into(),
+            config: TopicConfig::of(Profile::Fast),
+            log: None,
+            shows_writes,
+        }
     }
 
     fn log(&mut self) -> Result<&mut PartitionLog, &'static str> {
@@ -210,41 +216,41 @@ impl Runner {
     }
 
     /// Runs an operation on the log and prints any error.
-    fn turn<T, E: std::fmt::Display>(
+    fn with_log<T, E: std::fmt::Display>(
         &mut self,
         out: &mut String,
-        act: impl FnOnce(&mut PartitionLog, &mut Context<'_>) -> Result<T, E>,
+        operation: impl FnOnce(&mut PartitionLog, &mut Context<'_>) -> Result<T, E>,
     ) -> Outcome<Option<T>> {
         let log = self.log.as_mut().ok_or("there is no log")?;
-        let (done, failures) = self.bench.turn(|cx| (act(log, cx), cx.take_disk_failures()));
+        let (result, failures) = self.harness.with_context(|cx| (operation(log, cx), cx.take_disk_failures()));
         for (directory, fault) in failures {
             writeln!(out, "directory {} failed: {fault}", directory.0)?;
         }
-        if let Err(error) = &done {
+        if let Err(error) = &result {
             writeln!(out, "refused: {error}")?;
         }
-        Ok(done.ok())
+        Ok(result.ok())
     }
 
     /// Reads the checkpoint files, as a broker does at startup.
-    fn known(&mut self, high_watermark: u64, was_clean: bool) -> Known {
+    fn read_checkpoints(&mut self, high_watermark: u64, was_clean: bool) -> LoadState {
         let mut offset = |name| {
-            let found = checkpoint::read(ROOT.file(name), &mut self.bench.disk).unwrap_or_default();
+            let found = checkpoint::read(ROOT.file(name), &mut self.harness.disk).unwrap_or_default();
             found.first().map_or(Offset::ZERO, |(_, offset)| *offset)
         };
         let recovery_point = offset(FileName::RecoveryPointCheckpoint);
         let log_start = offset(FileName::LogStartCheckpoint);
-        Known { high_watermark: Offset(high_watermark), recovery_point, log_start, cleaned: None, was_clean }
+        LoadState { high_watermark: Offset(high_watermark), recovery_point, log_start, cleaned: None, was_clean }
     }
 
-    fn start(&mut self, known: Known, out: &mut String) -> Outcome<()> {
+    fn start(&mut self, checkpoints: LoadState, out: &mut String) -> Outcome<()> {
         let (location, config) = (self.location, self.config.clone());
         self.log = None;
-        if DiskView::files(&self.bench.disk, location.folder()).is_empty() {
+        if DiskView::files(&self.harness.disk, location.partition_dir()).is_empty() {
             writeln!(out, "there is no log")?;
             return Ok(());
         }
-        match self.bench.turn(|cx| PartitionLog::load(location, config, known, cx)) {
+        match self.harness.with_context(|cx| PartitionLog::load(location, config, checkpoints, cx)) {
             Ok(log) => self.log = Some(log),
             Err(LoadError::Refused(_)) => {} // the event already reports the reason
             Err(LoadError::Failed(fault)) => writeln!(out, "failed: {fault}")?,
@@ -263,15 +269,15 @@ impl Runner {
     }
 
     /// Builds a producer batch from the script's record arguments.
-    fn batch(&self, words: &[String], first: Option<i64>, bytes: Option<usize>) -> Outcome<Bytes> {
+    fn batch(&self, record_args: &[String], first: Option<i64>, bytes: Option<usize>) -> Outcome<Bytes> {
         let mut builder: Option<BatchBuilder> = None;
-        for (nth, word) in words.iter().enumerate() {
-            let (record, time) = word.split_once('@').map_or((word.as_str(), None), |(record, time)| (record, Some(time)));
+        for (nth, arg) in record_args.iter().enumerate() {
+            let (record, time) = arg.split_once('@').map_or((arg.as_str(), None), |(record, time)| (record, Some(time)));
             let time = match (time, first) {
                 (Some("none"), _) => Timestamp::NONE,
-                (Some(ms), _) => in_run(ms.parse()?),
-                (None, Some(first)) => in_run(first + i64::try_from(nth)?),
-                (None, None) => self.bench.wall,
+                (Some(ms), _) => run_timestamp(ms.parse()?),
+                (None, Some(first)) => run_timestamp(first + i64::try_from(nth)?),
+                (None, None) => self.harness.wall_clock,
             };
             let (key, value) = record.split_once('/').unwrap_or((record, record));
             let value = bytes.filter(|_| nth == 0).map_or(value.as_bytes().to_vec(), |bytes| vec![b'v'; bytes]);
@@ -282,7 +288,7 @@ impl Runner {
     }
 
     fn read(&mut self, out: &mut String) -> Outcome<Vec<RecordBatch>> {
-        let read = self.turn(out, |log, cx| log.read(log.start_offset(), Offset(u64::MAX), u32::MAX, cx))?;
+        let read = self.with_log(out, |log, cx| log.read(log.start_offset(), Offset(u64::MAX), u32::MAX, cx))?;
         Ok(read.unwrap_or_default().into_iter().map(RecordBatch::decode).collect::<Result<_, StorageError>>()?)
     }
 
@@ -301,19 +307,19 @@ impl Runner {
 
     /// Simulates a crash after each disk operation in turn, and prints the files and the recovery result. Consecutive crash points
     /// with the same result share one line.
-    fn fail_anywhere(&mut self, power: bool, out: &mut String) -> Outcome<()> {
-        let (disk, log) = (self.bench.disk.clone(), self.log()?.clone());
+    fn crash_at_each_operation(&mut self, power: bool, out: &mut String) -> Outcome<()> {
+        let (disk, log) = (self.harness.disk.clone(), self.log()?.clone());
         let (before, end) = (self.state()?, log.end_offset());
         let fail_after = |runner: &mut Self, effects: u32| -> Outcome<(String, String)> {
-            (runner.bench.disk, runner.log) = (disk.clone(), Some(log.clone()));
-            let mut dying = log.clone();
-            runner.bench.killed_turn(effects, |cx| clean(&mut dying, CLEANER_RULES, Offset(u64::MAX), cx));
+            (runner.harness.disk, runner.log) = (disk.clone(), Some(log.clone()));
+            let mut crashing_log = log.clone();
+            runner.harness.run_until_killed(effects, |cx| clean(&mut crashing_log, CLEANER_RULES, Offset(u64::MAX), cx));
             if power {
-                runner.bench.disk.lose_power_but(|_| 0);
+                runner.harness.disk.lose_power_keeping(|_| 0);
             }
-            let (found, mut events) = (segments(&runner.bench.disk), String::new());
-            runner.start(Known { log_start: log.start_offset(), ..Known::default() }, &mut events)?;
-            write_facts(runner.bench.facts(), false, &mut events)?;
+            let (found, mut events) = (segments(&runner.harness.disk), String::new());
+            runner.start(LoadState { log_start: log.start_offset(), ..LoadState::default() }, &mut events)?;
+            write_facts(runner.harness.facts(), false, &mut events)?;
             assert_eq!(runner.state()?, before, "after {effects} effects");
             assert_eq!(runner.log()?.end_offset(), end, "after {effects} effects");
             Ok((found, events))
@@ -323,7 +329,7 @@ impl Runner {
         for effects in 0.. {
             let found = fail_after(self, effects)?;
             let is_last = found == last;
-            match runs.last_mut().filter(|(_, _, known)| *known == found) {
+            match runs.last_mut().filter(|(_, _, existing)| *existing == found) {
                 Some((_, to, _)) => *to = effects,
                 None => runs.push((effects, effects, found)),
             }
@@ -338,7 +344,7 @@ impl Runner {
         Ok(())
     }
 
-    fn add_fault(&mut self, kind: &str, times: Option<u32>, file: Option<&str>, luck: u64) -> Outcome<()> {
+    fn add_fault(&mut self, kind: &str, times: Option<u32>, file: Option<&str>, random_value: u64) -> Outcome<()> {
         let kind = match kind {
             "write-fails" => DiskFault::WriteFailed,
             "read-fails" => DiskFault::ReadFailed,
@@ -350,25 +356,32 @@ impl Runner {
             "full" => DiskFault::Full,
             other => return Err(format!("no such fault: {other}").into()),
         };
-        let only = match file {
+        let scope = match file {
             None => None,
             Some("log") => Some(RuleScope::Segments(PARTITION)),
-            Some(name) => Some(RuleScope::Name(self.bench.disk.find(name)?.name)),
+            Some(name) => Some(RuleScope::Name(self.harness.disk.find(name)?.name)),
         };
-        self.bench.disk.add_rule(DiskRule { kind, only, left: times, id: FaultIndex(0), luck, stall: Duration::ZERO });
+        self.harness.disk.add_rule(DiskRule {
+            kind,
+            only: scope,
+            left: times,
+            id: FaultIndex(0),
+            luck: random_value,
+            stall: Duration::ZERO,
+        });
         Ok(())
     }
 
     fn copy(&mut self, from: u64, out: &mut String) -> Outcome<()> {
-        let read = self.turn(out, |log, cx| log.read(Offset(from), Offset(u64::MAX), u32::MAX, cx))?;
+        let read = self.with_log(out, |log, cx| log.read(Offset(from), Offset(u64::MAX), u32::MAX, cx))?;
         let Some(batches) = read else { return Ok(()) };
-        let mut follower = Bench::new();
+        let mut follower = Harness::new();
         let config = self.config.clone();
-        let mut copy = follower.turn(|cx| PartitionLog::create(PARTITION, config, cx))?;
-        follower.turn(|cx| copy.restart_at(Offset(from), cx)).map_err(|fault| fault.to_string())?;
-        let refused = follower.turn(|cx| copy.append_as_follower(&batches, BrokerId(1), cx)).err();
-        let refused = refused.map_or(String::new(), |code| format!(" and refused the next: {code}"));
-        writeln!(out, "b2 holds all below {}{refused}", copy.end_offset())?;
+        let mut copy = follower.with_context(|cx| PartitionLog::create(PARTITION, config, cx))?;
+        follower.with_context(|cx| copy.restart_at(Offset(from), cx)).map_err(|fault| fault.to_string())?;
+        let rejected = follower.with_context(|cx| copy.append_as_follower(&batches, BrokerId(1), cx)).err();
+        let rejected = rejected.map_or(String::new(), |code| format!(" and refused the next: {code}"));
+        writeln!(out, "b2 holds all below {}{rejected}", copy.end_offset())?;
         Ok(())
     }
 
@@ -378,21 +391,21 @@ impl Runner {
             Command::Create(settings) => {
                 self.configure(settings)?;
                 let (location, config) = (self.location, self.config.clone());
-                self.log = Some(self.bench.turn(|cx| PartitionLog::create(location, config, cx))?);
+                self.log = Some(self.harness.with_context(|cx| PartitionLog::create(location, config, cx))?);
             }
             Command::Configure(settings) => {
                 self.configure(settings)?;
                 let config = self.config.clone();
                 self.log()?.set_config(config);
             }
-            Command::Clock(ms) => self.bench.wall = in_run(*ms),
+            Command::Clock(ms) => self.harness.wall_clock = run_timestamp(*ms),
             Command::Append { words, epoch, time, bytes, producer, transactional, packed, spoil } => {
                 let batch = self.batch(words, *time, *bytes)?;
-                let batch = stamped(&batch, producer.as_deref(), packed.as_deref())?;
+                let batch = rewrite_batch(&batch, producer.as_deref(), packed.as_deref())?;
                 let producer = RecordBatch::decode(batch.clone())?.header.producer().filter(|_| *transactional);
                 let batch = producer.map_or_else(|| batch.clone(), |producer| stamp_producer(&batch, producer, true));
-                let batch = spoiled(batch, spoil.as_deref())?;
-                let appended = self.turn(out, |log, cx| log.append_as_leader(&batch, LeaderEpoch(*epoch), cx))?;
+                let batch = corrupt_batch(batch, spoil.as_deref())?;
+                let appended = self.with_log(out, |log, cx| log.append_as_leader(&batch, LeaderEpoch(*epoch), cx))?;
                 if let Some(time) = appended.and_then(|appended| appended.log_append_time) {
                     writeln!(out, "log append time {}", since_start(time))?;
                 }
@@ -405,23 +418,23 @@ impl Runner {
                     coordinator_epoch: *coordinator,
                     is_epoch_newer: *newer,
                 };
-                self.turn(out, |log, cx| log.append_marker(end, LeaderEpoch(0), cx))?;
+                self.with_log(out, |log, cx| log.append_marker(end, LeaderEpoch(0), cx))?;
             }
             Command::Replicate { words, epoch, at, time, spoil } => {
                 let at = at.map_or(self.log()?.end_offset(), Offset);
                 let sent = restamp(&self.batch(words, *time, None)?, at, LeaderEpoch(*epoch), None);
-                let batches = [spoiled(sent, spoil.then_some("value"))?];
-                self.turn(out, |log, cx| log.append_as_follower(&batches, BrokerId(2), cx))?;
+                let batches = [corrupt_batch(sent, spoil.then_some("value"))?];
+                self.with_log(out, |log, cx| log.append_as_follower(&batches, BrokerId(2), cx))?;
             }
-            Command::StartEpoch(epoch) => drop(self.turn(out, |log, cx| log.start_epoch(LeaderEpoch(*epoch), cx))?),
+            Command::StartEpoch(epoch) => drop(self.with_log(out, |log, cx| log.start_epoch(LeaderEpoch(*epoch), cx))?),
             Command::Truncate(to) => {
-                let why = TruncationReason::DivergingEpoch;
-                self.turn(out, |log, cx| log.truncate_to(Offset(*to), why, cx))?;
+                let reason = TruncationReason::DivergingEpoch;
+                self.with_log(out, |log, cx| log.truncate_to(Offset(*to), reason, cx))?;
             }
-            Command::RestartAt(at) => drop(self.turn(out, |log, cx| log.restart_at(Offset(*at), cx))?),
-            Command::DeleteRecords(to) => drop(self.turn(out, |log, cx| log.advance_start(Offset(*to), cx))?),
-            Command::Flush => drop(self.turn(out, PartitionLog::flush)?),
-            Command::FlushClosed => drop(self.turn(out, PartitionLog::flush_closed)?),
+            Command::RestartAt(at) => drop(self.with_log(out, |log, cx| log.restart_at(Offset(*at), cx))?),
+            Command::DeleteRecords(to) => drop(self.with_log(out, |log, cx| log.advance_start(Offset(*to), cx))?),
+            Command::Flush => drop(self.with_log(out, PartitionLog::flush)?),
+            Command::FlushClosed => drop(self.with_log(out, PartitionLog::flush_closed)?),
             _ => self.remove(command, out)?,
         }
         Ok(())
@@ -433,7 +446,7 @@ impl Runner {
             Command::Retain { high_watermark, by_file } => {
                 let high_watermark = high_watermark.map_or(self.log()?.end_offset(), Offset);
                 let view = RetentionView { high_watermark, by_record_time: switch(!by_file) };
-                if self.turn(out, |log, cx| log.delete_due_segments(view, cx))? == Some(false) {
+                if self.with_log(out, |log, cx| log.delete_expired_segments(view, cx))? == Some(false) {
                     writeln!(out, "nothing is due")?;
                 }
             }
@@ -446,22 +459,22 @@ impl Runner {
                     ..CLEANER_RULES
                 };
                 let high_watermark = high_watermark.map_or(self.log()?.end_offset(), Offset);
-                if self.turn(out, |log, cx| Ok::<_, StorageError>(clean(log, rules, high_watermark, cx)))?.flatten().is_none() {
+                if self.with_log(out, |log, cx| Ok::<_, StorageError>(clean(log, rules, high_watermark, cx)))?.flatten().is_none() {
                     writeln!(out, "nothing is worth cleaning")?;
                 }
             }
-            Command::FailAnywhere { power } => self.fail_anywhere(*power, out)?,
+            Command::FailAnywhere { power } => self.crash_at_each_operation(*power, out)?,
             Command::Delete { killed } => {
                 let log = self.log.take().ok_or("there is no log")?;
                 if let Some(effects) = killed {
-                    self.bench.killed_turn(*effects, |cx| log.delete(cx));
-                    let known = self.known(0, false);
-                    self.start(known, out)?;
-                } else if let Err(fault) = self.bench.turn(|cx| log.delete(cx)) {
+                    self.harness.run_until_killed(*effects, |cx| log.delete(cx));
+                    let checkpoints = self.read_checkpoints(0, false);
+                    self.start(checkpoints, out)?;
+                } else if let Err(fault) = self.harness.with_context(|cx| log.delete(cx)) {
                     writeln!(out, "failed: {fault}")?;
                 }
             }
-            Command::FinishDeletion => finish_deletion(self.location, &mut self.bench.disk)?,
+            Command::FinishDeletion => finish_deletion(self.location, &mut self.harness.disk)?,
             _ => self.fail(command, out)?,
         }
         Ok(())
@@ -469,7 +482,7 @@ impl Runner {
 
     /// Runs the commands for process crashes and disk faults.
     fn fail(&mut self, command: &Command, out: &mut String) -> Outcome<()> {
-        let disk = &mut self.bench.disk;
+        let disk = &mut self.harness.disk;
         match command {
             Command::Checkpoint => {
                 let log = self.log.as_ref().ok_or("there is no log")?;
@@ -478,20 +491,20 @@ impl Runner {
                 checkpoint::write(ROOT.file(FileName::LogStartCheckpoint), &start, Switch::On, disk)?;
             }
             Command::Crash { high_watermark } => {
-                let known = self.known(*high_watermark, false);
-                self.start(known, out)?;
+                let checkpoints = self.read_checkpoints(*high_watermark, false);
+                self.start(checkpoints, out)?;
             }
             Command::Restart => {
-                self.turn(out, PartitionLog::flush)?;
-                let known = self.known(0, true);
-                self.start(known, out)?;
+                self.with_log(out, PartitionLog::flush)?;
+                let checkpoints = self.read_checkpoints(0, true);
+                self.start(checkpoints, out)?;
             }
             Command::PowerOff { keep, torn, names } => {
-                for loss in disk.lose_power(&mut Surviving { keep: *keep, torn: *torn, names: *names }) {
+                for loss in disk.lose_power(&mut SurvivingData { keep: *keep, torn: *torn, names: *names }) {
                     writeln!(out, "lost {} bytes of {}", loss.bytes, loss.file)?;
                 }
-                let known = self.known(0, false);
-                self.start(known, out)?;
+                let checkpoints = self.read_checkpoints(0, false);
+                self.start(checkpoints, out)?;
             }
             Command::Fault { kind, times, file, luck } => self.add_fault(kind, *times, file.as_deref(), *luck)?,
             Command::Heal => {
@@ -511,25 +524,25 @@ impl Runner {
                 disk.rename(path, path.folder.file(FileName::Segment(Offset(base))))?;
                 disk.sync_folder(path.folder)?;
             }
-            _ => self.look(command, out)?,
+            _ => self.inspect(command, out)?,
         }
         Ok(())
     }
 
     /// Runs the read-only commands.
-    fn look(&mut self, command: &Command, out: &mut String) -> Outcome<()> {
+    fn inspect(&mut self, command: &Command, out: &mut String) -> Outcome<()> {
         match command {
             Command::Read { from, end, max_bytes } => {
                 let from = from.map_or(self.log()?.start_offset(), Offset);
                 let (end, max_bytes) = (Offset(end.unwrap_or(u64::MAX)), max_bytes.unwrap_or(u32::MAX));
-                let read = self.turn(out, |log, cx| log.read(from, end, max_bytes, cx))?;
+                let read = self.with_log(out, |log, cx| log.read(from, end, max_bytes, cx))?;
                 if read.as_ref().is_some_and(Vec::is_empty) {
                     writeln!(out, "nothing")?;
                 }
                 for bytes in read.unwrap_or_default() {
                     match RecordBatch::decode(bytes) {
                         Ok(batch) => writeln!(out, "{}", batch_line(&batch))?,
-                        Err(why) => writeln!(out, "damaged: {why}")?,
+                        Err(reason) => writeln!(out, "damaged: {reason}")?,
                     }
                 }
             }
@@ -538,7 +551,7 @@ impl Runner {
                 let state: Vec<String> = self.state()?.iter().map(|(key, value)| format!("{key}/{value}")).collect();
                 writeln!(out, "{}", state.join(" "))?;
             }
-            Command::Since(ms) => match self.turn(out, |log, cx| log.offset_for_timestamp(in_run(*ms), cx))?.flatten() {
+            Command::Since(ms) => match self.with_log(out, |log, cx| log.offset_for_timestamp(run_timestamp(*ms), cx))?.flatten() {
                 Some((offset, time, epoch)) => writeln!(out, "offset {offset}, {}, {epoch}", since_start(time))?,
                 None => writeln!(out, "none")?,
             },
@@ -554,19 +567,19 @@ impl Runner {
                 writeln!(out, "stable up to {stable}, aborted [{}]", aborted.join(", "))?;
             }
             Command::Show { file } => {
-                let path = self.bench.disk.find(file)?;
-                out.push_str(std::str::from_utf8(&self.bench.disk.content(path).ok_or("gone")?)?);
+                let path = self.harness.disk.find(file)?;
+                out.push_str(std::str::from_utf8(&self.harness.disk.content(path).ok_or("gone")?)?);
             }
-            Command::Dump => dump(&self.bench.disk, out)?,
-            Command::Files => files(&self.bench.disk, out)?,
-            Command::Segments => *out += &segments(&self.bench.disk),
+            Command::Dump => dump(&self.harness.disk, out)?,
+            Command::Files => files(&self.harness.disk, out)?,
+            Command::Segments => *out += &segments(&self.harness.disk),
             _ => unreachable!("each command has its place in one of these functions"),
         }
         Ok(())
     }
 }
 
-fn in_run(ms: i64) -> Timestamp {
+fn run_timestamp(ms: i64) -> Timestamp {
     Timestamp(Timestamp::RUN_START.0 + ms)
 }
 
@@ -576,8 +589,8 @@ fn switch(is_on: bool) -> Switch {
 
 /// Adds idempotent producer fields to a batch, or compresses it. `producer` holds the producer ID, epoch and first sequence number,
 /// as in `7`, `7/3` or `7@e1/0`.
-fn stamped(batch: &Bytes, producer: Option<&str>, packed: Option<&str>) -> Outcome<Bytes> {
-    let how = match packed {
+fn rewrite_batch(batch: &Bytes, producer: Option<&str>, codec: Option<&str>) -> Outcome<Bytes> {
+    let compression = match codec {
         None if producer.is_none() => return Ok(batch.clone()),
         None => Compression::None,
         Some("gzip") => Compression::Gzip,
@@ -592,15 +605,15 @@ fn stamped(batch: &Bytes, producer: Option<&str>, packed: Option<&str>) -> Outco
         producer_id: producer.map(|_| id.parse()).transpose()?.map(ProducerId),
         producer_epoch: producer.map(|_| ProducerEpoch(epoch)),
         base_sequence: producer.map(|_| Sequence(sequence)),
-        attributes: header.attributes.with_compression(how),
+        attributes: header.attributes.with_compression(compression),
         ..header
     };
     Ok(encode(&header, &records))
 }
 
-fn spoiled(batch: Bytes, how: Option<&str>) -> Outcome<Bytes> {
+fn corrupt_batch(batch: Bytes, corruption: Option<&str>) -> Outcome<Bytes> {
     let mut bytes = batch.to_vec();
-    match how {
+    match corruption {
         None => return Ok(batch),
         Some("value") => *bytes.last_mut().ok_or("empty")? ^= 1,
         Some("magic") => bytes[16] = 1,
@@ -610,7 +623,7 @@ fn spoiled(batch: Bytes, how: Option<&str>) -> Outcome<Bytes> {
         Some("control") => return Ok(ControlRecord::Commit { coordinator_epoch: 0 }.batch(Timestamp::RUN_START)),
         Some(other) => return Err(format!("spoil={other}?").into()),
     }
-    if matches!(how, Some("count" | "record")) {
+    if matches!(corruption, Some("count" | "record")) {
         let crc = crc32c::crc32c(&bytes[21..]);
         bytes[17..21].copy_from_slice(&crc.to_be_bytes());
     }
@@ -633,35 +646,35 @@ impl goldenscript::Runner for Runner {
     type Command = Command;
 
     fn run(&mut self, command: &Command, _: &goldenscript::Context) -> Outcome<String> {
-        let mut answer = String::new();
-        let acted = self.write(command, &mut answer);
-        for faulted in self.bench.disk.take_faulted() {
+        let mut output = String::new();
+        let result = self.write(command, &mut output);
+        for faulted in self.harness.disk.take_faulted() {
             let at = faulted.corrupted_at.map_or(String::new(), |at| format!(" at byte {at}"));
-            writeln!(answer, "disk: {:?} {}{at}", faulted.fault, faulted.file)?;
+            writeln!(output, "disk: {:?} {}{at}", faulted.fault, faulted.file)?;
         }
         let mut out = String::new();
-        write_facts(self.bench.facts(), self.shows_writes, &mut out)?;
-        acted?;
-        Ok(out + &answer)
+        write_facts(self.harness.facts(), self.shows_writes, &mut out)?;
+        result?;
+        Ok(out + &output)
     }
 }
 
 #[test]
-fn a_log_writes_and_reads_as_the_scripts_say() {
+fn log_golden_scripts() {
     run_all("log", || Runner::new(true));
 }
 
 #[test]
-fn a_start_makes_of_a_failed_disk_what_the_scripts_say() {
+fn recovery_golden_scripts() {
     run_all("recovery", || Runner::new(true));
 }
 
 #[test]
-fn retention_deletes_the_segments_that_the_scripts_say() {
+fn retention_golden_scripts() {
     run_all("retention", || Runner::new(false));
 }
 
 #[test]
-fn the_cleaner_removes_the_records_that_the_scripts_say() {
+fn cleaner_golden_scripts() {
     run_all("cleaner", || Runner::new(false));
 }

@@ -44,7 +44,7 @@ pub fn batch_line(batch: &RecordBatch) -> String {
     }
     match header.attributes.compression() {
         Compression::None => {}
-        how => line += &format!(", {how:?}"),
+        compression => line += &format!(", {compression:?}"),
     }
     line
 }
@@ -54,7 +54,7 @@ fn text(bytes: Option<&Bytes>, none: &str) -> String {
 }
 
 /// Formats a batch from an event, as in `[0 a, 1 b] e0 from 0 ms, 141 bytes`.
-fn written(batch: &BatchFacts) -> String {
+fn format_batch_facts(batch: &BatchFacts) -> String {
     let records: Vec<String> =
         batch.records.iter().map(|record| format!("{} {}", record.offset, text(record.key.as_ref(), "-"))).collect();
     let first = batch.records.first().map_or(String::new(), |record| since_start(record.timestamp));
@@ -63,8 +63,8 @@ fn written(batch: &BatchFacts) -> String {
 
 /// Lists all files and marks the data that is not durable yet.
 pub fn files(disk: &SimDisk, out: &mut String) -> std::fmt::Result {
-    for folder in DiskView::folders(disk) {
-        for path in DiskView::files(disk, folder).into_iter().map(|name| folder.file(name)) {
+    for directory in DiskView::folders(disk) {
+        for path in DiskView::files(disk, directory).into_iter().map(|name| directory.file(name)) {
             let bytes = disk.content(path).map_or(0, |content| content.len());
             let name = if disk.is_entry_durable(path) { "" } else { ", name not durable" };
             let unsynced: u64 = disk.not_durable(path).iter().map(|range| range.end - range.start).sum();
@@ -78,13 +78,13 @@ pub fn files(disk: &SimDisk, out: &mut String) -> std::fmt::Result {
 /// Lists the segment files, omitting the leading zeros from their names.
 pub fn segments(disk: &SimDisk) -> String {
     let mut out = String::new();
-    for folder in DiskView::folders(disk) {
-        for name in DiskView::files(disk, folder) {
+    for directory in DiskView::folders(disk) {
+        for name in DiskView::files(disk, directory) {
             let text = name.to_string();
             if text.contains(".log") {
                 let short = text.trim_start_matches('0');
                 let zero = if short.starts_with('.') { "0" } else { "" };
-                let bytes = disk.content(folder.file(name)).map_or(0, |content| content.len());
+                let bytes = disk.content(directory.file(name)).map_or(0, |content| content.len());
                 out += &format!("  {zero}{short} {bytes}\n");
             }
         }
@@ -102,7 +102,7 @@ pub fn dump(disk: &SimDisk, out: &mut String) -> std::fmt::Result {
             let entries: Vec<_> = entries.iter().map(|entry| format!("{} at {}", entry.epoch, entry.start)).collect();
             writeln!(out, "leader epochs [{}]", entries.join(", "))?;
         }
-        Some(Err(why)) => writeln!(out, "leader epochs: {why}")?,
+        Some(Err(reason)) => writeln!(out, "leader epochs: {reason}")?,
     }
     dump.segments.iter().try_for_each(|segment| dump_segment(segment, out))
 }
@@ -110,10 +110,10 @@ pub fn dump(disk: &SimDisk, out: &mut String) -> std::fmt::Result {
 fn dump_segment(segment: &SegmentDump, out: &mut String) -> std::fmt::Result {
     writeln!(out, "segment {}: {} bytes, not durable {:?}", segment.base, segment.file.bytes, segment.file.not_durable)?;
     for batch in &segment.batches {
-        let what = batch.damage.as_ref().map_or("sound".to_owned(), ToString::to_string);
+        let condition = batch.damage.as_ref().map_or("sound".to_owned(), ToString::to_string);
         let durable = if batch.is_durable { "durable" } else { "not durable" };
         let (base, last) = (batch.header.base_offset, batch.header.last_offset());
-        writeln!(out, "  {base}..={last} at {}: {} bytes, {what}, {durable}", batch.position, batch.header.size)?;
+        writeln!(out, "  {base}..={last} at {}: {} bytes, {condition}, {durable}", batch.position, batch.header.size)?;
     }
     if let Some(rest) = &segment.rest {
         writeln!(out, "  {} bytes at {} are no batch: {}", rest.bytes, rest.position, rest.why)?;
@@ -153,15 +153,15 @@ pub fn write_facts(facts: Vec<Fact>, shows_writes: bool, out: &mut String) -> Ou
 fn write_fact(fact: &LogFact, out: &mut String) -> std::fmt::Result {
     write!(out, "{}", fact.name())?;
     match fact {
-        LogFact::RecordsAppended { batch, .. } => writeln!(out, " {}", written(batch)),
-        LogFact::RecordsReplicated { batch, from, .. } => writeln!(out, " {} of {from}", written(batch)),
-        LogFact::LogTruncated { from, to, why, .. } => writeln!(out, " from {from} to {to}, {why:?}"),
+        LogFact::RecordsAppended { batch, .. } => writeln!(out, " {}", format_batch_facts(batch)),
+        LogFact::RecordsReplicated { batch, from, .. } => writeln!(out, " {} of {from}", format_batch_facts(batch)),
+        LogFact::LogTruncated { from, to, why: reason, .. } => writeln!(out, " from {from} to {to}, {reason:?}"),
         LogFact::LogFlushed { to, .. } => writeln!(out, " to {to}"),
         LogFact::LogStartAdvanced { old, new, .. } => writeln!(out, " from {old} to {new}"),
         LogFact::SegmentRolled { base, .. } | LogFact::IndexesRebuilt { base, .. } => writeln!(out, " at {base}"),
         LogFact::EpochStarted { epoch, start, .. } => writeln!(out, " {epoch} at {start}"),
         LogFact::LogFenced { end, .. } => writeln!(out, " at {end}"),
-        LogFact::LogRefused { why, .. } | LogFact::CleaningFailed { why, .. } => writeln!(out, ": {why}"),
+        LogFact::LogRefused { why: reason, .. } | LogFact::CleaningFailed { why: reason, .. } => writeln!(out, ": {reason}"),
         LogFact::CleaningStarted { first_dirty, end, .. } => writeln!(out, " from {first_dirty} to {end}"),
         LogFact::CleaningFinished { end, bytes_before, bytes_after, .. } => {
             writeln!(out, " to {end}, {bytes_before} bytes are {bytes_after}")
@@ -169,14 +169,17 @@ fn write_fact(fact: &LogFact, out: &mut String) -> std::fmt::Result {
         LogFact::SwapRecovered { base, was_completed, .. } => {
             writeln!(out, " at {base}, {}", if *was_completed { "completed" } else { "undone" })
         }
-        LogFact::SegmentDeleted { segment } => deleted(segment, out),
+        LogFact::SegmentDeleted { segment } => write_deletion(segment, out),
         LogFact::SegmentCleaned { cleaned } => cleaned_line(cleaned, out),
         LogFact::LogRecovered { recovery } => {
             let epochs: Vec<String> = recovery.epochs.iter().map(|(epoch, start)| format!("{epoch} at {start}")).collect();
-            let how = if recovery.was_clean { "clean" } else { "unclean" };
+            let shutdown_kind = if recovery.was_clean { "clean" } else { "unclean" };
             let (start, end, watermark, torn) = (recovery.start, recovery.end, recovery.high_watermark, recovery.torn_bytes);
             let (batches, epochs) = (recovery.batches.iter().map(|batch| batch.base.0).collect::<Vec<_>>(), epochs.join(", "));
-            writeln!(out, " {start}..{end}, HW {watermark}, {how}, batches {batches:?}, {torn} bytes torn, epochs [{epochs}]")
+            writeln!(
+                out,
+                " {start}..{end}, HW {watermark}, {shutdown_kind}, batches {batches:?}, {torn} bytes torn, epochs [{epochs}]"
+            )
         }
         LogFact::TransactionBegan { producer, first, .. } => writeln!(out, " of {producer} at {first}"),
         LogFact::TransactionEnded { producer, first, marker, is_committed, .. } => {
@@ -187,19 +190,19 @@ fn write_fact(fact: &LogFact, out: &mut String) -> std::fmt::Result {
     }
 }
 
-fn deleted(facts: &RetentionFacts, out: &mut String) -> std::fmt::Result {
-    let RetentionFacts { base, end, size, log_size, why, .. } = facts;
-    let (mark, wall) = (since_start(facts.largest_timestamp), since_start(facts.wall));
-    writeln!(out, " {base}..{end}, {why:?}: {size} of {log_size} bytes, youngest of {mark}, it is {wall}")
+fn write_deletion(facts: &RetentionFacts, out: &mut String) -> std::fmt::Result {
+    let RetentionFacts { base, end, size, log_size, why: reason, .. } = facts;
+    let (max_timestamp, wall) = (since_start(facts.largest_timestamp), since_start(facts.wall));
+    writeln!(out, " {base}..{end}, {reason:?}: {size} of {log_size} bytes, youngest of {max_timestamp}, it is {wall}")
 }
 
 fn cleaned_line(facts: &CleanedFacts, out: &mut String) -> std::fmt::Result {
     write!(out, " {}..{}: keeps {}", facts.base, facts.end, facts.kept)?;
     for why in [CleaningReason::Superseded, CleaningReason::Tombstone, CleaningReason::Keyless] {
-        let gone = facts.dropped.iter().filter(|(_, reason)| *reason == why).map(|(offset, _)| offset.to_string());
-        let gone = gone.collect::<Vec<_>>().join(" ");
-        if !gone.is_empty() {
-            write!(out, ", {why:?} [{gone}]")?;
+        let removed = facts.dropped.iter().filter(|(_, reason)| *reason == why).map(|(offset, _)| offset.to_string());
+        let removed = removed.collect::<Vec<_>>().join(" ");
+        if !removed.is_empty() {
+            write!(out, ", {why:?} [{removed}]")?;
         }
     }
     for (base, horizon) in &facts.horizons {

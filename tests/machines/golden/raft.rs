@@ -15,9 +15,9 @@ use tribunal::raft::RaftNode;
 use tribunal::sim::disk::SimDisk;
 
 use crate::golden::commands::ClusterCommand;
-use crate::golden::scripts::{Outcome, process_of, run_all, span_of};
-use tribunal_tests::quorum::{Quorum, RaftServer, quiet_quorum};
-use tribunal_tests::{Letter, TestDisk};
+use crate::golden::scripts::{Outcome, parse_duration, parse_process, run_all};
+use tribunal_tests::quorum::{Quorum, RaftServer, deterministic_quorum};
+use tribunal_tests::{Envelope, TestDisk};
 
 struct Runner {
     quorum: Quorum,
@@ -25,7 +25,7 @@ struct Runner {
 
 impl Runner {
     fn new() -> Self {
-        Self { quorum: quiet_quorum(3) }
+        Self { quorum: deterministic_quorum(3) }
     }
 
     /// Returns the events and responses since the last command.
@@ -35,15 +35,15 @@ impl Runner {
             if is_start && matches!(event.fact, Fact::Raft(RaftFact::VotersChanged { .. })) {
                 continue; // skip this event, because every startup reports the voter set
             }
-            if let Some(reply) = event_line(&event.fact) {
-                writeln!(out, "{}: {reply}", event.process).expect("a String takes all");
+            if let Some(text) = event_line(&event.fact) {
+                writeln!(out, "{}: {text}", event.process).expect("a String takes all");
             }
         }
-        for answer in std::mem::take(&mut self.quorum.answers) {
-            writeln!(out, "  {} answers: {}", answer.from, answered(&answer.response)).expect("a String takes all");
+        for response in std::mem::take(&mut self.quorum.responses) {
+            writeln!(out, "  {} answers: {}", response.from, format_response(&response.response)).expect("a String takes all");
         }
-        for (who, why) in self.quorum.halts.iter_mut().flat_map(std::mem::take) {
-            writeln!(out, "{who}: HALTED: {why}").expect("a String takes all");
+        for (node, reason) in self.quorum.halts.iter_mut().flat_map(std::mem::take) {
+            writeln!(out, "{node}: HALTED: {reason}").expect("a String takes all");
         }
         out
     }
@@ -52,9 +52,9 @@ impl Runner {
     fn set_up(&mut self, args: &mut ArgumentConsumer<'_>) -> Outcome<()> {
         let mut voters = Vec::new();
         while let Some(name) = args.next_pos() {
-            voters.push(process_of(Some(name))?);
+            voters.push(parse_process(Some(name))?);
         }
-        self.quorum = quiet_quorum(0);
+        self.quorum = deterministic_quorum(0);
         self.quorum.settings.controllers = voters;
         while let Some((key, value)) = args.next_key() {
             match self.quorum.settings.variants.set(key, value) {
@@ -72,40 +72,40 @@ impl Runner {
             self.quorum.deliver_all();
             return Ok(());
         };
-        for letter in self.take_letters(from, to) {
-            self.quorum.deliver(letter);
+        for envelope in self.take_messages(from, to) {
+            self.quorum.deliver(envelope);
         }
         Ok(())
     }
 
-    fn take_letters(&mut self, from: ProcessId, to: ProcessId) -> Vec<Letter> {
-        self.quorum.in_flight.extract_if(.., |letter| letter.from == from && letter.to == to).collect()
+    fn take_messages(&mut self, from: ProcessId, to: ProcessId) -> Vec<Envelope> {
+        self.quorum.in_flight.extract_if(.., |envelope| envelope.from == from && envelope.to == to).collect()
     }
 
     /// Handles `elapse k1 100ms` and `elapse k1 to-deadline`, which advance one server's clock.
     fn elapse(&mut self, args: &mut ArgumentConsumer<'_>) -> Outcome<()> {
-        let who = process_of(args.next_pos())?;
+        let node = parse_process(args.next_pos())?;
         let span = match args.next_pos().ok_or("how long?")? {
-            "to-deadline" => self.quorum.time_to_deadline(who).ok_or("it waits for nothing")?,
-            span => span_of(Some(span))?,
+            "to-deadline" => self.quorum.time_to_deadline(node).ok_or("it waits for nothing")?,
+            span => parse_duration(Some(span))?,
         };
-        self.quorum.elapse(who, span);
+        self.quorum.elapse(node, span);
         Ok(())
     }
 
     /// Handles `damage k1 log 117` and `damage k1 snapshot 60`, which flip one bit at the given byte position in the server's
     /// newest log or snapshot file.
     fn damage(&mut self, args: &mut ArgumentConsumer<'_>) -> Outcome<()> {
-        let who = process_of(args.next_pos())?;
+        let node = parse_process(args.next_pos())?;
         let is_log = args.next_pos().ok_or("the log or the snapshot?")? == "log";
         let at: usize = args.next_pos().ok_or("which byte?")?.parse()?;
-        let disk = self.quorum.disk(who);
-        let is_meant = |path: &FilePath| match path.name {
+        let disk = self.quorum.disk(node);
+        let is_target = |path: &FilePath| match path.name {
             FileName::Segment(_) => is_log,
             FileName::Snapshot(..) => !is_log,
             _ => false,
         };
-        let newest = disk.list_all().into_iter().map(|(path, _)| path).filter(is_meant).max().ok_or("there is none")?;
+        let newest = disk.list_all().into_iter().map(|(path, _)| path).filter(is_target).max().ok_or("there is none")?;
         disk.change(newest, |bytes| bytes[at] ^= 1);
         Ok(())
     }
@@ -124,18 +124,18 @@ impl Runner {
     }
 
     /// Formats each server's role, log and high watermark.
-    fn picture(&self) -> String {
+    fn format_state(&self) -> String {
         let mut out = String::new();
-        for (who, server) in self.quorum.nodes() {
+        for (node, server) in self.quorum.nodes() {
             let Some(RaftServer { raft, applied, .. }) = server else {
-                writeln!(out, "{who}: down").expect("a String takes all");
+                writeln!(out, "{node}: down").expect("a String takes all");
                 continue;
             };
             let leader = raft.leader().map_or(String::new(), |leader| format!(" of {leader}"));
             let applied: Vec<&str> = applied.iter().filter_map(|(_, record)| std::str::from_utf8(record).ok()).collect();
             writeln!(
                 out,
-                "{who}: {:?}{leader} in {}, log {}..{}, committed {}, applied [{}]",
+                "{node}: {:?}{leader} in {}, log {}..{}, committed {}, applied [{}]",
                 raft.role(),
                 raft.epoch(),
                 raft.start_offset(),
@@ -151,7 +151,7 @@ impl Runner {
     fn servers(args: &mut ArgumentConsumer<'_>) -> Outcome<Vec<ProcessId>> {
         let mut servers = Vec::new();
         while let Some(name) = args.next_pos() {
-            servers.push(process_of(Some(name))?);
+            servers.push(parse_process(Some(name))?);
         }
         Ok(servers)
     }
@@ -168,9 +168,9 @@ impl goldenscript::Runner for Runner {
         match command.name.as_str() {
             "quorum" => self.set_up(&mut args)?,
             "wipe" => {
-                for who in Self::servers(&mut args)? {
-                    self.quorum.kill(who, false);
-                    *self.quorum.disk(who) = SimDisk::default();
+                for node in Self::servers(&mut args)? {
+                    self.quorum.kill(node, false);
+                    *self.quorum.disk(node) = SimDisk::default();
                 }
             }
             "damage" => self.damage(&mut args)?,
@@ -178,29 +178,31 @@ impl goldenscript::Runner for Runner {
             "deliver" => self.deliver(&mut args)?,
             "drop" => {
                 let (from, to) = link(&mut args)?.ok_or("from whom to whom?")?;
-                self.take_letters(from, to);
+                self.take_messages(from, to);
             }
-            "desk" => return Ok(self.quorum.in_flight.iter().map(letter).collect()),
+            "desk" => return Ok(self.quorum.in_flight.iter().map(format_envelope).collect()),
             "append" => {
-                let who = process_of(args.next_pos())?;
+                let node = parse_process(args.next_pos())?;
                 let records: Vec<&str> = std::iter::from_fn(|| args.next_pos()).collect();
-                self.quorum.append(who, &records);
+                self.quorum.append(node, &records);
             }
             "ask" => {
-                let who = process_of(args.next_pos())?;
+                let node = parse_process(args.next_pos())?;
                 let request = self.voter_change(&mut args)?;
-                self.quorum.ask_now(who, request);
+                self.quorum.send_request_now(node, request);
             }
             "describe" => {
-                let who = process_of(args.next_pos())?;
-                self.quorum.ask_now(who, DescribeQuorumRequest {}.into());
+                let node = parse_process(args.next_pos())?;
+                self.quorum.send_request_now(node, DescribeQuorumRequest {}.into());
             }
             "resign" => {
-                let who = process_of(args.next_pos())?;
-                self.quorum.act(who, RaftNode::resign);
+                let node = parse_process(args.next_pos())?;
+                self.quorum.with_raft(node, RaftNode::resign);
             }
-            "snapshot" => Self::servers(&mut args)?.into_iter().for_each(|who| self.quorum.turn(who, RaftServer::write_snapshot)),
-            "show" => return Ok(self.picture()),
+            "snapshot" => {
+                Self::servers(&mut args)?.into_iter().for_each(|node| self.quorum.with_node(node, RaftServer::write_snapshot))
+            }
+            "show" => return Ok(self.format_state()),
             other => return Err(format!("unknown command {other}").into()),
         }
         args.reject_next()?;
@@ -211,20 +213,20 @@ impl goldenscript::Runner for Runner {
 /// Parses a voter such as `k4`, or `k4/d2` to include its directory ID.
 fn voter_key(text: &str) -> Outcome<VoterKey> {
     let (name, directory) = text.split_once("/d").map_or((text, None), |(name, directory)| (name, Some(directory)));
-    Ok(VoterKey { voter: process_of(Some(name))?, directory: directory.map(str::parse).transpose()?.map(DirectoryId) })
+    Ok(VoterKey { voter: parse_process(Some(name))?, directory: directory.map(str::parse).transpose()?.map(DirectoryId) })
 }
 
 fn link(args: &mut ArgumentConsumer<'_>) -> Outcome<Option<(ProcessId, ProcessId)>> {
     let Some(from) = args.next_pos() else { return Ok(None) };
-    Ok(Some((process_of(Some(from))?, process_of(args.next_pos())?)))
+    Ok(Some((parse_process(Some(from))?, parse_process(args.next_pos())?)))
 }
 
-fn key(voter: VoterKey) -> String {
+fn format_voter(voter: VoterKey) -> String {
     voter.directory.map_or(voter.voter.to_string(), |directory| format!("{}/{directory}", voter.voter))
 }
 
-fn set(facts: &VoterSetFacts) -> String {
-    let names: Vec<String> = facts.voters.iter().map(|voter| key(*voter)).collect();
+fn format_voters(facts: &VoterSetFacts) -> String {
+    let names: Vec<String> = facts.voters.iter().map(|voter| format_voter(*voter)).collect();
     format!("voters {} since {} {}", names.join(" "), facts.epoch, facts.offset)
 }
 
@@ -237,15 +239,15 @@ fn event_line(fact: &Fact) -> Option<String> {
         },
         Fact::Raft(RaftFact::QuorumLeaderElected { epoch }) => format!("ELECTED in {epoch}"),
         Fact::Raft(RaftFact::MetadataCommitted { end, .. }) => format!("committed to {end}"),
-        Fact::Raft(RaftFact::VoteCast { epoch, candidate }) => format!("votes for {} in {epoch}", key(*candidate)),
+        Fact::Raft(RaftFact::VoteCast { epoch, candidate }) => format!("votes for {} in {epoch}", format_voter(*candidate)),
         Fact::Raft(RaftFact::VoteRefused { epoch, candidate, pre_vote }) => {
             format!("refuses {candidate} its {} in {epoch}", if *pre_vote { "pre-vote" } else { "vote" })
         }
-        Fact::Raft(RaftFact::QuorumLeaderResigned { epoch, why }) => format!("RESIGNS {epoch}: {why:?}"),
-        Fact::Raft(RaftFact::VotersChanged { voters }) => set(voters),
+        Fact::Raft(RaftFact::QuorumLeaderResigned { epoch, why: reason }) => format!("RESIGNS {epoch}: {reason:?}"),
+        Fact::Raft(RaftFact::VotersChanged { voters }) => format_voters(voters),
         Fact::Raft(RaftFact::SnapshotTaken { end, epoch, .. }) => format!("snapshot of all below {end}, {epoch}"),
         Fact::Raft(RaftFact::SnapshotInstalled { end, epoch, from }) => format!("installs {from}'s snapshot below {end}, {epoch}"),
-        Fact::Raft(RaftFact::VoterCaughtUp { voter }) => format!("{} has caught up", key(*voter)),
+        Fact::Raft(RaftFact::VoterCaughtUp { voter }) => format!("{} has caught up", format_voter(*voter)),
         Fact::Log(LogFact::LogTruncated { partition: TopicPartition::METADATA, from, to, .. }) => format!("cuts {to}..{from}"),
         Fact::Log(LogFact::LogStartAdvanced { old, new, .. }) => format!("log start {old} -> {new}"),
         Fact::Log(LogFact::RecordsReplicated { batch, .. }) => {
@@ -255,13 +257,13 @@ fn event_line(fact: &Fact) -> Option<String> {
     })
 }
 
-fn answered(response: &Response) -> String {
+fn format_response(response: &Response) -> String {
     match response {
         Response::DescribeQuorum(reply) => {
-            let of = |replica: &tribunal::protocol::QuorumReplica| {
-                format!("{}{} at {}", key(replica.replica), if replica.is_voter { "" } else { " (observer)" }, replica.end)
+            let format_replica = |replica: &tribunal::protocol::QuorumReplica| {
+                format!("{}{} at {}", format_voter(replica.replica), if replica.is_voter { "" } else { " (observer)" }, replica.end)
             };
-            let replicas: Vec<String> = reply.replicas.iter().map(of).collect();
+            let replicas: Vec<String> = reply.replicas.iter().map(format_replica).collect();
             let leader = reply.leader.map_or("no broker".to_owned(), |leader| leader.to_string());
             let error = reply.error.map_or(String::new(), |code| format!("{code}, "));
             format!("{error}{leader} leads {}, high watermark {}, {}", reply.epoch, reply.high_watermark, replicas.join(", "))
@@ -270,28 +272,28 @@ fn answered(response: &Response) -> String {
     }
 }
 
-fn letter(letter: &Letter) -> String {
-    let says = match &letter.message {
+fn format_envelope(envelope: &Envelope) -> String {
+    let description = match &envelope.message {
         Message::Disconnected { .. } | Message::Unconnected { .. } => "reset".to_owned(),
         Message::Request { request: Request::Vote(VoteRequest { epoch, pre_vote, .. }), .. } => {
             format!("{} {epoch}", if *pre_vote { "pre-vote" } else { "vote" })
         }
         Message::Request { request, .. } => format!("{:?}", request.api()),
         Message::Response { response: Response::Vote(vote), .. } => {
-            let said = if vote.granted { "granted" } else { "refused" };
-            format!("{said} in {}{}", vote.epoch, vote.error.map_or(String::new(), |code| format!(", {code}")))
+            let vote_result = if vote.granted { "granted" } else { "refused" };
+            format!("{vote_result} in {}{}", vote.epoch, vote.error.map_or(String::new(), |code| format!(", {code}")))
         }
         Message::Response { response, .. } => {
             let facts = response.facts();
             format!("{:?} answered{}", facts.api, facts.error.map_or(String::new(), |code| format!(": {code}")))
         }
     };
-    let nth = letter.connection.0;
-    let anew = if nth == 0 { String::new() } else { format!(" (connection {nth})") };
-    format!("{} -> {}: {says}{anew}\n", letter.from, letter.to)
+    let nth = envelope.connection.0;
+    let connection_suffix = if nth == 0 { String::new() } else { format!(" (connection {nth})") };
+    format!("{} -> {}: {description}{connection_suffix}\n", envelope.from, envelope.to)
 }
 
 #[test]
-fn a_quorum_does_what_the_scripts_say() {
+fn quorum_golden_scripts() {
     run_all("raft", Runner::new);
 }

@@ -7,11 +7,11 @@ use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::sync::Arc;
 
-use crate::golden::scripts::{Outcome, broker_of, code_of, run_all, span_of};
+use crate::golden::scripts::{Outcome, parse_broker, parse_duration, parse_error_code, run_all};
 use goldenscript::{Command, Context as Hints};
-use tribunal::choice::{Choices, Luck};
+use tribunal::choice::{Choices, Randomness};
 use tribunal::config::{Profile, TopicConfig, Value, Variants};
-use tribunal::context::{Context, Moment, Outbox};
+use tribunal::context::{Context, Outbox, StepInfo};
 use tribunal::error::ErrorCode;
 use tribunal::event::{Acks, Event, PartitionFacts};
 use tribunal::ids::{
@@ -20,22 +20,22 @@ use tribunal::ids::{
 };
 use tribunal::log::PartitionLog;
 use tribunal::protocol::{AlteredState, FetchPartition, ReplicaState};
-use tribunal::replica::{LeaderOffsets, Membership, Partition, Proposal, Reader, Registration, ReplicaSetup, Rules};
+use tribunal::replica::{FetchOrigin, LeaderOffsets, Membership, Partition, Proposal, Registration, ReplicaSetup, Rules};
 use tribunal::sim::disk::SimDisk;
-use tribunal::time::{Duration, Instant, Timestamp, Trail};
+use tribunal::time::{CausalContext, Duration, Instant, Timestamp};
 
-#[path = "replica_ask.rs"]
-mod ask;
 #[path = "replica_print.rs"]
 mod print;
+#[path = "replica_queries.rs"]
+mod replica_queries;
 
-use print::line;
+use print::format_fact;
 use tribunal_tests::fixtures::batch_of_one;
 
 const PARTITION: TopicPartition = TopicPartition { topic: TopicId(1), partition: PartitionIndex(0) };
 /// The brokers and the committed partition state.
-struct Stage {
-    brokers: BTreeMap<BrokerId, Seat>,
+struct ScriptRunner {
+    brokers: BTreeMap<BrokerId, BrokerNode>,
     members: Membership,
     facts: PartitionFacts,
     config: TopicConfig,
@@ -45,7 +45,7 @@ struct Stage {
 }
 
 /// One broker's state.
-struct Seat {
+struct BrokerNode {
     disk: SimDisk,
     replica: Partition,
     epoch: BrokerEpoch,
@@ -53,11 +53,11 @@ struct Seat {
 }
 
 #[test]
-fn replicas_do_what_the_golden_scripts_say() {
-    run_all("replica", Stage::new);
+fn replica_golden_scripts() {
+    run_all("replica", ScriptRunner::new);
 }
 
-impl goldenscript::Runner for Stage {
+impl goldenscript::Runner for ScriptRunner {
     type Command = Command;
 
     fn run(&mut self, command: &Command, _: &Hints) -> Outcome<String> {
@@ -81,67 +81,67 @@ impl goldenscript::Runner for Stage {
                     self.brokers.get_mut(&BrokerId(number)).unwrap().replica.set_setup(setup);
                 }
             }
-            "align" => self.align(broker_of(args.next_pos())?)?,
+            "align" => self.truncate_by_epoch(parse_broker(args.next_pos())?)?,
             "delete" => {
                 let to = args.take_key("to").map(str::parse).transpose()?.map(Offset);
-                let who = broker_of(args.next_pos())?;
-                let deleted = self.turn(who, |seat, _, cx| seat.replica.delete_records(to, cx));
-                let reply = deleted.map_or_else(|code| code.name().to_owned(), |until| format!("deletes all below {until}"));
-                writeln!(self.output, "{who}: {reply}")?;
+                let broker_id = parse_broker(args.next_pos())?;
+                let deleted = self.with_broker(broker_id, |node, _, cx| node.replica.delete_records(to, cx));
+                let text = deleted.map_or_else(|code| code.name().to_owned(), |until| format!("deletes all below {until}"));
+                writeln!(self.output, "{broker_id}: {text}")?;
             }
             "rack" => {
-                let who = broker_of(args.next_pos())?;
-                self.members.set_rack(who, args.next_pos().map(|rack| Arc::new(rack.to_owned())));
+                let broker_id = parse_broker(args.next_pos())?;
+                self.members.set_rack(broker_id, args.next_pos().map(|rack| Arc::new(rack.to_owned())));
             }
             "resign" => {
-                let who = broker_of(args.next_pos())?;
-                self.turn(who, |seat, _, cx| seat.replica.resign(None, cx));
+                let broker_id = parse_broker(args.next_pos())?;
+                self.with_broker(broker_id, |node, _, cx| node.replica.resign(None, cx));
             }
             "reassign" => {
                 let replicas = args.next_pos().unwrap_or("").split('-').map(|number| Ok(BrokerId(number.parse()?)));
                 self.facts.replicas = replicas.collect::<Outcome<_>>()?;
             }
             "metadata" => {
-                let isr = args.take_key("isr").map(brokers_of).transpose()?;
-                let to = args.take_key("to").map(brokers_of).transpose()?;
+                let isr = args.take_key("isr").map(parse_brokers).transpose()?;
+                let to = args.take_key("to").map(parse_brokers).transpose()?;
                 let leader = args.next_pos().unwrap_or("none");
-                let again = args.next_pos() == Some("again");
-                self.metadata(leader, isr, to, again)?;
+                let is_repeat = args.next_pos() == Some("again");
+                self.metadata(leader, isr, to, is_repeat)?;
             }
             "produce" => {
                 let acks = args.take_key("acks").map_or(Ok(Acks::Leader), Acks::parse)?;
-                self.produce(broker_of(args.next_pos())?, args.next_pos().unwrap_or("x"), acks);
+                self.produce(parse_broker(args.next_pos())?, args.next_pos().unwrap_or("x"), acks);
             }
             "fetch" => {
                 let epoch = args.take_key("epoch").map(str::parse).transpose()?.map(LeaderEpoch);
-                let who = broker_of(args.next_pos())?;
-                self.fetch(who, epoch, args.next_pos() == Some("lost"))?;
+                let broker_id = parse_broker(args.next_pos())?;
+                self.fetch(broker_id, epoch, args.next_pos() == Some("lost"))?;
             }
-            "check" => self.check(broker_of(args.next_pos())?),
-            "controller" => self.controller(broker_of(args.next_pos())?, args.next_pos().unwrap_or("accept"))?,
+            "check" => self.check(parse_broker(args.next_pos())?),
+            "controller" => self.controller(parse_broker(args.next_pos())?, args.next_pos().unwrap_or("accept"))?,
             "register" => {
-                let (who, epoch) = (broker_of(args.next_pos())?, BrokerEpoch(args.next_pos().unwrap_or("0").parse()?));
+                let (broker_id, epoch) = (parse_broker(args.next_pos())?, BrokerEpoch(args.next_pos().unwrap_or("0").parse()?));
                 let fenced = args.next_pos() == Some("fenced");
-                self.members.set(who, Registration { epoch, fenced });
+                self.members.set(broker_id, Registration { epoch, fenced });
             }
             "renew" => {
-                let who = broker_of(args.next_pos())?;
-                self.brokers.get_mut(&who).unwrap().epoch = BrokerEpoch(args.next_pos().unwrap_or("0").parse()?);
+                let broker_id = parse_broker(args.next_pos())?;
+                self.brokers.get_mut(&broker_id).unwrap().epoch = BrokerEpoch(args.next_pos().unwrap_or("0").parse()?);
             }
             "restart" => {
                 let checkpoint = Offset(args.take_key("hw").unwrap_or("0").parse()?);
-                self.restart(broker_of(args.next_pos())?, checkpoint);
+                self.restart(parse_broker(args.next_pos())?, checkpoint);
             }
-            "wait" => self.now = self.now.plus(span_of(args.next_pos())?),
-            "state" => self.state(),
-            name => self.look(name, &mut args)?,
+            "wait" => self.now = self.now.plus(parse_duration(args.next_pos())?),
+            "state" => self.print_state(),
+            name => self.inspect(name, &mut args)?,
         }
         args.reject_next()?;
         Ok(std::mem::take(&mut self.output))
     }
 }
 
-impl Stage {
+impl ScriptRunner {
     fn new() -> Self {
         let facts = PartitionFacts {
             leader: None,
@@ -150,7 +150,7 @@ impl Stage {
             isr: BrokerSet::EMPTY,
             ..PartitionFacts::new((1..=3).map(BrokerId).collect())
         };
-        let mut stage = Self {
+        let mut runner = Self {
             brokers: BTreeMap::new(),
             members: Membership::default(),
             facts,
@@ -159,116 +159,121 @@ impl Stage {
             now: Instant::ZERO.plus(Duration::from_secs(10)),
             output: String::new(),
         };
-        stage.rebuild();
-        stage
+        runner.rebuild();
+        runner
     }
 
     fn rebuild(&mut self) {
         for number in 1..=3 {
-            let (who, epoch) = (BrokerId(number), BrokerEpoch(10 + u64::from(number)));
+            let (broker_id, epoch) = (BrokerId(number), BrokerEpoch(10 + u64::from(number)));
             let mut disk = SimDisk::default();
             let config = self.config.clone();
-            let (log, _) = with_context(who, self.now, &mut disk, |cx| PartitionLog::create(PARTITION, config, cx).unwrap());
-            let replica = Partition::new(self.setup(who), log, Offset::ZERO);
-            self.members.set(who, Registration { epoch, fenced: false });
-            self.brokers.insert(who, Seat { disk, replica, epoch, proposal: None });
+            let (log, _) = with_context(broker_id, self.now, &mut disk, |cx| PartitionLog::create(PARTITION, config, cx).unwrap());
+            let replica = Partition::new(self.setup(broker_id), log, Offset::ZERO);
+            self.members.set(broker_id, Registration { epoch, fenced: false });
+            self.brokers.insert(broker_id, BrokerNode { disk, replica, epoch, proposal: None });
         }
     }
 
-    fn setup(&self, me: BrokerId) -> Arc<ReplicaSetup> {
+    fn setup(&self, broker_id: BrokerId) -> Arc<ReplicaSetup> {
         let (lag_time_max, rules) = (Duration::from_secs(3), Rules::default());
-        Arc::new(ReplicaSetup { me, lag_time_max, variants: self.variants, rules })
+        Arc::new(ReplicaSetup { me: broker_id, lag_time_max, variants: self.variants, rules })
     }
 
-    /// Runs `act` on one broker and prints the resulting events.
-    fn turn<T>(&mut self, who: BrokerId, act: impl FnOnce(&mut Seat, &Membership, &mut Context<'_>) -> T) -> T {
-        let mut seat = self.brokers.remove(&who).unwrap();
-        let mut disk = std::mem::take(&mut seat.disk);
+    /// Runs `operation` on one broker and prints the resulting events.
+    fn with_broker<T>(
+        &mut self,
+        broker_id: BrokerId,
+        operation: impl FnOnce(&mut BrokerNode, &Membership, &mut Context<'_>) -> T,
+    ) -> T {
+        let mut node = self.brokers.remove(&broker_id).unwrap();
+        let mut disk = std::mem::take(&mut node.disk);
         let members = self.members.clone();
-        let (result, events) = with_context(who, self.now, &mut disk, |cx| act(&mut seat, &members, cx));
-        seat.disk = disk;
-        self.brokers.insert(who, seat);
+        let (result, events) = with_context(broker_id, self.now, &mut disk, |cx| operation(&mut node, &members, cx));
+        node.disk = disk;
+        self.brokers.insert(broker_id, node);
         for event in events {
-            if let Some(line) = line(&event.fact) {
-                writeln!(self.output, "{who}: {line}").unwrap();
+            if let Some(line) = format_fact(&event.fact) {
+                writeln!(self.output, "{broker_id}: {line}").unwrap();
             }
         }
         result
     }
 
-    fn metadata(&mut self, leader: &str, isr: Option<BrokerSet>, to: Option<BrokerSet>, again: bool) -> Outcome<()> {
-        let leader = if leader == "none" { None } else { Some(broker_of(Some(leader))?) };
+    fn metadata(&mut self, leader: &str, isr: Option<BrokerSet>, to: Option<BrokerSet>, is_repeat: bool) -> Outcome<()> {
+        let leader = if leader == "none" { None } else { Some(parse_broker(Some(leader))?) };
         let is_first = self.facts.isr.is_empty();
         if !is_first {
             self.facts.partition_epoch = self.facts.partition_epoch.next();
-            if leader != self.facts.leader || again {
+            if leader != self.facts.leader || is_repeat {
                 self.facts.epoch = self.facts.epoch.next();
             }
         }
         self.facts.leader = leader;
         self.facts.isr = isr.unwrap_or(self.facts.isr);
         let facts = self.facts.clone();
-        for who in to.unwrap_or_else(|| (1..=3).map(BrokerId).collect()).iter() {
-            self.turn(who, |seat, members, cx| {
-                if facts.leader == Some(who) {
-                    seat.replica.become_leader(&facts, members, cx);
+        for broker_id in to.unwrap_or_else(|| (1..=3).map(BrokerId).collect()).iter() {
+            self.with_broker(broker_id, |node, members, cx| {
+                if facts.leader == Some(broker_id) {
+                    node.replica.become_leader(&facts, members, cx);
                 } else {
-                    seat.replica.become_follower(&facts, cx);
+                    node.replica.become_follower(&facts, cx);
                 }
             });
         }
         Ok(())
     }
 
-    fn produce(&mut self, who: BrokerId, value: &str, acks: Acks) {
+    fn produce(&mut self, broker_id: BrokerId, value: &str, acks: Acks) {
         let batch = batch_of_one(value);
-        let appended = self.turn(who, |seat, members, cx| seat.replica.append(&batch, acks, members, cx));
+        let appended = self.with_broker(broker_id, |node, members, cx| node.replica.append(&batch, acks, members, cx));
         if let Err(code) = appended {
-            writeln!(self.output, "{who}: {}", code.name()).unwrap();
+            writeln!(self.output, "{broker_id}: {}", code.name()).unwrap();
         }
     }
 
     /// Sends a follower's fetch to the broker that the follower considers the leader.
-    fn fetch(&mut self, who: BrokerId, epoch: Option<LeaderEpoch>, is_lost: bool) -> Outcome<()> {
-        let seat = &self.brokers[&who];
-        let leader = seat.replica.followed_leader().ok_or("it follows no leader")?;
-        let (fetch_offset, last_fetched_epoch) = seat.replica.fetch_position();
-        let item = item(fetch_offset, epoch.or(seat.replica.epoch()), last_fetched_epoch, seat.replica.log().start_offset());
-        let from = ReplicaState { broker: who, epoch: Some(seat.epoch), directory: None };
+    fn fetch(&mut self, broker_id: BrokerId, epoch: Option<LeaderEpoch>, is_lost: bool) -> Outcome<()> {
+        let node = &self.brokers[&broker_id];
+        let leader = node.replica.followed_leader().ok_or("it follows no leader")?;
+        let (fetch_offset, last_fetched_epoch) = node.replica.fetch_position();
+        let item =
+            fetch_partition(fetch_offset, epoch.or(node.replica.epoch()), last_fetched_epoch, node.replica.log().start_offset());
+        let from = ReplicaState { broker: broker_id, epoch: Some(node.epoch), directory: None };
         let requested = last_fetched_epoch.map_or("no epoch".to_owned(), |epoch| epoch.to_string());
-        writeln!(self.output, "{who} → {leader}: fetch from {fetch_offset}, last {requested}")?;
-        let found = self.turn(leader, |seat, members, cx| {
-            let found = seat.replica.read(&item, Reader::Replica, 1 << 20, cx)?;
+        writeln!(self.output, "{broker_id} → {leader}: fetch from {fetch_offset}, last {requested}")?;
+        let found = self.with_broker(leader, |node, members, cx| {
+            let found = node.replica.read(&item, FetchOrigin::Replica, 1 << 20, cx)?;
             if found.diverging.is_none() {
-                let progress = seat.replica.record_fetch(from, &item, members, cx)?;
-                seat.proposal = progress.proposal.or(seat.proposal.take());
+                let progress = node.replica.record_fetch(from, &item, members, cx)?;
+                node.proposal = progress.proposal.or(node.proposal.take());
             }
             Ok::<_, ErrorCode>(found)
         });
         let lost = if is_lost { " (lost)" } else { "" };
         match found {
-            Err(code) => writeln!(self.output, "{leader} → {who}: {}{lost}", code.name())?,
+            Err(code) => writeln!(self.output, "{leader} → {broker_id}: {}{lost}", code.name())?,
             Ok(found) => {
                 match found.diverging {
                     Some(shared) => {
-                        writeln!(self.output, "{leader} → {who}: {} ends at {}{lost}", shared.epoch, shared.end_offset)?;
+                        writeln!(self.output, "{leader} → {broker_id}: {} ends at {}{lost}", shared.epoch, shared.end_offset)?;
                     }
                     None => {
                         let (count, high_watermark) = (found.batches.len(), found.high_watermark);
-                        writeln!(self.output, "{leader} → {who}: {count} batches, HW {high_watermark}{lost}")?;
+                        writeln!(self.output, "{leader} → {broker_id}: {count} batches, HW {high_watermark}{lost}")?;
                     }
                 }
                 if !is_lost {
-                    let leaders = LeaderOffsets { high_watermark: found.high_watermark, log_start: found.log_start_offset };
-                    let taken = self.turn(who, |seat, _, cx| match found.diverging {
+                    let leader_offsets = LeaderOffsets { high_watermark: found.high_watermark, log_start: found.log_start_offset };
+                    let applied = self.with_broker(broker_id, |node, _, cx| match found.diverging {
                         Some(shared) => {
-                            seat.replica.truncate_to_divergence(shared, cx);
+                            node.replica.truncate_to_divergence(shared, cx);
                             Ok(None)
                         }
-                        None => seat.replica.append_fetched(&found.batches, leaders, cx),
+                        None => node.replica.append_fetched(&found.batches, leader_offsets, cx),
                     });
-                    if let Err(code) = taken {
-                        writeln!(self.output, "{who}: refuses that: {}", code.name())?;
+                    if let Err(code) = applied {
+                        writeln!(self.output, "{broker_id}: refuses that: {}", code.name())?;
                     }
                 }
             }
@@ -278,58 +283,64 @@ impl Stage {
 
     /// Truncates a follower's log using the older replication protocol, in which the follower queries one leader epoch at a time
     /// until it can start fetching.
-    fn align(&mut self, who: BrokerId) -> Outcome<()> {
+    fn truncate_by_epoch(&mut self, broker_id: BrokerId) -> Outcome<()> {
         loop {
-            let replica = &self.brokers[&who].replica;
+            let replica = &self.brokers[&broker_id].replica;
             let leader = replica.followed_leader().ok_or("it follows no leader")?;
-            let Some(requested) = replica.epoch_to_ask_about() else {
-                writeln!(self.output, "{who}: has nothing to ask")?;
+            let Some(requested) = replica.epoch_to_query() else {
+                writeln!(self.output, "{broker_id}: has nothing to ask")?;
                 return Ok(());
             };
             let end = self.brokers[&leader].replica.end_of_epoch(requested);
-            let reply = end.map_or("unknown".to_owned(), |end| format!("{} ends at {}", end.epoch, end.end_offset));
-            writeln!(self.output, "{who} → {leader}: where does {requested} end? {reply}")?;
-            if self.turn(who, |seat, _, cx| seat.replica.truncate_to_end_of_epoch(end, cx)) {
+            let text = end.map_or("unknown".to_owned(), |end| format!("{} ends at {}", end.epoch, end.end_offset));
+            writeln!(self.output, "{broker_id} → {leader}: where does {requested} end? {text}")?;
+            if self.with_broker(broker_id, |node, _, cx| node.replica.truncate_to_end_of_epoch(end, cx)) {
                 return Ok(());
             }
         }
     }
 
-    fn check(&mut self, who: BrokerId) {
-        self.turn(who, |seat, members, cx| {
-            seat.proposal = seat.replica.propose_shrink(members, cx).or(seat.proposal.take());
+    fn check(&mut self, broker_id: BrokerId) {
+        self.with_broker(broker_id, |node, members, cx| {
+            node.proposal = node.replica.propose_shrink(members, cx).or(node.proposal.take());
         });
     }
 
-    fn controller(&mut self, who: BrokerId, answer: &str) -> Outcome<()> {
-        let proposal = self.brokers.get_mut(&who).unwrap().proposal.take().ok_or("nothing was proposed")?;
-        let result = if answer == "accept" {
+    fn controller(&mut self, broker_id: BrokerId, response: &str) -> Outcome<()> {
+        let proposal = self.brokers.get_mut(&broker_id).unwrap().proposal.take().ok_or("nothing was proposed")?;
+        let result = if response == "accept" {
             self.facts.partition_epoch = proposal.partition_epoch.next();
             self.facts.isr = proposal.isr;
             let PartitionFacts { leader, epoch: leader_epoch, isr, partition_epoch, .. } = self.facts.clone();
             Ok(AlteredState { leader, leader_epoch, isr, partition_epoch })
         } else {
-            Err(code_of(answer)?)
+            Err(parse_error_code(response)?)
         };
-        let answered = self.turn(who, |seat, members, cx| seat.replica.handle_proposal_answer(&proposal, result, members, cx));
-        if answered.retry {
-            writeln!(self.output, "{who}: sends it again")?;
-            self.brokers.get_mut(&who).unwrap().proposal = Some(proposal);
+        let handled =
+            self.with_broker(broker_id, |node, members, cx| node.replica.handle_proposal_response(&proposal, result, members, cx));
+        if handled.retry {
+            writeln!(self.output, "{broker_id}: sends it again")?;
+            self.brokers.get_mut(&broker_id).unwrap().proposal = Some(proposal);
         }
         Ok(())
     }
 
-    fn restart(&mut self, who: BrokerId, checkpoint: Offset) {
-        let (setup, config) = (self.setup(who), self.config.clone());
-        self.turn(who, |seat, _, cx| {
+    fn restart(&mut self, broker_id: BrokerId, checkpoint: Offset) {
+        let (setup, config) = (self.setup(broker_id), self.config.clone());
+        self.with_broker(broker_id, |node, _, cx| {
             let log = PartitionLog::recover(PARTITION, config, checkpoint, false, cx).unwrap();
-            seat.replica = Partition::new(setup, log, checkpoint);
-            seat.proposal = None;
+            node.replica = Partition::new(setup, log, checkpoint);
+            node.proposal = None;
         });
     }
 }
 
-fn item(from: Offset, epoch: Option<LeaderEpoch>, last: Option<LeaderEpoch>, log_start_offset: Offset) -> FetchPartition {
+fn fetch_partition(
+    from: Offset,
+    epoch: Option<LeaderEpoch>,
+    last: Option<LeaderEpoch>,
+    log_start_offset: Offset,
+) -> FetchPartition {
     FetchPartition {
         partition: PARTITION,
         current_leader_epoch: epoch,
@@ -340,21 +351,26 @@ fn item(from: Offset, epoch: Option<LeaderEpoch>, last: Option<LeaderEpoch>, log
     }
 }
 
-fn with_context<T>(who: BrokerId, now: Instant, disk: &mut SimDisk, act: impl FnOnce(&mut Context<'_>) -> T) -> (T, Vec<Event>) {
-    let moment = Moment {
+fn with_context<T>(
+    broker_id: BrokerId,
+    now: Instant,
+    disk: &mut SimDisk,
+    operation: impl FnOnce(&mut Context<'_>) -> T,
+) -> (T, Vec<Event>) {
+    let moment = StepInfo {
         at: now,
-        process: ProcessId::Broker(who),
+        process: ProcessId::Broker(broker_id),
         incarnation: Incarnation(1),
         mono: now,
         wall: Timestamp::RUN_START,
-        trail: Trail::NONE,
+        trail: CausalContext::NONE,
     };
-    let (mut choices, mut out) = (Choices::new(1, Luck::None, &[]), Outbox::default());
-    let result = act(&mut Context::new(moment, disk, &mut choices, &mut out));
+    let (mut choices, mut out) = (Choices::new(1, Randomness::None, &[]), Outbox::default());
+    let result = operation(&mut Context::new(moment, disk, &mut choices, &mut out));
     (result, out.events.into_iter().map(|(event, _)| event).collect())
 }
 
-fn brokers_of(list: &str) -> Outcome<BrokerSet> {
+fn parse_brokers(list: &str) -> Outcome<BrokerSet> {
     let numbers = list.split('-').map(|number| Ok(BrokerId(number.parse()?)));
     numbers.collect()
 }

@@ -5,13 +5,13 @@ use std::fmt::Write as _;
 use tribunal::event::{Fact, LogFact, ReplicaFact};
 use tribunal::replica::Role;
 
-use super::Stage;
+use super::ScriptRunner;
 
-impl Stage {
+impl ScriptRunner {
     /// Prints one line for each replica.
-    pub(super) fn state(&mut self) {
-        for (who, seat) in &self.brokers {
-            let replica = &seat.replica;
+    pub(super) fn print_state(&mut self) {
+        for (broker_id, node) in &self.brokers {
+            let replica = &node.replica;
             let role = match replica.role() {
                 Role::Idle => "idle".to_owned(),
                 Role::Offline => "offline".to_owned(),
@@ -23,17 +23,17 @@ impl Stage {
             let epochs = replica.log().epochs().entries().iter().map(|entry| format!("{}@{}", entry.epoch, entry.start));
             let epochs = epochs.collect::<Vec<_>>().join(" ");
             let (end, high_watermark) = (replica.log().end_offset(), replica.high_watermark());
-            writeln!(self.output, "{who}: LEO {end}, HW {high_watermark}, epochs [{epochs}], {role}").unwrap();
+            writeln!(self.output, "{broker_id}: LEO {end}, HW {high_watermark}, epochs [{epochs}], {role}").unwrap();
         }
     }
 }
 
 /// Formats an event for script output.
-pub(super) fn line(fact: &Fact) -> Option<String> {
+pub(super) fn format_fact(fact: &Fact) -> Option<String> {
     Some(match fact {
         Fact::Log(LogFact::RecordsAppended { batch, .. }) => format!("appended {} of {}", batch.base, batch.leader_epoch),
         Fact::Log(LogFact::RecordsReplicated { batch, .. }) => format!("replicated {} of {}", batch.base, batch.leader_epoch),
-        Fact::Log(LogFact::LogTruncated { from, to, why, .. }) => format!("truncated {from} → {to} ({why:?})"),
+        Fact::Log(LogFact::LogTruncated { from, to, why: reason, .. }) => format!("truncated {from} → {to} ({reason:?})"),
         Fact::Log(LogFact::LogStartAdvanced { old, new, .. }) => format!("log start {old} → {new}"),
         Fact::Log(LogFact::EpochStarted { epoch, start, .. }) => format!("{epoch} starts at {start}"),
         Fact::Log(LogFact::LogRecovered { recovery }) => format!("recovered {}..{}", recovery.start, recovery.end),

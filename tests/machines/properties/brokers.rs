@@ -6,15 +6,15 @@ use tribunal::ids::{BrokerId, BrokerSet, CorrelationId, LeaderEpoch, PartitionIn
 use tribunal::protocol::{MetadataPartition, MetadataResponse, MetadataTopic, Request, Response};
 
 /// A request that a broker has not responded to yet.
-pub struct Waiting {
+pub struct PendingRequest {
     pub to: BrokerId,
     correlation: CorrelationId,
     pub request: Request,
 }
 
-impl Waiting {
+impl PendingRequest {
     /// Returns the request that an effect sends, or else the server whose connection the effect closes.
-    pub fn of(effect: Effect) -> Result<Self, ProcessId> {
+    pub fn from_effect(effect: Effect) -> Result<Self, ProcessId> {
         match effect {
             Effect::Send(sent) => {
                 let Payload::Request { correlation, request, .. } = sent.payload else { unreachable!("clients send no responses") };

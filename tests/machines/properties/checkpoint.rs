@@ -7,10 +7,12 @@ use tribunal::files::{FileName, FilePath};
 use tribunal::ids::{Offset, PartitionIndex, TopicId, TopicPartition};
 use tribunal::log::checkpoint::{read, write};
 
-use tribunal_tests::{Bench, TestDisk, cases};
+use tribunal_tests::{Harness, TestDisk, cases};
 
-const FILE: FilePath =
-    FilePath { folder: tribunal::files::Folder::Root(tribunal::ids::LogDirectory::FIRST), name: FileName::HighWatermarkCheckpoint };
+const FILE: FilePath = FilePath {
+    folder: tribunal::files::DirectoryPath::Root(tribunal::ids::LogDirectory::FIRST),
+    name: FileName::HighWatermarkCheckpoint,
+};
 
 type Entries = Vec<(TopicPartition, Offset)>;
 
@@ -25,13 +27,13 @@ proptest! {
     #![proptest_config(cases(100))]
 
     #[test]
-    fn the_old_content_or_the_new_is_found_never_a_mixture(old in entries(), new in entries(), killed_after in 0..8u32, keep in 0..40u64) {
-        let mut bench = Bench::new();
-        prop_assert_eq!(bench.turn(|cx| read(FILE, cx)), Ok(Vec::new()), "none was written yet");
-        bench.turn(|cx| write(FILE, &old, Switch::On, cx)).expect("the disk is sound");
-        bench.killed_turn(killed_after, |cx| write(FILE, &new, Switch::On, cx));
-        bench.disk.lose_power_but(|unsynced| unsynced.min(keep));
-        let found = bench.turn(|cx| read(FILE, cx)).expect("it is whole");
+    fn checkpoint_is_replaced_atomically(old in entries(), new in entries(), killed_after in 0..8u32, keep in 0..40u64) {
+        let mut harness = Harness::new();
+        prop_assert_eq!(harness.with_context(|cx| read(FILE, cx)), Ok(Vec::new()), "none was written yet");
+        harness.with_context(|cx| write(FILE, &old, Switch::On, cx)).expect("the disk is sound");
+        harness.run_until_killed(killed_after, |cx| write(FILE, &new, Switch::On, cx));
+        harness.disk.lose_power_keeping(|unsynced| unsynced.min(keep));
+        let found = harness.with_context(|cx| read(FILE, cx)).expect("it is whole");
         let is_done = killed_after >= 5; // the five operations are delete, append, sync, rename and directory sync
         prop_assert_eq!(&found, if is_done { &new } else { &old });
     }

@@ -8,12 +8,12 @@ use proptest::prelude::*;
 use tribunal::config::TopicConfig;
 use tribunal::context::Context;
 use tribunal::ids::{LeaderEpoch, Offset, PartitionIndex, ProducerEpoch, ProducerId, Sequence, TopicId, TopicPartition};
-use tribunal::log::{CleanerRules, Cleaning, Known, PartitionLog, Progress};
+use tribunal::log::{CleanerRules, Cleaning, LoadState, PartitionLog, Progress};
 use tribunal::record::{BatchBuilder, BatchHeader, Compression, RecordBatch, encode};
 use tribunal::time::Timestamp;
 
 use tribunal_tests::fixtures::{CLEANER_RULES, topic_config};
-use tribunal_tests::{Bench, cases};
+use tribunal_tests::{Harness, cases};
 
 const PARTITION: TopicPartition = TopicPartition { topic: TopicId(1), partition: PartitionIndex(0) };
 const DELETE_RETENTION_MS: i64 = 1_000;
@@ -24,7 +24,7 @@ enum Op {
     /// producer.
     Append {
         records: Vec<(u8, bool)>,
-        is_packed: bool,
+        is_compressed: bool,
         is_idempotent: bool,
     },
     Wait(u16),
@@ -42,7 +42,7 @@ fn op() -> impl Strategy<Value = Op> {
     let records = vec((0..6u8, prop::bool::weighted(0.2)), 1..5);
     prop_oneof![
         12 => (records, prop::bool::weighted(0.2), prop::bool::weighted(0.2))
-            .prop_map(|(records, is_packed, is_idempotent)| Op::Append { records, is_packed, is_idempotent }),
+            .prop_map(|(records, is_compressed, is_idempotent)| Op::Append { records, is_compressed, is_idempotent }),
         2 => (0..1_500u16).prop_map(Op::Wait),
         3 => (1..12u64, any::<u8>()).prop_map(|(map_keys, high_watermark)| Op::Clean { map_keys, high_watermark }),
         1 => Just(Op::Crash),
@@ -54,7 +54,7 @@ fn op() -> impl Strategy<Value = Op> {
 type State = BTreeMap<Bytes, Bytes>;
 
 struct Trial {
-    bench: Bench,
+    harness: Harness,
     log: PartitionLog,
     config: TopicConfig,
     written: u32,
@@ -73,13 +73,13 @@ impl Trial {
             ("delete.retention.ms", "1000"),
             ("index.interval.bytes", "80"),
         ]);
-        let mut bench = Bench::new();
-        let log = bench.turn(|cx| PartitionLog::create(PARTITION, config.clone(), cx)).expect("the disk is sound");
-        Self { bench, log, config, written: 0, rows: Vec::new(), sequence: 0 }
+        let mut harness = Harness::new();
+        let log = harness.with_context(|cx| PartitionLog::create(PARTITION, config.clone(), cx)).expect("the disk is sound");
+        Self { harness, log, config, written: 0, rows: Vec::new(), sequence: 0 }
     }
 
-    fn append(&mut self, records: &[(u8, bool)], is_packed: bool, is_idempotent: bool) {
-        let wall = self.bench.wall;
+    fn append(&mut self, records: &[(u8, bool)], is_compressed: bool, is_idempotent: bool) {
+        let wall = self.harness.wall_clock;
         let mut builder = BatchBuilder::new(wall);
         for (key, is_tombstone) in records {
             self.written += 1;
@@ -88,12 +88,12 @@ impl Trial {
             self.rows.push((key, (!is_tombstone).then_some(value)));
         }
         let plain = RecordBatch::decode(builder.build()).expect("it was just made");
-        let how = if is_packed { Compression::Gzip } else { Compression::None };
+        let compression = if is_compressed { Compression::Gzip } else { Compression::None };
         let header = BatchHeader {
             producer_id: is_idempotent.then_some(ProducerId(3)),
             producer_epoch: is_idempotent.then_some(ProducerEpoch(0)),
             base_sequence: is_idempotent.then_some(Sequence(self.sequence)),
-            attributes: plain.header.attributes.with_compression(how),
+            attributes: plain.header.attributes.with_compression(compression),
             ..plain.header
         };
         if is_idempotent {
@@ -101,36 +101,36 @@ impl Trial {
         }
         let batch = encode(&header, &plain.records);
         let log = &mut self.log;
-        self.bench.turn(|cx| log.append_as_leader(&batch, LeaderEpoch(0), cx)).expect("a good batch");
-        self.bench.turn(|cx| log.flush(cx)).expect("the disk is sound");
+        self.harness.with_context(|cx| log.append_as_leader(&batch, LeaderEpoch(0), cx)).expect("a good batch");
+        self.harness.with_context(|cx| log.flush(cx)).expect("the disk is sound");
     }
 
     fn restart(&mut self) {
-        let (config, known) = (self.config.clone(), Known { log_start: self.log.start_offset(), ..Known::default() });
-        self.log = self.bench.turn(|cx| PartitionLog::load(PARTITION, config, known, cx)).expect("it can be read");
+        let (config, checkpoints) = (self.config.clone(), LoadState { log_start: self.log.start_offset(), ..LoadState::default() });
+        self.log = self.harness.with_context(|cx| PartitionLog::load(PARTITION, config, checkpoints, cx)).expect("it can be read");
     }
 
     fn apply(&mut self, op: &Op) {
         match op {
-            Op::Append { records, is_packed, is_idempotent } => self.append(records, *is_packed, *is_idempotent),
-            Op::Wait(ms) => self.bench.wall.0 += i64::from(*ms),
+            Op::Append { records, is_compressed, is_idempotent } => self.append(records, *is_compressed, *is_idempotent),
+            Op::Wait(ms) => self.harness.wall_clock.0 += i64::from(*ms),
             Op::Clean { map_keys, high_watermark } => {
                 let end = self.log.end_offset();
                 let high_watermark = Offset(end.0.saturating_sub(u64::from(*high_watermark % 8)));
                 let log = &mut self.log;
-                self.bench.turn(|cx| clean(log, *map_keys, high_watermark, cx));
+                self.harness.with_context(|cx| clean(log, *map_keys, high_watermark, cx));
             }
             Op::Crash => self.restart(),
             Op::KilledCleaning(effects) => {
-                let (mut dying, end) = (self.log.clone(), self.log.end_offset());
-                self.bench.killed_turn(*effects, |cx| clean(&mut dying, 1_000, end, cx));
+                let (mut crashing_log, end) = (self.log.clone(), self.log.end_offset());
+                self.harness.run_until_killed(*effects, |cx| clean(&mut crashing_log, 1_000, end, cx));
                 self.restart();
             }
-            Op::DeleteRecords(share) => {
+            Op::DeleteRecords(fraction) => {
                 let (start, end) = (self.log.start_offset().0, self.log.end_offset().0);
-                let to = Offset(start + (end - start) * u64::from(*share) / 1_024);
+                let to = Offset(start + (end - start) * u64::from(*fraction) / 1_024);
                 let log = &mut self.log;
-                self.bench.turn(|cx| log.advance_start(to, cx)).expect("the disk is sound");
+                self.harness.with_context(|cx| log.advance_start(to, cx)).expect("the disk is sound");
             }
         }
     }
@@ -138,7 +138,8 @@ impl Trial {
     /// Returns all readable records, indexed by offset.
     fn read(&mut self) -> BTreeMap<u64, (Bytes, Option<Bytes>)> {
         let log = &self.log;
-        let read = self.bench.turn(|cx| log.read(log.start_offset(), Offset(u64::MAX), u32::MAX, cx)).expect("it is all there");
+        let read =
+            self.harness.with_context(|cx| log.read(log.start_offset(), Offset(u64::MAX), u32::MAX, cx)).expect("it is all there");
         let records = read.into_iter().flat_map(|bytes| RecordBatch::decode(bytes).expect("sound").records);
         records.map(|record| (record.offset.0, (record.key.expect("all have one"), record.value))).collect()
     }
@@ -154,13 +155,13 @@ impl Trial {
         for from in start..=self.log.end_offset().0 {
             let all = self.rows.iter().skip(usize::try_from(from).expect("small"));
             let left = found.range(from..).map(|(_, record)| record);
-            prop_assert_eq!(fold(left), fold(all), "a reader from {} on", from);
+            prop_assert_eq!(materialize(left), materialize(all), "a reader from {} on", from);
         }
         Ok(())
     }
 }
 
-fn fold<'a>(records: impl Iterator<Item = &'a (Bytes, Option<Bytes>)>) -> State {
+fn materialize<'a>(records: impl Iterator<Item = &'a (Bytes, Option<Bytes>)>) -> State {
     let mut state = State::new();
     for (key, value) in records {
         match value {
@@ -182,7 +183,7 @@ proptest! {
     #![proptest_config(cases(120))]
 
     #[test]
-    fn every_reader_at_every_offset_ends_with_the_state_that_was_written(ops in vec(op(), 1..60)) {
+    fn compaction_preserves_state_from_every_offset(ops in vec(op(), 1..60)) {
         let mut trial = Trial::new();
         for op in &ops {
             trial.apply(op);
@@ -193,13 +194,13 @@ proptest! {
     /// A consumer is guaranteed to see a tombstone if it reads within `delete.retention.ms` after the cleaner first processes that
     /// tombstone. The cleaner removes a tombstone sooner only if a newer record has the same key.
     #[test]
-    fn a_tombstone_is_seen_for_its_time(ops in vec(op(), 1..60)) {
+    fn tombstone_is_readable_for_delete_retention(ops in vec(op(), 1..60)) {
         let mut trial = Trial::new();
         let mut since: BTreeMap<u64, i64> = BTreeMap::new();
         for op in &ops {
             let before = trial.read();
             trial.apply(op);
-            let (after, now) = (trial.read(), trial.bench.wall.0 - Timestamp::RUN_START.0);
+            let (after, now) = (trial.read(), trial.harness.wall_clock.0 - Timestamp::RUN_START.0);
             let start = trial.log.start_offset().0;
             for (offset, (key, _)) in before.iter().filter(|(offset, (_, value))| value.is_none() && **offset >= start) {
                 let is_superseded = before.range(offset + 1..).any(|(_, (other, _))| other == key);

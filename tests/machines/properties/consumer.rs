@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use proptest::prelude::*;
-use tribunal::choice::{Choices, Luck};
+use tribunal::choice::{Choices, Randomness};
 use tribunal::client::application::ApplicationSetup;
 use tribunal::client::consumer::{Consumer, ConsumerSetup, StartFrom};
 use tribunal::config::{ConsumerConfig, Profile, Variants};
@@ -20,32 +20,32 @@ use tribunal::protocol::{
 use tribunal::record::{BatchBuilder, restamp};
 use tribunal::time::{Duration, Instant, Timestamp};
 
-use tribunal_tests::desk::{self, ME};
+use tribunal_tests::client_harness::{self, CLIENT_ID};
 
-use super::brokers::{Waiting, metadata};
+use super::brokers::{PendingRequest, metadata};
 
 const PARTITIONS: u32 = 2;
 
 /// The next action of the simulated environment.
 #[derive(Clone, Debug)]
-enum Deed {
+enum Action {
     /// The leader appends a batch with this many records.
     Append { partition: u32, records: u32 },
     /// Another broker becomes the partition's leader.
     Elect { partition: u32 },
     /// The oldest pending request gets a correct response.
-    Answer,
+    Respond,
     /// The oldest pending request fails with this error.
-    Refuse(ErrorCode),
+    Reject(ErrorCode),
     /// The response to the oldest pending Fetch request contains a corrupt batch.
-    Damage,
+    Corrupt,
     /// A connection is reset.
     Reset { broker: u16 },
     /// Time passes.
     Wait { ms: u64 },
 }
 
-fn deeds() -> impl Strategy<Value = Vec<Deed>> {
+fn actions() -> impl Strategy<Value = Vec<Action>> {
     let codes = prop_oneof![
         Just(ErrorCode::NotLeaderOrFollower),
         Just(ErrorCode::FencedLeaderEpoch),
@@ -55,16 +55,16 @@ fn deeds() -> impl Strategy<Value = Vec<Deed>> {
         Just(ErrorCode::KafkaStorageError),
         Just(ErrorCode::UnknownServerError),
     ];
-    let deed = prop_oneof![
-        4 => (0..PARTITIONS, 1_u32..6).prop_map(|(partition, records)| Deed::Append { partition, records }),
-        1 => (0..PARTITIONS).prop_map(|partition| Deed::Elect { partition }),
-        8 => Just(Deed::Answer),
-        2 => codes.prop_map(Deed::Refuse),
-        1 => Just(Deed::Damage),
-        1 => (1_u16..4).prop_map(|broker| Deed::Reset { broker }),
-        3 => (0_u64..200).prop_map(|ms| Deed::Wait { ms }),
+    let action = prop_oneof![
+        4 => (0..PARTITIONS, 1_u32..6).prop_map(|(partition, records)| Action::Append { partition, records }),
+        1 => (0..PARTITIONS).prop_map(|partition| Action::Elect { partition }),
+        8 => Just(Action::Respond),
+        2 => codes.prop_map(Action::Reject),
+        1 => Just(Action::Corrupt),
+        1 => (1_u16..4).prop_map(|broker| Action::Reset { broker }),
+        3 => (0_u64..200).prop_map(|ms| Action::Wait { ms }),
     ];
-    proptest::collection::vec(deed, 1..150)
+    proptest::collection::vec(action, 1..150)
 }
 
 /// A partition's authoritative log and its current leader.
@@ -90,7 +90,7 @@ impl Log {
         self.batches.push((base, Offset(self.end - 1), epoch, restamp(&builder.build(), base, epoch, None)));
     }
 
-    fn end_of(&self, requested: LeaderEpoch) -> (LeaderEpoch, Offset) {
+    fn epoch_end(&self, requested: LeaderEpoch) -> (LeaderEpoch, Offset) {
         let last = self.batches.iter().rfind(|(_, _, epoch, _)| *epoch <= requested);
         last.map_or((requested, Offset::ZERO), |(_, last, epoch, _)| (*epoch, last.next()))
     }
@@ -100,9 +100,9 @@ struct World {
     consumer: Consumer,
     choices: Choices,
     now: Instant,
-    waiting: Vec<Waiting>,
+    pending: Vec<PendingRequest>,
     logs: Vec<Log>,
-    read: Vec<Vec<u64>>,
+    consumed: Vec<Vec<u64>>,
 }
 
 impl World {
@@ -114,7 +114,7 @@ impl World {
         let setup = ConsumerSetup {
             fails_on: None,
             share: None,
-            process: ME,
+            process: CLIENT_ID,
             name: "c1".into(),
             bootstrap,
             config,
@@ -128,29 +128,29 @@ impl World {
         let count = usize::try_from(PARTITIONS).expect("a few");
         let mut world = Self {
             consumer: Consumer::new(Arc::new(setup)),
-            choices: Choices::new(seed, Luck::Seeded, &[]),
+            choices: Choices::new(seed, Randomness::Seeded, &[]),
             now: Instant::ZERO,
-            waiting: Vec::new(),
+            pending: Vec::new(),
             logs: vec![Log::default(); count],
-            read: vec![Vec::new(); count],
+            consumed: vec![Vec::new(); count],
         };
         world.step(Input::Started);
         world
     }
 
-    fn act(&mut self, deed: &Deed) {
-        match deed {
-            Deed::Append { partition, records } => self.log(*partition).append(*records),
-            Deed::Elect { partition } => self.log(*partition).epoch += 1,
-            Deed::Answer => self.answer(None, false),
-            Deed::Refuse(code) => self.answer(Some(*code), false),
-            Deed::Damage => self.answer(None, true),
-            Deed::Reset { broker } => {
+    fn apply(&mut self, action: &Action) {
+        match action {
+            Action::Append { partition, records } => self.log(*partition).append(*records),
+            Action::Elect { partition } => self.log(*partition).epoch += 1,
+            Action::Respond => self.respond(None, false),
+            Action::Reject(code) => self.respond(Some(*code), false),
+            Action::Corrupt => self.respond(None, true),
+            Action::Reset { broker } => {
                 let broker = BrokerId(*broker);
-                self.waiting.retain(|waiting| waiting.to != broker);
+                self.pending.retain(|pending| pending.to != broker);
                 self.step(Input::Message(Message::Disconnected { from: ProcessId::Broker(broker), purpose: Purpose::Client }));
             }
-            Deed::Wait { ms } => self.wait(Duration::from_millis(*ms)),
+            Action::Wait { ms } => self.wait(Duration::from_millis(*ms)),
         }
     }
 
@@ -168,23 +168,23 @@ impl World {
         self.now = until;
     }
 
-    fn answer(&mut self, refusal: Option<ErrorCode>, is_damaged: bool) {
-        if self.waiting.is_empty() {
+    fn respond(&mut self, rejection: Option<ErrorCode>, is_corrupt: bool) {
+        if self.pending.is_empty() {
             return;
         }
-        let waiting = self.waiting.remove(0);
-        let response: Response = match &waiting.request {
+        let pending = self.pending.remove(0);
+        let response: Response = match &pending.request {
             Request::Metadata(_) => metadata((0..).zip(&self.logs).map(|(number, log)| (log.leader(number), log.epoch))),
             Request::Fetch(request) => {
                 let partitions =
-                    request.partitions.iter().map(|item| self.fetched(waiting.to, item, refusal, is_damaged)).collect();
+                    request.partitions.iter().map(|item| self.serve_fetch(pending.to, item, rejection, is_corrupt)).collect();
                 FetchResponse { error: None, partitions }.into()
             }
             Request::ListOffsets(request) => {
                 let listed = |item: &tribunal::protocol::ListOffsetsPartition| ListedOffset {
                     partition: item.partition,
-                    error: refusal,
-                    offset: refusal.is_none().then_some(Offset::ZERO),
+                    error: rejection,
+                    offset: rejection.is_none().then_some(Offset::ZERO),
                     timestamp: None,
                     leader_epoch: None,
                 };
@@ -193,36 +193,42 @@ impl World {
             Request::OffsetForLeaderEpoch(request) => {
                 let mut partitions = Vec::new();
                 for item in &request.partitions {
-                    let (epoch, end) = self.log(item.partition.partition.0).end_of(item.leader_epoch);
-                    let known = refusal.is_none();
+                    let (epoch, end) = self.log(item.partition.partition.0).epoch_end(item.leader_epoch);
+                    let is_ok = rejection.is_none();
                     partitions.push(EndOffset {
                         partition: item.partition,
-                        error: refusal,
-                        leader_epoch: known.then_some(epoch),
-                        end_offset: known.then_some(end),
+                        error: rejection,
+                        leader_epoch: is_ok.then_some(epoch),
+                        end_offset: is_ok.then_some(end),
                     });
                 }
                 OffsetForLeaderEpochResponse { partitions }.into()
             }
             other => unreachable!("a consumer does not ask {other:?}"),
         };
-        self.step(waiting.respond(response));
+        self.step(pending.respond(response));
     }
 
     /// Serves a fetch with at most one batch, applying leader epoch fencing as a real leader would.
-    fn fetched(&mut self, to: BrokerId, item: &FetchPartition, refusal: Option<ErrorCode>, is_damaged: bool) -> FetchedPartition {
+    fn serve_fetch(
+        &mut self,
+        to: BrokerId,
+        item: &FetchPartition,
+        rejection: Option<ErrorCode>,
+        is_corrupt: bool,
+    ) -> FetchedPartition {
         let partition = item.partition.partition.0;
         let log = self.log(partition);
         let is_fenced = log.leader(partition) != to || item.current_leader_epoch != Some(LeaderEpoch(log.epoch));
-        if let Some(code) = refusal.or(is_fenced.then_some(ErrorCode::FencedLeaderEpoch)) {
-            return FetchedPartition::refused(item.partition, code, None);
+        if let Some(code) = rejection.or(is_fenced.then_some(ErrorCode::FencedLeaderEpoch)) {
+            return FetchedPartition::from_error(item.partition, code, None);
         }
-        let mut fetched = FetchedPartition::refused(item.partition, ErrorCode::InvalidRequest, None);
+        let mut fetched = FetchedPartition::from_error(item.partition, ErrorCode::InvalidRequest, None);
         fetched.error = None;
         fetched.high_watermark = Offset(log.end);
         if let Some((_, _, _, batch)) = log.batches.iter().find(|(_, last, _, _)| *last >= item.fetch_offset) {
             let mut bytes = batch.to_vec();
-            if let Some(last) = bytes.last_mut().filter(|_| is_damaged) {
+            if let Some(last) = bytes.last_mut().filter(|_| is_corrupt) {
                 *last ^= 1;
             }
             fetched.batches.push(Bytes::from(bytes));
@@ -231,19 +237,19 @@ impl World {
     }
 
     fn step(&mut self, input: Input) {
-        let out = desk::turn(&mut self.consumer, input, self.now, &mut self.choices);
+        let out = client_harness::step_client(&mut self.consumer, input, self.now, &mut self.choices);
         for (event, _) in out.events {
             if let Fact::Client(ClientFact::PollReturned { poll }) = event.fact {
                 let index = usize::try_from(poll.partition.partition.0).expect("a few");
-                let read = self.read.get_mut(index).expect("a partition of the topic");
-                read.extend(poll.records.iter().map(|record| record.offset.0));
-                assert_eq!(Some(poll.position.0), read.last().map(|last| last + 1), "the position is after the last record");
+                let consumed = self.consumed.get_mut(index).expect("a partition of the topic");
+                consumed.extend(poll.records.iter().map(|record| record.offset.0));
+                assert_eq!(Some(poll.position.0), consumed.last().map(|last| last + 1), "the position is after the last record");
             }
         }
         for effect in out.effects {
-            match Waiting::of(effect) {
-                Ok(waiting) => self.waiting.push(waiting),
-                Err(closed) => self.waiting.retain(|waiting| ProcessId::Broker(waiting.to) != closed),
+            match PendingRequest::from_effect(effect) {
+                Ok(pending) => self.pending.push(pending),
+                Err(closed) => self.pending.retain(|pending| ProcessId::Broker(pending.to) != closed),
             }
         }
     }
@@ -253,18 +259,18 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 300, failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn every_record_is_read_once_and_in_order(deeds in deeds(), seed in any::<u64>(), most in 1_u32..5) {
+    fn every_record_is_read_once_and_in_order(actions in actions(), seed in any::<u64>(), most in 1_u32..5) {
         let mut world = World::new(seed, most);
-        for deed in &deeds {
-            world.act(deed);
+        for action in &actions {
+            world.apply(action);
         }
         // Finish with a fault-free period so that the consumer reads all remaining records.
         for _ in 0..400 {
-            world.act(&Deed::Answer);
+            world.apply(&Action::Respond);
             world.wait(Duration::from_millis(5));
         }
-        for (log, read) in world.logs.iter().zip(&world.read) {
-            prop_assert_eq!(read, &(0..log.end).collect::<Vec<_>>());
+        for (log, consumed) in world.logs.iter().zip(&world.consumed) {
+            prop_assert_eq!(consumed, &(0..log.end).collect::<Vec<_>>());
         }
     }
 }

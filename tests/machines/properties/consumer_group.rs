@@ -16,33 +16,33 @@ use tribunal::protocol::{ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatRe
 use tribunal::time::Duration;
 
 use tribunal_tests::cases;
-use tribunal_tests::groups::GroupDesk;
+use tribunal_tests::groups::GroupHarness;
 
 const CLIENTS: usize = 6;
 const TOPICS: [&str; 3] = ["orders", "orders-eu", "payments"];
 
 #[derive(Clone, Copy, Debug)]
-enum Happening {
+enum Action {
     /// Sends a heartbeat, joining the group if necessary. If `adopts` is true, the member adopts its assignment first.
-    Beat {
+    Heartbeat {
         client: usize,
         adopts: bool,
         is_lost: bool,
     },
-    Want {
+    Subscribe {
         client: usize,
         subscription: usize,
         assignor: Option<bool>,
     },
     Leave {
         client: usize,
-        for_a_while: bool,
+        is_temporary: bool,
         is_lost: bool,
     },
     Crash {
         client: usize,
     },
-    Pass {
+    Wait {
         ms: u64,
     },
     Topic {
@@ -53,35 +53,35 @@ enum Happening {
         topic: usize,
     },
     FailOver,
-    Stray {
+    StrayHeartbeat {
         client: usize,
         epoch: i32,
     },
 }
 
-fn happenings() -> impl Strategy<Value = Happening> {
+fn actions() -> impl Strategy<Value = Action> {
     let client = || 0..CLIENTS;
     let rarely = || prop::bool::weighted(0.15);
     prop_oneof![
         12 => (client(), prop::bool::weighted(0.7), rarely())
-            .prop_map(|(client, adopts, is_lost)| Happening::Beat { client, adopts, is_lost }),
+            .prop_map(|(client, adopts, is_lost)| Action::Heartbeat { client, adopts, is_lost }),
         2 => (client(), 0..4_usize, prop::option::of(any::<bool>()))
-            .prop_map(|(client, subscription, assignor)| Happening::Want { client, subscription, assignor }),
+            .prop_map(|(client, subscription, assignor)| Action::Subscribe { client, subscription, assignor }),
         1 => (client(), any::<bool>(), rarely())
-            .prop_map(|(client, for_a_while, is_lost)| Happening::Leave { client, for_a_while, is_lost }),
-        1 => client().prop_map(|client| Happening::Crash { client }),
-        3 => prop_oneof![Just(500), Just(9_000), Just(30_000)].prop_map(|ms| Happening::Pass { ms }),
-        1 => (0..TOPICS.len(), 1..6_u32).prop_map(|(topic, partitions)| Happening::Topic { topic, partitions }),
-        1 => (0..TOPICS.len()).prop_map(|topic| Happening::DeleteTopic { topic }),
-        1 => Just(Happening::FailOver),
-        1 => (client(), -3..12_i32).prop_map(|(client, epoch)| Happening::Stray { client, epoch }),
+            .prop_map(|(client, is_temporary, is_lost)| Action::Leave { client, is_temporary, is_lost }),
+        1 => client().prop_map(|client| Action::Crash { client }),
+        3 => prop_oneof![Just(500), Just(9_000), Just(30_000)].prop_map(|ms| Action::Wait { ms }),
+        1 => (0..TOPICS.len(), 1..6_u32).prop_map(|(topic, partitions)| Action::Topic { topic, partitions }),
+        1 => (0..TOPICS.len()).prop_map(|topic| Action::DeleteTopic { topic }),
+        1 => Just(Action::FailOver),
+        1 => (client(), -3..12_i32).prop_map(|(client, epoch)| Action::StrayHeartbeat { client, epoch }),
     ]
 }
 
 /// A simulated consumer process.
 #[derive(Clone, Default)]
 struct Client {
-    life: u32,
+    incarnation: u32,
     instance: Option<InstanceId>,
     epoch: i32,
     /// The partitions that the consumer is reading.
@@ -91,11 +91,11 @@ struct Client {
     topics: Vec<String>,
     pattern: Option<String>,
     assignor: Option<String>,
-    says_everything: bool,
+    sends_full_request: bool,
 }
 
 struct World {
-    desk: GroupDesk,
+    harness: GroupHarness,
     clients: Vec<Client>,
     next_topic: u32,
 }
@@ -103,35 +103,35 @@ struct World {
 impl World {
     fn new() -> Self {
         let clients = (0..CLIENTS).map(|index| Client {
-            life: 1,
+            incarnation: 1,
             instance: (index < 2).then(|| InstanceId::new(format!("i{index}"))),
             topics: vec!["orders".to_owned()],
             ..Client::default()
         });
-        let mut world = Self { desk: GroupDesk::new(), clients: clients.collect(), next_topic: 0 };
+        let mut world = Self { harness: GroupHarness::new(), clients: clients.collect(), next_topic: 0 };
         world.topic(0, 4);
         world
     }
 
     fn topic(&mut self, topic: usize, partitions: u32) {
         let name = TOPICS[topic];
-        match self.desk.topics.topic(name) {
-            Some((id, before)) if before < partitions => self.desk.topics.put(name, id, partitions),
+        match self.harness.topics.topic(name) {
+            Some((id, before)) if before < partitions => self.harness.topics.put(name, id, partitions),
             Some(_) => {}
             None => {
                 self.next_topic += 1;
-                self.desk.topics.put(name, TopicId(self.next_topic), partitions);
+                self.harness.topics.put(name, TopicId(self.next_topic), partitions);
             }
         }
     }
 
     fn id(index: usize, client: &Client) -> MemberId {
-        MemberId::new(format!("c{index}-{}", client.life))
+        MemberId::new(format!("c{index}-{}", client.incarnation))
     }
 
     fn request(&self, index: usize) -> ConsumerGroupHeartbeatRequest {
         let client = &self.clients[index];
-        let everything = client.says_everything || client.epoch == 0;
+        let is_full = client.sends_full_request || client.epoch == 0;
         ConsumerGroupHeartbeatRequest {
             group: Arc::new("g1".to_owned()),
             member: Self::id(index, client),
@@ -139,42 +139,42 @@ impl World {
             instance: client.instance.clone(),
             rack: None,
             client: Arc::new(format!("c{index}")),
-            rebalance_timeout: everything.then_some(Duration::from_secs(20)),
-            topics: everything.then(|| client.topics.clone()),
-            pattern: everything.then(|| client.pattern.clone().unwrap_or_default()),
-            assignor: if everything { client.assignor.clone() } else { None },
-            owned: everything.then(|| client.owned.iter().copied().collect()),
+            rebalance_timeout: is_full.then_some(Duration::from_secs(20)),
+            topics: is_full.then(|| client.topics.clone()),
+            pattern: is_full.then(|| client.pattern.clone().unwrap_or_default()),
+            assignor: if is_full { client.assignor.clone() } else { None },
+            owned: is_full.then(|| client.owned.iter().copied().collect()),
         }
     }
 
-    fn beat(&mut self, index: usize, adopts: bool, is_lost: bool) {
+    fn heartbeat(&mut self, index: usize, adopts: bool, is_lost: bool) {
         let client = &mut self.clients[index];
         if adopts && client.epoch > 0 && client.owned != client.assigned {
             client.owned = client.assigned.clone();
-            client.says_everything = true;
+            client.sends_full_request = true;
         }
         let request = self.request(index);
-        let answer = self.desk.heartbeat(&request);
-        self.answered(index, answer, is_lost);
+        let response = self.harness.heartbeat(&request);
+        self.handle_response(index, response, is_lost);
     }
 
-    fn answered(&mut self, index: usize, answer: Result<ConsumerGroupHeartbeatResponse, ErrorCode>, is_lost: bool) {
+    fn handle_response(&mut self, index: usize, response: Result<ConsumerGroupHeartbeatResponse, ErrorCode>, is_lost: bool) {
         let client = &mut self.clients[index];
         if is_lost {
             // The member has already reported which partitions it owns. Until the next response arrives, it must not take any more
             // partitions, even those assigned in the previous response.
             let Client { assigned, owned, .. } = client;
             assigned.retain(|partition| owned.contains(partition));
-            client.says_everything = true;
+            client.sends_full_request = true;
             return;
         }
-        match answer {
-            Ok(answer) => {
-                assert!(answer.epoch >= client.epoch, "an answer never has an epoch below the member's own");
-                client.epoch = answer.epoch;
-                client.says_everything = false;
-                if let Some(reply) = answer.assignment {
-                    client.assigned = reply.into_iter().collect();
+        match response {
+            Ok(response) => {
+                assert!(response.epoch >= client.epoch, "an answer never has an epoch below the member's own");
+                client.epoch = response.epoch;
+                client.sends_full_request = false;
+                if let Some(new_assignment) = response.assignment {
+                    client.assigned = new_assignment.into_iter().collect();
                 }
             }
             Err(ErrorCode::FencedMemberEpoch | ErrorCode::UnknownMemberId | ErrorCode::UnreleasedInstanceId) => {
@@ -188,27 +188,27 @@ impl World {
     }
 
     fn restart(&mut self, index: usize) {
-        let Client { life, instance, topics, pattern, assignor, .. } = self.clients[index].clone();
-        self.clients[index] = Client { life: life + 1, instance, topics, pattern, assignor, ..Client::default() };
+        let Client { incarnation, instance, topics, pattern, assignor, .. } = self.clients[index].clone();
+        self.clients[index] = Client { incarnation: incarnation + 1, instance, topics, pattern, assignor, ..Client::default() };
     }
 
-    fn leave(&mut self, index: usize, for_a_while: bool, is_lost: bool) {
+    fn leave(&mut self, index: usize, is_temporary: bool, is_lost: bool) {
         let client = &self.clients[index];
         if client.epoch == 0 {
             return;
         }
-        let epoch = if for_a_while && client.instance.is_some() { LEAVE_GROUP_STATIC_MEMBER_EPOCH } else { -1 };
+        let epoch = if is_temporary && client.instance.is_some() { LEAVE_GROUP_STATIC_MEMBER_EPOCH } else { -1 };
         let request = ConsumerGroupHeartbeatRequest { epoch, ..self.request(index) };
         if !is_lost {
-            let _ = self.desk.heartbeat(&request);
+            let _ = self.harness.heartbeat(&request);
         }
         self.restart(index);
     }
 
-    fn want(&mut self, index: usize, subscription: usize, assignor: Option<bool>) {
+    fn subscribe(&mut self, index: usize, subscription: usize, assignor: Option<bool>) {
         let client = &mut self.clients[index];
         client.assignor = assignor.map(|is_range| if is_range { "range" } else { "uniform" }.to_owned());
-        client.says_everything = true;
+        client.sends_full_request = true;
         (client.topics, client.pattern) = match subscription {
             0 => (vec!["orders".to_owned()], None),
             1 => (TOPICS.map(str::to_owned).to_vec(), None),
@@ -217,25 +217,25 @@ impl World {
         };
     }
 
-    fn happen(&mut self, happening: Happening) {
-        match happening {
-            Happening::Beat { client, adopts, is_lost } => self.beat(client, adopts, is_lost),
-            Happening::Want { client, subscription, assignor } => self.want(client, subscription, assignor),
-            Happening::Leave { client, for_a_while, is_lost } => self.leave(client, for_a_while, is_lost),
-            Happening::Crash { client } => self.restart(client),
-            Happening::Pass { ms } => self.desk.pass(Duration::from_millis(ms)),
-            Happening::Topic { topic, partitions } => self.topic(topic, partitions),
-            Happening::DeleteTopic { topic } => {
-                if let Some((id, _)) = self.desk.topics.topic(TOPICS[topic]) {
-                    self.desk.topics.remove(id);
+    fn apply(&mut self, action: Action) {
+        match action {
+            Action::Heartbeat { client, adopts, is_lost } => self.heartbeat(client, adopts, is_lost),
+            Action::Subscribe { client, subscription, assignor } => self.subscribe(client, subscription, assignor),
+            Action::Leave { client, is_temporary, is_lost } => self.leave(client, is_temporary, is_lost),
+            Action::Crash { client } => self.restart(client),
+            Action::Wait { ms } => self.harness.advance(Duration::from_millis(ms)),
+            Action::Topic { topic, partitions } => self.topic(topic, partitions),
+            Action::DeleteTopic { topic } => {
+                if let Some((id, _)) = self.harness.topics.topic(TOPICS[topic]) {
+                    self.harness.topics.remove(id);
                 }
             }
-            Happening::FailOver => self.desk.fail_over(),
-            Happening::Stray { client, epoch } => {
-                let known = self.clients[client].epoch;
-                if epoch > known {
+            Action::FailOver => self.harness.fail_over(),
+            Action::StrayHeartbeat { client, epoch } => {
+                let client_epoch = self.clients[client].epoch;
+                if epoch > client_epoch {
                     let request = ConsumerGroupHeartbeatRequest { epoch, ..self.request(client) };
-                    assert!(self.desk.heartbeat(&request).is_err() || self.is_behind(client), "{epoch} was never given to it");
+                    assert!(self.harness.heartbeat(&request).is_err() || self.is_behind(client), "{epoch} was never given to it");
                 }
             }
         }
@@ -245,7 +245,7 @@ impl World {
     /// Returns whether the coordinator has advanced the member's epoch but the response was lost.
     fn is_behind(&self, index: usize) -> bool {
         let client = &self.clients[index];
-        let member = self.desk.group.members().get(&Self::id(index, client));
+        let member = self.harness.group.members().get(&Self::id(index, client));
         member.is_some_and(|member| member.current.epoch > client.epoch)
     }
 
@@ -253,9 +253,9 @@ impl World {
     fn check(&self) {
         for (index, client) in self.clients.iter().enumerate() {
             let id = Self::id(index, client);
-            if self.desk.group.members().contains_key(&id) {
+            if self.harness.group.members().contains_key(&id) {
                 for partition in &client.owned {
-                    assert_eq!(self.desk.group.holder(*partition), Some(&id), "{id} reads {partition}");
+                    assert_eq!(self.harness.group.holder(*partition), Some(&id), "{id} reads {partition}");
                 }
             }
         }
@@ -265,12 +265,12 @@ impl World {
     fn settle(&mut self) {
         for _ in 0..40 {
             for index in 0..CLIENTS {
-                self.beat(index, true, false);
+                self.heartbeat(index, true, false);
                 self.check();
             }
-            self.desk.pass(Duration::from_secs(3));
+            self.harness.advance(Duration::from_secs(3));
         }
-        let group = &self.desk.group;
+        let group = &self.harness.group;
         assert_eq!(group.state(), GroupState::Stable);
         assert_eq!(group.members().len(), CLIENTS);
         let mut read = BTreeSet::new();
@@ -279,14 +279,14 @@ impl World {
             assert_eq!(client.owned, target, "everybody reads what is planned");
             read.extend(target);
         }
-        let topics = self.desk.topics.all().filter(|(name, ..)| group.is_subscribed_to(name));
-        let wanted: usize = topics.map(|(_, _, partitions)| partitions as usize).sum();
-        assert_eq!(read.len(), wanted, "every subscribed partition is read");
-        let before = self.desk.log.len();
+        let topics = self.harness.topics.all().filter(|(name, ..)| group.is_subscribed_to(name));
+        let subscribed: usize = topics.map(|(_, _, partitions)| partitions as usize).sum();
+        assert_eq!(read.len(), subscribed, "every subscribed partition is read");
+        let before = self.harness.log.len();
         for index in 0..CLIENTS {
-            self.beat(index, true, false);
+            self.heartbeat(index, true, false);
         }
-        assert_eq!(self.desk.log.len(), before, "a group at rest writes nothing");
+        assert_eq!(self.harness.log.len(), before, "a group at rest writes nothing");
     }
 }
 
@@ -294,26 +294,26 @@ proptest! {
     #![proptest_config(cases(150))]
 
     #[test]
-    fn a_group_converges_and_no_partition_has_two_owners(happenings in prop::collection::vec(happenings(), 1..80)) {
+    fn group_converges_and_no_partition_has_two_owners(actions in prop::collection::vec(actions(), 1..80)) {
         let mut world = World::new();
-        for happening in happenings {
-            world.happen(happening);
+        for action in actions {
+            world.apply(action);
         }
-        assert_eq!(world.desk.replayed(), world.desk.group);
+        assert_eq!(world.harness.replay_log(), world.harness.group);
         world.settle();
-        assert_eq!(world.desk.replayed(), world.desk.group);
+        assert_eq!(world.harness.replay_log(), world.harness.group);
     }
 }
 
 #[test]
-fn a_storm_of_two_hundred_members_converges() {
-    let mut desk = GroupDesk::new();
-    desk.topics.put("orders", TopicId(1), 400);
+fn group_of_200_members_converges() {
+    let mut harness = GroupHarness::new();
+    harness.topics.put("orders", TopicId(1), 400);
     let mut clients = vec![(0, Vec::new(), Vec::new()); 200];
     for round in 0..12 {
-        for (index, (epoch, owned, reply)) in clients.iter_mut().enumerate() {
-            owned.clone_from(reply);
-            let answer = desk.heartbeat(&ConsumerGroupHeartbeatRequest {
+        for (index, (epoch, owned, new_assignment)) in clients.iter_mut().enumerate() {
+            owned.clone_from(new_assignment);
+            let response = harness.heartbeat(&ConsumerGroupHeartbeatRequest {
                 group: Arc::new("g1".to_owned()),
                 member: MemberId::new(format!("c{index:03}")),
                 epoch: *epoch,
@@ -326,14 +326,14 @@ fn a_storm_of_two_hundred_members_converges() {
                 assignor: None,
                 owned: Some(owned.clone()),
             });
-            let answer = answer.expect("members that behave are not refused");
-            *epoch = answer.epoch;
-            *reply = answer.assignment.unwrap_or_default();
+            let response = response.expect("members that behave are not refused");
+            *epoch = response.epoch;
+            *new_assignment = response.assignment.unwrap_or_default();
         }
-        desk.pass(Duration::from_secs(5));
-        if desk.group.state() == GroupState::Stable {
+        harness.advance(Duration::from_secs(5));
+        if harness.group.state() == GroupState::Stable {
             assert!(round <= 4, "a storm is over after {round} rounds of heartbeats");
-            assert!(desk.group.members().values().all(|member| member.current.assigned.len() == 2));
+            assert!(harness.group.members().values().all(|member| member.current.assigned.len() == 2));
             return;
         }
     }

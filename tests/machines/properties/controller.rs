@@ -22,17 +22,17 @@ use tribunal::time::Duration;
 use tribunal_tests::cluster::quiet_config;
 use tribunal_tests::{Server, TestDisk, cases};
 
-const ME: ProcessId = ProcessId::Controller(1);
+const CONTROLLER: ProcessId = ProcessId::Controller(1);
 
 /// A generated test action.
 #[derive(Clone, Debug)]
-enum Happening {
-    Register { broker: u16, life: u32, is_clean: bool },
+enum Action {
+    Register { broker: u16, incarnation_id: u32, is_clean: bool },
     Heartbeat { broker: u16, is_caught_up: bool, want_fence: bool, want_shut_down: bool },
     Create { name: u8, partitions: u32, replicas: u16, unclean: bool },
     Alter { partition: prop::sample::Index, isr: u64, is_stale: bool },
-    Pass { ms: u64 },
-    Crash { after_effects: Option<u32>, power: bool },
+    Wait { ms: u64 },
+    Crash { after_effects: Option<u32>, power_loss: bool },
     Delete { name: u8 },
     AddPartitions { name: u8, count: u32 },
     Reassign { partition: prop::sample::Index, to: Vec<u16> },
@@ -45,37 +45,37 @@ enum Happening {
     AllocateIds { broker: u16 },
 }
 
-fn operations() -> impl Strategy<Value = Happening> {
+fn operations() -> impl Strategy<Value = Action> {
     let index = any::<prop::sample::Index>;
     prop_oneof![
-        1 => (0..4_u8).prop_map(|name| Happening::Delete { name }),
-        1 => (0..4_u8, 0..6_u32).prop_map(|(name, count)| Happening::AddPartitions { name, count }),
-        4 => (index(), prop::collection::vec(1..=5_u16, 0..4)).prop_map(|(partition, to)| Happening::Reassign { partition, to }),
-        2 => index().prop_map(|partition| Happening::Cancel { partition }),
-        2 => (index(), any::<bool>()).prop_map(|(partition, unclean)| Happening::Elect { partition, unclean }),
-        2 => (0..4_u8, 0..4_u32).prop_map(|(name, value)| Happening::SetMinIsr { name, value }),
-        1 => (0..4_u8, any::<bool>()).prop_map(|(name, value)| Happening::SetUnclean { name, value }),
-        1 => prop::bool::weighted(0.7).prop_map(|on| Happening::SwitchElr { on }),
-        1 => (1..=4_u16, index()).prop_map(|(broker, partition)| Happening::LoseDisk { broker, partition }),
-        1 => (1..=4_u16).prop_map(|broker| Happening::AllocateIds { broker }),
+        1 => (0..4_u8).prop_map(|name| Action::Delete { name }),
+        1 => (0..4_u8, 0..6_u32).prop_map(|(name, count)| Action::AddPartitions { name, count }),
+        4 => (index(), prop::collection::vec(1..=5_u16, 0..4)).prop_map(|(partition, to)| Action::Reassign { partition, to }),
+        2 => index().prop_map(|partition| Action::Cancel { partition }),
+        2 => (index(), any::<bool>()).prop_map(|(partition, unclean)| Action::Elect { partition, unclean }),
+        2 => (0..4_u8, 0..4_u32).prop_map(|(name, value)| Action::SetMinIsr { name, value }),
+        1 => (0..4_u8, any::<bool>()).prop_map(|(name, value)| Action::SetUnclean { name, value }),
+        1 => prop::bool::weighted(0.7).prop_map(|on| Action::SwitchElr { on }),
+        1 => (1..=4_u16, index()).prop_map(|(broker, partition)| Action::LoseDisk { broker, partition }),
+        1 => (1..=4_u16).prop_map(|broker| Action::AllocateIds { broker }),
     ]
 }
 
-fn happenings() -> impl Strategy<Value = Happening> {
+fn actions() -> impl Strategy<Value = Action> {
     let broker = || 1..=4_u16;
     let crash = (prop::option::of(0..6_u32), any::<bool>());
     prop_oneof![
-        2 => (broker(), 1..4_u32, any::<bool>()).prop_map(|(broker, life, is_clean)| Happening::Register { broker, life, is_clean }),
+        2 => (broker(), 1..4_u32, any::<bool>()).prop_map(|(broker, incarnation_id, is_clean)| Action::Register { broker, incarnation_id, is_clean }),
         6 => (broker(), prop::bool::weighted(0.9), prop::bool::weighted(0.05), prop::bool::weighted(0.05)).prop_map(
-            |(broker, is_caught_up, want_fence, want_shut_down)| Happening::Heartbeat { broker, is_caught_up, want_fence, want_shut_down }
+            |(broker, is_caught_up, want_fence, want_shut_down)| Action::Heartbeat { broker, is_caught_up, want_fence, want_shut_down }
         ),
         2 => (0..4_u8, 1..4_u32, 1..4_u16, any::<bool>())
-            .prop_map(|(name, partitions, replicas, unclean)| Happening::Create { name, partitions, replicas, unclean }),
+            .prop_map(|(name, partitions, replicas, unclean)| Action::Create { name, partitions, replicas, unclean }),
         4 => (any::<prop::sample::Index>(), 0..32_u64, prop::bool::weighted(0.1))
-            .prop_map(|(partition, isr, is_stale)| Happening::Alter { partition, isr, is_stale }),
-        3 => prop_oneof![Just(1), Just(3), Just(300), Just(500)].prop_map(|ms| Happening::Pass { ms }),
+            .prop_map(|(partition, isr, is_stale)| Action::Alter { partition, isr, is_stale }),
+        3 => prop_oneof![Just(1), Just(3), Just(300), Just(500)].prop_map(|ms| Action::Wait { ms }),
         6 => operations(),
-        1 => crash.prop_map(|(after_effects, power)| Happening::Crash { after_effects, power }),
+        1 => crash.prop_map(|(after_effects, power_loss)| Action::Crash { after_effects, power_loss }),
     ]
 }
 
@@ -84,24 +84,28 @@ struct Trial {
     server: Server<Controller>,
     epochs: BTreeMap<BrokerId, BrokerEpoch>,
     emitted: BTreeMap<TopicPartition, Arc<PartitionFacts>>,
-    topics_told: usize,
+    topics_emitted: usize,
 }
 
 impl Trial {
     fn new() -> Self {
-        let mut trial =
-            Self { server: Server::new(ME, machine()), epochs: BTreeMap::new(), emitted: BTreeMap::new(), topics_told: 0 };
+        let mut trial = Self {
+            server: Server::new(CONTROLLER, machine()),
+            epochs: BTreeMap::new(),
+            emitted: BTreeMap::new(),
+            topics_emitted: 0,
+        };
         trial.step(Input::Started);
         trial
     }
 
     fn step(&mut self, input: Input) {
-        self.server.turn(|machine, cx| machine.step(input, cx));
-        let (events, effects) = self.server.take();
+        self.server.with_context(|machine, cx| machine.step(input, cx));
+        let (events, effects) = self.server.take_output();
         for event in events {
             match event.fact {
-                Fact::Controller(ControllerFact::PartitionChanged { partition, now }) => self.hear(partition, &now),
-                Fact::Controller(ControllerFact::TopicCreated { .. }) => self.topics_told += 1,
+                Fact::Controller(ControllerFact::PartitionChanged { partition, now }) => self.observe_partition(partition, &now),
+                Fact::Controller(ControllerFact::TopicCreated { .. }) => self.topics_emitted += 1,
                 Fact::Controller(ControllerFact::TopicDeleted { topic }) => {
                     self.emitted.retain(|partition, _| partition.topic != topic);
                 }
@@ -118,11 +122,11 @@ impl Trial {
     }
 
     /// Asserts that a partition's reported state is consistent and no older than its previous state.
-    fn hear(&mut self, partition: TopicPartition, now: &Arc<PartitionFacts>) {
+    fn observe_partition(&mut self, partition: TopicPartition, now: &Arc<PartitionFacts>) {
         let replicas: BrokerSet = now.replicas.iter().copied().collect();
-        assert!(replicas.covers(now.isr.union(now.elr)), "{now:?}");
+        assert!(replicas.is_superset(now.isr.union(now.elr)), "{now:?}");
         assert!(now.isr.iter().all(|broker| !now.elr.contains(broker)), "{now:?}");
-        assert!(replicas.covers(now.adding.union(now.removing)), "{now:?}");
+        assert!(replicas.is_superset(now.adding.union(now.removing)), "{now:?}");
         assert!(now.leader.is_none() || now.last_known_elr.is_empty(), "{now:?}");
         assert!(now.leader.is_none_or(|leader| now.isr.contains(leader)), "{now:?}");
         if let Some(before) = self.emitted.insert(partition, Arc::clone(now)) {
@@ -133,13 +137,13 @@ impl Trial {
         }
     }
 
-    fn ask(&mut self, from: ProcessId, request: Request) {
+    fn send_request(&mut self, from: ProcessId, request: Request) {
         let (connection, purpose, correlation) = (ConnectionNumber(1), Purpose::ToController, CorrelationId(1));
         let reply_to = ReplyTo { client: from, connection, purpose, correlation, origin: Step::NONE };
         self.step(Input::Message(Message::Request { from, reply_to, request }));
     }
 
-    fn pass(&mut self, span: Duration) {
+    fn advance(&mut self, span: Duration) {
         let end = self.server.now.plus(span);
         while let Some(due) = self.server.machine.next_deadline().filter(|due| *due <= end) {
             self.server.now = self.server.now.max(due);
@@ -148,16 +152,16 @@ impl Trial {
         self.server.now = end;
     }
 
-    fn happen(&mut self, happening: &Happening) {
-        match *happening {
-            Happening::Register { broker, life, is_clean } => {
-                let (broker, incarnation) = (BrokerId(broker), Incarnation(life));
+    fn apply(&mut self, action: &Action) {
+        match *action {
+            Action::Register { broker, incarnation_id, is_clean } => {
+                let (broker, incarnation) = (BrokerId(broker), Incarnation(incarnation_id));
                 let previous_broker_epoch = self.epochs.get(&broker).copied().filter(|_| is_clean);
                 let rack = Some(Arc::new(format!("R{}", broker.0 % 2)));
                 let request = BrokerRegistrationRequest { broker, incarnation, previous_broker_epoch, rack };
-                self.ask(ProcessId::Broker(broker), request.into());
+                self.send_request(ProcessId::Broker(broker), request.into());
             }
-            Happening::Heartbeat { broker, is_caught_up, want_fence, want_shut_down } => {
+            Action::Heartbeat { broker, is_caught_up, want_fence, want_shut_down } => {
                 let broker = BrokerId(broker);
                 let epoch = self.epochs.get(&broker).copied().unwrap_or_default();
                 let current_metadata_offset = if is_caught_up { self.server.machine.image().end() } else { Offset::ZERO };
@@ -169,65 +173,65 @@ impl Trial {
                     want_shut_down,
                     offline_replicas: Vec::new(),
                 };
-                self.ask(ProcessId::Broker(broker), request.into());
+                self.send_request(ProcessId::Broker(broker), request.into());
             }
-            Happening::Create { name, partitions, replicas, unclean } => {
+            Action::Create { name, partitions, replicas, unclean } => {
                 let config = vec![("unclean.leader.election.enable".to_owned(), unclean.to_string())];
                 let (name, assignment) = (format!("t{name}"), Vec::new());
                 let topic = NewTopic { name, partitions, replication_factor: replicas, assignment, config };
                 let request = CreateTopicsRequest { topics: vec![topic], timeout: Duration::from_secs(1) };
-                self.ask(ProcessId::Client(1), request.into());
+                self.send_request(ProcessId::Client(1), request.into());
             }
-            Happening::Alter { partition, isr, is_stale } => self.alter(partition, isr, is_stale),
-            Happening::Delete { .. }
-            | Happening::AddPartitions { .. }
-            | Happening::Reassign { .. }
-            | Happening::Cancel { .. }
-            | Happening::Elect { .. }
-            | Happening::SetMinIsr { .. }
-            | Happening::SetUnclean { .. }
-            | Happening::SwitchElr { .. }
-            | Happening::LoseDisk { .. }
-            | Happening::AllocateIds { .. } => self.operate(happening),
-            Happening::Pass { ms } => self.pass(Duration::from_millis(ms)),
-            Happening::Crash { after_effects, power } => self.crash(after_effects, power),
+            Action::Alter { partition, isr, is_stale } => self.alter(partition, isr, is_stale),
+            Action::Delete { .. }
+            | Action::AddPartitions { .. }
+            | Action::Reassign { .. }
+            | Action::Cancel { .. }
+            | Action::Elect { .. }
+            | Action::SetMinIsr { .. }
+            | Action::SetUnclean { .. }
+            | Action::SwitchElr { .. }
+            | Action::LoseDisk { .. }
+            | Action::AllocateIds { .. } => self.apply_admin(action),
+            Action::Wait { ms } => self.advance(Duration::from_millis(ms)),
+            Action::Crash { after_effects, power_loss } => self.crash(after_effects, power_loss),
         }
     }
 
     /// Applies an admin operation, or a broker request that no other method handles.
-    fn operate(&mut self, happening: &Happening) {
+    fn apply_admin(&mut self, action: &Action) {
         let timeout = Duration::from_secs(1);
         let topic = |name: &u8| format!("t{name}");
-        let request: Request = match happening {
-            Happening::Delete { name } => DeleteTopicsRequest { topics: vec![topic(name)], timeout }.into(),
-            Happening::AddPartitions { name, count } => {
-                let more = MorePartitions { topic: topic(name), count: *count, assignment: Vec::new() };
-                CreatePartitionsRequest { topics: vec![more], timeout }.into()
+        let request: Request = match action {
+            Action::Delete { name } => DeleteTopicsRequest { topics: vec![topic(name)], timeout }.into(),
+            Action::AddPartitions { name, count } => {
+                let new_partitions = MorePartitions { topic: topic(name), count: *count, assignment: Vec::new() };
+                CreatePartitionsRequest { topics: vec![new_partitions], timeout }.into()
             }
-            Happening::Reassign { partition, to } => {
+            Action::Reassign { partition, to } => {
                 let Some((_, partition)) = self.any_partition(*partition) else { return };
                 let replicas = Some(to.iter().copied().map(BrokerId).collect());
                 AlterPartitionReassignmentsRequest { partitions: vec![Reassignment { partition, replicas }], timeout }.into()
             }
-            Happening::Cancel { partition } => {
+            Action::Cancel { partition } => {
                 let Some((_, partition)) = self.any_partition(*partition) else { return };
-                let move_off = Reassignment { partition, replicas: None };
-                AlterPartitionReassignmentsRequest { partitions: vec![move_off], timeout }.into()
+                let reassignment = Reassignment { partition, replicas: None };
+                AlterPartitionReassignmentsRequest { partitions: vec![reassignment], timeout }.into()
             }
-            Happening::Elect { partition, unclean } => {
+            Action::Elect { partition, unclean } => {
                 let Some((_, partition)) = self.any_partition(*partition) else { return };
                 let kind = if *unclean { ElectionType::Unclean } else { ElectionType::Preferred };
                 ElectLeadersRequest { kind, partitions: Some(vec![partition]), timeout }.into()
             }
-            Happening::SetMinIsr { name, value } => set(topic(name), "min.insync.replicas", value.to_string()),
-            Happening::SetUnclean { name, value } => set(topic(name), "unclean.leader.election.enable", value.to_string()),
-            Happening::SwitchElr { on } => UpdateFeaturesRequest { updates: vec![("elr".to_owned(), u16::from(*on))] }.into(),
-            Happening::AllocateIds { broker } => {
+            Action::SetMinIsr { name, value } => set_config(topic(name), "min.insync.replicas", value.to_string()),
+            Action::SetUnclean { name, value } => set_config(topic(name), "unclean.leader.election.enable", value.to_string()),
+            Action::SwitchElr { on } => UpdateFeaturesRequest { updates: vec![("elr".to_owned(), u16::from(*on))] }.into(),
+            Action::AllocateIds { broker } => {
                 let broker = BrokerId(*broker);
                 let broker_epoch = self.epochs.get(&broker).copied().unwrap_or_default();
                 AllocateProducerIdsRequest { broker, broker_epoch }.into()
             }
-            Happening::LoseDisk { broker, partition } => {
+            Action::LoseDisk { broker, partition } => {
                 let Some((partition, _)) = self.any_partition(*partition) else { return };
                 let broker = BrokerId(*broker);
                 let epoch = self.epochs.get(&broker).copied().unwrap_or_default();
@@ -238,7 +242,7 @@ impl Trial {
             }
             other => unreachable!("{other:?} is no operation"),
         };
-        self.ask(ProcessId::Client(1), request);
+        self.send_request(ProcessId::Client(1), request);
     }
 
     fn any_partition(&self, index: prop::sample::Index) -> Option<(TopicPartition, NamedPartition)> {
@@ -259,47 +263,50 @@ impl Trial {
         let leader_epoch = if is_stale { tribunal::ids::LeaderEpoch(0) } else { facts.epoch };
         let item = AlterPartitionItem { partition, leader_epoch, partition_epoch: facts.partition_epoch, new_isr };
         let broker_epoch = self.epochs.get(&leader).copied().unwrap_or_default();
-        self.ask(ProcessId::Broker(leader), AlterPartitionRequest { broker: leader, broker_epoch, partitions: vec![item] }.into());
+        self.send_request(
+            ProcessId::Broker(leader),
+            AlterPartitionRequest { broker: leader, broker_epoch, partitions: vec![item] }.into(),
+        );
     }
 
     /// Crashes and restarts the controller. If a write is pending, the crash interrupts that write.
-    fn crash(&mut self, after_effects: Option<u32>, power: bool) {
+    fn crash(&mut self, after_effects: Option<u32>, power_loss: bool) {
         if let (Some(effects), Some(due)) = (after_effects, self.server.machine.next_deadline()) {
             self.server.kill_after(Some(effects));
             self.server.now = self.server.now.max(due);
             self.step(Input::Deadline);
             self.server.kill_after(None);
         }
-        if power {
-            self.server.disk.lose_power_but(|_| 0);
+        if power_loss {
+            self.server.disk.lose_power_keeping(|_| 0);
         }
         self.server.machine = machine();
         self.step(Input::Started);
     }
 
     /// Asserts that, after a short idle period, the emitted events match the current state.
-    fn assert_told_is_true(&mut self) {
-        self.pass(Duration::from_millis(3));
+    fn assert_events_match_state(&mut self) {
+        self.advance(Duration::from_millis(3));
         let image = self.server.machine.image();
         for (partition, facts) in image.partitions() {
             assert_eq!(self.emitted.get(&partition), Some(facts), "{partition}");
         }
         assert_eq!(self.emitted.len(), image.partitions().count(), "no fact was emitted that did not happen");
-        assert!(self.topics_told >= image.topics().count());
+        assert!(self.topics_emitted >= image.topics().count());
     }
 }
 
 pub(super) fn machine() -> Controller {
     Controller::new(Arc::new(ControllerSetup {
-        me: ME,
-        voters: vec![ME],
+        me: CONTROLLER,
+        voters: vec![CONTROLLER],
         config: quiet_config(),
         topic_defaults: TopicConfig::of(Profile::Fast),
         variants: Variants::default(),
     }))
 }
 
-fn set(topic: String, key: &str, value: String) -> Request {
+fn set_config(topic: String, key: &str, value: String) -> Request {
     let change = ConfigChange { resource: ConfigResource::Topic(topic), key: key.to_owned(), value: Some(value) };
     IncrementalAlterConfigsRequest { changes: vec![change] }.into()
 }
@@ -322,11 +329,11 @@ fn assert_fenced_brokers_are_out(image: &MetadataImage) {
 
 /// Asserts that a snapshot restores the same metadata image as the log, and that the delta from an empty image creates every
 /// partition.
-fn assert_snapshot_stands_for_it(image: &MetadataImage) {
+fn assert_snapshot_round_trips(image: &MetadataImage) {
     let records: Vec<_> = image.to_records().iter().map(MetadataRecord::encode).collect();
-    let copy = MetadataImage::from_snapshot(image.end(), &records).expect("what was just written");
-    assert_eq!(&copy, image);
-    assert_eq!(copy.changes_since(image), []);
+    let restored = MetadataImage::from_snapshot(image.end(), &records).expect("what was just written");
+    assert_eq!(&restored, image);
+    assert_eq!(restored.changes_since(image), []);
     let created = image.changes_since(&MetadataImage::default());
     let partitions = created.iter().filter(|change| matches!(change, Change::PartitionCreated(..))).count();
     assert_eq!(partitions, image.partitions().count());
@@ -336,25 +343,25 @@ proptest! {
     #![proptest_config(cases(300))]
 
     #[test]
-    fn whatever_is_asked_the_metadata_stays_sound(story in prop::collection::vec(happenings(), 1..80)) {
+    fn metadata_invariants_hold_under_any_request(story in prop::collection::vec(actions(), 1..80)) {
         let mut trial = Trial::new();
-        for happening in &story {
-            trial.happen(happening);
+        for action in &story {
+            trial.apply(action);
             assert_fenced_brokers_are_out(trial.server.machine.image());
         }
-        assert_snapshot_stands_for_it(trial.server.machine.image());
-        trial.assert_told_is_true();
+        assert_snapshot_round_trips(trial.server.machine.image());
+        trial.assert_events_match_state();
     }
 
     #[test]
-    fn a_replay_of_the_log_equals_the_live_state(story in prop::collection::vec(happenings(), 1..60)) {
+    fn replay_of_log_equals_live_state(story in prop::collection::vec(actions(), 1..60)) {
         let mut trial = Trial::new();
-        for happening in &story {
-            trial.happen(happening);
+        for action in &story {
+            trial.apply(action);
         }
-        trial.pass(Duration::from_millis(3));
+        trial.advance(Duration::from_millis(3));
         let live = trial.server.machine.image().clone();
-        trial.server.disk.lose_power_but(|_| 0);
+        trial.server.disk.lose_power_keeping(|_| 0);
         trial.server.machine = machine();
         trial.step(Input::Started);
         assert_eq!(trial.server.machine.image(), &live);

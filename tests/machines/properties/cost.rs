@@ -12,7 +12,7 @@ use tribunal::scenario::Scenario;
 use tribunal::sim::host::{RunOptions, Session};
 use tribunal::time::Instant;
 
-const TEXT: &str = include_str!("../../data/cost.toml");
+const SCENARIO: &str = include_str!("../../data/cost.toml");
 /// The number of records per second while the log is being filled.
 const BULK_RATE: u64 = 50_000;
 const FROM: Instant = Instant(30_000_000);
@@ -20,17 +20,17 @@ const TO: Instant = Instant(40_000_000);
 
 /// The events that are emitted when a log rolls a new segment. These events are not counted, because the number of rolls depends on
 /// how full the last segment was.
-const ENDS_OF_SEGMENTS: [&str; 4] = ["SegmentRolled", "LogFlushed", "RecoveryPointsCheckpointed", "IndexProbed"];
+const SEGMENT_ROLL_EVENTS: [&str; 4] = ["SegmentRolled", "LogFlushed", "RecoveryPointsCheckpointed", "IndexProbed"];
 
 fn scenario(records: u64) -> Scenario {
     let until = format!("\"{}us\"", 1_000_000 + records * 1_000_000 / BULK_RATE);
-    let text = TEXT.replace("\"1020000us\"", &until);
+    let text = SCENARIO.replace("\"1020000us\"", &until);
     Scenario::read(&text, "cost").expect("it is well formed")
 }
 
 /// Returns the event counts for the ten measured seconds, and the total number of records at the end of that period.
 fn ten_seconds_after(records: u64) -> (BTreeMap<String, u64>, u64) {
-    let mut session = Session::new(&scenario(records), &RunOptions::of(1));
+    let mut session = Session::new(&scenario(records), &RunOptions::from_seed(1));
     let mut committed = 0;
     session.run_to_time(FROM, &mut |event, _| {
         if let Fact::Replica(ReplicaFact::HighWatermarkAdvanced { new, .. }) = &event.fact {
@@ -50,22 +50,23 @@ fn ten_seconds_after(records: u64) -> (BTreeMap<String, u64>, u64) {
 fn name(fact: &Fact) -> Option<String> {
     let Fact::Network(network) = fact else { return Some(fact.name().to_owned()) };
     let NetworkFact::MessageSent { message, .. } = network else { return None };
-    let of_data = message.partition.filter(|partition| *partition != TopicPartition::METADATA)?;
-    let what = if message.is_response { "answer" } else { "request" };
-    Some(format!("{:?} {what} of {of_data}", message.api))
+    let data_partition = message.partition.filter(|partition| *partition != TopicPartition::METADATA)?;
+    let direction = if message.is_response { "answer" } else { "request" };
+    Some(format!("{:?} {direction} of {data_partition}", message.api))
 }
 
 #[test]
-fn a_record_costs_the_same_after_a_thousand_and_after_a_million() {
+fn cost_per_record_is_independent_of_log_size() {
     let (few, many) = (1_000, 1_000_000);
-    let ((mut one, before), (mut other, much_before)) = (ten_seconds_after(few), ten_seconds_after(many));
+    let ((mut small_log_counts, before), (mut large_log_counts, large_log_records)) =
+        (ten_seconds_after(few), ten_seconds_after(many));
     assert!(before >= few && before < few + 200, "{before} of {few}");
-    assert!(much_before >= many, "{much_before} of {many}");
-    for kind in ENDS_OF_SEGMENTS {
-        let (few, many) = (one.remove(kind).unwrap_or(0), other.remove(kind).unwrap_or(0));
+    assert!(large_log_records >= many, "{large_log_records} of {many}");
+    for kind in SEGMENT_ROLL_EVENTS {
+        let (few, many) = (small_log_counts.remove(kind).unwrap_or(0), large_log_counts.remove(kind).unwrap_or(0));
         assert!(few.abs_diff(many) <= 12, "{kind}: {few} and {many}");
     }
-    assert!(one["ProduceCommitted"] >= 499, "it is at work: {one:?}");
-    assert!(one["PollReturned"] >= 499, "and is read: {one:?}");
-    assert_eq!(one, other, "what happens in ten seconds after {few} records, and after {many}");
+    assert!(small_log_counts["ProduceCommitted"] >= 499, "it is at work: {small_log_counts:?}");
+    assert!(small_log_counts["PollReturned"] >= 499, "and is read: {small_log_counts:?}");
+    assert_eq!(small_log_counts, large_log_counts, "what happens in ten seconds after {few} records, and after {many}");
 }

@@ -15,17 +15,17 @@ use tribunal::sim::disk::SimDisk;
 use tribunal::time::Timestamp;
 
 use tribunal_tests::fixtures::topic_config;
-use tribunal_tests::{Bench, TestDisk, cases};
+use tribunal_tests::{Harness, TestDisk, cases};
 
 const PARTITION: TopicPartition = TopicPartition { topic: TopicId(1), partition: PartitionIndex(0) };
 
 #[derive(Clone, Debug)]
 enum Op {
-    Lead {
+    AppendAsLeader {
         values: Vec<u8>,
         skew: i64,
     },
-    Follow {
+    AppendAsFollower {
         values: Vec<u8>,
         batches: u8,
     },
@@ -43,8 +43,8 @@ enum Op {
 fn op() -> impl Strategy<Value = Op> {
     let values = || vec(any::<u8>(), 1..5);
     let plain = prop_oneof![
-        6 => (values(), -50..50i64).prop_map(|(values, skew)| Op::Lead { values, skew }),
-        4 => (values(), 1..4u8).prop_map(|(values, batches)| Op::Follow { values, batches }),
+        6 => (values(), -50..50i64).prop_map(|(values, skew)| Op::AppendAsLeader { values, skew }),
+        4 => (values(), 1..4u8).prop_map(|(values, batches)| Op::AppendAsFollower { values, batches }),
         2 => Just(Op::StartEpoch),
         2 => any::<Index>().prop_map(Op::Truncate),
         1 => (0..40u8).prop_map(Op::RestartAt),
@@ -81,7 +81,7 @@ impl Model {
     }
 
     /// Truncates the reference model at `end`, the offset that the real log returned. That offset must be a batch boundary.
-    fn cut(&mut self, end: Offset) {
+    fn truncate(&mut self, end: Offset) {
         assert!(end.0 >= self.start && end.0 <= self.end(), "{end} of {}..{}", self.start, self.end());
         self.rows.truncate(usize::try_from(end.0 - self.start).expect("small"));
         assert!(self.rows.last().is_none_or(|row| row.ends_batch), "a batch is cut whole or not at all");
@@ -89,7 +89,7 @@ impl Model {
 }
 
 struct Trial {
-    bench: Bench,
+    harness: Harness,
     log: PartitionLog,
     model: Model,
     epoch: LeaderEpoch,
@@ -99,13 +99,13 @@ struct Trial {
 impl Trial {
     fn new() -> Self {
         let config = topic_config(&[("segment.bytes", "900"), ("index.interval.bytes", "150"), ("segment.ms", "60000")]);
-        let mut bench: Bench = Bench::new();
-        let log = bench.turn(|cx| PartitionLog::create(PARTITION, config.clone(), cx)).expect("the disk is sound");
-        Self { bench, log, model: Model::default(), epoch: LeaderEpoch(0), config }
+        let mut harness: Harness = Harness::new();
+        let log = harness.with_context(|cx| PartitionLog::create(PARTITION, config.clone(), cx)).expect("the disk is sound");
+        Self { harness, log, model: Model::default(), epoch: LeaderEpoch(0), config }
     }
 
     fn batch(&self, values: &[u8], skew: i64) -> Bytes {
-        let first = Timestamp(self.bench.wall.0 + skew);
+        let first = Timestamp(self.harness.wall_clock.0 + skew);
         let mut builder = BatchBuilder::new(first);
         for (index, value) in values.iter().enumerate() {
             let time = Timestamp(first.0 + i64::try_from(index).expect("small") * 3 - 5);
@@ -126,16 +126,18 @@ impl Trial {
     }
 
     /// Applies an operation to the log and to a copy of the model.
-    fn act(&mut self, op: &Op, killed: Option<u32>) -> Model {
+    fn apply(&mut self, op: &Op, killed: Option<u32>) -> Model {
         let mut after = self.model.clone();
         let (epoch, base) = (self.epoch, self.log.end_offset());
         match op {
-            Op::Lead { values, skew } => {
+            Op::AppendAsLeader { values, skew } => {
                 let batch = self.batch(values, *skew);
                 Self::expect(&mut after, &batch, epoch);
-                self.turn(killed, |log, cx| log.append_as_leader(&batch, epoch, cx).map(|_| ()).map_err(|code| code.to_string()));
+                self.with_log(killed, |log, cx| {
+                    log.append_as_leader(&batch, epoch, cx).map(|_| ()).map_err(|code| code.to_string())
+                });
             }
-            Op::Follow { values, batches } => {
+            Op::AppendAsFollower { values, batches } => {
                 let mut fetched = Vec::new();
                 let mut next = base;
                 for skew in 0..i64::from(*batches) {
@@ -144,50 +146,50 @@ impl Trial {
                     fetched.push(restamp(&batch, next, epoch, None));
                     next = next.plus(values.len() as u64);
                 }
-                self.turn(killed, |log, cx| log.append_as_follower(&fetched, BrokerId(2), cx).map_err(|code| code.to_string()));
+                self.with_log(killed, |log, cx| log.append_as_follower(&fetched, BrokerId(2), cx).map_err(|code| code.to_string()));
             }
             Op::StartEpoch => {
                 self.epoch = self.epoch.next();
                 let epoch = self.epoch;
-                self.turn(killed, |log, cx| log.start_epoch(epoch, cx).map_err(|fault| fault.to_string()));
+                self.with_log(killed, |log, cx| log.start_epoch(epoch, cx).map_err(|fault| fault.to_string()));
             }
             Op::Truncate(to) => {
                 let to = Offset(after.start + to.index(after.rows.len() + 1) as u64);
-                self.turn(killed, |log, cx| {
+                self.with_log(killed, |log, cx| {
                     log.truncate_to(to, TruncationReason::DivergingEpoch, cx).map_err(|fault| fault.to_string())
                 });
                 assert!(self.log.end_offset() <= to);
-                after.cut(self.log.end_offset());
+                after.truncate(self.log.end_offset());
             }
             Op::RestartAt(at) => {
                 let at = after.end() + u64::from(*at);
                 after = Model { start: at, rows: Vec::new() };
-                self.turn(killed, |log, cx| log.restart_at(Offset(at), cx).map_err(|fault| fault.to_string()));
+                self.with_log(killed, |log, cx| log.restart_at(Offset(at), cx).map_err(|fault| fault.to_string()));
             }
-            Op::Flush => self.turn(killed, |log, cx| log.flush(cx).map_err(|fault| fault.to_string())),
+            Op::Flush => self.with_log(killed, |log, cx| log.flush(cx).map_err(|fault| fault.to_string())),
             Op::Crash | Op::CleanRestart | Op::PowerFailure(_) | Op::Killed(..) => unreachable!("not operations on a log"),
         }
         after
     }
 
-    fn turn(&mut self, killed: Option<u32>, act: impl FnOnce(&mut PartitionLog, &mut Context<'_>) -> Result<(), String>) {
+    fn with_log(&mut self, killed: Option<u32>, operation: impl FnOnce(&mut PartitionLog, &mut Context<'_>) -> Result<(), String>) {
         let log = &mut self.log;
         match killed {
-            None => self.bench.turn(|cx| act(log, cx)).expect("the disk is sound and the input is good"),
-            Some(effects) => self.bench.killed_turn(effects, |cx| act(log, cx)),
+            None => self.harness.with_context(|cx| operation(log, cx)).expect("the disk is sound and the input is good"),
+            Some(effects) => self.harness.run_until_killed(effects, |cx| operation(log, cx)),
         }
     }
 
     fn recover(&mut self, was_clean: bool) {
         let (config, watermark) = (self.config.clone(), Offset(7));
-        let recovered = self.bench.turn(|cx| PartitionLog::recover(PARTITION, config, watermark, was_clean, cx));
+        let recovered = self.harness.with_context(|cx| PartitionLog::recover(PARTITION, config, watermark, was_clean, cx));
         self.log = recovered.expect("the disk is sound");
-        let facts = self.bench.facts();
-        let reply = facts
+        let facts = self.harness.facts();
+        let last_recovery = facts
             .iter()
             .rev()
             .find_map(|fact| if let Fact::Log(LogFact::LogRecovered { recovery }) = fact { Some(recovery) } else { None });
-        let recovery = reply.unwrap_or_else(|| panic!("{facts:?}"));
+        let recovery = last_recovery.unwrap_or_else(|| panic!("{facts:?}"));
         assert_eq!((recovery.start, recovery.end), (self.log.start_offset(), self.log.end_offset()));
         assert!(recovery.high_watermark >= recovery.start && recovery.high_watermark <= recovery.end);
     }
@@ -196,21 +198,21 @@ impl Trial {
         match op {
             Op::Crash => self.recover(false),
             Op::CleanRestart => {
-                self.act(&Op::Flush, None);
+                self.apply(&Op::Flush, None);
                 self.recover(true);
             }
-            Op::PowerFailure(luck) => {
+            Op::PowerFailure(random_values) => {
                 let flushed = self.log.flushed_offset();
-                let mut luck = luck.iter().cycle();
-                self.bench.disk.lose_power_but(|unsynced| {
-                    luck.next().expect("there is some").index(usize::try_from(unsynced).expect("small") + 1) as u64
+                let mut random_values = random_values.iter().cycle();
+                self.harness.disk.lose_power_keeping(|unsynced| {
+                    random_values.next().expect("there is some").index(usize::try_from(unsynced).expect("small") + 1) as u64
                 });
                 self.recover(false);
-                self.lost_at_most_down_to(flushed);
+                self.assert_flushed_survives(flushed);
             }
             Op::Killed(effects, op) => {
                 let before = self.model.clone();
-                let after = self.act(op, Some(*effects));
+                let after = self.apply(op, Some(*effects));
                 self.recover(false);
                 // No matter where the operation was interrupted, the log must be a prefix of either its old or its new contents.
                 let is_new = self.log.start_offset().0 == after.start && after.end() >= before.end();
@@ -219,30 +221,36 @@ impl Trial {
                     assert_eq!(self.log.end_offset(), Offset(0), "the process died between the old log and the new one");
                     self.model = Model::default();
                 }
-                self.model.cut(self.log.end_offset());
+                self.model.truncate(self.log.end_offset());
             }
-            Op::Lead { .. } | Op::Follow { .. } | Op::StartEpoch | Op::Truncate(_) | Op::RestartAt(_) | Op::Flush => {
-                self.model = self.act(op, None);
+            Op::AppendAsLeader { .. }
+            | Op::AppendAsFollower { .. }
+            | Op::StartEpoch
+            | Op::Truncate(_)
+            | Op::RestartAt(_)
+            | Op::Flush => {
+                self.model = self.apply(op, None);
             }
         }
-        self.bench.wall.0 += 1000;
+        self.harness.wall_clock.0 += 1000;
     }
 
-    fn lost_at_most_down_to(&mut self, flushed: Offset) {
+    fn assert_flushed_survives(&mut self, flushed: Offset) {
         if self.log.start_offset().0 == self.model.start {
             assert!(self.log.end_offset() >= flushed, "{} was flushed, {} is left", flushed, self.log.end_offset());
         } else {
             assert_eq!((flushed.0, self.log.end_offset().0), (self.model.start, 0), "only a log never synced is lost whole");
             self.model = Model::default();
         }
-        self.model.cut(self.log.end_offset());
+        self.model.truncate(self.log.end_offset());
     }
 
     /// Compares the results of all log queries with the model.
-    fn judge(&mut self) {
+    fn assert_matches_model(&mut self) {
         let (log, model) = (&self.log, &self.model);
         assert_eq!((log.start_offset().0, log.end_offset().0), (model.start, model.end()));
-        let batches = self.bench.turn(|cx| log.read(log.start_offset(), log.end_offset(), u32::MAX, cx)).expect("in range");
+        let batches =
+            self.harness.with_context(|cx| log.read(log.start_offset(), log.end_offset(), u32::MAX, cx)).expect("in range");
         let decoded: Vec<RecordBatch> = batches.into_iter().map(|bytes| RecordBatch::decode(bytes).expect("sound")).collect();
         let mut read = Vec::new();
         for batch in &decoded {
@@ -257,12 +265,12 @@ impl Trial {
         for (index, row) in model.rows.iter().enumerate() {
             let offset = Offset(model.start + index as u64);
             assert_eq!(log.epochs().epoch_at(offset), Some(row.epoch), "the epoch of {offset}");
-            let first = self.bench.turn(|cx| log.read(offset, log.end_offset(), 1, cx)).expect("in range");
+            let first = self.harness.with_context(|cx| log.read(offset, log.end_offset(), 1, cx)).expect("in range");
             let header = RecordBatch::decode(first[0].clone()).expect("sound").header;
             assert!(first.len() == 1 && header.base_offset <= offset && offset <= header.last_offset(), "{offset}: {header:?}");
-            let since = self.bench.turn(|cx| log.offset_for_timestamp(row.timestamp, cx)).expect("sound");
-            let wanted = model.rows.iter().position(|other| other.timestamp >= row.timestamp).expect("at least this one");
-            assert_eq!(since.map(|(offset, ..)| offset.0), Some(model.start + wanted as u64), "since {:?}", row.timestamp);
+            let since = self.harness.with_context(|cx| log.offset_for_timestamp(row.timestamp, cx)).expect("sound");
+            let expected_index = model.rows.iter().position(|other| other.timestamp >= row.timestamp).expect("at least this one");
+            assert_eq!(since.map(|(offset, ..)| offset.0), Some(model.start + expected_index as u64), "since {:?}", row.timestamp);
         }
         let stored: usize = decoded.iter().map(|batch| batch.bytes.len()).sum();
         assert_eq!(log.size_bytes(), stored as u64);
@@ -272,11 +280,11 @@ impl Trial {
 /// Asserts that a recovered log's index agrees with a scan of the log, so that a second recovery changes nothing.
 fn assert_recovery_is_stable(trial: &mut Trial) {
     trial.recover(false);
-    let once = trial.bench.disk.clone();
+    let recovered_disk = trial.harness.disk.clone();
     trial.recover(false);
-    assert_eq!(once.list_all(), trial.bench.disk.list_all());
-    for (path, _) in once.list_all() {
-        assert_eq!(once.content(path), trial.bench.disk.content(path), "{path}");
+    assert_eq!(recovered_disk.list_all(), trial.harness.disk.list_all());
+    for (path, _) in recovered_disk.list_all() {
+        assert_eq!(recovered_disk.content(path), trial.harness.disk.content(path), "{path}");
     }
 }
 
@@ -284,18 +292,18 @@ proptest! {
     #![proptest_config(cases(400))]
 
     #[test]
-    fn a_log_is_the_list_of_its_records_whatever_happens(ops in vec(op(), 1..40)) {
+    fn log_matches_reference_model(ops in vec(op(), 1..40)) {
         let mut trial = Trial::new();
         for op in &ops {
             trial.step(op);
-            trial.judge();
+            trial.assert_matches_model();
         }
         assert_recovery_is_stable(&mut trial);
     }
 
     #[test]
-    fn damage_anywhere_in_the_files_leaves_a_prefix(
-        ops in vec((vec(any::<u8>(), 1..5), -50..50i64).prop_map(|(values, skew)| Op::Lead { values, skew }), 1..30),
+    fn recovers_prefix_after_any_corruption(
+        ops in vec((vec(any::<u8>(), 1..5), -50..50i64).prop_map(|(values, skew)| Op::AppendAsLeader { values, skew }), 1..30),
         damage in vec((any::<Index>(), any::<Index>(), any::<u8>()), 1..4),
     ) {
         let mut trial = Trial::new();
@@ -303,28 +311,28 @@ proptest! {
             trial.step(op);
         }
         for (file, at, byte) in damage {
-            let files: Vec<_> = trial.bench.disk.list_all().into_iter().filter(|(_, length)| *length > 0).collect();
+            let files: Vec<_> = trial.harness.disk.list_all().into_iter().filter(|(_, length)| *length > 0).collect();
             let (path, length) = *file.get(&files);
-            trial.bench.disk.change(path, |bytes| bytes[at.index(length)] = byte);
+            trial.harness.disk.change(path, |bytes| bytes[at.index(length)] = byte);
         }
         let config = trial.config.clone();
-        let before = trial.bench.disk.clone();
-        let recovered = trial.bench.turn(|cx| PartitionLog::recover(PARTITION, config, Offset(7), false, cx));
+        let before = trial.harness.disk.clone();
+        let recovered = trial.harness.with_context(|cx| PartitionLog::recover(PARTITION, config, Offset(7), false, cx));
         let log = match recovered {
             Ok(log) => log,
-            Err(why) => {
+            Err(reason) => {
                 // The checksum does not cover the base offset, so a valid batch can disagree with its segment's file name.
-                prop_assert!(why.to_string().contains("unexpectedly starts at offset"), "{why}");
+                prop_assert!(reason.to_string().contains("unexpectedly starts at offset"), "{reason}");
                 let segments = |disk: &SimDisk| -> Vec<_> {
                     disk.list_all().into_iter().filter(|(path, _)| path.name.segment_base().is_some()).collect()
                 };
-                prop_assert_eq!(segments(&before), segments(&trial.bench.disk));
+                prop_assert_eq!(segments(&before), segments(&trial.harness.disk));
                 return Ok(());
             }
         };
         let (start, end) = (log.start_offset(), log.end_offset());
         prop_assert_eq!(start, Offset(0));
-        let batches = trial.bench.turn(|cx| log.read(start, end, u32::MAX, cx)).expect("in range");
+        let batches = trial.harness.with_context(|cx| log.read(start, end, u32::MAX, cx)).expect("in range");
         prop_assert!(batches.into_iter().all(|bytes| RecordBatch::decode(bytes).is_ok()));
     }
 }

@@ -13,7 +13,7 @@ use tribunal::ids::{BrokerId, CorrelationId, Incarnation, LeaderEpoch, Offset, P
 use tribunal::protocol::{
     BrokerRegistrationRequest, DivergingEpoch, FetchResponse, FetchedPartition, LeaderIdAndEpoch, Request, Response,
 };
-use tribunal::raft::{Drained, Observer, ObserverSetup, RaftNode, RaftSetup};
+use tribunal::raft::{CommittedMetadata, Observer, ObserverSetup, RaftNode, RaftSetup};
 use tribunal::record::{BatchBuilder, restamp};
 use tribunal::time::{Duration, Instant, Timestamp};
 
@@ -25,22 +25,22 @@ const LEADER: ProcessId = ProcessId::Controller(1);
 
 /// A generated test action.
 #[derive(Clone, Debug)]
-enum Happening {
-    Write { broker: u16, life: u32 },
-    Pass { ms: u64 },
-    Lose { messages: u32 },
-    CrashLeader { after_effects: Option<u32>, power: bool },
-    CrashObserver { which: usize, power: bool },
+enum Action {
+    Write { broker: u16, incarnation: u32 },
+    Wait { ms: u64 },
+    DropMessages { messages: u32 },
+    CrashLeader { after_effects: Option<u32>, power_loss: bool },
+    CrashObserver { observer_index: usize, power_loss: bool },
 }
 
-fn happenings() -> impl Strategy<Value = Happening> {
+fn actions() -> impl Strategy<Value = Action> {
     prop_oneof![
-        4 => (5..60_u16, any::<u32>()).prop_map(|(broker, life)| Happening::Write { broker, life }),
-        4 => (0..150_u64).prop_map(|ms| Happening::Pass { ms }),
-        2 => (1..4_u32).prop_map(|messages| Happening::Lose { messages }),
+        4 => (5..60_u16, any::<u32>()).prop_map(|(broker, incarnation)| Action::Write { broker, incarnation }),
+        4 => (0..150_u64).prop_map(|ms| Action::Wait { ms }),
+        2 => (1..4_u32).prop_map(|messages| Action::DropMessages { messages }),
         1 => (prop::option::of(0..6_u32), any::<bool>())
-            .prop_map(|(after_effects, power)| Happening::CrashLeader { after_effects, power }),
-        1 => (0..2_usize, any::<bool>()).prop_map(|(which, power)| Happening::CrashObserver { which, power }),
+            .prop_map(|(after_effects, power_loss)| Action::CrashLeader { after_effects, power_loss }),
+        1 => (0..2_usize, any::<bool>()).prop_map(|(observer_index, power_loss)| Action::CrashObserver { observer_index, power_loss }),
     ]
 }
 
@@ -48,7 +48,7 @@ fn happenings() -> impl Strategy<Value = Happening> {
 struct Cluster {
     leader: Server<Controller>,
     observers: Vec<Follower>,
-    lose: u32,
+    messages_to_drop: u32,
     next_connection: u32,
     /// The longest history that any node has seen.
     history: Vec<(Offset, Bytes)>,
@@ -57,97 +57,102 @@ struct Cluster {
 struct Follower {
     server: Server<Observer>,
     connection: ConnectionNumber,
-    seen: Vec<(Offset, Bytes)>,
+    applied: Vec<(Offset, Bytes)>,
 }
 
 impl Cluster {
     fn new() -> Self {
         let follower = |id| {
             let server = Server::new(ProcessId::Broker(BrokerId(id)), observer(id));
-            Follower { server, connection: ConnectionNumber(u32::from(id)), seen: Vec::new() }
+            Follower { server, connection: ConnectionNumber(u32::from(id)), applied: Vec::new() }
         };
         let observers = vec![follower(1), follower(2)];
-        let mut cluster =
-            Self { leader: Server::new(LEADER, controller()), observers, lose: 0, next_connection: 10, history: Vec::new() };
-        cluster.lead(Input::Started);
-        for which in 0..2 {
-            cluster.observe(which, Observer::start);
+        let mut cluster = Self {
+            leader: Server::new(LEADER, controller()),
+            observers,
+            messages_to_drop: 0,
+            next_connection: 10,
+            history: Vec::new(),
+        };
+        cluster.step_leader(Input::Started);
+        for observer_index in 0..2 {
+            cluster.step_observer(observer_index, Observer::start);
         }
         cluster
     }
 
-    fn lead(&mut self, input: Input) {
-        self.leader.turn(|machine, cx| machine.step(input, cx));
-        let (_, effects) = self.leader.take();
+    fn step_leader(&mut self, input: Input) {
+        self.leader.with_context(|machine, cx| machine.step(input, cx));
+        let (_, effects) = self.leader.take_output();
         for effect in effects {
             let Effect::Send(sent) = effect else { continue };
             let Payload::Response { reply_to, response } = sent.payload else { continue };
             let follower = self.observers.iter().position(|follower| follower.connection == reply_to.connection);
-            let Some(which) = follower.filter(|_| !self.is_lost()) else { continue };
+            let Some(observer_index) = follower.filter(|_| !self.is_lost()) else { continue };
             let correlation = reply_to.correlation;
-            self.observe(which, |observer, cx| observer.handle_response(LEADER, correlation, response, cx));
+            self.step_observer(observer_index, |observer, cx| observer.handle_response(LEADER, correlation, response, cx));
         }
     }
 
     fn is_lost(&mut self) -> bool {
-        let is_lost = self.lose > 0;
-        self.lose = self.lose.saturating_sub(1);
+        let is_lost = self.messages_to_drop > 0;
+        self.messages_to_drop = self.messages_to_drop.saturating_sub(1);
         is_lost
     }
 
-    fn observe(&mut self, which: usize, act: impl FnOnce(&mut Observer, &mut tribunal::context::Context<'_>)) {
-        let follower = &mut self.observers[which];
-        follower.server.turn(act);
-        let new = follower.server.turn(Observer::drain_committed);
+    fn step_observer(&mut self, observer_index: usize, operation: impl FnOnce(&mut Observer, &mut tribunal::context::Context<'_>)) {
+        let follower = &mut self.observers[observer_index];
+        follower.server.with_context(operation);
+        let new = follower.server.with_context(Observer::drain_committed);
         assert_eq!(new.snapshot, None, "this leader never writes one");
-        follower.seen.extend(new.records);
-        let shared = self.history.len().min(follower.seen.len());
-        assert_eq!(self.history[..shared], follower.seen[..shared], "there is one history");
-        if follower.seen.len() > shared {
-            self.history.clone_from(&follower.seen);
+        follower.applied.extend(new.records);
+        let shared = self.history.len().min(follower.applied.len());
+        assert_eq!(self.history[..shared], follower.applied[..shared], "there is one history");
+        if follower.applied.len() > shared {
+            self.history.clone_from(&follower.applied);
         }
-        let (_, effects) = self.observers[which].server.take();
+        let (_, effects) = self.observers[observer_index].server.take_output();
         for effect in effects {
             match effect {
                 Effect::Send(sent) => {
                     let Payload::Request { purpose, correlation, request } = sent.payload else { continue };
                     if !self.is_lost() {
-                        self.deliver(which, purpose, correlation, request);
+                        self.deliver(observer_index, purpose, correlation, request);
                     }
                 }
-                Effect::Close { .. } => self.reconnect(which),
+                Effect::Close { .. } => self.reconnect(observer_index),
                 Effect::Disconnect { .. } | Effect::RefuseLogin { .. } | Effect::Mute { .. } | Effect::Watch(_) => {
                     panic!("the quorum answers every request")
                 }
-                Effect::Halt { why } => panic!("{why}"),
+                Effect::Halt { why: reason } => panic!("{reason}"),
                 Effect::Exit => panic!("no test asks for it"),
                 Effect::HandOver(_) => unreachable!("a server is no service"),
             }
         }
     }
 
-    fn deliver(&mut self, which: usize, purpose: Purpose, correlation: CorrelationId, request: Request) {
-        let client = ProcessId::Broker(BrokerId(u16::try_from(which + 1).expect("two of them")));
-        let connection = self.observers[which].connection;
+    fn deliver(&mut self, observer_index: usize, purpose: Purpose, correlation: CorrelationId, request: Request) {
+        let client = ProcessId::Broker(BrokerId(u16::try_from(observer_index + 1).expect("two of them")));
+        let connection = self.observers[observer_index].connection;
         let reply_to = ReplyTo { client, connection, purpose, correlation, origin: Step::NONE };
-        self.lead(Input::Message(Message::Request { from: client, reply_to, request }));
+        self.step_leader(Input::Message(Message::Request { from: client, reply_to, request }));
     }
 
-    fn reconnect(&mut self, which: usize) {
-        self.observers[which].connection = ConnectionNumber(self.next_connection);
+    fn reconnect(&mut self, observer_index: usize) {
+        self.observers[observer_index].connection = ConnectionNumber(self.next_connection);
         self.next_connection += 1;
     }
 
-    fn pass(&mut self, span: Duration) {
+    fn advance(&mut self, span: Duration) {
         let end = self.leader.now.plus(span);
         loop {
-            let of_observer = |follower: &Follower| follower.server.machine.next_deadline();
-            let dues = self.observers.iter().map(of_observer).chain([self.leader.machine.next_deadline()]);
-            let Some(now) = dues.flatten().min().filter(|due| *due <= end) else { break };
+            let observer_deadline = |follower: &Follower| follower.server.machine.next_deadline();
+            let deadlines = self.observers.iter().map(observer_deadline).chain([self.leader.machine.next_deadline()]);
+            let Some(now) = deadlines.flatten().min().filter(|due| *due <= end) else { break };
             self.set_clocks(now.max(self.leader.now));
-            self.lead(Input::Deadline);
-            for which in 0..self.observers.len() {
-                self.observe(which, Observer::handle_deadline);
+            self.step_leader(Input::Deadline);
+            for observer_index in 0..self.observers.len() {
+                self.step_observer(observer_index, Observer::handle_deadline);
             }
         }
         self.set_clocks(end);
@@ -160,25 +165,25 @@ impl Cluster {
         }
     }
 
-    fn happen(&mut self, happening: &Happening) {
-        match *happening {
-            Happening::Write { broker, life } => self.write(BrokerId(broker), Incarnation(life)),
-            Happening::Pass { ms } => self.pass(Duration::from_millis(ms)),
-            Happening::Lose { messages } => self.lose = messages,
-            Happening::CrashLeader { after_effects, power } => {
+    fn apply(&mut self, action: &Action) {
+        match *action {
+            Action::Write { broker, incarnation } => self.write(BrokerId(broker), Incarnation(incarnation)),
+            Action::Wait { ms } => self.advance(Duration::from_millis(ms)),
+            Action::DropMessages { messages } => self.messages_to_drop = messages,
+            Action::CrashLeader { after_effects, power_loss } => {
                 if let (Some(effects), Some(due)) = (after_effects, self.leader.machine.next_deadline()) {
                     self.leader.kill_after(Some(effects));
                     self.set_clocks(due.max(self.leader.now));
-                    self.lead(Input::Deadline);
+                    self.step_leader(Input::Deadline);
                     self.leader.kill_after(None);
                 }
-                if power {
-                    self.leader.disk.lose_power_but(|_| 0);
+                if power_loss {
+                    self.leader.disk.lose_power_keeping(|_| 0);
                 }
                 self.leader.machine = controller();
-                self.lead(Input::Started);
+                self.step_leader(Input::Started);
             }
-            Happening::CrashObserver { which, power } => self.restart_observer(which, power),
+            Action::CrashObserver { observer_index, power_loss } => self.restart_observer(observer_index, power_loss),
         }
     }
 
@@ -187,18 +192,18 @@ impl Cluster {
         let (connection, purpose, correlation) = (ConnectionNumber(0), Purpose::Heartbeat, CorrelationId(0));
         let reply_to = ReplyTo { client, connection, purpose, correlation, origin: Step::NONE };
         let request = BrokerRegistrationRequest { broker, incarnation, previous_broker_epoch: None, rack: None }.into();
-        self.lead(Input::Message(Message::Request { from: client, reply_to, request }));
+        self.step_leader(Input::Message(Message::Request { from: client, reply_to, request }));
     }
 
-    fn restart_observer(&mut self, which: usize, power: bool) {
-        self.reconnect(which);
-        let follower = &mut self.observers[which];
-        if power {
-            follower.server.disk.lose_power_but(|unsynced| unsynced / 2);
+    fn restart_observer(&mut self, observer_index: usize, power_loss: bool) {
+        self.reconnect(observer_index);
+        let follower = &mut self.observers[observer_index];
+        if power_loss {
+            follower.server.disk.lose_power_keeping(|unsynced| unsynced / 2);
         }
-        follower.seen.clear();
-        follower.server.machine = observer(u16::try_from(which + 1).expect("two of them"));
-        self.observe(which, Observer::start);
+        follower.applied.clear();
+        follower.server.machine = observer(u16::try_from(observer_index + 1).expect("two of them"));
+        self.step_observer(observer_index, Observer::start);
     }
 }
 
@@ -206,7 +211,7 @@ fn observer(id: u16) -> Observer {
     Observer::new(ObserverSetup { me: BrokerId(id), voters: vec![LEADER], config: BrokerConfig::of(Profile::Fast) })
 }
 
-fn image_of(records: &[(Offset, Bytes)]) -> MetadataImage {
+fn build_image(records: &[(Offset, Bytes)]) -> MetadataImage {
     let mut image = MetadataImage::default();
     for (offset, bytes) in records {
         image.apply(*offset, &MetadataRecord::decode(bytes).expect("what was written can be read"));
@@ -218,15 +223,15 @@ proptest! {
     #![proptest_config(cases(300))]
 
     #[test]
-    fn every_broker_sees_a_prefix_of_one_history_and_all_of_it_in_the_end(story in prop::collection::vec(happenings(), 1..50)) {
+    fn brokers_see_log_prefix_and_converge(story in prop::collection::vec(actions(), 1..50)) {
         let mut cluster = Cluster::new();
-        for happening in &story {
-            cluster.happen(happening);
+        for action in &story {
+            cluster.apply(action);
         }
-        cluster.lose = 0;
-        cluster.pass(Duration::from_secs(2));
+        cluster.messages_to_drop = 0;
+        cluster.advance(Duration::from_secs(2));
         for follower in &cluster.observers {
-            assert_eq!(&image_of(&follower.seen), cluster.leader.machine.image());
+            assert_eq!(&build_image(&follower.applied), cluster.leader.machine.image());
             assert_eq!(follower.server.machine.leader(), Some(LEADER));
         }
     }
@@ -241,16 +246,16 @@ fn batch(base: u64, count: u64, epoch: u32) -> Bytes {
     restamp(&builder.build(), Offset(base), LeaderEpoch(epoch), None)
 }
 
-fn fetched(batches: Vec<Bytes>, high_watermark: u64) -> FetchedPartition {
-    let empty = FetchedPartition::refused(TopicPartition::METADATA, ErrorCode::InvalidRequest, None);
+fn fetched_partition(batches: Vec<Bytes>, high_watermark: u64) -> FetchedPartition {
+    let empty = FetchedPartition::from_error(TopicPartition::METADATA, ErrorCode::InvalidRequest, None);
     FetchedPartition { error: None, high_watermark: Offset(high_watermark), batches, ..empty }
 }
 
 /// Responds to the pending fetch and returns the offset of the next fetch.
-fn answer(server: &mut Server<Observer>, correlation: u32, item: FetchedPartition) -> Option<Offset> {
+fn respond(server: &mut Server<Observer>, correlation: u32, item: FetchedPartition) -> Option<Offset> {
     let response = Response::Fetch(FetchResponse { error: None, partitions: vec![item] });
-    server.turn(|observer, cx| observer.handle_response(LEADER, CorrelationId(correlation), response, cx));
-    let (_, effects) = server.take();
+    server.with_context(|observer, cx| observer.handle_response(LEADER, CorrelationId(correlation), response, cx));
+    let (_, effects) = server.take_output();
     effects.into_iter().find_map(|effect| match effect {
         Effect::Send(sent) => match sent.payload {
             Payload::Request { request: Request::Fetch(request), .. } => request.partitions.first().map(|item| item.fetch_offset),
@@ -268,69 +273,69 @@ fn answer(server: &mut Server<Observer>, correlation: u32, item: FetchedPartitio
 }
 
 #[test]
-fn an_observer_cuts_what_a_new_leader_does_not_have_and_no_committed_record() {
+fn observer_truncates_only_uncommitted_records() {
     let mut server = Server::new(ProcessId::Broker(BrokerId(1)), observer(1));
-    server.turn(Observer::start);
-    let known = LeaderIdAndEpoch { leader: BrokerId(3001), epoch: LeaderEpoch(3) };
-    let refusal = FetchedPartition::refused(TopicPartition::METADATA, ErrorCode::FencedLeaderEpoch, Some(known));
-    assert_eq!(answer(&mut server, 0, refusal), Some(Offset(0)));
+    server.with_context(Observer::start);
+    let current_leader = LeaderIdAndEpoch { leader: BrokerId(3001), epoch: LeaderEpoch(3) };
+    let rejection = FetchedPartition::from_error(TopicPartition::METADATA, ErrorCode::FencedLeaderEpoch, Some(current_leader));
+    assert_eq!(respond(&mut server, 0, rejection), Some(Offset(0)));
     let tail = vec![batch(0, 2, 3), batch(2, 2, 3), batch(4, 1, 3)];
-    assert_eq!(answer(&mut server, 1, fetched(tail, 2)), Some(Offset(5)));
-    assert_eq!(server.turn(Observer::drain_committed).records.len(), 2);
+    assert_eq!(respond(&mut server, 1, fetched_partition(tail, 2)), Some(Offset(5)));
+    assert_eq!(server.with_context(Observer::drain_committed).records.len(), 2);
 
     let diverging_epoch = Some(DivergingEpoch { epoch: LeaderEpoch(3), end_offset: Offset(4) });
-    assert_eq!(answer(&mut server, 2, FetchedPartition { diverging_epoch, ..fetched(Vec::new(), 2) }), Some(Offset(4)));
-    assert_eq!(answer(&mut server, 3, fetched(vec![batch(4, 3, 4)], 7)), Some(Offset(7)));
-    assert_eq!(server.turn(Observer::drain_committed).records.last().map(|(offset, _)| *offset), Some(Offset(6)));
+    assert_eq!(respond(&mut server, 2, FetchedPartition { diverging_epoch, ..fetched_partition(Vec::new(), 2) }), Some(Offset(4)));
+    assert_eq!(respond(&mut server, 3, fetched_partition(vec![batch(4, 3, 4)], 7)), Some(Offset(7)));
+    assert_eq!(server.with_context(Observer::drain_committed).records.last().map(|(offset, _)| *offset), Some(Offset(6)));
 }
 
 #[test]
-fn an_observer_that_is_told_to_cut_committed_metadata_ends_itself() {
+fn observer_halts_instead_of_truncating_committed() {
     let mut server = Server::new(ProcessId::Broker(BrokerId(1)), observer(1));
-    server.turn(Observer::start);
-    answer(&mut server, 0, fetched(vec![batch(0, 4, 1)], 4));
+    server.with_context(Observer::start);
+    respond(&mut server, 0, fetched_partition(vec![batch(0, 4, 1)], 4));
     let diverging_epoch = Some(DivergingEpoch { epoch: LeaderEpoch(1), end_offset: Offset(2) });
-    let item = FetchedPartition { diverging_epoch, ..fetched(Vec::new(), 4) };
+    let item = FetchedPartition { diverging_epoch, ..fetched_partition(Vec::new(), 4) };
     let response = Response::Fetch(FetchResponse { error: None, partitions: vec![item] });
-    server.turn(|observer, cx| observer.handle_response(LEADER, CorrelationId(1), response, cx));
-    let (_, effects) = server.take();
+    server.with_context(|observer, cx| observer.handle_response(LEADER, CorrelationId(1), response, cx));
+    let (_, effects) = server.take_output();
     assert!(matches!(effects.as_slice(), [Effect::Halt { .. }]), "{effects:?}");
 }
 
 #[test]
-fn an_unanswered_fetch_is_given_up_and_repeated_after_50_ms_and_then_later() {
+fn timed_out_fetch_is_retried_with_backoff() {
     let mut server = Server::new(ProcessId::Broker(BrokerId(1)), observer(1));
-    server.turn(Observer::start);
+    server.with_context(Observer::start);
     let mut waits = Vec::new();
     for _ in 0..6 {
-        server.take();
+        server.take_output();
         server.now = server.machine.next_deadline().expect("it waits for the answer");
-        server.turn(Observer::handle_deadline);
-        let (_, effects) = server.take();
+        server.with_context(Observer::handle_deadline);
+        let (_, effects) = server.take_output();
         assert!(matches!(effects.as_slice(), [Effect::Close { server: LEADER, purpose: Purpose::MetadataFetcher }]));
         let retry = server.machine.next_deadline().expect("it tries again");
         waits.push(retry.since(server.now));
         server.now = retry;
-        server.turn(Observer::handle_deadline);
+        server.with_context(Observer::handle_deadline);
     }
     assert_eq!(waits, [50, 50, 50, 50, 50, 64].map(Duration::from_millis));
 }
 
 #[test]
-fn an_observers_log_is_told_as_replicated_from_the_leader() {
+fn observer_appends_are_reported_as_replicated() {
     let mut server = Server::new(ProcessId::Broker(BrokerId(1)), observer(1));
-    server.turn(Observer::start);
-    let response = Response::Fetch(FetchResponse { error: None, partitions: vec![fetched(vec![batch(0, 1, 1)], 1)] });
-    server.turn(|observer, cx| observer.handle_response(LEADER, CorrelationId(0), response, cx));
-    let (events, _) = server.take();
+    server.with_context(Observer::start);
+    let response = Response::Fetch(FetchResponse { error: None, partitions: vec![fetched_partition(vec![batch(0, 1, 1)], 1)] });
+    server.with_context(|observer, cx| observer.handle_response(LEADER, CorrelationId(0), response, cx));
+    let (events, _) = server.take_output();
     let is_replicated =
         |fact: &Fact| matches!(fact, Fact::Log(LogFact::RecordsReplicated { partition: TopicPartition::METADATA, .. }));
     assert_eq!(events.iter().filter(|event| is_replicated(&event.fact)).count(), 1);
 }
 
 /// Returns the observer's next request, if it sends one.
-fn requested(server: &mut Server<Observer>) -> Option<(CorrelationId, Request)> {
-    let (_, effects) = server.take();
+fn next_request(server: &mut Server<Observer>) -> Option<(CorrelationId, Request)> {
+    let (_, effects) = server.take_output();
     effects.into_iter().find_map(|effect| match effect {
         Effect::Send(sent) => match sent.payload {
             Payload::Request { correlation, request, .. } => Some((correlation, request)),
@@ -343,55 +348,55 @@ fn requested(server: &mut Server<Observer>) -> Option<(CorrelationId, Request)> 
         | Effect::Watch(_)
         | Effect::HandOver(_)
         | Effect::Exit => None,
-        Effect::Halt { why } => panic!("{why}"),
+        Effect::Halt { why: reason } => panic!("{reason}"),
     })
 }
 
 #[test]
-fn an_observer_behind_the_log_start_begins_with_a_snapshot_in_pieces_also_after_a_power_failure() {
+fn lagging_observer_fetches_snapshot_in_chunks() {
     let mut config = BrokerConfig::of(Profile::Fast);
     config.quorum_fetch_snapshot_max_bytes = 100;
     let setup = RaftSetup { me: LEADER, voters: vec![LEADER], config: config.clone(), variants: Variants::default() };
     let mut leader = Server::new(LEADER, RaftNode::new(setup));
-    leader.turn(RaftNode::start);
+    leader.with_context(RaftNode::start);
     for text in [b"one", b"two"] {
-        leader.turn(|raft, cx| raft.append([Bytes::from_static(text)], cx));
+        leader.with_context(|raft, cx| raft.append([Bytes::from_static(text)], cx));
         leader.advance(Duration::from_millis(2));
-        leader.turn(RaftNode::handle_deadline);
+        leader.with_context(RaftNode::handle_deadline);
         let end = leader.machine.committed();
-        leader.turn(|raft, cx| raft.write_snapshot(end, vec![Bytes::from_static(text)], cx));
+        leader.with_context(|raft, cx| raft.write_snapshot(end, vec![Bytes::from_static(text)], cx));
     }
-    leader.take();
+    leader.take_output();
     let machine = || Observer::new(ObserverSetup { me: BrokerId(1), voters: vec![LEADER], config: config.clone() });
     let mut server = Server::new(ProcessId::Broker(BrokerId(1)), machine());
-    server.turn(Observer::start);
+    server.with_context(Observer::start);
 
-    let mut pieces = 0;
+    let mut chunks = 0;
     for _ in 0..40 {
-        let Some((correlation, request)) = requested(&mut server) else { break };
-        pieces += u32::from(matches!(request, Request::FetchSnapshot(_)));
+        let Some((correlation, request)) = next_request(&mut server) else { break };
+        chunks += u32::from(matches!(request, Request::FetchSnapshot(_)));
         let (connection, purpose) = (ConnectionNumber(1), Purpose::MetadataFetcher);
         let reply_to = ReplyTo { client: ProcessId::Broker(BrokerId(1)), connection, purpose, correlation, origin: Step::NONE };
-        leader.turn(|raft, cx| raft.handle_request(reply_to.client, reply_to, request, cx));
-        for effect in leader.take().1 {
+        leader.with_context(|raft, cx| raft.handle_request(reply_to.client, reply_to, request, cx));
+        for effect in leader.take_output().1 {
             let Effect::Send(sent) = effect else { continue };
             let Payload::Response { response, .. } = sent.payload else { continue };
-            server.turn(|observer, cx| observer.handle_response(LEADER, correlation, response, cx));
+            server.with_context(|observer, cx| observer.handle_response(LEADER, correlation, response, cx));
         }
     }
-    assert!(pieces > 2, "{pieces} pieces");
-    let drained = server.turn(Observer::drain_committed);
+    assert!(chunks > 2, "{chunks} pieces");
+    let drained = server.with_context(Observer::drain_committed);
     assert_eq!(drained.snapshot, Some((Offset(3), vec![Bytes::from_static(b"two")])));
     assert_eq!(drained.records, Vec::new());
 
     // The observer restarts from the snapshot on its disk, and reports the snapshot's state once a leader has confirmed it.
-    server.disk.lose_power_but(|_| 0);
+    server.disk.lose_power_keeping(|_| 0);
     server.machine = machine();
-    server.turn(Observer::start);
-    assert_eq!(server.turn(Observer::drain_committed), Drained::default());
-    let (_, request) = requested(&mut server).expect("it fetches");
+    server.with_context(Observer::start);
+    assert_eq!(server.with_context(Observer::drain_committed), CommittedMetadata::default());
+    let (_, request) = next_request(&mut server).expect("it fetches");
     let Request::Fetch(request) = request else { panic!("it has the snapshot") };
     assert_eq!(request.partitions.first().map(|item| item.fetch_offset), Some(Offset(3)));
-    assert_eq!(answer(&mut server, 0, fetched(Vec::new(), 3)), Some(Offset(3)));
-    assert_eq!(server.turn(Observer::drain_committed), drained);
+    assert_eq!(respond(&mut server, 0, fetched_partition(Vec::new(), 3)), Some(Offset(3)));
+    assert_eq!(server.with_context(Observer::drain_committed), drained);
 }

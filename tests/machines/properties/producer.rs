@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use proptest::prelude::*;
-use tribunal::choice::{Choices, Luck};
+use tribunal::choice::{Choices, Randomness};
 use tribunal::client::producer::{Producer, ProducerSetup};
 use tribunal::config::{Partitioner, ProducerConfig, Profile, Variants};
 use tribunal::context::{Command, Input, Machine, Message, NewRecord};
@@ -20,22 +20,22 @@ use tribunal::protocol::{ProduceRequest, ProduceResponse, ProducedPartition, Req
 use tribunal::record::RecordBatch;
 use tribunal::time::{Duration, Instant};
 
-use tribunal_tests::desk::{self, ME};
+use tribunal_tests::client_harness::{self, CLIENT_ID};
 
-use super::brokers::{Waiting, metadata};
+use super::brokers::{PendingRequest, metadata};
 
 const PARTITIONS: u32 = 3;
 
 /// The next action of the simulated environment.
 #[derive(Clone, Debug)]
-enum Deed {
+enum Action {
     /// The application sends a record of this size, with an optional key.
     Send { size: usize, key: Option<u8> },
     /// Time passes.
     Wait { ms: u64 },
     /// The oldest pending request gets a response. For a Produce request, the `Answer` determines how the broker handles the
     /// request.
-    Answer(Answer),
+    Respond(BrokerBehavior),
     /// The connection to a broker is reset. Its pending requests may or may not have been processed.
     Reset { broker: u16, were_served: bool },
     /// The partition leaders change.
@@ -43,14 +43,14 @@ enum Deed {
 }
 
 #[derive(Clone, Copy, Debug)]
-enum Answer {
+enum BrokerBehavior {
     Append,
-    Refuse(ErrorCode),
-    AppendAndRefuse(ErrorCode),
+    Reject(ErrorCode),
+    AppendAndReject(ErrorCode),
 }
 
-fn deeds() -> impl Strategy<Value = Vec<Deed>> {
-    let refusals = prop_oneof![
+fn actions() -> impl Strategy<Value = Vec<Action>> {
+    let rejections = prop_oneof![
         Just(ErrorCode::NotEnoughReplicas),
         Just(ErrorCode::NotLeaderOrFollower),
         Just(ErrorCode::MessageTooLarge),
@@ -66,37 +66,37 @@ fn deeds() -> impl Strategy<Value = Vec<Deed>> {
         Just(ErrorCode::KafkaStorageError),
         Just(ErrorCode::UnknownServerError),
     ];
-    let answer = prop_oneof![
-        3 => Just(Answer::Append),
-        2 => refusals.prop_map(Answer::Refuse),
-        1 => after_append.prop_map(Answer::AppendAndRefuse),
+    let behavior = prop_oneof![
+        3 => Just(BrokerBehavior::Append),
+        2 => rejections.prop_map(BrokerBehavior::Reject),
+        1 => after_append.prop_map(BrokerBehavior::AppendAndReject),
     ];
-    let deed = prop_oneof![
-        6 => (1_usize..150, proptest::option::of(0_u8..4)).prop_map(|(size, key)| Deed::Send { size, key }),
-        3 => (0_u64..400).prop_map(|ms| Deed::Wait { ms }),
-        6 => answer.prop_map(Deed::Answer),
-        1 => (1_u16..4, any::<bool>()).prop_map(|(broker, were_served)| Deed::Reset { broker, were_served }),
-        1 => Just(Deed::Elect),
+    let action = prop_oneof![
+        6 => (1_usize..150, proptest::option::of(0_u8..4)).prop_map(|(size, key)| Action::Send { size, key }),
+        3 => (0_u64..400).prop_map(|ms| Action::Wait { ms }),
+        6 => behavior.prop_map(Action::Respond),
+        1 => (1_u16..4, any::<bool>()).prop_map(|(broker, were_served)| Action::Reset { broker, were_served }),
+        1 => Just(Action::Elect),
     ];
-    proptest::collection::vec(deed, 1..120)
+    proptest::collection::vec(action, 1..120)
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Ending {
+enum SendOutcome {
     Acknowledged,
     Unknown,
     Failed,
-    Refused,
+    Rejected,
 }
 
 struct World {
     producer: Producer,
     choices: Choices,
     now: Instant,
-    waiting: Vec<Waiting>,
+    pending: Vec<PendingRequest>,
     leader_epoch: u32,
     sends: u32,
-    endings: BTreeMap<u32, Vec<Ending>>,
+    outcomes: BTreeMap<u32, Vec<SendOutcome>>,
     /// The records in each partition's log, identified by send number, in log order and including duplicates.
     logs: BTreeMap<PartitionIndex, Vec<u32>>,
     acks: Acks,
@@ -107,7 +107,7 @@ impl World {
         let acks = config.acks;
         let bootstrap = vec![BrokerId(1), BrokerId(2), BrokerId(3)];
         let setup = ProducerSetup {
-            process: ME,
+            process: CLIENT_ID,
             name: "p1".into(),
             bootstrap,
             config,
@@ -118,12 +118,12 @@ impl World {
         };
         let mut world = Self {
             producer: Producer::new(Arc::new(setup)),
-            choices: Choices::new(seed, Luck::Seeded, &[]),
+            choices: Choices::new(seed, Randomness::Seeded, &[]),
             now: Instant::ZERO,
-            waiting: Vec::new(),
+            pending: Vec::new(),
             leader_epoch: 0,
             sends: 0,
-            endings: BTreeMap::new(),
+            outcomes: BTreeMap::new(),
             logs: BTreeMap::new(),
             acks,
         };
@@ -131,9 +131,9 @@ impl World {
         world
     }
 
-    fn act(&mut self, deed: &Deed) {
-        match deed {
-            Deed::Send { size, key } => {
+    fn apply(&mut self, action: &Action) {
+        match action {
+            Action::Send { size, key } => {
                 self.sends += 1;
                 let mut value = self.sends.to_be_bytes().to_vec();
                 value.resize(4 + size, 0);
@@ -144,20 +144,20 @@ impl World {
                     ..NewRecord::default()
                 })));
             }
-            Deed::Wait { ms } => self.wait(Duration::from_millis(*ms)),
-            Deed::Answer(answer) => self.answer(*answer),
-            Deed::Reset { broker, were_served } => {
+            Action::Wait { ms } => self.wait(Duration::from_millis(*ms)),
+            Action::Respond(behavior) => self.respond(*behavior),
+            Action::Reset { broker, were_served } => {
                 let broker = BrokerId(*broker);
-                let (gone, kept) =
-                    std::mem::take(&mut self.waiting).into_iter().partition(|waiting: &Waiting| waiting.to == broker);
-                self.waiting = kept;
-                let served: Vec<Waiting> = gone;
-                for waiting in served.iter().filter(|_| *were_served) {
-                    self.append(&waiting.request);
+                let (dropped, remaining) =
+                    std::mem::take(&mut self.pending).into_iter().partition(|pending: &PendingRequest| pending.to == broker);
+                self.pending = remaining;
+                let served: Vec<PendingRequest> = dropped;
+                for pending in served.iter().filter(|_| *were_served) {
+                    self.append(&pending.request);
                 }
                 self.step(Input::Message(Message::Disconnected { from: ProcessId::Broker(broker), purpose: Purpose::Client }));
             }
-            Deed::Elect => self.leader_epoch += 1,
+            Action::Elect => self.leader_epoch += 1,
         }
     }
 
@@ -184,44 +184,44 @@ impl World {
         }
     }
 
-    fn answer(&mut self, answer: Answer) {
-        if self.waiting.is_empty() {
+    fn respond(&mut self, behavior: BrokerBehavior) {
+        if self.pending.is_empty() {
             return;
         }
-        let waiting = self.waiting.remove(0);
-        let response: Response = match &waiting.request {
+        let pending = self.pending.remove(0);
+        let response: Response = match &pending.request {
             Request::Metadata(_) => {
                 let leader = |partition| BrokerId(u16::try_from((partition + self.leader_epoch) % 3 + 1).expect("three brokers"));
                 metadata((0..PARTITIONS).map(|partition| (leader(partition), self.leader_epoch)))
             }
             Request::Produce(produce) => {
-                if !matches!(answer, Answer::Refuse(_)) {
-                    self.append(&waiting.request);
+                if !matches!(behavior, BrokerBehavior::Reject(_)) {
+                    self.append(&pending.request);
                 }
-                answer_produce(produce, answer).into()
+                produce_response(produce, behavior).into()
             }
             other => unreachable!("a producer does not ask {other:?}"),
         };
-        self.step(waiting.respond(response));
+        self.step(pending.respond(response));
     }
 
     fn step(&mut self, input: Input) {
-        let out = desk::turn(&mut self.producer, input, self.now, &mut self.choices);
+        let out = client_harness::step_client(&mut self.producer, input, self.now, &mut self.choices);
         for (event, _) in out.events {
             let Fact::Client(fact) = event.fact else { continue };
-            let (send, ending) = match fact {
-                ClientFact::SendAcknowledged { send, .. } => (send, Ending::Acknowledged),
-                ClientFact::SendUnknown { send, .. } => (send, Ending::Unknown),
-                ClientFact::SendFailed { send, .. } => (send, Ending::Failed),
-                ClientFact::SendRefused { send, .. } => (send, Ending::Refused),
+            let (send, outcome) = match fact {
+                ClientFact::SendAcknowledged { send, .. } => (send, SendOutcome::Acknowledged),
+                ClientFact::SendUnknown { send, .. } => (send, SendOutcome::Unknown),
+                ClientFact::SendFailed { send, .. } => (send, SendOutcome::Failed),
+                ClientFact::SendRefused { send, .. } => (send, SendOutcome::Rejected),
                 _ => continue,
             };
-            self.endings.entry(send.0).or_default().push(ending);
+            self.outcomes.entry(send.0).or_default().push(outcome);
         }
         for effect in out.effects {
-            match Waiting::of(effect) {
-                Ok(waiting) if self.acks != Acks::None || matches!(waiting.request, Request::Metadata(_)) => {
-                    self.waiting.push(waiting);
+            match PendingRequest::from_effect(effect) {
+                Ok(pending) if self.acks != Acks::None || matches!(pending.request, Request::Metadata(_)) => {
+                    self.pending.push(pending);
                 }
                 Ok(_) => {}
                 Err(closed) => self.close(closed),
@@ -232,22 +232,22 @@ impl World {
     /// Processes the requests that were pending when the producer closed a connection. The producer must assume that the broker may
     /// have processed those requests.
     fn close(&mut self, server: ProcessId) {
-        let mut kept = Vec::new();
-        for waiting in std::mem::take(&mut self.waiting) {
-            if ProcessId::Broker(waiting.to) == server {
-                self.append(&waiting.request);
+        let mut remaining = Vec::new();
+        for pending in std::mem::take(&mut self.pending) {
+            if ProcessId::Broker(pending.to) == server {
+                self.append(&pending.request);
             } else {
-                kept.push(waiting);
+                remaining.push(pending);
             }
         }
-        self.waiting = kept;
+        self.pending = remaining;
     }
 }
 
-fn answer_produce(request: &ProduceRequest, answer: Answer) -> ProduceResponse {
-    let result = match answer {
-        Answer::Append => Ok(Offset::ZERO),
-        Answer::Refuse(code) | Answer::AppendAndRefuse(code) => Err(code),
+fn produce_response(request: &ProduceRequest, behavior: BrokerBehavior) -> ProduceResponse {
+    let result = match behavior {
+        BrokerBehavior::Append => Ok(Offset::ZERO),
+        BrokerBehavior::Reject(code) | BrokerBehavior::AppendAndReject(code) => Err(code),
     };
     let part = |partition| ProducedPartition {
         partition,
@@ -279,28 +279,28 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 400, failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn every_send_ends_once_and_what_is_said_of_it_is_true(
-        deeds in deeds(), max_in_flight in 1_u32..4, all in any::<bool>(), turns in any::<bool>(), seed in any::<u64>(),
+    fn every_send_completes_once_with_correct_result(
+        actions in actions(), max_in_flight in 1_u32..4, all in any::<bool>(), turns in any::<bool>(), seed in any::<u64>(),
     ) {
         let acks = if all { Acks::All } else { Acks::Leader };
         let partitioner = if turns { Partitioner::RoundRobin } else { Partitioner::Default };
         let mut world = World::new(config(max_in_flight, acks, partitioner), seed);
-        for deed in &deeds {
+        for action in &actions {
             // Only an acks=all request can fail with NOT_LEADER_OR_FOLLOWER after the leader has appended its records.
-            let is_impossible = !all && matches!(deed, Deed::Answer(Answer::AppendAndRefuse(ErrorCode::NotLeaderOrFollower)));
+            let is_impossible = !all && matches!(action, Action::Respond(BrokerBehavior::AppendAndReject(ErrorCode::NotLeaderOrFollower)));
             if !is_impossible {
-                world.act(deed);
+                world.apply(action);
             }
         }
         world.wait(Duration::from_millis(3_000));
         let stored: std::collections::BTreeSet<u32> = world.logs.values().flatten().copied().collect();
         for send in 1..=world.sends {
-            let endings = world.endings.get(&send).cloned().unwrap_or_default();
-            prop_assert_eq!(endings.len(), 1, "send {} ended {:?}", send, endings);
-            match endings.first() {
-                Some(Ending::Acknowledged) => prop_assert!(stored.contains(&send), "send {} is nowhere", send),
-                Some(Ending::Failed | Ending::Refused) => prop_assert!(!stored.contains(&send), "send {} is stored", send),
-                Some(Ending::Unknown) | None => {}
+            let outcomes = world.outcomes.get(&send).cloned().unwrap_or_default();
+            prop_assert_eq!(outcomes.len(), 1, "send {} ended {:?}", send, outcomes);
+            match outcomes.first() {
+                Some(SendOutcome::Acknowledged) => prop_assert!(stored.contains(&send), "send {} is nowhere", send),
+                Some(SendOutcome::Failed | SendOutcome::Rejected) => prop_assert!(!stored.contains(&send), "send {} is stored", send),
+                Some(SendOutcome::Unknown) | None => {}
             }
         }
         if max_in_flight == 1 {
@@ -316,16 +316,16 @@ proptest! {
     }
 
     #[test]
-    fn with_acks_0_every_send_is_acknowledged_or_never_leaves(deeds in deeds(), seed in any::<u64>()) {
+    fn acks_0_send_is_acknowledged_or_never_sent(actions in actions(), seed in any::<u64>()) {
         let mut world = World::new(config(5, Acks::None, Partitioner::Default), seed);
-        for deed in &deeds {
-            world.act(deed);
+        for action in &actions {
+            world.apply(action);
         }
         world.wait(Duration::from_millis(3_000));
         for send in 1..=world.sends {
-            let endings = world.endings.get(&send).cloned().unwrap_or_default();
-            prop_assert_eq!(endings.len(), 1, "send {} ended {:?}", send, endings);
-            prop_assert!(endings.first() != Some(&Ending::Unknown), "no answer is requested, so none is missing");
+            let outcomes = world.outcomes.get(&send).cloned().unwrap_or_default();
+            prop_assert_eq!(outcomes.len(), 1, "send {} ended {:?}", send, outcomes);
+            prop_assert!(outcomes.first() != Some(&SendOutcome::Unknown), "no answer is requested, so none is missing");
         }
     }
 }

@@ -7,10 +7,10 @@ use bytes::Bytes;
 use proptest::prelude::{Strategy, any, prop, prop_oneof, proptest};
 use proptest::strategy::ValueTree;
 use proptest::test_runner::TestRunner;
-use tribunal::choice::{Choices, Luck};
+use tribunal::choice::{Choices, Randomness};
 use tribunal::context::Disk;
 use tribunal::event::{Fact, QuorumRole, RaftFact};
-use tribunal::files::{FileName, Folder};
+use tribunal::files::{DirectoryPath, FileName};
 use tribunal::ids::{LeaderEpoch, Offset, ProcessId, TopicPartition, VoterKey};
 use tribunal::protocol::{AddRaftVoterRequest, RemoveRaftVoterRequest};
 use tribunal::time::Duration;
@@ -21,42 +21,42 @@ use tribunal_tests::quorum::{Quorum, quorum};
 
 /// A generated test action.
 #[derive(Clone, Debug)]
-enum Happening {
+enum Action {
     /// Time passes and messages are delivered.
     Run { ms: u64 },
     /// Every node that considers itself the leader appends records.
     Append { records: u8 },
     /// A server crashes. In a power failure, the server also loses its unsynced data.
-    Kill { who: u16, power: bool },
+    Kill { node: u16, power_loss: bool },
     /// A server restarts.
-    Start { who: u16 },
+    Start { node: u16 },
     /// The link between two servers fails.
-    Cut { one: u16, other: u16 },
+    PartitionLink { first: u16, second: u16 },
     /// All links are restored.
     Heal,
     /// One in-flight message is lost, and another is delivered out of order.
     Shuffle { lost: usize, first: usize },
     /// One server's clock advances while the other clocks are frozen.
-    Elapse { who: u16, ms: u64 },
+    Elapse { node: u16, ms: u64 },
     /// The leader resigns.
     Resign,
     /// An operator adds or removes a voter.
-    Reconfigure { who: u16, add: bool },
+    Reconfigure { node: u16, add: bool },
 }
 
-fn happenings() -> impl Strategy<Value = Happening> {
-    let who = 1..6_u16;
+fn actions() -> impl Strategy<Value = Action> {
+    let node = 1..6_u16;
     prop_oneof![
-        8 => (1..250_u64).prop_map(|ms| Happening::Run { ms }),
-        6 => (1..5_u8).prop_map(|records| Happening::Append { records }),
-        3 => (who.clone(), any::<bool>()).prop_map(|(who, power)| Happening::Kill { who, power }),
-        4 => who.clone().prop_map(|who| Happening::Start { who }),
-        3 => (who.clone(), who.clone()).prop_map(|(one, other)| Happening::Cut { one, other }),
-        2 => prop::strategy::Just(Happening::Heal),
-        3 => (0..8_usize, 0..8_usize).prop_map(|(lost, first)| Happening::Shuffle { lost, first }),
-        2 => (who.clone(), 1..200_u64).prop_map(|(who, ms)| Happening::Elapse { who, ms }),
-        1 => prop::strategy::Just(Happening::Resign),
-        2 => (who, any::<bool>()).prop_map(|(who, add)| Happening::Reconfigure { who, add }),
+        8 => (1..250_u64).prop_map(|ms| Action::Run { ms }),
+        6 => (1..5_u8).prop_map(|records| Action::Append { records }),
+        3 => (node.clone(), any::<bool>()).prop_map(|(node, power_loss)| Action::Kill { node, power_loss }),
+        4 => node.clone().prop_map(|node| Action::Start { node }),
+        3 => (node.clone(), node.clone()).prop_map(|(first, second)| Action::PartitionLink { first, second }),
+        2 => prop::strategy::Just(Action::Heal),
+        3 => (0..8_usize, 0..8_usize).prop_map(|(lost, first)| Action::Shuffle { lost, first }),
+        2 => (node.clone(), 1..200_u64).prop_map(|(node, ms)| Action::Elapse { node, ms }),
+        1 => prop::strategy::Just(Action::Resign),
+        2 => (node, any::<bool>()).prop_map(|(node, add)| Action::Reconfigure { node, add }),
     ]
 }
 
@@ -94,10 +94,10 @@ struct MonotonicEpoch(BTreeMap<ProcessId, LeaderEpoch>);
 
 impl MonotonicEpoch {
     fn verify(&mut self, quorum: &Quorum) {
-        for (who, server) in quorum.nodes() {
+        for (node, server) in quorum.nodes() {
             let Some(raft) = server.map(|server| &server.raft) else { continue };
-            let before = self.0.insert(who, raft.epoch()).unwrap_or_default();
-            assert!(before <= raft.epoch(), "{who} went back from {before} to {}", raft.epoch());
+            let before = self.0.insert(node, raft.epoch()).unwrap_or_default();
+            assert!(before <= raft.epoch(), "{node} went back from {before} to {}", raft.epoch());
         }
     }
 }
@@ -108,13 +108,13 @@ struct MonotonicHighWatermark(BTreeMap<ProcessId, Offset>);
 
 impl MonotonicHighWatermark {
     fn verify(&mut self, quorum: &Quorum) {
-        for (who, server) in quorum.nodes() {
+        for (node, server) in quorum.nodes() {
             let Some(raft) = server.map(|server| &server.raft) else {
-                self.0.remove(&who);
+                self.0.remove(&node);
                 continue;
             };
-            let before = self.0.insert(who, raft.committed()).unwrap_or_default();
-            assert!(before <= raft.committed(), "{who} went back from {before} to {}", raft.committed());
+            let before = self.0.insert(node, raft.committed()).unwrap_or_default();
+            assert!(before <= raft.committed(), "{node} went back from {before} to {}", raft.committed());
         }
     }
 }
@@ -130,7 +130,7 @@ struct MajorityReachedHighWatermark {
 
 impl MajorityReachedHighWatermark {
     fn verify(&mut self, quorum: &mut Quorum) {
-        let alive = quorum.nodes().filter_map(|(who, server)| Some((who, server?.raft.end_offset())));
+        let alive = quorum.nodes().filter_map(|(node, server)| Some((node, server?.raft.end_offset())));
         self.ends.extend(alive);
         for event in &quorum.events {
             match &event.fact {
@@ -139,8 +139,8 @@ impl MajorityReachedHighWatermark {
                 }
                 Fact::Raft(RaftFact::MetadataCommitted { end, .. }) => {
                     let voters = &self.voters[&event.process];
-                    let holds = |key: &&VoterKey| self.ends.get(&key.voter).is_some_and(|reach| reach >= end);
-                    let holders = voters.iter().filter(holds).count();
+                    let has_record = |key: &&VoterKey| self.ends.get(&key.voter).is_some_and(|log_end| log_end >= end);
+                    let holders = voters.iter().filter(has_record).count();
                     assert!(holders > voters.len() / 2, "{end} was committed on {holders} of {}", voters.len());
                 }
                 _ => {}
@@ -155,10 +155,10 @@ struct SingleLeader(BTreeMap<LeaderEpoch, ProcessId>);
 
 impl SingleLeader {
     fn verify(&mut self, quorum: &Quorum) {
-        for (who, server) in quorum.nodes() {
+        for (node, server) in quorum.nodes() {
             let Some(raft) = server.map(|server| &server.raft).filter(|raft| raft.role() == QuorumRole::Leader) else { continue };
-            let leader = *self.0.entry(raft.epoch()).or_insert(who);
-            assert_eq!(leader, who, "two lead {}", raft.epoch());
+            let leader = *self.0.entry(raft.epoch()).or_insert(node);
+            assert_eq!(leader, node, "two lead {}", raft.epoch());
         }
     }
 }
@@ -169,13 +169,13 @@ struct ConsistentCommittedData(BTreeMap<Offset, Bytes>);
 
 impl ConsistentCommittedData {
     fn verify(&mut self, quorum: &Quorum) {
-        for (who, server) in quorum.nodes().filter_map(|(who, server)| Some((who, server?))) {
+        for (node, server) in quorum.nodes().filter_map(|(node, server)| Some((node, server?))) {
             for (offset, record) in &server.applied {
-                let known = self.0.entry(*offset).or_insert_with(|| record.clone());
-                assert_eq!(known, record, "{who} applied another record at {offset}");
+                let recorded = self.0.entry(*offset).or_insert_with(|| record.clone());
+                assert_eq!(recorded, record, "{node} applied another record at {offset}");
             }
             let below = self.0.range(..server.applied_end).count();
-            assert_eq!(server.applied.len(), below, "{who} missed a record below {}", server.applied_end);
+            assert_eq!(server.applied.len(), below, "{node} missed a record below {}", server.applied_end);
         }
     }
 }
@@ -185,11 +185,11 @@ struct SnapshotAtLogStart;
 
 impl SnapshotAtLogStart {
     fn verify(quorum: &mut Quorum) {
-        let starts: Vec<_> = quorum.nodes().filter_map(|(who, server)| Some((who, server?.raft.start_offset()))).collect();
-        for (who, start) in starts {
-            let names = quorum.disk(who).list(Folder::Log(tribunal::ids::LogDirectory::FIRST, TopicPartition::METADATA));
-            let is_there = names.iter().any(|name| matches!(name, FileName::Snapshot(end, _) if *end == start));
-            assert!(start == Offset::ZERO || is_there, "the log of {who} begins at {start}, where no snapshot ends");
+        let starts: Vec<_> = quorum.nodes().filter_map(|(node, server)| Some((node, server?.raft.start_offset()))).collect();
+        for (node, start) in starts {
+            let names = quorum.disk(node).list(DirectoryPath::Log(tribunal::ids::LogDirectory::FIRST, TopicPartition::METADATA));
+            let has_snapshot = names.iter().any(|name| matches!(name, FileName::Snapshot(end, _) if *end == start));
+            assert!(start == Offset::ZERO || has_snapshot, "the log of {node} begins at {start}, where no snapshot ends");
         }
     }
 }
@@ -199,22 +199,22 @@ struct LeaderNeverLoadsSnapshot;
 
 impl LeaderNeverLoadsSnapshot {
     fn verify(quorum: &Quorum) {
-        for (who, server) in quorum.nodes().filter_map(|(who, server)| Some((who, server?))) {
-            assert_eq!(server.snapshots_while_leading, 0, "{who} loaded a snapshot while it led");
+        for (node, server) in quorum.nodes().filter_map(|(node, server)| Some((node, server?))) {
+            assert_eq!(server.snapshots_while_leading, 0, "{node} loaded a snapshot while it led");
         }
     }
 }
 
 /// The state of a running test case.
-struct Story {
+struct TestRun {
     quorum: Quorum,
     invariants: Invariants,
     written: u32,
 }
 
-impl Story {
+impl TestRun {
     fn new(voters: u16, seed: u64) -> Self {
-        let mut quorum = quorum(voters, Choices::new(seed, Luck::Seeded, &[]));
+        let mut quorum = quorum(voters, Choices::new(seed, Randomness::Seeded, &[]));
         quorum.settings.config.snapshot_record_bytes = 600;
         quorum.settings.config.metadata_log_segment_bytes = 1_024;
         quorum.settings.config.quorum_fetch_snapshot_max_bytes = 256;
@@ -226,58 +226,58 @@ impl Story {
         Self { quorum, invariants, written: 0 }
     }
 
-    fn happen(&mut self, happening: &Happening) {
+    fn apply(&mut self, action: &Action) {
         let quorum = &mut self.quorum;
         let server = ProcessId::Controller;
-        match *happening {
-            Happening::Run { ms } => {
+        match *action {
+            Action::Run { ms } => {
                 for _ in 0..ms.div_ceil(10) {
                     self.quorum.run(Duration::from_millis(10.min(ms)));
                     self.invariants.verify(&mut self.quorum);
                 }
             }
-            Happening::Append { records } => {
+            Action::Append { records } => {
                 for number in 1..=5 {
                     let texts: Vec<String> = (0..records).map(|nth| format!("{number}/{}/{nth}", self.written)).collect();
                     quorum.append(server(number), &texts.iter().map(String::as_str).collect::<Vec<_>>());
                     self.written += 1;
                 }
             }
-            Happening::Kill { who, power: true } => {
-                quorum.kill(server(who), false);
-                quorum.disk(server(who)).lose_power_but(|_| 0);
+            Action::Kill { node, power_loss: true } => {
+                quorum.kill(server(node), false);
+                quorum.disk(server(node)).lose_power_keeping(|_| 0);
             }
-            Happening::Kill { who, power: false } => quorum.kill(server(who), true),
-            Happening::Start { who } if quorum.raft(server(who)).is_none() => quorum.start(server(who)),
-            Happening::Start { .. } => {}
-            Happening::Cut { one, other } => quorum.cut(server(one), server(other)),
-            Happening::Heal => quorum.heal(),
-            Happening::Shuffle { lost, first } => {
+            Action::Kill { node, power_loss: false } => quorum.kill(server(node), true),
+            Action::Start { node } if quorum.raft(server(node)).is_none() => quorum.start(server(node)),
+            Action::Start { .. } => {}
+            Action::PartitionLink { first, second } => quorum.partition_link(server(first), server(second)),
+            Action::Heal => quorum.heal(),
+            Action::Shuffle { lost, first } => {
                 if !quorum.in_flight.is_empty() {
                     let index = lost % quorum.in_flight.len();
                     quorum.in_flight.remove(index);
                 }
                 if !quorum.in_flight.is_empty() {
-                    let letter = quorum.in_flight.remove(first % quorum.in_flight.len());
-                    quorum.deliver(letter);
+                    let envelope = quorum.in_flight.remove(first % quorum.in_flight.len());
+                    quorum.deliver(envelope);
                 }
             }
-            Happening::Elapse { who, ms } => quorum.elapse(server(who), Duration::from_millis(ms)),
-            Happening::Resign => {
+            Action::Elapse { node, ms } => quorum.elapse(server(node), Duration::from_millis(ms)),
+            Action::Resign => {
                 if let Some(leader) = quorum.leader() {
-                    quorum.act(leader, tribunal::raft::RaftNode::resign);
+                    quorum.with_raft(leader, tribunal::raft::RaftNode::resign);
                 }
             }
-            Happening::Reconfigure { who, add } => {
-                let voter = VoterKey { voter: server(who), directory: None };
+            Action::Reconfigure { node, add } => {
+                let voter = VoterKey { voter: server(node), directory: None };
                 // Never remove the leader of a two-voter quorum. If that leader crashed before replicating its own removal, it
                 // could no longer be a candidate. The other voter would still need the old leader's vote to win an election.
-                let may_be = |leader: &ProcessId| {
+                let is_allowed = |leader: &ProcessId| {
                     add || voter.voter != *leader || quorum.raft(*leader).is_some_and(|raft| raft.voters().len() > 2)
                 };
-                if let Some(leader) = quorum.leader().filter(may_be) {
+                if let Some(leader) = quorum.leader().filter(is_allowed) {
                     let request = if add { AddRaftVoterRequest { voter }.into() } else { RemoveRaftVoterRequest { voter }.into() };
-                    quorum.ask_now(leader, request);
+                    quorum.send_request_now(leader, request);
                 }
             }
         }
@@ -285,7 +285,7 @@ impl Story {
     }
 
     /// Heals all faults and asserts that one leader emerges and that all servers agree on every committed record.
-    fn end(&mut self) {
+    fn heal_and_verify(&mut self) {
         self.quorum.heal();
         for number in 1..=5 {
             if self.quorum.raft(ProcessId::Controller(number)).is_none() {
@@ -301,9 +301,9 @@ impl Story {
         self.quorum.run(Duration::from_millis(300));
         self.invariants.verify(&mut self.quorum);
         let end = self.quorum.node(leader).expect("it leads").applied_end;
-        for (who, server) in self.quorum.nodes() {
+        for (node, server) in self.quorum.nodes() {
             let server = server.expect("all are up");
-            assert_eq!(server.applied_end, end, "{who} has not caught up");
+            assert_eq!(server.applied_end, end, "{node} has not caught up");
             assert_eq!(server.applied.last().map(|(_, record)| record.as_ref()), Some(b"last".as_slice()));
         }
     }
@@ -313,36 +313,36 @@ proptest! {
     #![proptest_config(cases(250))]
 
     #[test]
-    fn the_quorum_keeps_its_promises_and_heals(
+    fn quorum_keeps_invariants_and_recovers(
         voters in 1..6_u16,
         seed in any::<u64>(),
-        happenings in prop::collection::vec(happenings(), 1..60),
+        actions in prop::collection::vec(actions(), 1..60),
     ) {
-        let mut story = Story::new(voters, seed);
-        for happening in &happenings {
-            story.happen(happening);
+        let mut test_run = TestRun::new(voters, seed);
+        for action in &actions {
+            test_run.apply(action);
         }
-        story.end();
+        test_run.heal_and_verify();
     }
 }
 
 /// Guards against vacuous tests by checking that the generated cases, taken together, trigger every kind of failure.
 #[test]
-fn the_stories_meet_all_that_may_happen_to_a_quorum() {
+fn generated_cases_cover_every_quorum_event() {
     let mut runner = TestRunner::new(cases(1));
-    let stories = (1..6_u16, any::<u64>(), prop::collection::vec(happenings(), 60));
-    let mut reply: BTreeMap<&'static str, u32> = BTreeMap::new();
+    let strategy = (1..6_u16, any::<u64>(), prop::collection::vec(actions(), 60));
+    let mut totals: BTreeMap<&'static str, u32> = BTreeMap::new();
     for _ in 0..40 {
-        let (voters, seed, happenings) = stories.new_tree(&mut runner).expect("no filters").current();
-        let mut story = Story::new(voters, seed);
-        for happening in &happenings {
-            story.happen(happening);
+        let (voters, seed, actions) = strategy.new_tree(&mut runner).expect("no filters").current();
+        let mut test_run = TestRun::new(voters, seed);
+        for action in &actions {
+            test_run.apply(action);
         }
-        for (name, count) in story.invariants.counts {
-            *reply.entry(name).or_insert(0) += count;
+        for (name, count) in test_run.invariants.counts {
+            *totals.entry(name).or_insert(0) += count;
         }
     }
-    let wanted = [
+    let expected = [
         "QuorumLeaderElected",
         "MetadataCommitted",
         "VoteCast",
@@ -356,6 +356,6 @@ fn the_stories_meet_all_that_may_happen_to_a_quorum() {
         "LogStartAdvanced",
         "SegmentRolled",
     ];
-    let missed: Vec<_> = wanted.iter().filter(|name| !reply.contains_key(**name)).collect();
-    assert!(missed.is_empty(), "never met: {missed:?} among {reply:?}");
+    let missed: Vec<_> = expected.iter().filter(|name| !totals.contains_key(**name)).collect();
+    assert!(missed.is_empty(), "never met: {missed:?} among {totals:?}");
 }

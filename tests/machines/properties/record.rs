@@ -26,9 +26,9 @@ fn batch() -> impl Strategy<Value = (Vec<NewRecord>, Bytes)> {
     vec(record(), 1..9).prop_map(|records| {
         let mut builder = BatchBuilder::new(Timestamp(records[0].0));
         for (time, key, value, headers) in &records {
-            let foretold = builder.size_with(Timestamp(*time), key.as_deref(), value.as_deref(), headers);
+            let predicted_size = builder.size_with(Timestamp(*time), key.as_deref(), value.as_deref(), headers);
             builder.append(Timestamp(*time), key.as_deref(), value.as_deref(), headers);
-            assert_eq!(builder.estimated_size(), foretold);
+            assert_eq!(builder.estimated_size(), predicted_size);
         }
         let size = builder.estimated_size();
         let bytes = builder.build();
@@ -38,7 +38,7 @@ fn batch() -> impl Strategy<Value = (Vec<NewRecord>, Bytes)> {
 }
 
 /// Recomputes the checksum so that the decoder reaches the corrupted bytes.
-fn reseal(bytes: &mut [u8]) {
+fn recompute_crc(bytes: &mut [u8]) {
     if bytes.len() >= 21 {
         let crc = crc32c::crc32c(&bytes[21..]);
         bytes[17..21].copy_from_slice(&crc.to_be_bytes());
@@ -49,7 +49,7 @@ proptest! {
     #![proptest_config(cases(200))]
 
     #[test]
-    fn what_a_producer_builds_is_what_a_reader_decodes((records, bytes) in batch()) {
+    fn batch_round_trips((records, bytes) in batch()) {
         let batch = RecordBatch::decode(bytes.clone()).expect("it was just built");
         prop_assert_eq!(batch.records.len(), records.len());
         for (index, (read, (time, key, value, headers))) in batch.records.iter().zip(&records).enumerate() {
@@ -66,7 +66,7 @@ proptest! {
     }
 
     #[test]
-    fn a_stamp_moves_the_batch_and_leaves_its_records(
+    fn assigning_offsets_preserves_records(
         (_, bytes) in batch(),
         base in 0..1u64 << 40,
         epoch in 0..1000u32,
@@ -88,7 +88,7 @@ proptest! {
     }
 
     #[test]
-    fn a_batch_with_one_byte_changed_is_refused((_, bytes) in batch(), at in any::<prop::sample::Index>(), bit in 0..8u8) {
+    fn rejects_batch_with_one_corrupt_byte((_, bytes) in batch(), at in any::<prop::sample::Index>(), bit in 0..8u8) {
         let mut damaged = bytes.to_vec();
         let at = at.index(damaged.len());
         damaged[at] ^= 1 << bit;
@@ -97,7 +97,7 @@ proptest! {
     }
 
     #[test]
-    fn damage_behind_a_right_checksum_never_panics(
+    fn corruption_with_valid_crc_never_panics(
         (_, bytes) in batch(),
         damage in vec((any::<prop::sample::Index>(), any::<u8>()), 1..9),
         cut in option::of(any::<prop::sample::Index>()),
@@ -110,7 +110,7 @@ proptest! {
         if let Some(cut) = cut {
             damaged.truncate(cut.index(bytes.len()));
         }
-        reseal(&mut damaged);
+        recompute_crc(&mut damaged);
         if let Ok(batch) = RecordBatch::decode(Bytes::from(damaged)) {
             prop_assert_eq!(batch.facts().records.len(), batch.records.len());
             prop_assert!(batch.records.iter().all(|record| record.offset <= batch.header.last_offset()));
@@ -118,7 +118,7 @@ proptest! {
     }
 
     #[test]
-    fn no_bytes_whatever_make_the_reader_panic(noise in bytes(200)) {
+    fn decoder_never_panics(noise in bytes(200)) {
         let noise = Bytes::from(noise);
         let _ = BatchHeader::parse(&noise);
         let _ = RecordBatch::decode(noise.clone());

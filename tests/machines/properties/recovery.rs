@@ -7,17 +7,17 @@ use proptest::sample::Index;
 use tribunal::config::{Switch, TopicConfig};
 use tribunal::context::{Context, DiskView};
 use tribunal::event::TruncationReason;
-use tribunal::files::{FileName, FilePath, Folder};
+use tribunal::files::{DirectoryPath, FileName, FilePath};
 use tribunal::ids::{LeaderEpoch, LogDirectory, Offset, PartitionIndex, TopicId, TopicPartition};
-use tribunal::log::{Known, PartitionLog, checkpoint};
+use tribunal::log::{LoadState, PartitionLog, checkpoint};
 use tribunal::record::{BatchBuilder, RecordBatch, restamp};
-use tribunal::sim::disk::PowerLuck;
+use tribunal::sim::disk::PowerLossModel;
 
 use tribunal_tests::fixtures::topic_config;
-use tribunal_tests::{Bench, cases};
+use tribunal_tests::{Harness, cases};
 
 const PARTITION: TopicPartition = TopicPartition { topic: TopicId(1), partition: PartitionIndex(0) };
-const ROOT: Folder = Folder::Root(LogDirectory::FIRST);
+const ROOT: DirectoryPath = DirectoryPath::Root(LogDirectory::FIRST);
 
 #[derive(Clone, Debug)]
 enum Op {
@@ -34,13 +34,13 @@ enum Op {
     /// A power failure, with the random numbers that determine which unsynced data is lost.
     PowerFailure(Vec<u32>),
     /// The process is killed after this many disk operations of an append, and then the power fails.
-    KilledThenPower(u32, Vec<u32>),
+    KillThenPowerFailure(u32, Vec<u32>),
     /// An index or the leader epoch file is missing when the process restarts.
-    LoseDerived(Index),
+    LoseDerivedFile(Index),
 }
 
 fn op() -> impl Strategy<Value = Op> {
-    let luck = || vec(any::<u32>(), 1..30);
+    let random_values = || vec(any::<u32>(), 1..30);
     prop_oneof![
         12 => (0..700_usize, any::<bool>()).prop_map(|(bytes, is_new_epoch)| Op::Append { bytes, is_new_epoch }),
         2 => any::<Index>().prop_map(Op::Truncate),
@@ -49,23 +49,23 @@ fn op() -> impl Strategy<Value = Op> {
         2 => Just(Op::FlushClosed),
         3 => Just(Op::Checkpoint),
         1 => Just(Op::Crash),
-        3 => luck().prop_map(Op::PowerFailure),
-        1 => (0..9_u32, luck()).prop_map(|(effects, luck)| Op::KilledThenPower(effects, luck)),
-        1 => any::<Index>().prop_map(Op::LoseDerived),
+        3 => random_values().prop_map(Op::PowerFailure),
+        1 => (0..9_u32, random_values()).prop_map(|(effects, random_values)| Op::KillThenPowerFailure(effects, random_values)),
+        1 => any::<Index>().prop_map(Op::LoseDerivedFile),
     ]
 }
 
 /// A source of random choices that cycles through a fixed list of numbers.
-struct Drawn<'a>(std::iter::Cycle<std::slice::Iter<'a, u32>>);
+struct CyclicRandom<'a>(std::iter::Cycle<std::slice::Iter<'a, u32>>);
 
-impl Drawn<'_> {
-    fn next(&mut self, below: u64) -> u64 {
-        u64::from(*self.0.next().expect("the list is not empty")) % below
+impl CyclicRandom<'_> {
+    fn next(&mut self, bound: u64) -> u64 {
+        u64::from(*self.0.next().expect("the list is not empty")) % bound
     }
 }
 
-impl PowerLuck for Drawn<'_> {
-    fn folder_survives(&mut self, _: Folder) -> bool {
+impl PowerLossModel for CyclicRandom<'_> {
+    fn folder_survives(&mut self, _: DirectoryPath) -> bool {
         self.next(2) == 1
     }
     fn entry_survives(&mut self, _: FilePath) -> bool {
@@ -80,7 +80,7 @@ impl PowerLuck for Drawn<'_> {
 }
 
 struct Trial {
-    bench: Bench,
+    harness: Harness,
     log: PartitionLog,
     config: TopicConfig,
     epoch: LeaderEpoch,
@@ -91,45 +91,48 @@ struct Trial {
 impl Trial {
     fn new() -> Self {
         let config = topic_config(&[("segment.bytes", "1500"), ("index.interval.bytes", "100")]);
-        let mut bench = Bench::new();
-        let log = bench.turn(|cx| PartitionLog::create(PARTITION, config.clone(), cx)).expect("the disk is sound");
-        Self { bench, log, config, epoch: LeaderEpoch(0), batches: Vec::new() }
+        let mut harness = Harness::new();
+        let log = harness.with_context(|cx| PartitionLog::create(PARTITION, config.clone(), cx)).expect("the disk is sound");
+        Self { harness, log, config, epoch: LeaderEpoch(0), batches: Vec::new() }
     }
 
-    fn turn<T, E: std::fmt::Debug>(&mut self, act: impl FnOnce(&mut PartitionLog, &mut Context<'_>) -> Result<T, E>) -> T {
+    fn with_log<T, E: std::fmt::Debug>(
+        &mut self,
+        operation: impl FnOnce(&mut PartitionLog, &mut Context<'_>) -> Result<T, E>,
+    ) -> T {
         let log = &mut self.log;
-        self.bench.turn(|cx| act(log, cx)).expect("the disk is sound")
+        self.harness.with_context(|cx| operation(log, cx)).expect("the disk is sound")
     }
 
     fn batch(&self, bytes: usize) -> bytes::Bytes {
-        let mut builder = BatchBuilder::new(self.bench.wall);
-        builder.append(self.bench.wall, None, Some(&vec![7; bytes]), &[]);
-        builder.append(self.bench.wall, None, Some(b"second"), &[]);
+        let mut builder = BatchBuilder::new(self.harness.wall_clock);
+        builder.append(self.harness.wall_clock, None, Some(&vec![7; bytes]), &[]);
+        builder.append(self.harness.wall_clock, None, Some(b"second"), &[]);
         builder.build()
     }
 
     fn read_all(&mut self) -> Vec<(Offset, Vec<u8>)> {
-        let read = self.turn(|log, cx| log.read(log.start_offset(), log.end_offset(), u32::MAX, cx));
-        let whole = |bytes: bytes::Bytes| {
+        let read = self.with_log(|log, cx| log.read(log.start_offset(), log.end_offset(), u32::MAX, cx));
+        let to_entry = |bytes: bytes::Bytes| {
             let base = RecordBatch::decode(bytes.clone()).expect("what a start kept is sound").header.base_offset;
             (base, bytes.to_vec())
         };
-        read.into_iter().map(whole).collect()
+        read.into_iter().map(to_entry).collect()
     }
 
-    fn known(&mut self) -> Known {
+    fn checkpoints(&mut self) -> LoadState {
         let mut offset = |name| {
-            let found = checkpoint::read(ROOT.file(name), &mut self.bench.disk).expect("it is whole");
+            let found = checkpoint::read(ROOT.file(name), &mut self.harness.disk).expect("it is whole");
             found.first().map_or(Offset::ZERO, |(_, offset)| *offset)
         };
         let recovery_point = offset(FileName::RecoveryPointCheckpoint);
-        Known { recovery_point, log_start: offset(FileName::LogStartCheckpoint), ..Known::default() }
+        LoadState { recovery_point, log_start: offset(FileName::LogStartCheckpoint), ..LoadState::default() }
     }
 
     /// Restarts the log and asserts that only unflushed data is missing.
     fn recover(&mut self, flushed: Offset) {
-        let (config, known) = (self.config.clone(), self.known());
-        let loaded = self.bench.turn(|cx| PartitionLog::load(PARTITION, config, known, cx));
+        let (config, checkpoints) = (self.config.clone(), self.checkpoints());
+        let loaded = self.harness.with_context(|cx| PartitionLog::load(PARTITION, config, checkpoints, cx));
         self.log = loaded.expect("no power failure makes a log that is to be refused");
         let end = self.log.end_offset();
         assert!(end >= flushed, "all below {flushed} was flushed, and the log ends at {end}");
@@ -139,7 +142,7 @@ impl Trial {
         let after: Vec<_> = after.into_iter().filter(|(base, _)| *base >= start).collect();
         assert!(before.starts_with(&after), "what came back is a prefix of what was there");
         self.batches.retain(|(base, _)| *base < end);
-        if known.recovery_point > end {
+        if checkpoints.recovery_point > end {
             self.checkpoint(); // a real broker also writes a checkpoint here
         }
         for (base, bytes) in &after {
@@ -148,11 +151,11 @@ impl Trial {
         }
     }
 
-    fn lose_power(&mut self, luck: &[u32]) {
+    fn lose_power(&mut self, random_values: &[u32]) {
         let flushed = self.log.flushed_offset();
-        self.bench.disk.lose_power(&mut Drawn(luck.iter().cycle()));
+        self.harness.disk.lose_power(&mut CyclicRandom(random_values.iter().cycle()));
         // If a log's directory entry was never synced, the whole log is lost, including its start offset.
-        let is_gone = !DiskView::folders(&self.bench.disk).contains(&Folder::Log(LogDirectory::FIRST, PARTITION));
+        let is_gone = !DiskView::folders(&self.harness.disk).contains(&DirectoryPath::Log(LogDirectory::FIRST, PARTITION));
         if is_gone && flushed == Offset::ZERO {
             self.batches.clear();
         }
@@ -166,14 +169,14 @@ impl Trial {
                     self.epoch = self.epoch.next();
                 }
                 let (batch, epoch) = (self.batch(*bytes), self.epoch);
-                let appended = self.turn(|log, cx| log.append_as_leader(&batch, epoch, cx));
-                let read = self.turn(|log, cx| log.read(appended.base, Offset(u64::MAX), u32::MAX, cx));
+                let appended = self.with_log(|log, cx| log.append_as_leader(&batch, epoch, cx));
+                let read = self.with_log(|log, cx| log.read(appended.base, Offset(u64::MAX), u32::MAX, cx));
                 self.batches.push((appended.base, read[0].to_vec()));
             }
             Op::Truncate(index) => {
                 let (start, end) = (self.log.start_offset(), self.log.end_offset());
                 let to = Offset(start.0 + index.index(usize::try_from(end.0 - start.0).expect("small") + 1) as u64);
-                self.turn(|log, cx| log.truncate_to(to, TruncationReason::DivergingEpoch, cx));
+                self.with_log(|log, cx| log.truncate_to(to, TruncationReason::DivergingEpoch, cx));
                 self.checkpoint(); // like a real broker, checkpoint so that the recovery point does not cover new records
                 let end = self.log.end_offset();
                 self.batches.retain(|(base, _)| *base < end);
@@ -183,19 +186,19 @@ impl Trial {
                 let to = Offset(start.0 + index.index(usize::try_from(end.0 - start.0).expect("small") + 1) as u64);
                 // A new log start offset only has to survive a crash once clients can see it, so the test persists the offset
                 // immediately.
-                self.turn(PartitionLog::flush);
-                self.turn(|log, cx| log.advance_start(to, cx));
+                self.with_log(PartitionLog::flush);
+                self.with_log(|log, cx| log.advance_start(to, cx));
                 self.checkpoint();
             }
-            Op::Flush => self.turn(PartitionLog::flush),
-            Op::FlushClosed => self.turn(PartitionLog::flush_closed),
+            Op::Flush => self.with_log(PartitionLog::flush),
+            Op::FlushClosed => self.with_log(PartitionLog::flush_closed),
             Op::Checkpoint => self.checkpoint(),
             Op::Crash => self.recover(self.log.end_offset()),
-            Op::PowerFailure(luck) => self.lose_power(luck),
-            Op::KilledThenPower(effects, luck) => {
+            Op::PowerFailure(random_values) => self.lose_power(random_values),
+            Op::KillThenPowerFailure(effects, random_values) => {
                 let flushed = self.log.flushed_offset();
                 let (batch, epoch, log) = (self.batch(100), self.epoch, &mut self.log);
-                self.bench.killed_turn(*effects, |cx| {
+                self.harness.run_until_killed(*effects, |cx| {
                     let _ = log.append_as_leader(&batch, epoch, cx);
                 });
                 // The batch may or may not have been written, and both outcomes are valid.
@@ -204,15 +207,15 @@ impl Trial {
                 });
                 let base = base.max(self.log.start_offset());
                 self.batches.push((base, restamp(&batch, base, epoch, None).to_vec()));
-                self.bench.disk.lose_power(&mut Drawn(luck.iter().cycle()));
+                self.harness.disk.lose_power(&mut CyclicRandom(random_values.iter().cycle()));
                 self.recover(flushed);
             }
-            Op::LoseDerived(which) => {
-                let folder = Folder::Log(LogDirectory::FIRST, PARTITION);
-                let names = DiskView::files(&self.bench.disk, folder).into_iter();
+            Op::LoseDerivedFile(file_index) => {
+                let directory = DirectoryPath::Log(LogDirectory::FIRST, PARTITION);
+                let names = DiskView::files(&self.harness.disk, directory).into_iter();
                 let derived: Vec<_> = names.filter(|name| name.segment_base().is_none()).collect();
                 if !derived.is_empty() {
-                    self.bench.disk.lose_file(folder.file(*which.get(&derived)));
+                    self.harness.disk.lose_file(directory.file(*file_index.get(&derived)));
                 }
                 self.recover(self.log.end_offset());
             }
@@ -221,7 +224,7 @@ impl Trial {
 
     fn checkpoint(&mut self) {
         let (flushed, start) = (self.log.flushed_offset(), self.log.start_offset());
-        let disk = &mut self.bench.disk;
+        let disk = &mut self.harness.disk;
         for (name, offset) in [(FileName::RecoveryPointCheckpoint, flushed), (FileName::LogStartCheckpoint, start)] {
             checkpoint::write(ROOT.file(name), &[(PARTITION, offset)], Switch::On, disk).expect("the disk is sound");
         }
@@ -232,7 +235,7 @@ proptest! {
     #![proptest_config(cases(400))]
 
     #[test]
-    fn a_power_failure_takes_an_unsynced_suffix_and_nothing_else(ops in vec(op(), 1..40)) {
+    fn power_failure_loses_only_unsynced_suffix(ops in vec(op(), 1..40)) {
         let mut trial = Trial::new();
         for op in &ops {
             trial.step(op);

@@ -38,7 +38,7 @@ fn calls() -> impl Strategy<Value = Vec<Call>> {
     prop::collection::vec(call, 1..60)
 }
 
-fn same(map: &SortedMap<u16, u8>, model: &BTreeMap<u16, u8>) -> Result<(), TestCaseError> {
+fn assert_same(map: &SortedMap<u16, u8>, model: &BTreeMap<u16, u8>) -> Result<(), TestCaseError> {
     prop_assert_eq!(map.len(), model.len());
     prop_assert_eq!(map.is_empty(), model.is_empty());
     prop_assert!(map.iter().eq(model.iter()));
@@ -54,7 +54,7 @@ proptest! {
     #![proptest_config(cases(200))]
 
     #[test]
-    fn a_sorted_map_does_what_a_btree_map_does(calls in calls(), from in 0_u16..1_500, to in 0_u16..1_500) {
+    fn sorted_map_matches_btree_map(calls in calls(), from in 0_u16..1_500, to in 0_u16..1_500) {
         let (mut map, mut model) = (SortedMap::new(), BTreeMap::new());
         for call in calls {
             match call {
@@ -71,11 +71,11 @@ proptest! {
                     map.retain(|key, _| key % part != 0);
                     model.retain(|key, _| key % part != 0);
                 }
-                Call::SplitOff(key) => same(&map.split_off(&key), &model.split_off(&key))?,
+                Call::SplitOff(key) => assert_same(&map.split_off(&key), &model.split_off(&key))?,
                 Call::PopFirst => prop_assert_eq!(map.pop_first(), model.pop_first()),
                 Call::PopLast => prop_assert_eq!(map.pop_last(), model.pop_last()),
             }
-            same(&map, &model)?;
+            assert_same(&map, &model)?;
         }
         if from <= to {
             prop_assert!(map.range(from..to).eq(model.range(from..to)));

@@ -1,23 +1,23 @@
 //! Tests that random faults stay within the limits that Kafka can tolerate.
 
-use super::{Watched, fault, scenario};
+use super::{SimHarness, fault, scenario};
 use tribunal::ids::ProcessId;
 use tribunal::scenario::{ChaosKind, FaultAction, Target};
 
 #[test]
-fn a_quorum_keeps_its_majority_but_a_lone_voter_may_be_unavailable() {
-    for (voters, spare) in [(1, 1), (2, 0), (3, 1), (4, 1), (5, 2), (7, 3)] {
-        for away in 0..=spare {
+fn faults_keep_quorum_majority_unless_single_voter() {
+    for (voters, tolerated) in [(1, 1), (2, 0), (3, 1), (4, 1), (5, 2), (7, 3)] {
+        for unavailable in 0..=tolerated {
             let mut scenario = scenario();
             scenario.cluster.voters = voters;
-            let paused = (1..=away).map(|voter| Target::Process(ProcessId::Controller(voter))).collect();
+            let paused = (1..=unavailable).map(|voter| Target::Process(ProcessId::Controller(voter))).collect();
             scenario.faults.push(fault(5_000, FaultAction::Pause { targets: paused }, None));
-            let mut watched = Watched::new(&scenario);
-            watched.until(10_000);
-            let strikable =
-                (1..=voters).filter(|voter| watched.world.may_be_struck(ProcessId::Controller(*voter), ChaosKind::Pause));
-            let left = if away < spare { voters - away } else { 0 };
-            assert_eq!(strikable.count(), usize::from(left), "{away} of {voters} are paused");
+            let mut sim = SimHarness::new(&scenario);
+            sim.run_until(10_000);
+            let eligible_targets =
+                (1..=voters).filter(|voter| sim.world.may_inject(ProcessId::Controller(*voter), ChaosKind::Pause));
+            let left = if unavailable < tolerated { voters - unavailable } else { 0 };
+            assert_eq!(eligible_targets.count(), usize::from(left), "{unavailable} of {voters} are paused");
         }
     }
 }

@@ -5,7 +5,7 @@ mod bounds;
 mod messages;
 mod runs;
 
-use tribunal::choice::Odds;
+use tribunal::choice::Distribution;
 use tribunal::client::admin::AdminSetup;
 use tribunal::client::producer::ProducerSetup;
 use tribunal::config::{ProducerConfig, Profile, Variants};
@@ -25,8 +25,8 @@ const BASE: &str = "name = 'test'\nduration = '2s'\nprofile = 'fast'\n\
 
 /// Builds a scenario with three brokers, one controller, a producer and an admin client, in which every message takes exactly 1 ms.
 pub(super) fn scenario() -> Scenario {
-    let millisecond = Odds::Range { low: 1_000, high: 1_000, quiet: 1_000 };
-    let cheap = Odds::Range { low: 10, high: 10, quiet: 10 };
+    let millisecond = Distribution::Range { low: 1_000, high: 1_000, quiet: 1_000 };
+    let fast = Distribution::Range { low: 10, high: 10, quiet: 10 };
     let producer = ProducerSetup {
         process: P1,
         name: "p1".to_owned(),
@@ -49,41 +49,41 @@ pub(super) fn scenario() -> Scenario {
         seed: 1,
         heal_time: Duration::from_secs(1),
         network: NetworkSpec { latency: millisecond, between: Vec::new() },
-        disk: DiskSpec { write: cheap, read: cheap, sync: cheap },
+        disk: DiskSpec { write: fast, read: fast, sync: fast },
         admin,
         producers: vec![ProducerSpec { setup: producer, start: Instant::ZERO, sends: Vec::new(), calls: Vec::new(), load: None }],
-        ..tribunal_tests::valid(BASE)
+        ..tribunal_tests::parse_valid(BASE)
     }
 }
 
 /// Builds a scripted fault.
-pub(super) fn fault(at_us: u64, action: FaultAction, lasts_us: Option<u64>) -> FaultSpec {
+pub(super) fn fault(at_us: u64, action: FaultAction, duration_us: Option<u64>) -> FaultSpec {
     let text = format!("{} {action:?}", Instant(at_us));
-    FaultSpec { when: When::At(Instant(at_us)), action, lasts: lasts_us.map(Duration), text, line: 1 }
+    FaultSpec { when: When::At(Instant(at_us)), action, lasts: duration_us.map(Duration), text, line: 1 }
 }
 
-fn cut(at_us: u64, from: ProcessId, to: ProcessId, lasts_us: u64) -> FaultSpec {
+fn partition_link(at_us: u64, from: ProcessId, to: ProcessId, duration_us: u64) -> FaultSpec {
     let action = FaultAction::Cut { from: vec![Target::Process(from)], to: vec![Target::Process(to)], one_way: false };
-    fault(at_us, action, Some(lasts_us))
+    fault(at_us, action, Some(duration_us))
 }
 
-fn crash(at_us: u64, kind: CrashKind, lasts_us: u64) -> FaultSpec {
-    fault(at_us, FaultAction::Crash { targets: vec![Target::Process(B1)], kind }, Some(lasts_us))
+fn crash(at_us: u64, kind: CrashKind, duration_us: u64) -> FaultSpec {
+    fault(at_us, FaultAction::Crash { targets: vec![Target::Process(B1)], kind }, Some(duration_us))
 }
 
 /// A simulation whose state machines ignore their inputs.
-struct Watched {
+struct SimHarness {
     world: World,
     correlation: u32,
 }
 
-impl Watched {
+impl SimHarness {
     fn new(scenario: &Scenario) -> Self {
         Self { world: World::new(scenario, scenario.seed, &[], false), correlation: 0 }
     }
 
     /// Runs the simulation up to the given time and returns the emitted events.
-    fn until(&mut self, at_us: u64) -> Vec<Event> {
+    fn run_until(&mut self, at_us: u64) -> Vec<Event> {
         while let Some(turn) = self.world.begin_by(Instant(at_us)) {
             self.world.end(turn);
         }
@@ -98,7 +98,7 @@ impl Watched {
     }
 
     /// Sends a request that expects no response.
-    fn tell(&mut self, from: ProcessId, to: ProcessId) -> Step {
+    fn send_one_way(&mut self, from: ProcessId, to: ProcessId) -> Step {
         let request = ProduceRequest {
             acks: Acks::None,
             timeout: Duration(1),
@@ -123,7 +123,7 @@ impl Watched {
     }
 
     /// Responds to a request that a server received on a connection.
-    fn answer(&mut self, server: ProcessId, client: ProcessId, connection: u32) -> Step {
+    fn respond(&mut self, server: ProcessId, client: ProcessId, connection: u32) -> Step {
         self.correlation += 1;
         let sent = Step(1_000_000 + self.correlation);
         let response = MetadataResponse { brokers: BrokerSet::EMPTY, topics: Vec::new() };
@@ -150,24 +150,24 @@ fn deliveries(events: &[Event]) -> Vec<(u64, Step)> {
 
 fn drops(events: &[Event]) -> Vec<(Step, DropReason)> {
     let facts = events.iter().filter_map(|event| match &event.fact {
-        Fact::Network(NetworkFact::MessageDropped { sent, why, .. }) => Some((*sent, *why)),
+        Fact::Network(NetworkFact::MessageDropped { sent, why: reason, .. }) => Some((*sent, *reason)),
         _ => None,
     });
     facts.collect()
 }
 
-fn held(events: &[Event]) -> Vec<(Step, DropReason)> {
+fn held_messages(events: &[Event]) -> Vec<(Step, DropReason)> {
     let facts = events.iter().filter_map(|event| match &event.fact {
-        Fact::Network(NetworkFact::MessageHeld { sent, why, .. }) => Some((*sent, *why)),
+        Fact::Network(NetworkFact::MessageHeld { sent, why: reason, .. }) => Some((*sent, *reason)),
         _ => None,
     });
     facts.collect()
 }
 
-fn count(events: &[Event], wanted: impl Fn(&Fact) -> bool) -> usize {
-    events.iter().filter(|event| wanted(&event.fact)).count()
+fn count(events: &[Event], predicate: impl Fn(&Fact) -> bool) -> usize {
+    events.iter().filter(|event| predicate(&event.fact)).count()
 }
 
-fn closed(events: &[Event], wanted: CloseReason) -> usize {
-    count(events, |fact| matches!(fact, Fact::Network(NetworkFact::ConnectionClosed { why, .. }) if *why == wanted))
+fn count_closed(events: &[Event], expected: CloseReason) -> usize {
+    count(events, |fact| matches!(fact, Fact::Network(NetworkFact::ConnectionClosed { why: reason, .. }) if *reason == expected))
 }

@@ -3,7 +3,7 @@
 use tribunal::book::*;
 
 #[test]
-fn the_pages_are_those_of_the_table_of_contents_in_its_order() {
+fn pages_match_table_of_contents() {
     let listed: Vec<&str> = contents()
         .filter_map(|entry| match entry {
             Entry::Page(name, _) => Some(name),
@@ -15,7 +15,7 @@ fn the_pages_are_those_of_the_table_of_contents_in_its_order() {
 }
 
 #[test]
-fn a_page_is_found_by_its_name_its_number_and_its_bare_name() {
+fn finds_page_by_name_number_or_short_name() {
     let found = |name| page(name).map(|(full, _)| full);
     for name in ["06-lost-ack", "06", "6", "lost-ack"] {
         assert_eq!(found(name), Some("06-lost-ack"), "{name}");

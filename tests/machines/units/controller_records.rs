@@ -42,7 +42,7 @@ fn resources() -> impl Strategy<Value = ConfigResource> {
     prop_oneof![".*".prop_map(ConfigResource::Topic), brokers().prop_map(ConfigResource::Broker), Just(ConfigResource::Cluster)]
 }
 
-fn of_brokers() -> impl Strategy<Value = MetadataRecord> {
+fn broker_records() -> impl Strategy<Value = MetadataRecord> {
     let flags = || (any::<bool>(), any::<bool>(), any::<bool>());
     let epochs = || any::<u64>().prop_map(BrokerEpoch);
     prop_oneof![
@@ -76,7 +76,7 @@ fn changes() -> impl Strategy<Value = MetadataRecord> {
 
 fn records() -> impl Strategy<Value = MetadataRecord> {
     prop_oneof![
-        of_brokers(),
+        broker_records(),
         changes(),
         (".*", any::<u32>(), prop::collection::vec((".*", ".*"), 0..3))
             .prop_map(|(name, id, config)| { MetadataRecord::Topic(NewTopicRecord { name, id: TopicId(id), config }) }),
@@ -97,12 +97,12 @@ proptest! {
     #![proptest_config(tribunal_tests::cases(128))]
 
     #[test]
-    fn what_is_decoded_is_what_was_encoded(record in records()) {
+    fn records_round_trip(record in records()) {
         assert_eq!(MetadataRecord::decode(&record.encode()), Ok(record));
     }
 
     #[test]
-    fn a_damaged_record_is_refused_or_read_but_never_panics(
+    fn corrupt_record_never_panics(
         record in records(),
         index in any::<prop::sample::Index>(),
         byte in any::<u8>(),
@@ -119,13 +119,13 @@ proptest! {
     }
 
     #[test]
-    fn any_bytes_at_all_never_panic(bytes in prop::collection::vec(any::<u8>(), 0..200)) {
+    fn arbitrary_bytes_never_panic(bytes in prop::collection::vec(any::<u8>(), 0..200)) {
         let _ = MetadataRecord::decode(&Bytes::from(bytes));
     }
 }
 
 #[test]
-fn a_record_that_names_an_impossible_broker_is_refused() {
+fn rejects_record_with_invalid_broker_id() {
     let (broker, epoch) = (BrokerId::INVALID, BrokerEpoch(1));
     let change = RegistrationChange { broker, epoch, fenced: true, in_controlled_shutdown: false };
     assert!(MetadataRecord::decode(&MetadataRecord::BrokerRegistrationChange(change).encode()).is_err());

@@ -9,7 +9,7 @@ use tribunal::time::{Duration, Timestamp};
 use tribunal::ids::PartitionIndex;
 
 #[test]
-fn an_offset_expires_in_the_millisecond_in_which_its_time_is_up() {
+fn offset_expires_exactly_at_retention_time() {
     let orders = NamedPartition { topic: "orders".to_owned(), partition: PartitionIndex(0) };
     let stored = |ms| StoredOffset { offset: Offset(7), leader_epoch: None, metadata: String::new(), committed_at: Timestamp(ms) };
     let mut offsets = GroupOffsets::default();

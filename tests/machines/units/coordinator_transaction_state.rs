@@ -34,7 +34,7 @@ fn end(transaction: &Transaction, epoch: u16, is_commit: bool, rules: Transactio
 }
 
 #[test]
-fn with_version_2_a_late_end_does_not_reach_the_next_transaction() {
+fn late_end_txn_does_not_affect_next_transaction_in_v2() {
     let version_2 = TransactionRules::Version2;
     let first = end(&open(), 0, true, version_2).expect("it is open").completed(NOW);
     assert_eq!(first.producer(), identity(1));
@@ -47,7 +47,7 @@ fn with_version_2_a_late_end_does_not_reach_the_next_transaction() {
 }
 
 #[test]
-fn a_new_instance_fences_the_old_one() {
+fn new_instance_fences_old_one() {
     let ended = end(&open(), 0, true, TransactionRules::Version2).expect("it is open").completed(NOW);
     let request = InitProducerIdRequest { transactional_id: None, timeout: TIMEOUT, present: None };
     let next = ended.init(&request, no_id, NOW).expect("no transaction is open");
@@ -59,10 +59,10 @@ fn a_new_instance_fences_the_old_one() {
 }
 
 #[test]
-fn a_time_out_fences_the_producer() {
+fn timeout_fences_producer() {
     // Transaction version 2 mistakes a late commit for a retry of the abort that ended the transaction (KAFKA-20785).
-    let answers = [(TransactionRules::Kip98, ErrorCode::ProducerFenced), (TransactionRules::Version2, ErrorCode::InvalidTxnState)];
-    for (rules, code) in answers {
+    let cases = [(TransactionRules::Kip98, ErrorCode::ProducerFenced), (TransactionRules::Version2, ErrorCode::InvalidTxnState)];
+    for (rules, code) in cases {
         let aborted = open().fenced(rules, NOW);
         assert_eq!(aborted.facts.state, TransactionState::PrepareAbort);
         assert_eq!(end(&aborted.completed(NOW), 0, true, rules), Err(code));
@@ -70,7 +70,7 @@ fn a_time_out_fences_the_producer() {
 }
 
 #[test]
-fn an_abort_in_the_last_epoch_changes_the_producer_id() {
+fn abort_in_last_epoch_changes_producer_id() {
     let version_2 = TransactionRules::Version2;
     let mut last = open();
     last.facts.producer = identity(32766);
@@ -81,7 +81,7 @@ fn an_abort_in_the_last_epoch_changes_the_producer_id() {
 }
 
 #[test]
-fn what_has_no_transaction_cannot_be_committed() {
+fn rejects_commit_without_transaction() {
     let empty = Transaction::new(ProducerId(7), TIMEOUT, NOW);
     for rules in [TransactionRules::Kip98, TransactionRules::Verification, TransactionRules::Version2] {
         assert_eq!(end(&empty, 0, true, rules), Err(ErrorCode::InvalidTxnState));
@@ -90,7 +90,7 @@ fn what_has_no_transaction_cannot_be_committed() {
 }
 
 #[test]
-fn after_the_last_epoch_comes_another_id() {
+fn epoch_exhaustion_allocates_new_producer_id() {
     let mut last = open();
     last.facts.producer = identity(i16::MAX.cast_unsigned() - 1);
     let new_id = || Ok(ProducerId(8));
@@ -99,6 +99,6 @@ fn after_the_last_epoch_comes_another_id() {
     assert_eq!(prepared.producer().epoch.0, i16::MAX.cast_unsigned());
     let ended = prepared.completed(NOW);
     assert_eq!(ended.producer(), ProducerIdentity { id: ProducerId(8), epoch: ProducerEpoch(0) });
-    let again = ended.end(last.producer(), true, TransactionRules::Version2, no_id, NOW);
-    assert_eq!(again, Ok(EndDecision::AlreadyEnded(ended.producer())));
+    let retried = ended.end(last.producer(), true, TransactionRules::Version2, no_id, NOW);
+    assert_eq!(retried, Ok(EndDecision::AlreadyEnded(ended.producer())));
 }

@@ -9,9 +9,9 @@ use std::path::{Path, PathBuf};
 use tribunal::event::canonical::Field;
 use tribunal::event::{Acks, ConnectionNumber, Event, RunFacts};
 use tribunal::ids::{CorrelationId, ProcessId, TopicId, TopicPartition};
-use tribunal::live::outside::{Gate, Pace};
+use tribunal::live::external_clients::{ExchangeStatus, Gateway};
 use tribunal::live::replay::{Replay, SessionError, SessionFile, is_session_file};
-use tribunal::live::{ClusterText, Live, Recorded};
+use tribunal::live::{ClusterDefinition, Live, RecordingExtent};
 use tribunal::protocol::{ListOffsetsPartition, ListOffsetsRequest, OffsetSpec, ProducePartition, ProduceRequest, Request};
 use tribunal::record::BatchBuilder;
 use tribunal::sim::world::World;
@@ -29,13 +29,13 @@ struct Application {
     sent: u32,
 }
 
-impl Gate for Application {
-    fn exchange(&mut self, world: &mut World, until: Instant) -> Pace {
+impl Gateway for Application {
+    fn exchange(&mut self, world: &mut World, until: Instant) -> ExchangeStatus {
         if world.take_arrivals().iter().any(|(_, message)| matches!(message, tribunal::context::Message::Disconnected { .. })) {
             self.connection = None;
         }
         let Some(process) = self.process else {
-            return Pace { until: world.now(), newcomers: vec!["shop".to_owned()], is_called: false };
+            return ExchangeStatus { until: world.now(), newcomers: vec!["shop".to_owned()], is_called: false };
         };
         // If the simulator's queue is empty, simulated time has to be advanced explicitly.
         let now = self.next.min(until);
@@ -55,7 +55,7 @@ impl Gate for Application {
                 ProduceRequest { transactional_id: None, adds_own_partitions: false, acks: Acks::Leader, timeout, partitions };
             world.send_on(connection, CorrelationId(self.sent), request.into());
         }
-        Pace { until: until.min(self.next), newcomers: Vec::new(), is_called: false }
+        ExchangeStatus { until: until.min(self.next), newcomers: Vec::new(), is_called: false }
     }
 
     fn admit(&mut self, _: &str, process: ProcessId) {
@@ -70,26 +70,26 @@ impl Gate for Application {
 }
 
 /// Saves a session that includes a crash and a network partition, and returns the file's path and event count.
-fn recorded(name: &str) -> (PathBuf, u32) {
+fn record_session(name: &str) -> (PathBuf, u32) {
     let path = std::env::temp_dir().join(format!("tribunal-{name}-{}.session", std::process::id()));
-    let mut live = Live::start_cluster(7, ClusterText::default()).expect("it is a cluster");
+    let mut live = Live::start_cluster(7, ClusterDefinition::default()).expect("it is a cluster");
     live.record_session(&path).expect("it can be written");
     live.open(Box::new(Application::default()));
-    live.order("create-topic orders replication-factor=3").expect("it is a command");
+    live.run_admin_command("create-topic orders replication-factor=3").expect("it is a command");
     live.wait(Duration::from_millis(500));
-    let cut = live.fault("cut = [\"b1\", \"b2\"]", Some("heal-after")).expect("it is a fault").number;
+    let link_fault = live.fault("cut = [\"b1\", \"b2\"]", Some("heal-after")).expect("it is a fault").number;
     live.wait(Duration::from_millis(300));
-    live.end_fault(cut);
+    live.end_fault(link_fault);
     live.fault("crash = \"b1\"", None).expect("it is a fault");
     live.wait(Duration::from_secs(1));
-    assert_eq!(live.finish_recording(), Some(Ok(Recorded::Whole)));
+    assert_eq!(live.finish_recording(), Some(Ok(RecordingExtent::Whole)));
     assert!(live.finish_recording().is_none());
     (path, live.next_step().0)
 }
 
 #[test]
-fn a_session_from_its_file_has_the_same_events() {
-    let (path, events) = recorded("same");
+fn session_file_replays_same_events() {
+    let (path, events) = record_session("same");
     assert!(is_session_file(&path));
     let Replay { trace, difference } = SessionFile::read(&path).and_then(|session| session.replay()).expect("it is a session");
     assert_eq!((difference, trace.last().map(|step| step.0)), (None, Some(events)), "RunEnded comes behind them");
@@ -100,7 +100,7 @@ fn a_session_from_its_file_has_the_same_events() {
 }
 
 #[test]
-fn a_session_of_format_1_replays_with_its_own_startup_order() {
+fn session_of_format_1_replays_with_its_own_startup_order() {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("promises/format-1.session");
     let replay = SessionFile::read(&path).and_then(|session| session.replay()).expect("the file is a session");
     assert_eq!(replay.difference, None);
@@ -108,13 +108,13 @@ fn a_session_of_format_1_replays_with_its_own_startup_order() {
 }
 
 /// Builds a session file with a different body and a valid checksum.
-fn sealed(head: &[u8], body: &[u8]) -> Vec<u8> {
+fn with_checksum(head: &[u8], body: &[u8]) -> Vec<u8> {
     [head, &(body.len() as u64).to_le_bytes(), body, &xxh64(body, 0).to_le_bytes()].concat()
 }
 
 #[test]
-fn a_file_that_is_no_whole_session_is_refused() {
-    let (path, _) = recorded("refused");
+fn rejects_invalid_session_file() {
+    let (path, _) = record_session("refused");
     let bytes = fs::read(&path).expect("it was written");
     let read = |bytes: &[u8]| {
         fs::write(&path, bytes).expect("it can be written");
@@ -138,23 +138,23 @@ fn a_file_that_is_no_whole_session_is_refused() {
     String::take(&mut head).expect("the version of the program");
     let (head, body) = bytes[..bytes.len() - 8].split_at(bytes.len() - head.len());
     let body = &body[8..];
-    assert_eq!(read(&sealed(head, body)), read(&bytes));
+    assert_eq!(read(&with_checksum(head, body)), read(&bytes));
     for (index, value) in (0..body.len()).step_by(body.len() / 40).zip((1..=255).cycle()) {
         let mut changed = body.to_vec();
         changed[index] ^= value;
         // The replay must terminate, either with an error or with a trace.
-        let replay = read(&sealed(head, &changed)).expect("the checksum is right").replay();
+        let replay = read(&with_checksum(head, &changed)).expect("the checksum is right").replay();
         assert!(replay.is_err() || replay.is_ok_and(|replay| replay.trace.events.len() > 1), "{value} at {index}");
     }
     let hostile = [&[0, 8][..], &u64::MAX.to_le_bytes()].concat();
     for body in [&[][..], &[9], &hostile, &body[..body.len() / 2]] {
-        assert!(read(&sealed(head, body)).expect("the checksum is right").replay().is_err());
+        assert!(read(&with_checksum(head, body)).expect("the checksum is right").replay().is_err());
     }
     fs::remove_file(path).expect("it is there");
 }
 
 #[test]
-fn a_request_has_one_form() {
+fn list_offsets_request_round_trips() {
     let time = Timestamp(5);
     let (partition, current_leader_epoch) = (TopicPartition::new(TopicId(3), tribunal::ids::PartitionIndex(4)), None);
     let specs = [

@@ -4,8 +4,8 @@ use tribunal::error::ErrorCode;
 use tribunal::pattern::*;
 
 #[test]
-fn a_pattern_matches_whole_names_only() {
-    let pattern = Pattern::read("orders.*|payments").expect("a good pattern");
+fn pattern_matches_whole_names_only() {
+    let pattern = Pattern::compile("orders.*|payments").expect("a good pattern");
     assert!(pattern.matches("orders"));
     assert!(pattern.matches("orders-eu"));
     assert!(pattern.matches("payments"));
@@ -14,7 +14,7 @@ fn a_pattern_matches_whole_names_only() {
 }
 
 #[test]
-fn a_pattern_that_cannot_be_read_says_so() {
-    assert_eq!(Pattern::read("orders(").err(), Some(ErrorCode::InvalidRegularExpression));
-    assert_eq!(Pattern::read("a)(b").err(), Some(ErrorCode::InvalidRegularExpression));
+fn invalid_pattern_returns_error() {
+    assert_eq!(Pattern::compile("orders(").err(), Some(ErrorCode::InvalidRegularExpression));
+    assert_eq!(Pattern::compile("a)(b").err(), Some(ErrorCode::InvalidRegularExpression));
 }

@@ -9,12 +9,12 @@ fn offsets(ends: &[u64]) -> Vec<Offset> {
 }
 
 #[test]
-fn a_majority_is_more_than_half() {
+fn majority_is_more_than_half() {
     assert_eq!((1..=7).map(majority).collect::<Vec<_>>(), [1, 2, 2, 3, 3, 4, 4]);
 }
 
 #[test]
-fn with_one_to_seven_voters_the_end_is_what_a_majority_holds() {
+fn computes_majority_offset_for_one_to_seven_voters() {
     let cases: [(&[u64], u64); 7] = [
         (&[9], 9),
         (&[9, 4], 4),
@@ -25,19 +25,19 @@ fn with_one_to_seven_voters_the_end_is_what_a_majority_holds() {
         (&[9, 4, 7, 5, 8, 1, 6], 6),
     ];
     for (ends, expected) in cases {
-        assert_eq!(held_by_majority(offsets(ends)), Some(Offset(expected)), "{ends:?}");
+        assert_eq!(majority_end_offset(offsets(ends)), Some(Offset(expected)), "{ends:?}");
         let holders = ends.iter().filter(|end| **end >= expected).count();
         assert!(holders >= majority(ends.len()), "{ends:?}");
     }
-    assert_eq!(held_by_majority(Vec::new()), None);
+    assert_eq!(majority_end_offset(Vec::new()), None);
 }
 
 #[test]
-fn no_larger_end_is_held_by_a_majority() {
+fn majority_offset_is_maximal() {
     for voters in 1..=7u32 {
         for pattern in 0..3u64.pow(voters) {
             let ends: Vec<u64> = (0..voters).map(|voter| pattern / 3u64.pow(voter) % 3).collect();
-            let end = held_by_majority(offsets(&ends)).expect("there are voters");
+            let end = majority_end_offset(offsets(&ends)).expect("there are voters");
             let beyond = ends.iter().filter(|other| **other > end.0).count();
             assert!(beyond < majority(ends.len()), "{ends:?}");
         }
@@ -45,36 +45,36 @@ fn no_larger_end_is_held_by_a_majority() {
 }
 
 #[test]
-fn records_of_an_earlier_epoch_count_only_with_one_of_the_leaders_own() {
+fn old_epoch_commits_only_with_current_epoch_record() {
     assert_eq!(committed_end(offsets(&[9, 7, 7]), Offset(7)), None);
     assert_eq!(committed_end(offsets(&[9, 8, 7]), Offset(7)), Some(Offset(8)));
 }
 
 #[test]
-fn an_election_is_won_by_a_majority_and_lost_when_none_is_left() {
+fn election_is_decided_by_majority() {
     for voters in 1..=7 {
         for granted in 0..=voters {
-            for refused in 0..=voters - granted {
-                let open = voters - granted - refused;
-                let expected = match (granted > voters / 2, granted + open > voters / 2) {
+            for rejected in 0..=voters - granted {
+                let undecided = voters - granted - rejected;
+                let expected = match (granted > voters / 2, granted + undecided > voters / 2) {
                     (true, _) => Election::Won,
                     (false, true) => Election::Open,
                     (false, false) => Election::Lost,
                 };
-                assert_eq!(election(voters, granted, refused), expected, "{voters}: {granted} to {refused}");
+                assert_eq!(election(voters, granted, rejected), expected, "{voters}: {granted} to {rejected}");
             }
         }
     }
 }
 
 #[test]
-fn a_leader_and_the_followers_it_needs_are_a_majority() {
+fn leader_and_required_followers_form_majority() {
     assert_eq!((1..=7).map(|voters| followers_needed(voters, true)).collect::<Vec<_>>(), [0, 1, 1, 2, 2, 3, 3]);
     assert_eq!((1..=4).map(|voters| followers_needed(voters, false)).collect::<Vec<_>>(), [1, 2, 2, 3]);
 }
 
 #[test]
-fn the_epoch_of_the_last_record_says_more_than_the_length_of_the_log() {
+fn last_epoch_outranks_log_length() {
     let log_length = |epoch: Option<u32>, end| (epoch.map(LeaderEpoch), Offset(end));
     assert!(is_up_to_date(log_length(Some(3), 5), log_length(Some(2), 9)));
     assert!(!is_up_to_date(log_length(Some(2), 9), log_length(Some(3), 5)));
@@ -83,7 +83,7 @@ fn the_epoch_of_the_last_record_says_more_than_the_length_of_the_log() {
 }
 
 #[test]
-fn successors_stand_one_after_another() {
+fn successors_have_staggered_election_backoff() {
     let waits = |count| -> Vec<u64> { (0..count).map(|index| successor_backoff(index, count, Duration(1_000)).0).collect() };
     assert_eq!(waits(1), [0]);
     assert_eq!(waits(2), [0, 500]);

@@ -6,7 +6,7 @@ use tribunal::sim::clock::*;
 use tribunal::time::{Instant, Timestamp};
 
 #[test]
-fn a_jump_moves_the_wall_clock_only_and_a_drift_both() {
+fn jump_moves_wall_clock_and_drift_moves_both_clocks() {
     let mut clock = Clock::new(0, 0);
     clock.jump(-2_000_000);
     assert_eq!(clock.mono(Instant(1_000_000)), Instant(1_000_000));
@@ -39,7 +39,7 @@ proptest! {
     #![proptest_config(tribunal_tests::cases(128))]
 
     #[test]
-    fn no_timer_fires_before_its_local_time_nor_a_microsecond_late(
+    fn timers_fire_exactly_at_local_deadline(
         changes in proptest::collection::vec(change(), 0..6),
         ahead in 0_u64..10_000_000,
     ) {

@@ -7,17 +7,17 @@ use tribunal::trace::trace::event_at;
 use tribunal_tests::traces;
 
 #[test]
-fn every_chain_goes_back_in_time_and_ends() {
+fn causal_chains_go_backward_and_terminate() {
     let events = &traces::LOST_RECORD.events;
     for event in events {
-        let chain = why(events, event.step);
+        let chain = causal_chain(events, event.step);
         assert_eq!(chain.first(), Some(&event.step));
         assert!(chain.is_sorted_by(|later, earlier| later > earlier), "{chain:?}");
     }
 }
 
 #[test]
-fn an_arrival_follows_from_its_sending() {
+fn delivery_is_caused_by_send() {
     let events = &traces::LOST_RECORD.events;
     let arrival = traces::first(events, |event| matches!(event.fact, Fact::Network(NetworkFact::MessageDelivered { .. })));
     let sent = cause_of(arrival).and_then(|step| event_at(events, step)).expect("it was sent");

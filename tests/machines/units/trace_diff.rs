@@ -9,7 +9,7 @@ use tribunal::time::Instant;
 use tribunal_tests::traces;
 
 #[test]
-fn the_first_differing_event_is_found_and_a_shorter_run_differs_at_its_end() {
+fn finds_first_difference_or_end_of_shorter_run() {
     let left = &traces::LOST_RECORD.events;
     assert_eq!(first_difference(left, left), None);
     let mut right = left.clone();

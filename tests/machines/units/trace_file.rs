@@ -17,50 +17,50 @@ use xxhash_rust::xxh64::xxh64;
 
 use tribunal_tests::traces;
 
-fn written() -> (Trace, Vec<u8>, PathBuf) {
+fn write_trace() -> (Trace, Vec<u8>, PathBuf) {
     let trace = traces::LOST_RECORD.clone();
-    let folder = std::env::temp_dir().join(format!("tribunal-trace-{}-{:?}", std::process::id(), std::thread::current().id()));
-    fs::create_dir_all(&folder).expect("a temporary folder can be made");
-    let path = folder.join("run.trace");
+    let directory = std::env::temp_dir().join(format!("tribunal-trace-{}-{:?}", std::process::id(), std::thread::current().id()));
+    fs::create_dir_all(&directory).expect("a temporary folder can be made");
+    let path = directory.join("run.trace");
     trace.write(&path).expect("it can be written");
     let bytes = fs::read(&path).expect("it was written");
-    (trace, bytes, folder)
+    (trace, bytes, directory)
 }
 
 #[test]
-fn what_is_written_is_read_back_and_no_temporary_name_stays() {
-    let (trace, _, folder) = written();
-    assert_eq!(Trace::read(&folder.join("run.trace")), Ok(trace));
-    assert_eq!(fs::read_dir(&folder).expect("the folder is there").count(), 1);
-    fs::remove_dir_all(folder).expect("and can be removed");
+fn trace_round_trips_and_leaves_no_temporary_file() {
+    let (trace, _, directory) = write_trace();
+    assert_eq!(Trace::read(&directory.join("run.trace")), Ok(trace));
+    assert_eq!(fs::read_dir(&directory).expect("the folder is there").count(), 1);
+    fs::remove_dir_all(directory).expect("and can be removed");
 }
 
 #[test]
-fn a_packed_trace_is_read_as_it_is() {
-    let (trace, bytes, folder) = written();
-    let path = folder.join("run.trace.gz");
-    let pack = |bytes: &[u8]| {
-        let mut packer = GzEncoder::new(Vec::new(), Compression::fast());
-        packer.write_all(bytes).expect("memory takes it");
-        packer.finish().expect("memory takes it")
+fn reads_gzipped_trace() {
+    let (trace, bytes, directory) = write_trace();
+    let path = directory.join("run.trace.gz");
+    let compress = |bytes: &[u8]| {
+        let mut encoder = GzEncoder::new(Vec::new(), Compression::fast());
+        encoder.write_all(bytes).expect("memory takes it");
+        encoder.finish().expect("memory takes it")
     };
-    let packed = pack(&bytes);
-    fs::write(&path, &packed).expect("it can be written");
+    let compressed = compress(&bytes);
+    fs::write(&path, &compressed).expect("it can be written");
     assert_eq!(Trace::read(&path), Ok(trace));
-    fs::write(&path, &packed[..packed.len() / 2]).expect("it can be written");
+    fs::write(&path, &compressed[..compressed.len() / 2]).expect("it can be written");
     assert!(matches!(Trace::read(&path), Err(TraceError::Damaged { .. })), "half of it");
-    fs::write(&path, pack(b"name = \"lost-ack\"")).expect("it can be written");
+    fs::write(&path, compress(b"name = \"lost-ack\"")).expect("it can be written");
     assert!(matches!(Trace::read(&path), Err(TraceError::NotATrace { .. })), "something else");
-    fs::remove_dir_all(folder).expect("the folder is there");
+    fs::remove_dir_all(directory).expect("the folder is there");
 }
 
 #[test]
-fn every_wrong_file_has_its_own_error() {
-    let (trace, bytes, folder) = written();
+fn each_kind_of_invalid_file_has_distinct_error() {
+    let (trace, bytes, directory) = write_trace();
     let read = |bytes: &[u8]| Trace::from_bytes(bytes, "x.trace").expect_err("it is wrong");
-    assert!(matches!(Trace::read(&folder), Err(TraceError::Unreadable { .. })), "a directory");
-    assert!(matches!(Trace::read(&folder.join("absent")), Err(TraceError::Unreadable { .. })));
-    assert!(matches!(trace.write(&folder.join("no/such/folder.trace")), Err(TraceError::Unwritable { .. })));
+    assert!(matches!(Trace::read(&directory), Err(TraceError::Unreadable { .. })), "a directory");
+    assert!(matches!(Trace::read(&directory.join("absent")), Err(TraceError::Unreadable { .. })));
+    assert!(matches!(trace.write(&directory.join("no/such/folder.trace")), Err(TraceError::Unwritable { .. })));
     assert!(matches!(read(b""), TraceError::NotATrace { .. }));
     assert!(matches!(read(b"name = \"lost-ack\""), TraceError::NotATrace { .. }));
     for end in 8..bytes.len() {
@@ -76,11 +76,11 @@ fn every_wrong_file_has_its_own_error() {
     let mut longer = bytes.clone();
     longer.push(0);
     assert!(matches!(read(&longer), TraceError::Damaged { .. }));
-    fs::remove_dir_all(folder).expect("the folder is there");
+    fs::remove_dir_all(directory).expect("the folder is there");
 }
 
 #[test]
-fn a_run_without_its_end_is_truncated() {
+fn trace_without_end_event_is_truncated() {
     let mut trace = traces::LOST_RECORD.clone();
     trace.events.pop();
     let path = std::env::temp_dir().join(format!("tribunal-unfinished-{}.trace", std::process::id()));
@@ -93,7 +93,7 @@ proptest! {
     #![proptest_config(tribunal_tests::cases(128))]
 
     #[test]
-    fn garbage_is_an_error_and_never_a_panic(bytes in proptest::collection::vec(any::<u8>(), 0..400), sealed in any::<bool>()) {
+    fn garbage_is_error_and_never_panic(bytes in proptest::collection::vec(any::<u8>(), 0..400), sealed in any::<bool>()) {
         let mut file = b"TRIBUNAL".to_vec();
         if sealed {
             FORMAT.put(&mut file);

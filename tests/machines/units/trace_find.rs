@@ -6,7 +6,7 @@ use tribunal::trace::find::*;
 use tribunal_tests::traces;
 
 #[test]
-fn next_and_previous_are_mirror_images() {
+fn next_and_previous_are_symmetric() {
     let events = &traces::LOST_RECORD.events;
     for kind in Kind::ALL {
         let mut found = Vec::new();
@@ -15,14 +15,14 @@ fn next_and_previous_are_mirror_images() {
             found.push(step);
             at = step;
         }
-        let mut back = Vec::new();
+        let mut backward = Vec::new();
         let mut at = Step(u32::try_from(events.len()).expect("a short run"));
         while let Some(step) = previous(events, at, |event| kind.matches(event)) {
-            back.push(step);
+            backward.push(step);
             at = step;
         }
-        back.reverse();
-        assert_eq!(found, back, "{}", kind.name());
+        backward.reverse();
+        assert_eq!(found, backward, "{}", kind.name());
     }
     assert!(next(events, Step(0), |event| Kind::Truncation.matches(event)).is_some());
     assert!(next(events, Step(0), |event| Kind::Election.matches(event)).is_some());

@@ -7,8 +7,8 @@ use tribunal::event::{Fact, RaftFact, ReplicaFact};
 use tribunal_tests::traces;
 
 #[test]
-fn every_event_has_a_text_of_one_line() {
-    for trace in [&*traces::LOST_RECORD, &*traces::TWO_SIDES, &*traces::GROUPS] {
+fn every_event_formats_as_one_line() {
+    for trace in [&*traces::LOST_RECORD, &*traces::NETWORK_SPLIT, &*traces::GROUPS] {
         let names = trace.names();
         for event in &trace.events {
             let line = line(event, &names, &trace.events);
@@ -20,11 +20,11 @@ fn every_event_has_a_text_of_one_line() {
 }
 
 #[test]
-fn a_change_of_the_quorum_can_be_walked_from_beat_to_beat() {
-    let events = &traces::TWO_SIDES.events;
-    let names = Names::of(events);
-    let beats = events.iter().filter(|event| event.is_beat() && matches!(event.fact, Fact::Raft(_)));
-    let texts: Vec<String> = beats.map(|event| format!("{} {}", event.process, event.text(&names, events).words)).collect();
+fn key_events_describe_quorum_change() {
+    let events = &traces::NETWORK_SPLIT.events;
+    let names = Names::from_events(events);
+    let key_events = events.iter().filter(|event| event.is_key_event() && matches!(event.fact, Fact::Raft(_)));
+    let texts: Vec<String> = key_events.map(|event| format!("{} {}", event.process, event.text(&names, events).words)).collect();
     let record = traces::last(events, |event| matches!(event.fact, Fact::Raft(RaftFact::VotersChanged { .. })));
     let Fact::Raft(RaftFact::VotersChanged { voters }) = &record.fact else { unreachable!() };
     let uses_two = |voter: &str| format!("{voter} adopts the voter set k2, k3 from offset {}", voters.offset);
@@ -60,10 +60,10 @@ fn a_change_of_the_quorum_can_be_walked_from_beat_to_beat() {
 }
 
 #[test]
-fn a_line_shows_time_process_mark_words_and_cause() {
+fn line_shows_time_process_symbol_text_and_cause() {
     let events = &traces::LOST_RECORD.events;
     let advanced = traces::first(events, |event| matches!(event.fact, Fact::Replica(ReplicaFact::HighWatermarkAdvanced { .. })));
-    let line = line(advanced, &Names::of(events), events);
+    let line = line(advanced, &Names::from_events(events), events);
     assert!(line.contains("b1   · advances the high watermark of orders-0 from 0 to 1"), "{line}");
     assert!(line.contains("because"), "{line}");
 }

@@ -8,7 +8,7 @@ use tribunal::trace::recorder::*;
 use tribunal_tests::traces;
 
 #[test]
-fn the_hash_is_that_of_the_canonical_bytes_in_order() {
+fn hashes_canonical_bytes_in_order() {
     let events = &traces::LOST_RECORD.events;
     let mut recorder = Recorder::new(false);
     let mut bytes = Vec::new();
@@ -21,21 +21,21 @@ fn the_hash_is_that_of_the_canonical_bytes_in_order() {
 }
 
 #[test]
-fn checkpoints_stand_after_every_thousand_events() {
-    let events = &traces::TWO_SIDES.events[..2_500];
-    let (mut whole, mut part) = (Recorder::new(false), Recorder::new(false));
+fn writes_checkpoint_every_1000_events() {
+    let events = &traces::NETWORK_SPLIT.events[..2_500];
+    let (mut full, mut partial) = (Recorder::new(false), Recorder::new(false));
     for (index, event) in events.iter().enumerate() {
-        whole.observe(event, Location::caller());
+        full.observe(event, Location::caller());
         if index < 2_000 {
-            part.observe(event, Location::caller());
+            partial.observe(event, Location::caller());
         }
     }
-    assert_eq!(whole.checkpoints().len(), 2);
-    assert_eq!(whole.checkpoints().last(), Some(&part.hash()));
+    assert_eq!(full.checkpoints().len(), 2);
+    assert_eq!(full.checkpoints().last(), Some(&partial.hash()));
 }
 
 #[test]
-fn a_kept_event_knows_its_line_of_source() {
+fn recorded_event_has_source_location() {
     let events = &traces::LOST_RECORD.events;
     let mut recorder = Recorder::new(true);
     for event in events {

@@ -5,11 +5,11 @@ use tribunal::trial::batch::*;
 use tribunal::{ClientFact, Fact, Scenario, Status};
 
 #[test]
-fn a_seed_with_two_miscounts_is_counted_once() {
+fn seed_with_two_wrong_counts_is_counted_once() {
     let failure = |seed, detail: &str| Failure { seed, check: COUNTS, detail: detail.to_owned() };
     let failures = vec![failure(1, "acked is 17"), failure(1, "reads is 0"), failure(4, "acked is 16")];
     let batch = Batch { failures, ..Batch::default() };
-    let [distinct] = batch.distinct().try_into().expect("one check failed");
+    let [distinct] = batch.failures_by_check().try_into().expect("one check failed");
     assert_eq!((distinct.count, distinct.first.seed), (2, 1));
 }
 
@@ -24,7 +24,7 @@ fn groups(batch: &Batch) -> Vec<(&'static str, u64, usize)> {
 }
 
 #[test]
-fn rewording_the_details_does_not_change_the_groups() {
+fn rewording_details_does_not_change_groups() {
     let mut batch = Batch::default();
     for seed in 0..3 {
         batch.add_failure(Failure { seed, check: "converges", detail: "the ISR is small".to_owned() }, violation("incomplete-isr"));
@@ -37,19 +37,19 @@ fn rewording_the_details_does_not_change_the_groups() {
 }
 
 #[test]
-fn two_kinds_of_one_check_stay_apart_when_batches_are_added_and_sorted() {
+fn merging_batches_keeps_failure_kinds_separate() {
     let mut batch = Batch::default();
     for (seed, kind) in [(3, "incomplete-isr"), (2, "no-partition-leader"), (1, "incomplete-isr")] {
-        let mut one = Batch::default();
-        one.add_failure(Failure { seed, check: "converges", detail: "the same text".to_owned() }, violation(kind));
-        batch.add(&one);
+        let mut first = Batch::default();
+        first.add_failure(Failure { seed, check: "converges", detail: "the same text".to_owned() }, violation(kind));
+        batch.add(&first);
     }
     batch.sort();
     assert_eq!(groups(&batch), [("converges", 1, 2), ("converges", 2, 1)]);
 }
 
 #[test]
-fn failures_without_a_kind_are_grouped_by_check() {
+fn failures_without_kind_are_grouped_by_check() {
     let failure = |seed, check, detail: &str| Failure { seed, check, detail: detail.to_owned() };
     let failures = vec![failure(1, "converges", "one text"), failure(2, "healthy", "one text"), failure(3, "converges", "another")];
     assert_eq!(groups(&Batch { failures, ..Batch::default() }), [("converges", 1, 2), ("healthy", 2, 1)]);
@@ -66,7 +66,7 @@ fn wrong_counts_are_grouped_by_counter() {
 }
 
 #[test]
-fn a_lost_record_has_a_kind_and_points_to_its_acknowledgment() {
+fn lost_record_has_kind_and_points_to_its_acknowledgment() {
     let scenario = Scenario::embedded("06-lost-ack").expect("the lesson exists").expect("the lesson is valid");
     let outcome = tribunal::run(&scenario, scenario.seed);
     let lost = outcome.check("any-ack-durable").expect("the check exists");

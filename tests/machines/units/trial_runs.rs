@@ -7,13 +7,13 @@ use tribunal::trial::*;
 use tribunal::scenario::ScenarioError;
 use tribunal::time::Duration;
 
-fn read(rest: &str) -> Result<Scenario, ScenarioError> {
+fn read(body: &str) -> Result<Scenario, ScenarioError> {
     let head = "name = \"input\"\nduration = \"5s\"\n[cluster]\nbrokers = 1\n[[topics]]\nname = \"orders\"\n";
-    Scenario::read(&format!("{head}{rest}"), "input.toml")
+    Scenario::read(&format!("{head}{body}"), "input.toml")
 }
 
-fn refusal(rest: &str) -> String {
-    read(rest).map(|_| ()).expect_err("it is too large").to_string()
+fn parse_error(body: &str) -> String {
+    read(body).map(|_| ()).expect_err("it is too large").to_string()
 }
 
 #[test]
@@ -27,7 +27,7 @@ fn values_of_more_than_64_kib_are_sent_and_read() {
 }
 
 #[test]
-fn comments_line_ends_and_a_byte_order_mark_do_not_change_the_hash() {
+fn comments_line_endings_and_bom_do_not_change_hash() {
     let text = "name = \"input\"\nduration = \"1s\"\n[cluster]\nbrokers = 1\n";
     let commented = format!("\u{feff}# a comment\n\n{text}# another\n").replace('\n', "\r\n");
     let hash = |text: &str| run(&Scenario::read(text, "input.toml").expect("it is valid"), 1).hash;
@@ -36,40 +36,42 @@ fn comments_line_ends_and_a_byte_order_mark_do_not_change_the_hash() {
 }
 
 #[test]
-fn scenarios_beyond_the_limits_are_refused() {
+fn rejects_scenarios_beyond_limits() {
     let topics: String = (0..6).map(|number| format!("[[topics]]\nname = \"t{number}\"\npartitions = 10000\n")).collect();
-    assert!(refusal(&topics).contains("60001 partitions"), "{}", refusal(&topics));
+    assert!(parse_error(&topics).contains("60001 partitions"), "{}", parse_error(&topics));
     let chaos = "[chaos]\nuntil = \"4s\"\nevery = \"100us\"\nlasts = [\"1ms\", \"2ms\"]\nkinds = [\"delay\"]\n";
-    assert!(refusal(chaos).contains("40000 faults"), "{}", refusal(chaos));
+    assert!(parse_error(chaos).contains("40000 faults"), "{}", parse_error(chaos));
     let load = |keys: &str| format!("[[producers]]\nid = \"p1\"\ntopic = \"orders\"\nload = {{ {keys} }}\n");
     assert!(read(&load("rate = 200000")).is_ok());
-    assert!(refusal(&load("rate = 200001")).contains("at most 200000 records per second"));
-    assert!(refusal(&load("rate = 10000, value-bytes = 1000000")).contains("MiB"));
-    assert!(refusal(&load("rate = 1000001")).contains("from 0.000001 to 1000000"));
+    assert!(parse_error(&load("rate = 200001")).contains("at most 200000 records per second"));
+    assert!(parse_error(&load("rate = 10000, value-bytes = 1000000")).contains("MiB"));
+    assert!(parse_error(&load("rate = 1000001")).contains("from 0.000001 to 1000000"));
 }
 
 #[test]
-fn a_topic_with_the_name_of_a_partition_gives_a_warning() {
+fn topic_with_name_of_partition_gives_warning() {
     let scenario = read("[[topics]]\nname = \"orders-0\"\n").expect("Kafka takes both");
     assert!(scenario.notes.iter().any(|note| note.contains("`orders-0` is both a topic name and partition 0 of `orders`")));
     assert_eq!(read("[[topics]]\nname = \"orders-7\"\n").expect("it is valid").notes, Vec::<String>::new());
 }
 
 #[test]
-fn a_topic_that_was_not_created_gives_a_warning() {
+fn topic_that_was_not_created_gives_warning() {
     let scenario = read("[[faults]]\nat = \"1ms\"\ncrash = \"k1\"\n").expect("it is valid");
     let warnings = run(&scenario, 1).warnings;
     assert!(warnings.iter().any(|warning| warning.contains("`orders` was never created")), "{warnings:?}");
 }
 
-fn calm() -> Scenario {
+fn healthy_scenario() -> Scenario {
     Scenario::builder("calm").duration(Duration::from_secs(1)).build().expect("it is well formed")
 }
 
 #[test]
-fn a_verdict_names_the_scenario_as_the_command_line_finds_it() {
+fn verdict_uses_command_line_name_of_scenario() {
     let one_log = Scenario::embedded("one-log").and_then(Result::ok).expect("a lesson");
-    for (scenario, command) in [(one_log, "tribunal run one-log --seed 0x2"), (calm(), "tribunal run calm.toml --seed 0x2")] {
+    for (scenario, command) in
+        [(one_log, "tribunal run one-log --seed 0x2"), (healthy_scenario(), "tribunal run calm.toml --seed 0x2")]
+    {
         let outcome = run(&scenario, 2);
         let verdict = outcome.verdict(outcome.check("converges").expect("a check")).to_string();
         assert!(verdict.lines().any(|line| line.ends_with(command)), "{verdict}");
@@ -77,8 +79,8 @@ fn a_verdict_names_the_scenario_as_the_command_line_finds_it() {
 }
 
 #[test]
-fn a_check_of_events_stops_at_the_first_that_it_refuses() {
-    let outcome = run(&calm(), 1);
+fn event_check_stops_at_first_violation() {
+    let outcome = run(&healthy_scenario(), 1);
     let mut seen = 0;
     let result = outcome.check_events("short", |event| {
         seen += 1;
@@ -91,8 +93,8 @@ fn a_check_of_events_stops_at_the_first_that_it_refuses() {
 }
 
 #[test]
-fn without_events_no_claim_about_them_is_tested() {
-    let outcome = Trial::of(&calm()).keep_trace(false).run(1);
+fn event_check_is_not_exercised_without_events() {
+    let outcome = Trial::new(&healthy_scenario()).keep_trace(false).run(1);
     assert!(outcome.events().is_empty());
     assert_eq!(outcome.check_events("short", |_| Err("there was an event".to_owned())).status, Status::NotExercised);
 }

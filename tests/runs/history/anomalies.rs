@@ -1,8 +1,8 @@
 //! Tests one small history per anomaly against Jepsen's definitions, along with similar histories that contain no anomaly.
 
-use tribunal::history::{ANOMALIES, JudgeOptions, Standing, Validity};
+use tribunal::history::{ANOMALIES, CheckerOptions, Severity, Validity};
 
-use super::{edn, found, judged};
+use super::{analyze, edn, list_anomalies};
 
 /// A test case, consisting of a description, the operations and the expected anomalies.
 type Case = (&'static str, &'static [&'static str], &'static [&'static str]);
@@ -199,71 +199,71 @@ const CASES: &[Case] = &[
 ];
 
 #[test]
-fn each_anomaly_is_found_by_its_name_and_near_misses_are_clean() {
+fn detects_each_anomaly_without_false_positives() {
     let mut names: Vec<&str> = Vec::new();
-    for (what, operations, wanted) in CASES {
-        let judgement = judged(&edn(operations), JudgeOptions::default());
-        assert_eq!(found(&judgement), *wanted, "{what}: {:#?}", judgement.anomalies);
-        let is_bad = judgement.anomalies.iter().any(|anomaly| anomaly.standing == Standing::Bad);
-        assert_eq!(judgement.validity, if is_bad { Validity::Invalid } else { Validity::Valid }, "{what}");
-        assert!(judgement.anomalies.iter().all(|anomaly| !anomaly.examples.is_empty()), "{what}");
-        names.extend(judgement.anomalies.iter().map(|anomaly| anomaly.name));
+    for (description, operations, expected) in CASES {
+        let analysis = analyze(&edn(operations), CheckerOptions::default());
+        assert_eq!(list_anomalies(&analysis), *expected, "{description}: {:#?}", analysis.anomalies);
+        let is_bad = analysis.anomalies.iter().any(|anomaly| anomaly.standing == Severity::Bad);
+        assert_eq!(analysis.validity, if is_bad { Validity::Invalid } else { Validity::Valid }, "{description}");
+        assert!(analysis.anomalies.iter().all(|anomaly| !anomaly.examples.is_empty()), "{description}");
+        names.extend(analysis.anomalies.iter().map(|anomaly| anomaly.name));
     }
-    let without: Vec<&str> = ANOMALIES.iter().map(|kind| kind.name).filter(|name| !names.contains(name)).collect();
-    assert_eq!(without, ["G0", "G0-realtime"], "these need the order of writes");
+    let uncovered: Vec<&str> = ANOMALIES.iter().map(|kind| kind.name).filter(|name| !names.contains(name)).collect();
+    assert_eq!(uncovered, ["G0", "G0-realtime"], "these need the order of writes");
 }
 
 #[test]
-fn the_order_of_writes_is_a_dependency_only_if_asked_for() {
+fn write_order_dependency_is_opt_in() {
     let interleaved = [
         "0 ok txn [[:send 0 [0 1]] [:send 1 [1 2]]]",
         "1 ok txn [[:send 0 [1 3]] [:send 1 [0 4]]]",
         "2 ok poll [[:poll {0 [[0 1] [1 3]], 1 [[0 4] [1 2]]}]]",
     ];
-    assert_eq!(found(&judged(&edn(&interleaved), JudgeOptions::default())), [""; 0]);
-    let with_order = JudgeOptions { write_order: true };
-    assert_eq!(found(&judged(&edn(&interleaved), with_order)), ["G0 1 allowed"]);
+    assert_eq!(list_anomalies(&analyze(&edn(&interleaved), CheckerOptions::default())), [""; 0]);
+    let with_order = CheckerOptions { write_order: true };
+    assert_eq!(list_anomalies(&analyze(&edn(&interleaved), with_order)), ["G0 1 allowed"]);
 
     // The second send starts after the first send has completed, yet the second send gets the lower offset.
-    let turned = ["0 ok send [[:send 0 [1 1]]]", "1 ok send [[:send 0 [0 2]]]", "2 ok poll [[:poll {0 [[0 2] [1 1]]}]]"];
-    assert_eq!(found(&judged(&edn(&turned), with_order)), ["G0-realtime 1 allowed"]);
+    let reversed = ["0 ok send [[:send 0 [1 1]]]", "1 ok send [[:send 0 [0 2]]]", "2 ok poll [[:poll {0 [[0 2] [1 1]]}]]"];
+    assert_eq!(list_anomalies(&analyze(&edn(&reversed), with_order)), ["G0-realtime 1 allowed"]);
 }
 
 #[test]
-fn a_yes_is_proven_or_the_answer_says_what_was_not_tested() {
-    let validity = |operations: &[&str]| judged(&edn(operations), JudgeOptions::default()).validity;
+fn validity_requires_evidence_and_lists_untested() {
+    let validity = |operations: &[&str]| analyze(&edn(operations), CheckerOptions::default()).validity;
     assert_eq!(validity(&[]), Validity::Untested("the history contains no operations"));
     assert_eq!(validity(&["0 fail send [[:send 0 1]]", "1 ok poll [[:poll {}]]"]), Validity::Untested("no records were read"));
-    let only_unanswered = ["0 info send [[:send 0 1]]", "1 ok poll [[:poll {0 [[0 1]]}]]"];
-    assert_eq!(validity(&only_unanswered), Validity::Untested("no records were acknowledged"));
+    let only_indeterminate = ["0 info send [[:send 0 1]]", "1 ok poll [[:poll {0 [[0 1]]}]]"];
+    assert_eq!(validity(&only_indeterminate), Validity::Untested("no records were acknowledged"));
 
-    let clean = judged(&edn(CASES[0].1), JudgeOptions::default());
+    let clean = analyze(&edn(CASES[0].1), CheckerOptions::default());
     let untested = ["G1a", "precommitted-read", "poll-skip", "nonmonotonic-poll", "int-nonmonotonic-send", "int-send-skip"];
     assert_eq!(clean.untested, untested, "no operation failed, and each polled and sent once");
 }
 
 #[test]
-fn what_retention_removed_is_not_lost() {
+fn retention_is_not_data_loss() {
     let operations = ["0 ok send [[:send 0 [0 1]]]", "0 ok send [[:send 0 [1 2]]]", "1 ok poll [[:poll {0 [[1 2]]}]]"];
     let note = "{:process :nemesis, :type :info, :f :tribunal/removed, :value {0 [[0 1]]}}\n";
-    assert_eq!(found(&judged(&(note.to_owned() + &edn(&operations)), JudgeOptions::default())), [""; 0]);
+    assert_eq!(list_anomalies(&analyze(&(note.to_owned() + &edn(&operations)), CheckerOptions::default())), [""; 0]);
 
     // If retention removed a different offset range, the missing record counts as lost.
     let other = note.replace("[0 1]", "[1 2]");
     let history = super::read(&(other + &edn(&operations))).history;
-    let judgement = tribunal::history::judge(&history, JudgeOptions::default());
-    assert_eq!(found(&judgement), ["lost-write 1", "unseen 1"]);
-    assert!(!judgement.may_be_false_alarm(&history), "the history says what was removed");
+    let analysis = tribunal::history::evaluate(&history, CheckerOptions::default());
+    assert_eq!(list_anomalies(&analysis), ["lost-write 1", "unseen 1"]);
+    assert!(!analysis.may_be_false_alarm(&history), "the history says what was removed");
     let history = super::read(&edn(&operations)).history;
-    assert!(tribunal::history::judge(&history, JudgeOptions::default()).may_be_false_alarm(&history));
+    assert!(tribunal::history::evaluate(&history, CheckerOptions::default()).may_be_false_alarm(&history));
 }
 
 #[test]
-fn what_the_settings_do_not_promise_is_told_and_does_not_count() {
+fn anomaly_allowed_by_settings_is_only_reported() {
     let operations = ["0 ok send [[:send 0 [0 1]]]", "1 ok poll [[:poll {0 [[0 1]]}]]", "2 ok poll [[:poll {0 [[1 1]]}]]"];
     let note = "{:process :nemesis, :type :info, :f :tribunal/not-promised, :value {:duplicate [\"no idempotence\" 0]}}\n";
-    let judgement = judged(&(note.to_owned() + &edn(&operations)), JudgeOptions::default());
-    assert_eq!((found(&judgement), judgement.validity), (vec!["duplicate 1 not promised".to_owned()], Validity::Valid));
-    let of_another = note.replace("\" 0]", "\" 1]");
-    assert_eq!(found(&judged(&(of_another + &edn(&operations)), JudgeOptions::default())), ["duplicate 1"]);
+    let analysis = analyze(&(note.to_owned() + &edn(&operations)), CheckerOptions::default());
+    assert_eq!((list_anomalies(&analysis), analysis.validity), (vec!["duplicate 1 not promised".to_owned()], Validity::Valid));
+    let other_note = note.replace("\" 0]", "\" 1]");
+    assert_eq!(list_anomalies(&analyze(&(other_note + &edn(&operations)), CheckerOptions::default())), ["duplicate 1"]);
 }

@@ -4,10 +4,10 @@
 #![allow(clippy::indexing_slicing, reason = "a test that panics has failed, which is what it is for")]
 
 mod anomalies;
-mod broken;
+mod malformed;
 mod recorded;
 
-use tribunal::history::{History, JudgeOptions, Judgement, ReadHistory, judge};
+use tribunal::history::{CheckerOptions, CheckerResult, History, ParsedHistory, evaluate};
 
 /// Builds a history from one line per operation, in the form `process type function value` followed by any other map entries. Each
 /// operation completes before the next is invoked.
@@ -23,22 +23,22 @@ fn edn(operations: &[&str]) -> String {
     text
 }
 
-fn read(text: &str) -> ReadHistory {
+fn read(text: &str) -> ParsedHistory {
     History::read(text.as_bytes())
 }
 
-fn judged(text: &str, options: JudgeOptions) -> Judgement {
+fn analyze(text: &str, options: CheckerOptions) -> CheckerResult {
     let read = read(text);
     assert_eq!(read.error, None, "{text}");
-    judge(&read.history, options)
+    evaluate(&read.history, options)
 }
 
 /// Lists each anomaly with its count, and with its status if it is not a violation.
-fn found(judgement: &Judgement) -> Vec<String> {
+fn list_anomalies(analysis: &CheckerResult) -> Vec<String> {
     let text = |anomaly: &tribunal::history::Anomaly| match &anomaly.standing {
-        tribunal::history::Standing::Bad => format!("{} {}", anomaly.name, anomaly.count),
-        tribunal::history::Standing::Allowed(_) => format!("{} {} allowed", anomaly.name, anomaly.count),
-        tribunal::history::Standing::NotPromised(_) => format!("{} {} not promised", anomaly.name, anomaly.count),
+        tribunal::history::Severity::Bad => format!("{} {}", anomaly.name, anomaly.count),
+        tribunal::history::Severity::Allowed(_) => format!("{} {} allowed", anomaly.name, anomaly.count),
+        tribunal::history::Severity::NotPromised(_) => format!("{} {} not promised", anomaly.name, anomaly.count),
     };
-    judgement.anomalies.iter().map(text).collect()
+    analysis.anomalies.iter().map(text).collect()
 }

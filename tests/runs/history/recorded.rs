@@ -1,40 +1,40 @@
 //! Tests that analyzing a simulated run's Jepsen-format history gives the same results as the run's own checks.
 
 use tribunal::Scenario;
-use tribunal::history::{History, JudgeOptions, Judgement, Validity, judge, record};
+use tribunal::history::{CheckerOptions, CheckerResult, History, Validity, evaluate, record};
 use tribunal::scenario::embedded;
 
-use super::found;
+use super::list_anomalies;
 
 /// Returns an embedded scenario's history after a round trip through its text format.
-fn history(story: &str) -> History {
-    let (name, text) = embedded(story).unwrap_or_else(|| panic!("{story} is built in"));
-    let scenario = Scenario::read(text, name).unwrap_or_else(|mistake| panic!("{mistake}"));
+fn history(scenario_name: &str) -> History {
+    let (name, text) = embedded(scenario_name).unwrap_or_else(|| panic!("{scenario_name} is built in"));
+    let scenario = Scenario::read(text, name).unwrap_or_else(|error| panic!("{error}"));
     let outcome = tribunal::run(&scenario, scenario.seed);
-    let recorded = record(outcome.events(), &scenario.promises());
+    let recorded = record(outcome.events(), &scenario.guarantees());
     let mut text = Vec::new();
     recorded.write(&mut text).expect("memory can be written");
     let read = History::read(&*text);
-    assert_eq!(read.error, None, "{story}");
-    let what = |history: &History| -> Vec<_> {
+    assert_eq!(read.error, None, "{scenario_name}");
+    let summarize = |history: &History| -> Vec<_> {
         history
             .operations
             .iter()
             .map(|operation| (operation.process, operation.function, operation.outcome, operation.actions.clone()))
             .collect()
     };
-    assert_eq!(what(&read.history), what(&recorded), "{story}: what is written is what is read");
-    assert_eq!((&read.history.removed, &read.history.unpromised), (&recorded.removed, &recorded.unpromised), "{story}");
+    assert_eq!(summarize(&read.history), summarize(&recorded), "{scenario_name}: what is written is what is read");
+    assert_eq!((&read.history.removed, &read.history.unpromised), (&recorded.removed, &recorded.unpromised), "{scenario_name}");
     read.history
 }
 
-fn judged(story: &str) -> Judgement {
-    judge(&history(story), JudgeOptions::default())
+fn analyze(scenario_name: &str) -> CheckerResult {
+    evaluate(&history(scenario_name), CheckerOptions::default())
 }
 
 #[test]
-fn what_a_run_loses_doubles_or_shows_too_early_has_jepsen_s_name() {
-    let wanted: &[(&str, &[&str])] = &[
+fn losses_duplicates_and_dirty_reads_get_jepsen_names() {
+    let expected: &[(&str, &[&str])] = &[
         ("r11-isr-of-one", &["lost-write 1", "inconsistent-offsets 1", "unseen 2"]),
         ("r12b-unclean-two-values", &["inconsistent-offsets 1"]),
         // No later record was written, so by Jepsen's rules the lost record only counts as unseen.
@@ -42,31 +42,31 @@ fn what_a_run_loses_doubles_or_shows_too_early_has_jepsen_s_name() {
         ("p2-overtaken", &["int-nonmonotonic-send 1", "duplicate 2 not promised"]),
         ("t2-late-write", &["G1a 2"]),
     ];
-    for (story, wanted) in wanted {
-        let judgement = judged(story);
+    for (scenario_name, expected) in expected {
+        let analysis = analyze(scenario_name);
         assert_eq!(
-            (found(&judgement), judgement.validity),
-            (wanted.iter().map(ToString::to_string).collect(), Validity::Invalid),
-            "{story}"
+            (list_anomalies(&analysis), analysis.validity),
+            (expected.iter().map(ToString::to_string).collect(), Validity::Invalid),
+            "{scenario_name}"
         );
     }
-    let twice = found(&judged("p1-retry-twice"));
-    assert_eq!(twice.first().map(String::as_str), Some("duplicate 1"), "the others follow from it: {twice:?}");
+    let duplicates = list_anomalies(&analyze("p1-retry-twice"));
+    assert_eq!(duplicates.first().map(String::as_str), Some("duplicate 1"), "the others follow from it: {duplicates:?}");
 }
 
 #[test]
-fn a_clean_run_has_a_clean_history() {
+fn clean_run_has_clean_history() {
     // These scenarios cover groups, aborted transactions, compaction, and retention with a slow consumer.
-    for story in ["03-commit-crash", "13-transfers", "12-late-reader", "s15-retention-passes-reader"] {
-        let judgement = judged(story);
-        assert_eq!(judgement.validity, Validity::Valid, "{story}: {:#?}", judgement.anomalies);
-        assert!(judgement.counts.acknowledged > 0 && judgement.counts.read > 0, "{story}");
+    for scenario_name in ["03-commit-crash", "13-transfers", "12-late-reader", "s15-retention-passes-reader"] {
+        let analysis = analyze(scenario_name);
+        assert_eq!(analysis.validity, Validity::Valid, "{scenario_name}: {:#?}", analysis.anomalies);
+        assert!(analysis.counts.acknowledged > 0 && analysis.counts.read > 0, "{scenario_name}");
     }
 }
 
 #[test]
-fn a_retry_is_allowed_to_be_stored_twice_without_idempotence() {
-    let judgement = judged("04-retry");
-    assert_eq!(found(&judgement), ["int-nonmonotonic-send 1 not promised", "duplicate 3 not promised"]);
-    assert_eq!(judgement.validity, Validity::Valid);
+fn retry_is_allowed_to_be_stored_twice_without_idempotence() {
+    let analysis = analyze("04-retry");
+    assert_eq!(list_anomalies(&analysis), ["int-nonmonotonic-send 1 not promised", "duplicate 3 not promised"]);
+    assert_eq!(analysis.validity, Validity::Valid);
 }

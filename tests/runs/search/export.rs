@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 
 use proptest::prelude::*;
 use tribunal::event::Event;
-use tribunal::scenario::stories;
+use tribunal::scenario::builtin_scenarios;
 use tribunal::trial::shrink::script_random_faults;
 use tribunal::{Outcome, Scenario, Trial};
-use tribunal_tests::{cases, valid};
+use tribunal_tests::{cases, parse_valid};
 
 use super::{embedded, random_faults, with_chaos};
 
@@ -29,7 +29,7 @@ fn events(outcome: &Outcome) -> impl Iterator<Item = &Event> {
 }
 
 /// Formats an event without its steps and fault indexes, which depend on the omitted events.
-fn unnumbered(event: &Event) -> String {
+fn format_without_indexes(event: &Event) -> String {
     let mut text = format!("{:?} {:?} {:?}", event.at, event.process, event.fact);
     for name in ["Step(", "FaultIndex("] {
         text = text.split(name).map(|part| part.trim_start_matches(|c: char| c.is_ascii_digit())).collect();
@@ -39,13 +39,13 @@ fn unnumbered(event: &Event) -> String {
 
 fn assert_export_is_exact(scenario: &Scenario, seed: u64) {
     let text = script_random_faults(scenario, seed).unwrap_or_else(|error| panic!("{} {seed}: {error}", scenario.name)).text;
-    let scripted = valid(&text);
+    let scripted = parse_valid(&text);
     assert!(scripted.chaos.is_none() && scripted.seed == seed, "{text}");
-    let [random, scripted] = [scenario, &scripted].map(|scenario| Trial::of(scenario).run(seed));
+    let [random, scripted] = [scenario, &scripted].map(|scenario| Trial::new(scenario).run(seed));
     assert_eq!(random_faults(&scripted), [""; 0]);
-    for (one, other) in events(&random).zip(events(&scripted)) {
-        if (one.at, one.process, &one.fact) != (other.at, other.process, &other.fact) {
-            assert_eq!(unnumbered(one), unnumbered(other), "{} with seed {seed}", scenario.name);
+    for (original, exported) in events(&random).zip(events(&scripted)) {
+        if (original.at, original.process, &original.fact) != (exported.at, exported.process, &exported.fact) {
+            assert_eq!(format_without_indexes(original), format_without_indexes(exported), "{} with seed {seed}", scenario.name);
         }
     }
     assert_eq!(events(&random).count(), events(&scripted).count(), "{} with seed {seed}", scenario.name);
@@ -72,7 +72,7 @@ proptest! {
 #[test]
 fn every_chaos_scenario_is_exported_exactly() {
     let scenarios: Vec<Scenario> =
-        stories().filter(|(_, text)| text.contains("\n[chaos]")).map(|(name, _)| embedded(name)).collect();
+        builtin_scenarios().filter(|(_, text)| text.contains("\n[chaos]")).map(|(name, _)| embedded(name)).collect();
     assert!(scenarios.len() >= 16, "only {} scenarios have random faults", scenarios.len());
     scenarios.iter().for_each(|scenario| assert_export_is_exact(scenario, 1));
 }

@@ -1,35 +1,35 @@
 //! Keeps the correct results of runs that once failed in a search.
 
-use tribunal::check::KafkaFault;
+use tribunal::check::KnownKafkaBug;
 use tribunal::time::Instant;
 use tribunal::{Outcome, Scenario, Status, Trial};
 use tribunal_tests::run_text;
 
-use super::saved;
+use super::saved_scenario;
 
 /// Runs a scenario that must violate no check, and returns the known bugs and pitfalls that the run hit.
-fn known_faults(scenario: &Scenario, seed: u64) -> Vec<KafkaFault> {
-    let outcome = Trial::of(scenario).keep_trace(false).run(seed);
+fn known_bugs(scenario: &Scenario, seed: u64) -> Vec<KnownKafkaBug> {
+    let outcome = Trial::new(scenario).keep_trace(false).run(seed);
     let violated: Vec<_> = outcome.checks.iter().filter(|check| check.decides && check.status == Status::Violated).collect();
     assert!(violated.is_empty(), "{} with seed {seed}: {violated:?}", scenario.name);
     outcome.checks.iter().filter_map(|check| check.known).collect()
 }
 
 #[test]
-fn a_sequence_gap_during_an_abort_starts_a_new_epoch() {
-    assert_eq!(known_faults(&saved("late-batches"), 3_000_024), []);
-    assert_eq!(known_faults(&saved("old-rules-twice"), 2_000_020), []);
+fn sequence_gap_during_abort_starts_new_epoch() {
+    assert_eq!(known_bugs(&saved_scenario("late-batches"), 3_000_024), []);
+    assert_eq!(known_bugs(&saved_scenario("old-rules-twice"), 2_000_020), []);
 }
 
 #[test]
-fn two_owners_after_a_late_join_request_are_a_known_pitfall() {
-    assert_eq!(known_faults(&saved("groups"), 4_000_077), [KafkaFault::LateJoin]);
+fn two_owners_after_late_join_request_are_known_pitfall() {
+    assert_eq!(known_bugs(&saved_scenario("groups"), 4_000_077), [KnownKafkaBug::LateJoin]);
 }
 
 /// Broker 2 is an eligible leader replica, and its heartbeats are waiting at the paused controller. The controller will therefore
 /// unfence and elect the broker before it learns of the unclean shutdown.
 #[test]
-fn a_broker_that_lost_data_stays_down_while_an_old_heartbeat_can_unfence_it() {
+fn broker_with_data_loss_waits_for_pending_heartbeat() {
     let run = |is_bounded: bool| {
         let text = format!(
             r#"name = "old-heartbeat"
@@ -58,24 +58,24 @@ fn a_broker_that_lost_data_stays_down_while_an_old_heartbeat_can_unfence_it() {
 
 /// The controller appends the record that unfences broker 1 shortly after the heartbeat, and commits it only after two elections.
 #[test]
-fn a_broker_that_lost_data_stays_down_while_its_unfencing_is_uncommitted() {
-    assert_eq!(known_faults(&saved("operators"), 0x6a_d168), []);
+fn broker_with_data_loss_waits_for_unfence_commit() {
+    assert_eq!(known_bugs(&saved_scenario("operators"), 0x6a_d168), []);
 }
 
 #[test]
-fn a_run_without_a_tail_does_not_report_a_disk_whose_loss_is_undecided() {
-    let outcome = Trial::of(&saved("quorum-short-tail")).keep_trace(false).with_client_summary().run(0x6a_d12a);
+fn run_without_tail_ignores_undecided_disk_loss() {
+    let outcome = Trial::new(&saved_scenario("quorum-short-tail")).keep_trace(false).with_client_summary().run(0x6a_d12a);
     assert!(outcome.verdict.skips_tail);
     assert_eq!((outcome.lost_records, outcome.verdict.failures), (0, Vec::new()));
 }
 
 #[test]
-fn an_offset_reset_can_take_effect_although_its_coordinator_crashed() {
-    let outcome = Trial::of(&saved("admin-actions")).keep_trace(false).run(0x6a_d0ea);
+fn offset_reset_can_take_effect_although_its_coordinator_crashed() {
+    let outcome = Trial::new(&saved_scenario("admin-actions")).keep_trace(false).run(0x6a_d0ea);
     assert_eq!(outcome.check("fetched-offset").map(|check| check.status), Some(Status::Ok));
 }
 
 #[test]
-fn a_transaction_cannot_complete_in_a_partition_that_a_known_bug_left_without_a_leader() {
-    assert_eq!(known_faults(&saved("admin-actions"), 0x6a_d169), [KafkaFault::NoEligibleLeader; 2]);
+fn known_leaderless_bug_blocks_transaction_completion() {
+    assert_eq!(known_bugs(&saved_scenario("admin-actions"), 0x6a_d169), [KnownKafkaBug::NoEligibleLeader; 2]);
 }

@@ -6,7 +6,7 @@ mod operators;
 mod strategies;
 
 use tribunal::{Outcome, Scenario};
-use tribunal_tests::valid;
+use tribunal_tests::parse_valid;
 
 /// A small cluster with one producer and one consumer group. It lacks only its `[chaos]` table.
 const CLUSTER: &str = r#"name = "search"
@@ -33,7 +33,7 @@ fn chaos_text(keys: &str) -> String {
 }
 
 fn with_chaos(keys: &str) -> Scenario {
-    valid(&chaos_text(keys))
+    parse_valid(&chaos_text(keys))
 }
 
 fn embedded(name: &str) -> Scenario {
@@ -41,9 +41,9 @@ fn embedded(name: &str) -> Scenario {
 }
 
 /// Returns a scenario in `tests/data/search`. Unlike the built-in scenarios, these files never change.
-fn saved(name: &str) -> Scenario {
+fn saved_scenario(name: &str) -> Scenario {
     let path = format!("{}/data/search/{name}.toml", env!("CARGO_MANIFEST_DIR"));
-    valid(&std::fs::read_to_string(path).expect("the file exists"))
+    parse_valid(&std::fs::read_to_string(path).expect("the file exists"))
 }
 
 /// Returns the descriptions of the random faults, without their times.

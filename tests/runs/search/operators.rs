@@ -9,7 +9,7 @@ use tribunal_tests::run_text;
 use super::{count, with_chaos};
 
 fn run_with(kind: &str, every: &str) -> Outcome {
-    Trial::of(&with_chaos(&format!("every = \"{every}\"\nlasts = [\"1s\", \"2s\"]\nkinds = [\"{kind}\"]"))).run(1)
+    Trial::new(&with_chaos(&format!("every = \"{every}\"\nlasts = [\"1s\", \"2s\"]\nkinds = [\"{kind}\"]"))).run(1)
 }
 
 fn assert_no_violation(outcome: &Outcome) {
@@ -18,8 +18,8 @@ fn assert_no_violation(outcome: &Outcome) {
 }
 
 #[test]
-fn each_operator_action_changes_the_cluster() {
-    let calm = run_with("pause", "1h");
+fn each_operator_action_changes_cluster() {
+    let baseline = run_with("pause", "1h");
     for (kind, events) in [
         ("recreate-topic", &["TopicDeleted", "TopicCreated"][..]),
         ("add-partitions", &["PartitionsAdded"]),
@@ -29,13 +29,13 @@ fn each_operator_action_changes_the_cluster() {
         ("change-protocol", &["MemberReconciled"]),
     ] {
         let outcome = run_with(kind, "2s");
-        assert!(events.iter().all(|event| count(&outcome, event) > count(&calm, event)), "{kind} caused no {events:?}");
+        assert!(events.iter().all(|event| count(&outcome, event) > count(&baseline, event)), "{kind} caused no {events:?}");
         assert_no_violation(&outcome);
     }
 }
 
 #[test]
-fn a_random_offset_reset_rewinds_the_group() {
+fn random_offset_reset_rewinds_group() {
     let has_rewound = |outcome: &Outcome| {
         let commits = outcome.events().iter().filter_map(|event| match &event.fact {
             Fact::Group(GroupFact::OffsetCommitted { partition, offset, .. }) => Some((*partition, *offset)),
@@ -69,7 +69,7 @@ fn sequence_numbers_wrap_around() {
 }
 
 #[test]
-fn a_transactional_producer_gets_a_new_id_after_its_last_epoch() {
+fn transactional_producer_gets_new_id_after_its_last_epoch() {
     let outcome = run_text(
         r#"name = "last-epoch"
         edition = 2

@@ -4,26 +4,26 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use tribunal::event::{Fact, FaultFact, NetworkFact};
 use tribunal::{Duration, Scenario, Status, Trial};
-use tribunal_tests::valid;
+use tribunal_tests::parse_valid;
 
-use super::{CLUSTER, chaos_text, embedded, random_faults, saved, with_chaos};
+use super::{CLUSTER, chaos_text, embedded, random_faults, saved_scenario, with_chaos};
 
 const CRASHES: &str = "every = \"300ms\"\nlasts = [\"200ms\", \"2s\"]\nkinds = [\"crash\", \"pause\"]\n";
 
 #[test]
-fn a_scenario_without_the_new_options_keeps_its_runs() {
+fn runs_are_unchanged_without_search_options() {
     for (name, seed, hash) in [("groups", 1, 0x7b53_3419_7919_cbf6), ("quorum", 1, 0xa638_56cc_f284_818c)] {
-        assert_eq!(Trial::of(&saved(name)).keep_trace(false).run(seed).hash, hash, "{name} with seed {seed}");
+        assert_eq!(Trial::new(&saved_scenario(name)).keep_trace(false).run(seed).hash, hash, "{name} with seed {seed}");
     }
 }
 
 #[test]
 fn each_seed_slows_up_to_six_kinds_of_message() {
     let text = chaos_text("every = \"1h\"\nlasts = [\"1s\", \"1s\"]\nkinds = [\"pause\"]\nslow-messages = true");
-    let scenario = valid(&text.replace("20s", "45s").replace("10s", "42s"));
+    let scenario = parse_valid(&text.replace("20s", "45s").replace("10s", "42s"));
     let (mut all_kinds, mut longest) = (BTreeSet::new(), None);
     for seed in 0..4 {
-        let outcome = Trial::of(&scenario).run(seed);
+        let outcome = Trial::new(&scenario).run(seed);
         let faults = random_faults(&outcome);
         assert!((34..=46).contains(&faults.len()), "40 s had {} delays", faults.len());
         // A description has the form `slow API up to DELAY SENDERS -> RECEIVERS, for DURATION`.
@@ -46,10 +46,10 @@ fn each_seed_slows_up_to_six_kinds_of_message() {
 }
 
 #[test]
-fn only_one_seed_in_five_runs_the_tail() {
+fn only_one_seed_in_five_runs_tail() {
     let (full, short) = (with_chaos(CRASHES), with_chaos(&format!("{CRASHES}tail = \"short\"")));
     for seed in 0..6 {
-        let [full, short] = [&full, &short].map(|scenario| Trial::of(scenario).keep_trace(false).run(seed));
+        let [full, short] = [&full, &short].map(|scenario| Trial::new(scenario).keep_trace(false).run(seed));
         let converges = |outcome: &tribunal::Outcome| outcome.check("converges").map(|check| check.status);
         assert_eq!((full.summary.simulated, converges(&full)), (Duration::from_secs(20), Some(Status::Ok)));
         assert_eq!(random_faults(&full), random_faults(&short));
@@ -66,11 +66,11 @@ fn only_one_seed_in_five_runs_the_tail() {
 }
 
 #[test]
-fn two_thirds_of_the_faults_follow_an_event_within_20_ms() {
+fn two_thirds_of_faults_follow_event_within_20_ms() {
     let scenario = embedded("replicas-aimed");
-    let (mut all, mut classes) = (0, BTreeMap::<&str, usize>::new());
+    let (mut total, mut classes) = (0, BTreeMap::<&str, usize>::new());
     for seed in 1..5 {
-        let outcome = Trial::of(&scenario).run(seed);
+        let outcome = Trial::new(&scenario).run(seed);
         for event in outcome.events() {
             let Fact::Fault(FaultFact::FaultDrawn { text, .. }) = &event.fact else { continue };
             for (class, names) in
@@ -83,38 +83,38 @@ fn two_thirds_of_the_faults_follow_an_event_within_20_ms() {
                     assert!(causes.any(|cause| event.at.since(cause.at) <= Duration::from_millis(20)), "{text}");
                 }
             }
-            all += usize::from(!text.contains(" slow "));
+            total += usize::from(!text.contains(" slow "));
         }
     }
     // The share is below two thirds, because some faults are still waiting for their event when the faults end.
-    let aimed: usize = classes.values().sum();
-    assert!((50..=70).contains(&(aimed * 100 / all)), "{aimed} of {all}");
-    assert!(classes.len() == 3 && classes.values().all(|count| count * 5 < aimed * 3), "{classes:?}");
+    let targeted: usize = classes.values().sum();
+    assert!((50..=70).contains(&(targeted * 100 / total)), "{targeted} of {total}");
+    assert!(classes.len() == 3 && classes.values().all(|count| count * 5 < targeted * 3), "{classes:?}");
 }
 
 #[test]
-fn speedup_divides_the_times_by_a_power_of_two() {
+fn speedup_divides_times_by_power_of_two() {
     let scenario = with_chaos("every = \"640ms\"\nlasts = [\"64ms\", \"3200ms\"]\nkinds = [\"pause\"]\nspeedup = 16");
     let times = (0..100).map(|seed| {
-        let chaos = scenario.drawn(seed).chaos.clone().expect("the scenario has random faults");
+        let chaos = scenario.for_seed(seed).chaos.clone().expect("the scenario has random faults");
         [chaos.every, chaos.lasts_min, chaos.lasts_max].map(Duration::as_millis)
     });
     assert_eq!(times.collect::<BTreeSet<_>>(), [1, 2, 4, 8, 16].map(|factor| [640 / factor, 64 / factor, 3200 / factor]).into());
 }
 
 #[test]
-fn a_condensed_search_keeps_its_counts_and_only_the_worst_runs() {
+fn condensed_search_keeps_its_counts_and_only_worst_runs() {
     let scenario = with_chaos(&format!("{CRASHES}tail = \"short\""));
-    let [whole, condensed] = [false, true].map(|is_condensed| Trial::of(&scenario).condensed(is_condensed).run_seeds(0..8));
-    assert!(whole.waits.len() > 1, "several runs had a long wait");
-    assert_eq!((condensed.seeds, condensed.run_counts()), (8, whole.run_counts()));
-    let longest = whole.waits.iter().map(|wait| wait.length).max();
+    let [full, condensed] = [false, true].map(|is_condensed| Trial::new(&scenario).condensed(is_condensed).run_seeds(0..8));
+    assert!(full.waits.len() > 1, "several runs had a long wait");
+    assert_eq!((condensed.seeds, condensed.run_counts()), (8, full.run_counts()));
+    let longest = full.waits.iter().map(|wait| wait.length).max();
     assert_eq!(condensed.waits.iter().map(|wait| Some(wait.length)).collect::<Vec<_>>(), [longest]);
     assert_eq!(condensed.done.len(), 1);
 }
 
 #[test]
-fn an_invalid_option_is_reported_with_its_line_and_the_valid_choices() {
+fn invalid_option_is_reported_with_its_line_and_valid_choices() {
     let chaos = |keys: &str| chaos_text(&format!("every = \"1s\"\nlasts = [\"1s\", \"2s\"]\n{keys}"));
     let fault = |keys: &str| format!("{CLUSTER}[[faults]]\nat = \"1s\"\n{keys}");
     for (text, message, choice) in [
@@ -134,8 +134,8 @@ fn an_invalid_option_is_reported_with_its_line_and_the_valid_choices() {
         (fault("switch-protocol = \"b1\""), "only to consumers", "members(g1)"),
     ] {
         let error = Scenario::read(&text, "test.toml").err().unwrap_or_else(|| panic!("this scenario was accepted: {text}"));
-        let whole = format!("{} {}", error.message, error.help.unwrap_or_default());
-        assert!(whole.contains(message) && whole.contains(choice), "{whole}");
-        assert_eq!(error.line as usize, text.lines().count(), "{whole}");
+        let full_message = format!("{} {}", error.message, error.help.unwrap_or_default());
+        assert!(full_message.contains(message) && full_message.contains(choice), "{full_message}");
+        assert_eq!(error.line as usize, text.lines().count(), "{full_message}");
     }
 }

@@ -12,7 +12,7 @@ use tribunal::trace::Trace;
 
 /// The partition `orders-0` in every trace except [`GROUPS`].
 pub const ORDERS: TopicPartition = TopicPartition { topic: TopicId(1), partition: PartitionIndex(0) };
-/// The partition `payments-0` in [`TWO_SIDES`], which is hosted on b2 and b3.
+/// The partition `payments-0` in [`NETWORK_SPLIT`], which is hosted on b2 and b3.
 pub const PAYMENTS_0: TopicPartition = TopicPartition { topic: TopicId(2), partition: PartitionIndex(0) };
 
 /// Broker b1 acknowledges record E at offset 4 before any follower has fetched it, and then crashes. Broker b2 is elected and
@@ -22,7 +22,7 @@ pub static LOST_RECORD: LazyLock<Trace> = LazyLock::new(|| run(include_str!("los
 /// Controller k1 and broker b1 are partitioned from the rest of the cluster, and new leaders are elected while k1 and b1 still act
 /// as leaders. One of b3's disks fails. After the network partition heals, b1 truncates its log, and orders-0 is reassigned from b1
 /// to b4. Finally, the `payments` topic is deleted, b2 shuts down, and k1 is removed from the voters.
-pub static TWO_SIDES: LazyLock<Trace> = LazyLock::new(|| run(include_str!("two-sides.toml"), "two-sides.toml"));
+pub static NETWORK_SPLIT: LazyLock<Trace> = LazyLock::new(|| run(include_str!("two-sides.toml"), "two-sides.toml"));
 
 /// Consumer c1 owns three partitions and hands one partition over to c2. Then c2 is paused and removed from the group, so both
 /// consumers act as the owner of orders-2. Finally, c1 crashes. Meanwhile, orders-0 is compacted and the oldest records in orders-1
@@ -33,23 +33,23 @@ pub static GROUPS: LazyLock<Trace> = LazyLock::new(|| run(include_str!("groups.t
 pub static LONG_LOG: LazyLock<Trace> = LazyLock::new(|| run(include_str!("long-log.toml"), "long-log.toml"));
 
 /// A fetch request from b2 reaches b1 late and is duplicated.
-pub static LATE_COPIES: LazyLock<Trace> = LazyLock::new(|| run(include_str!("late-copies.toml"), "late-copies.toml"));
+pub static LATE_DUPLICATE: LazyLock<Trace> = LazyLock::new(|| run(include_str!("late-copies.toml"), "late-copies.toml"));
 
 fn run(scenario: &str, file: &str) -> Trace {
     let scenario = Scenario::read(scenario, file).expect("it is well formed");
     tribunal::run(&scenario, scenario.seed).trace.expect("it is kept")
 }
 
-/// Returns the first event that matches `wanted`.
+/// Returns the first event that matches `predicate`.
 #[must_use]
 #[track_caller]
-pub fn first(events: &[Event], wanted: impl Fn(&Event) -> bool) -> &Event {
-    events.iter().find(|event| wanted(event)).expect("the run has it")
+pub fn first(events: &[Event], predicate: impl Fn(&Event) -> bool) -> &Event {
+    events.iter().find(|event| predicate(event)).expect("the run has it")
 }
 
-/// Returns the last event that matches `wanted`.
+/// Returns the last event that matches `predicate`.
 #[must_use]
 #[track_caller]
-pub fn last(events: &[Event], wanted: impl Fn(&Event) -> bool) -> &Event {
-    events.iter().rfind(|event| wanted(event)).expect("the run has it")
+pub fn last(events: &[Event], predicate: impl Fn(&Event) -> bool) -> &Event {
+    events.iter().rfind(|event| predicate(event)).expect("the run has it")
 }

@@ -10,19 +10,19 @@ use tribunal::scenario::BOOK_FILES as FILES;
 use crate::output;
 use crate::problem::{ExitVerdict, Problem};
 
-/// Writes the example files under `folder`, using their paths in the repository.
-pub fn write(folder: &Path) -> Result<ExitVerdict, Problem> {
-    let shown = |path: &Path| quoted(&path.display().to_string()).to_string();
+/// Writes the example files under `directory`, using their paths in the repository.
+pub fn write(directory: &Path) -> Result<ExitVerdict, Problem> {
+    let display = |path: &Path| quoted(&path.display().to_string()).to_string();
     let mut written = 0;
     for (name, bytes) in FILES {
-        let path = folder.join(name);
-        let is_new = write_new(&path, bytes).map_err(|error| Problem::new(format!("cannot write {}: {error}", shown(&path))))?;
+        let path = directory.join(name);
+        let is_new = write_new(&path, bytes).map_err(|error| Problem::new(format!("cannot write {}: {error}", display(&path))))?;
         written += usize::from(is_new);
     }
-    let kept = FILES.len() - written;
+    let skipped = FILES.len() - written;
     output::line(&format!(
-        "The book's example files are in {}: {written} written, {kept} already present and left unchanged.",
-        shown(folder)
+        "The book's example files are in {}: {written} written, {skipped} already present and left unchanged.",
+        display(directory)
     ))?;
     Ok(ExitVerdict::Met)
 }

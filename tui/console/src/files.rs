@@ -23,7 +23,7 @@ pub fn replace(file: &Path, text: &str) -> io::Result<()> {
     if old.as_ref().is_some_and(fs::Metadata::is_dir) {
         return Err(io::Error::from(io::ErrorKind::IsADirectory));
     }
-    let temporary = temporary(&file);
+    let temporary = temp_path(&file);
     let written = File::create(&temporary).and_then(|mut new| {
         new.write_all(text.as_bytes())?;
         if let Some(old) = &old {
@@ -53,7 +53,7 @@ pub fn create(name: &str, text: &str) -> io::Result<String> {
 
 /// Returns a temporary path that is unique to this process. The path is in the same directory as `file`, because a file cannot be
 /// renamed across file systems.
-fn temporary(file: &Path) -> PathBuf {
+fn temp_path(file: &Path) -> PathBuf {
     file.with_file_name(format!(".tribunal-{}.tmp", std::process::id()))
 }
 
@@ -62,18 +62,18 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_file_is_replaced_as_a_whole_or_not_at_all() {
-        let folder = std::env::temp_dir().join(format!("tribunal-save-{}", std::process::id()));
-        fs::create_dir_all(&folder).expect("a folder for this test");
-        let file = folder.join("session.toml");
+    fn replaces_file_atomically() {
+        let directory = std::env::temp_dir().join(format!("tribunal-save-{}", std::process::id()));
+        fs::create_dir_all(&directory).expect("a folder for this test");
+        let file = directory.join("session.toml");
         replace(&file, "old").expect("a new file");
         replace(&file, "new").expect("a replaced file");
         assert_eq!(fs::read_to_string(&file).expect("a readable file"), "new");
-        assert!(replace(&folder, "text").is_err(), "a folder is not a file");
+        assert!(replace(&directory, "text").is_err(), "a folder is not a file");
         // Prevent the temporary file from being created by making a directory with the same name.
-        fs::create_dir(temporary(&file)).expect("the name is free");
+        fs::create_dir(temp_path(&file)).expect("the name is free");
         assert!(replace(&file, "newer").is_err());
         assert_eq!(fs::read_to_string(&file).expect("a readable file"), "new");
-        fs::remove_dir_all(&folder).expect("the folder of this test");
+        fs::remove_dir_all(&directory).expect("the folder of this test");
     }
 }

@@ -2,17 +2,17 @@
 
 use serde_json::{Map, Value, json};
 use tribunal::Verdict;
-use tribunal::check::account::Account;
+use tribunal::check::client_summary::ClientSummary;
 use tribunal::check::counts::Counts;
 use tribunal::check::{CheckResult, IdleTime};
 use tribunal::scenario::Scenario;
 use tribunal::trace::Trace;
 use tribunal::trial::Outcome;
-pub use tribunal_serve::json::of_account;
+pub use tribunal_serve::json::client_summary_json;
 
 use crate::verdict;
 
-pub fn of_run(scenario: &Scenario, outcome: &Outcome, wall_us: u64) -> Value {
+pub fn run_json(scenario: &Scenario, outcome: &Outcome, wall_us: u64) -> Value {
     let faults: Vec<_> =
         outcome.summary.faults.iter().map(|fault| json!({ "fault": fault.text, "effect": fault.effect.to_string() })).collect();
     json!({
@@ -26,25 +26,25 @@ pub fn of_run(scenario: &Scenario, outcome: &Outcome, wall_us: u64) -> Value {
         "hash": format!("{:016x}", outcome.hash),
         "met": outcome.met,
         "verdict": verdict::json(&outcome.verdict),
-        "checks": of_checks(&outcome.checks),
+        "checks": checks_json(&outcome.checks),
         "faults": faults,
         "warnings": outcome.warnings,
-        "counts": of_counts(&outcome.counts),
-        "idle": of_idle_times(&outcome.idle_times),
-        "clients": outcome.account.as_ref().map(of_account),
+        "counts": counts_json(&outcome.counts),
+        "idle": idle_times_json(&outcome.idle_times),
+        "clients": outcome.account.as_ref().map(client_summary_json),
     })
 }
 
 /// The result of checking a saved trace.
-pub struct TraceJudgement<'r> {
+pub struct TraceEvaluation<'r> {
     pub scenario: &'r Scenario,
     pub checks: &'r [CheckResult],
     pub verdict: &'r Verdict,
-    pub account: &'r Account,
+    pub account: &'r ClientSummary,
 }
 
-pub fn of_trace(trace: &Trace, judgement: &TraceJudgement<'_>) -> Value {
-    let TraceJudgement { scenario, checks, verdict, account } = *judgement;
+pub fn trace_json(trace: &Trace, evaluation: &TraceEvaluation<'_>) -> Value {
+    let TraceEvaluation { scenario, checks, verdict, account: client_summary } = *evaluation;
     json!({
         "scenario": scenario.name,
         "seed": trace.run().map(|run| run.seed),
@@ -53,16 +53,16 @@ pub fn of_trace(trace: &Trace, judgement: &TraceJudgement<'_>) -> Value {
         "hash": format!("{:016x}", trace.hash),
         "met": verdict.met(),
         "verdict": verdict::json(verdict),
-        "checks": of_checks(checks),
-        "clients": of_account(account),
+        "checks": checks_json(checks),
+        "clients": client_summary_json(client_summary),
     })
 }
 
-pub fn of_checks(checks: &[CheckResult]) -> Value {
+pub fn checks_json(checks: &[CheckResult]) -> Value {
     let rows = checks.iter().map(|check| {
         json!({
             "name": check.name,
-            "status": check.status.word(),
+            "status": check.status.as_str(),
             "decides": check.decides,
             "step": check.step.map(|step| step.0),
             "detail": check.detail,
@@ -72,11 +72,11 @@ pub fn of_checks(checks: &[CheckResult]) -> Value {
 }
 
 /// Returns how long the partitions of each consumer group had no owner.
-fn of_idle_times(times: &[IdleTime]) -> Value {
+fn idle_times_json(times: &[IdleTime]) -> Value {
     let rows = times.iter().map(|time| {
         json!({
             "group": time.group.as_str(),
-            "rebalancing": time.rebalancing.word(),
+            "rebalancing": time.rebalancing.as_str(),
             "gaps": time.gaps,
             "total_us": time.total.0,
             "longest_us": time.longest.0,
@@ -85,7 +85,14 @@ fn of_idle_times(times: &[IdleTime]) -> Value {
     rows.collect()
 }
 
-pub fn of_counts(counts: &Counts) -> Value {
+pub fn counts_json(counts: &Counts) -> Value {
     let map: Map<String, Value> = counts.iter().map(|(name, count)| (name.to_owned(), json!(count))).collect();
     Value::Object(map)
 }
+
+// These former names remain available for existing programs.
+#[doc(hidden)]
+pub use self::{
+    TraceEvaluation as TraceJudgement, checks_json as of_checks, client_summary_json as of_account, counts_json as of_counts,
+    run_json as of_run, trace_json as of_trace,
+};

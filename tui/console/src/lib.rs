@@ -6,11 +6,11 @@
 //!
 //! This crate is a part of the program. Only the items that `tribunal-tui` re-exports are a stable API.
 
-#[cfg(not(target_family = "wasm"))]
-pub mod doom;
+pub mod catalog;
 #[cfg(not(target_family = "wasm"))]
 pub mod examples;
 pub mod files;
+mod former_names;
 #[cfg(not(target_family = "wasm"))]
 pub mod history;
 #[cfg(not(target_family = "wasm"))]
@@ -22,6 +22,8 @@ pub mod museum;
 pub mod output;
 #[cfg(not(target_family = "wasm"))]
 pub mod perfetto;
+#[cfg(not(target_family = "wasm"))]
+pub mod point_of_no_return;
 pub mod position;
 #[cfg(not(target_family = "wasm"))]
 pub mod problem;
@@ -36,7 +38,13 @@ pub mod search;
 pub mod source;
 #[cfg(not(target_family = "wasm"))]
 pub mod stopwatch;
-pub mod stories;
 pub mod text;
 #[cfg(not(target_family = "wasm"))]
 pub mod verdict;
+
+// These former names remain available for existing programs.
+#[doc(hidden)]
+pub use self::catalog as stories;
+#[cfg(not(target_family = "wasm"))]
+#[doc(hidden)]
+pub use self::point_of_no_return as doom;

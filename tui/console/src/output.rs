@@ -26,7 +26,7 @@ pub fn is_closed() -> bool {
 }
 
 /// Converts the result of a write to standard output. Every write by a command that has a verdict must pass through this function.
-pub fn written(result: io::Result<()>) -> Result<(), Problem> {
+pub fn check_write(result: io::Result<()>) -> Result<(), Problem> {
     match result.map_err(Problem::from) {
         Err(Problem::ClosedPipe) if DISCARDS_OUTPUT.load(Ordering::Relaxed) => {
             IS_CLOSED.store(true, Ordering::Relaxed);
@@ -38,7 +38,7 @@ pub fn written(result: io::Result<()>) -> Result<(), Problem> {
 
 /// Returns the verdict of a command that stopped early because its output pipe was closed. A failure is final, but a command that
 /// has not failed yet has no verdict.
-pub fn cut_short(has_failed: bool) -> Result<ExitVerdict, Problem> {
+pub fn early_exit_verdict(has_failed: bool) -> Result<ExitVerdict, Problem> {
     if has_failed { Ok(ExitVerdict::NotMet) } else { Err(Problem::ClosedPipe) }
 }
 
@@ -55,10 +55,14 @@ pub fn print(text: &str) -> Result<ExitVerdict, Problem> {
 
 pub fn line(text: &str) -> Result<(), Problem> {
     let mut out = io::stdout().lock();
-    written(writeln!(out, "{}", shown(text.trim_end())).and_then(|()| out.flush()))
+    check_write(writeln!(out, "{}", shown(text.trim_end())).and_then(|()| out.flush()))
 }
 
 /// Escapes control characters and line breaks, so that a record key cannot imitate a line of the verdict.
-pub fn in_line(text: &str) -> Cow<'_, str> {
+pub fn escape_line(text: &str) -> Cow<'_, str> {
     one_line(text)
 }
+
+// These former names remain available for existing programs.
+#[doc(hidden)]
+pub use self::{check_write as written, early_exit_verdict as cut_short, escape_line as in_line};

@@ -28,7 +28,7 @@ pub fn perfetto(events: &[Event], names: &Names, from: Instant, to: Instant) -> 
         names,
         done: Vec::new(),
         open: BTreeMap::new(),
-        unanswered: BTreeSet::new(),
+        acks_zero_producers: BTreeSet::new(),
         connections: BTreeMap::new(),
     };
     for event in events {
@@ -39,8 +39,8 @@ pub fn perfetto(events: &[Event], names: &Names, from: Instant, to: Instant) -> 
         slices.done.push(Slice { process, to: end, ..slice });
     }
     let mut output = Output { names, rows: Vec::new(), tracks: 0, processes: BTreeSet::new() };
-    output.put_slices(slices.done.into_iter().filter(|slice| slice.from <= to && slice.to >= from).collect());
-    output.put_moments(events.iter().filter(|event| event.is_beat() && (from..=to).contains(&event.at)), events);
+    output.write_slices(slices.done.into_iter().filter(|slice| slice.from <= to && slice.to >= from).collect());
+    output.write_key_events(events.iter().filter(|event| event.is_key_event() && (from..=to).contains(&event.at)), events);
     output.finish()
 }
 
@@ -55,9 +55,9 @@ enum SliceKind {
     Send(SendId),
     TransactionCall,
     /// The client side of a request.
-    Asked(ProcessId, Purpose, CorrelationId),
+    ClientRequest(ProcessId, Purpose, CorrelationId),
     /// The server side of a request.
-    Handled(ProcessId, Purpose, CorrelationId),
+    ServerRequest(ProcessId, Purpose, CorrelationId),
 }
 
 struct Slice {
@@ -79,7 +79,7 @@ struct Slices<'t> {
     done: Vec<Slice>,
     open: BTreeMap<(ProcessId, SliceKind), Slice>,
     /// The producers with acks=0, whose requests receive no response.
-    unanswered: BTreeSet<ProcessId>,
+    acks_zero_producers: BTreeSet<ProcessId>,
     /// The open connections, keyed by their client and number, with their server and purpose.
     connections: BTreeMap<(ProcessId, ConnectionNumber), (ProcessId, Purpose)>,
 }
@@ -91,7 +91,7 @@ impl Slices<'_> {
             Fact::Client(fact) => self.observe_client(event, fact),
             Fact::World(fact) => self.observe_world(event, fact),
             Fact::Fault(FaultFact::FaultStruck { fault, target }) => {
-                let name = self.names.fault_in_short(*fault);
+                let name = self.names.fault_summary(*fault);
                 let world = Event { process: ProcessId::World, ..event.clone() };
                 self.begin(&world, SliceKind::Fault(*fault, *target), "faults".to_owned(), name);
             }
@@ -120,22 +120,22 @@ impl Slices<'_> {
 
     fn observe_world(&mut self, event: &Event, fact: &WorldFact) {
         if fact.is_end_of_process() {
-            let of_process = (event.process, SliceKind::Stopped)..;
-            let open = self.open.range(of_process).take_while(|((process, _), _)| *process == event.process);
+            let process_range = (event.process, SliceKind::Stopped)..;
+            let open = self.open.range(process_range).take_while(|((process, _), _)| *process == event.process);
             let subjects: Vec<SliceKind> = open.map(|((_, subject), _)| *subject).collect();
             subjects.into_iter().for_each(|subject| self.end(event.process, subject, event.at));
             // The connections of a terminated process end without a `ConnectionClosed` event.
-            let own = self.connections.keys().filter(|(client, _)| *client == event.process);
-            let own: Vec<ConnectionNumber> = own.map(|(_, connection)| *connection).collect();
-            own.into_iter().for_each(|connection| self.close(event, connection));
+            let process_connections = self.connections.keys().filter(|(client, _)| *client == event.process);
+            let process_connections: Vec<ConnectionNumber> = process_connections.map(|(_, connection)| *connection).collect();
+            process_connections.into_iter().for_each(|connection| self.close(event, connection));
         }
         match fact {
             WorldFact::ProcessStarted { .. } | WorldFact::ProcessResumed {} => {
                 self.end(event.process, SliceKind::Stopped, event.at);
             }
-            WorldFact::ProcessPaused {} => self.begin(event, SliceKind::Stopped, "not running".to_owned(), self.words(event)),
+            WorldFact::ProcessPaused {} => self.begin(event, SliceKind::Stopped, "not running".to_owned(), self.describe(event)),
             _ if fact.is_end_of_process() => {
-                self.begin(event, SliceKind::Stopped, "not running".to_owned(), self.words(event));
+                self.begin(event, SliceKind::Stopped, "not running".to_owned(), self.describe(event));
             }
             _ => {}
         }
@@ -145,7 +145,7 @@ impl Slices<'_> {
         match fact {
             ClientFact::SendInvoked { partition, send, acks, .. } => {
                 if *acks == Acks::None {
-                    self.unanswered.insert(event.process);
+                    self.acks_zero_producers.insert(event.process);
                 }
                 let name = format!("send {send} to {}", self.names.partition(*partition));
                 self.begin(event, SliceKind::Send(*send), "sends".to_owned(), name);
@@ -168,10 +168,10 @@ impl Slices<'_> {
     fn observe_network(&mut self, event: &Event, fact: &NetworkFact) {
         match fact {
             NetworkFact::MessageSent { to, message } if message.is_response => {
-                self.end(event.process, SliceKind::Handled(*to, message.purpose, message.correlation), event.at);
+                self.end(event.process, SliceKind::ServerRequest(*to, message.purpose, message.correlation), event.at);
             }
             NetworkFact::MessageSent { to, message } => {
-                let subject = SliceKind::Asked(*to, message.purpose, message.correlation);
+                let subject = SliceKind::ClientRequest(*to, message.purpose, message.correlation);
                 self.begin_request(event, event.process, subject, *message, (event.step, true));
             }
             NetworkFact::MessageDelivered { sent, from, connection } => {
@@ -181,14 +181,15 @@ impl Slices<'_> {
                     return;
                 };
                 if message.is_response {
-                    self.end(event.process, SliceKind::Asked(*from, message.purpose, message.correlation), event.at);
+                    self.end(event.process, SliceKind::ClientRequest(*from, message.purpose, message.correlation), event.at);
                 } else {
-                    let subject = SliceKind::Handled(*from, message.purpose, message.correlation);
+                    let subject = SliceKind::ServerRequest(*from, message.purpose, message.correlation);
                     self.begin_request(event, *from, subject, *message, (*sent, false));
-                    let asked = SliceKind::Asked(event.process, message.purpose, message.correlation);
-                    for key in [(event.process, subject), (*from, asked)] {
-                        let of_request = self.open.get_mut(&key).filter(|slice| slice.arrow.is_some_and(|(step, _)| step == *sent));
-                        of_request.into_iter().for_each(|slice| _ = slice.connection.get_or_insert(*connection));
+                    let client_side = SliceKind::ClientRequest(event.process, message.purpose, message.correlation);
+                    for key in [(event.process, subject), (*from, client_side)] {
+                        let request_slice =
+                            self.open.get_mut(&key).filter(|slice| slice.arrow.is_some_and(|(step, _)| step == *sent));
+                        request_slice.into_iter().for_each(|slice| _ = slice.connection.get_or_insert(*connection));
                     }
                     // A request can still arrive after its client has closed the connection.
                     if !self.connections.contains_key(&(*from, *connection)) {
@@ -209,11 +210,12 @@ impl Slices<'_> {
     fn close(&mut self, event: &Event, connection: ConnectionNumber) {
         let client = event.process;
         let Some((server, purpose)) = self.connections.remove(&(client, connection)) else { return };
-        let asked = |correlation| (client, SliceKind::Asked(server, purpose, CorrelationId(correlation)));
-        let handled = |correlation| (server, SliceKind::Handled(client, purpose, CorrelationId(correlation)));
-        let pending = self.open.range(asked(0)..=asked(u32::MAX)).chain(self.open.range(handled(0)..=handled(u32::MAX)));
+        let client_side = |correlation| (client, SliceKind::ClientRequest(server, purpose, CorrelationId(correlation)));
+        let server_side = |correlation| (server, SliceKind::ServerRequest(client, purpose, CorrelationId(correlation)));
+        let pending =
+            self.open.range(client_side(0)..=client_side(u32::MAX)).chain(self.open.range(server_side(0)..=server_side(u32::MAX)));
         // An external client can have several connections to one server.
-        let pending = pending.filter(|(_, slice)| slice.connection.is_none_or(|own| own == connection));
+        let pending = pending.filter(|(_, slice)| slice.connection.is_none_or(|slice_connection| slice_connection == connection));
         let pending: Vec<_> = pending.map(|(key, _)| *key).collect();
         pending.into_iter().for_each(|(process, subject)| self.end(process, subject, event.at));
     }
@@ -226,12 +228,12 @@ impl Slices<'_> {
         if let Some(slice) = self.open.get_mut(&(event.process, subject)) {
             slice.arrow = Some(arrow);
         }
-        if message.api == ApiKey::Produce && self.unanswered.contains(&client) {
+        if message.api == ApiKey::Produce && self.acks_zero_producers.contains(&client) {
             self.end(event.process, subject, event.at);
         }
     }
 
-    fn words(&self, event: &Event) -> String {
+    fn describe(&self, event: &Event) -> String {
         event.text(self.names, self.events).words
     }
 
@@ -257,7 +259,7 @@ struct Output<'t> {
 }
 
 impl Output<'_> {
-    fn put_slices(&mut self, mut slices: Vec<Slice>) {
+    fn write_slices(&mut self, mut slices: Vec<Slice>) {
         slices.sort_by(|left, right| {
             (left.process, &left.track, left.from, left.step).cmp(&(right.process, &right.track, right.from, right.step))
         });
@@ -277,13 +279,13 @@ impl Output<'_> {
                     _ => self.track(*process, track),
                 };
                 free.push(Reverse((end, thread)));
-                self.put_slice(slice, thread, end);
+                self.write_slice(slice, thread, end);
             }
         }
     }
 
-    fn put_slice(&mut self, slice: &Slice, thread: u32, end: u64) {
-        let (process, from) = (number(slice.process), slice.from.0);
+    fn write_slice(&mut self, slice: &Slice, thread: u32, end: u64) {
+        let (process, from) = (trace_pid(slice.process), slice.from.0);
         self.rows.push(json!({
             "ph": "X", "pid": process, "tid": thread, "ts": from, "dur": end - from,
             "name": slice.name, "cat": slice.track, "args": { "step": slice.step.0 },
@@ -298,14 +300,14 @@ impl Output<'_> {
     }
 
     /// Writes each key event as an instant event.
-    fn put_moments<'e>(&mut self, moments: impl Iterator<Item = &'e Event>, events: &[Event]) {
+    fn write_key_events<'e>(&mut self, key_events: impl Iterator<Item = &'e Event>, events: &[Event]) {
         let mut threads: BTreeMap<ProcessId, u32> = BTreeMap::new();
-        for event in moments {
-            let known = threads.get(&event.process).copied();
-            let thread = known.unwrap_or_else(|| self.track(event.process, "events"));
+        for event in key_events {
+            let existing = threads.get(&event.process).copied();
+            let thread = existing.unwrap_or_else(|| self.track(event.process, "events"));
             threads.insert(event.process, thread);
             self.rows.push(json!({
-                "ph": "i", "s": "t", "pid": number(event.process), "tid": thread, "ts": event.at.0,
+                "ph": "i", "s": "t", "pid": trace_pid(event.process), "tid": thread, "ts": event.at.0,
                 "name": event.text(self.names, events).words, "cat": event.fact.name(), "args": { "step": event.step.0 },
             }));
         }
@@ -315,7 +317,7 @@ impl Output<'_> {
         self.tracks += 1;
         self.processes.insert(process);
         // Perfetto would treat a thread whose ID equals its process ID as the main thread.
-        let thread = THREADS + self.tracks;
+        let thread = THREAD_ID_BASE + self.tracks;
         self.rows.push(metadata("thread_name", process, thread, &json!({ "name": name })));
         self.rows.push(metadata("thread_sort_index", process, thread, &json!({ "sort_index": self.tracks })));
         thread
@@ -330,8 +332,8 @@ impl Output<'_> {
         // Write the metadata first and then everything else in time order. Perfetto binds an arrow to the most recent slice on the
         // track, so the arrow must be written after that slice. The start of an arrow must also be written before its end.
         self.rows.sort_by_key(|row| {
-            let place = ["M", "X", "s", "f", "i"].iter().position(|phase| row["ph"] == *phase);
-            (place != Some(0), row["ts"].as_u64(), place)
+            let position = ["M", "X", "s", "f", "i"].iter().position(|phase| row["ph"] == *phase);
+            (position != Some(0), row["ts"].as_u64(), position)
         });
         let rows: Vec<String> = self.rows.iter().map(Value::to_string).collect();
         format!("{{\"displayTimeUnit\":\"ms\",\"traceEvents\":[\n{}\n]}}\n", rows.join(",\n"))
@@ -339,15 +341,15 @@ impl Output<'_> {
 }
 
 /// The base for thread IDs, which is higher than every process ID.
-const THREADS: u32 = 1 << 20;
+const THREAD_ID_BASE: u32 = 1 << 20;
 
-fn metadata(what: &str, process: ProcessId, thread: u32, args: &Value) -> Value {
-    let thread = if thread == 0 { number(process) } else { thread };
-    json!({ "ph": "M", "pid": number(process), "tid": thread, "name": what, "args": args })
+fn metadata(kind: &str, process: ProcessId, thread: u32, args: &Value) -> Value {
+    let thread = if thread == 0 { trace_pid(process) } else { thread };
+    json!({ "ph": "M", "pid": trace_pid(process), "tid": thread, "name": kind, "args": args })
 }
 
 /// Returns the ID of a process in the trace. Perfetto reserves ID 0 for the idle process.
-fn number(process: ProcessId) -> u32 {
+fn trace_pid(process: ProcessId) -> u32 {
     match process {
         ProcessId::World => 1,
         ProcessId::Broker(broker) => 100_000 + u32::from(broker.0),

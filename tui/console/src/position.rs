@@ -15,7 +15,7 @@ pub enum RunPosition {
 #[must_use]
 pub fn read_position(text: &str) -> Option<RunPosition> {
     let text = text.trim();
-    let number = text.trim_end_matches(|letter: char| letter.is_ascii_alphabetic());
+    let number = text.trim_end_matches(|ch: char| ch.is_ascii_alphabetic());
     let unit = text.get(number.len()..)?;
     let scale: u64 = match unit {
         "" if number.contains('.') => 1_000_000,
@@ -28,19 +28,19 @@ pub fn read_position(text: &str) -> Option<RunPosition> {
         "d" => 86_400_000_000,
         _ => return None,
     };
-    let (whole, part) = number.trim().split_once('.').unwrap_or((number.trim(), ""));
-    let mut us = whole.parse::<u64>().ok()?.checked_mul(scale)?;
-    let mut worth = scale;
-    for digit in part.chars() {
-        worth /= 10;
-        us = us.checked_add(u64::from(digit.to_digit(10)?).checked_mul(worth)?)?;
+    let (integer, fraction) = number.trim().split_once('.').unwrap_or((number.trim(), ""));
+    let mut us = integer.parse::<u64>().ok()?.checked_mul(scale)?;
+    let mut digit_weight = scale;
+    for digit in fraction.chars() {
+        digit_weight /= 10;
+        us = us.checked_add(u64::from(digit.to_digit(10)?).checked_mul(digit_weight)?)?;
     }
     Some(RunPosition::Time(Instant(us)))
 }
 
-/// Resolves a position to a step. A time resolves to the last event that satisfies `is_wanted` and occurs no later than that time.
+/// Resolves a position to a step. A time resolves to the last event that satisfies `predicate` and occurs no later than that time.
 /// Returns an error message if the text is invalid or the step does not exist.
-pub fn find_step(trace: &Trace, text: &str, is_wanted: fn(&Event) -> bool) -> Result<Step, String> {
+pub fn find_step(trace: &Trace, text: &str, predicate: fn(&Event) -> bool) -> Result<Step, String> {
     let last = trace.last().ok_or("the trace contains no events")?;
     let time = match read_position(text) {
         Some(RunPosition::Step(step)) if step <= last => return Ok(step),
@@ -50,7 +50,7 @@ pub fn find_step(trace: &Trace, text: &str, is_wanted: fn(&Event) -> bool) -> Re
     };
     // Times are printed in whole milliseconds, so a printed time covers every event up to the end of that millisecond.
     let end = Instant(time.0 / 1_000 * 1_000).plus(Duration::from_millis(1));
-    let found = trace.events.iter().rev().find(|event| event.at < end && is_wanted(event));
+    let found = trace.events.iter().rev().find(|event| event.at < end && predicate(event));
     Ok(found.map_or(Step(0), |event| event.step))
 }
 
@@ -67,15 +67,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_step_or_a_time_can_be_written_in_several_ways() {
+    fn parses_steps_and_times() {
         assert_eq!(read_position("412"), Some(RunPosition::Step(Step(412))));
         assert_eq!(read_position(" #412 "), Some(RunPosition::Step(Step(412))));
         for time in ["1.284s", "1284ms", "1284000us", "1.284"] {
             assert_eq!(read_position(time), Some(RunPosition::Time(Instant(1_284_000))), "{time}");
         }
         assert_eq!(read_position("2min"), Some(RunPosition::Time(Instant(120_000_000))));
-        for wrong in ["", "x", "1.x s", "12w", "-3", "99999999999999999999s"] {
-            assert_eq!(read_position(wrong), None, "{wrong}");
+        for invalid in ["", "x", "1.x s", "12w", "-3", "99999999999999999999s"] {
+            assert_eq!(read_position(invalid), None, "{invalid}");
         }
     }
 }

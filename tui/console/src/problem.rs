@@ -5,7 +5,7 @@ use std::ops::Range;
 
 use annotate_snippets::{AnnotationKind, Group, Level, Renderer, Snippet};
 use tribunal::scenario::{Scenario, ScenarioError};
-use tribunal::trace::keys::is_plain;
+use tribunal::trace::keys::is_printable;
 use tribunal::{Verdict, VerdictStatus};
 use tribunal_serve::SetupError;
 
@@ -72,52 +72,52 @@ impl Problem {
             Self::Several(problems) => return problems.iter().map(Self::report).collect::<Vec<_>>().join("\n\n"),
             Self::ClosedPipe => ("standard output was closed", &None),
         };
-        let mut report = Group::with_title(Level::ERROR.primary_title(lines(message)));
+        let mut report = Group::with_title(Level::ERROR.primary_title(wrap_lines(message)));
         if let Self::Scenario { file, text, at, .. } = self {
             let annotation = AnnotationKind::Primary.span(at.clone()).label("here");
             report = report.element(Snippet::source(text).path(file).annotation(annotation));
         }
         if let Some(help) = help {
-            report = report.element(Level::HELP.message(lines(help)));
+            report = report.element(Level::HELP.message(wrap_lines(help)));
         }
         Renderer::styled().render(&[report])
     }
 }
 
 impl From<ScenarioError> for Problem {
-    fn from(mistake: ScenarioError) -> Self {
-        let all = Scenario::errors(&mistake.source_text, &mistake.file);
+    fn from(error: ScenarioError) -> Self {
+        let all = Scenario::errors(&error.source_text, &error.file);
         // If the error is in an option such as `--set`, its text is not a scenario, and so the list starts with another error.
-        let is_in_file = all.len() > 1 && all.first() == Some(&mistake);
-        if is_in_file { Self::Several(all.into_iter().map(Self::located).collect()) } else { Self::located(mistake) }
+        let is_in_file = all.len() > 1 && all.first() == Some(&error);
+        if is_in_file { Self::Several(all.into_iter().map(Self::with_location).collect()) } else { Self::with_location(error) }
     }
 }
 
 impl Problem {
-    fn located(mistake: ScenarioError) -> Self {
-        let location = format!("{}:{}:{}", mistake.file, mistake.line, mistake.column);
-        if mistake.source_text.is_empty() {
-            return Self::Other { message: format!("{}: {}", mistake.file, mistake.message), help: mistake.help };
+    fn with_location(error: ScenarioError) -> Self {
+        let location = format!("{}:{}:{}", error.file, error.line, error.column);
+        if error.source_text.is_empty() {
+            return Self::Other { message: format!("{}: {}", error.file, error.message), help: error.help };
         }
-        let (start, end) = mistake.span;
+        let (start, end) = error.span;
         // Replace each byte of a control character with `?`, because the span is measured in bytes.
-        let safe = |letter: char| {
-            let is_harmless = is_plain(letter) || letter == '\n' || letter == '\t';
-            match letter {
+        let sanitize = |ch: char| {
+            let is_harmless = is_printable(ch) || ch == '\n' || ch == '\t';
+            match ch {
                 // A carriage return is part of a Windows line ending.
                 '\r' => " ".to_owned(),
-                _ if is_harmless => letter.to_string(),
-                _ => "?".repeat(letter.len_utf8()),
+                _ if is_harmless => ch.to_string(),
+                _ => "?".repeat(ch.len_utf8()),
             }
         };
-        let text: String = mistake.source_text.chars().map(safe).collect();
+        let text: String = error.source_text.chars().map(sanitize).collect();
         Self::Scenario {
-            message: shown(&format!("{location}: {}", mistake.message)).into_owned(),
-            file: shown(&mistake.file).into_owned(),
+            message: shown(&format!("{location}: {}", error.message)).into_owned(),
+            file: shown(&error.file).into_owned(),
             // If the file ends unexpectedly, the span lies beyond its last byte.
             at: start.min(text.len())..end.clamp(start, text.len().max(start)).min(text.len()),
             text,
-            help: mistake.help.map(|help| shown(&help).into_owned()),
+            help: error.help.map(|help| shown(&help).into_owned()),
         }
     }
 }
@@ -150,6 +150,6 @@ impl From<std::io::Error> for Problem {
 }
 
 /// Wraps `text` at spaces and preserves its existing line breaks.
-fn lines(text: &str) -> String {
+fn wrap_lines(text: &str) -> String {
     shown(text).lines().flat_map(|line| wrapped(line, COLUMNS)).collect::<Vec<_>>().join("\n")
 }

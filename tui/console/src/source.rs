@@ -2,18 +2,18 @@
 
 use std::path::Path;
 
+use crate::catalog::suggestion;
 use crate::files::quoted;
 use crate::position::find_step;
-use crate::stories::suggestion;
 use clap::{Args, ValueEnum};
-use tribunal::choice::Luck;
+use tribunal::choice::Randomness;
 use tribunal::config::known;
 use tribunal::event::Event;
 use tribunal::ids::Step;
-use tribunal::live::Recorded;
+use tribunal::live::RecordingExtent;
 use tribunal::live::replay::{Replay, SessionError, SessionFile, is_session_file};
 use tribunal::scenario::{self, Scenario, ScenarioFile, ScenarioKind};
-use tribunal::trace::life::{self, RecordId};
+use tribunal::trace::record_history::{self, RecordId};
 use tribunal::trace::{Names, PROGRAM, Trace, TraceError};
 use tribunal::trial::{Outcome, Trial};
 
@@ -46,19 +46,19 @@ pub struct Changes {
     pub choices: Vec<String>,
     /// Enable or disable random choices.
     #[arg(long = "randomness", alias = "luck", value_enum, value_name = "MODE")]
-    pub luck: Option<Fortune>,
+    pub luck: Option<RandomnessArg>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub enum Fortune {
+pub enum RandomnessArg {
     /// Derive random choices from the seed.
     Seeded,
     /// Always choose the harmless outcome of each random choice, such as delivering a message instead of dropping it.
     None,
 }
 
-impl Fortune {
-    pub fn word(self) -> &'static str {
+impl RandomnessArg {
+    pub fn as_str(self) -> &'static str {
         match self {
             Self::Seeded => "seeded",
             Self::None => "none",
@@ -66,11 +66,11 @@ impl Fortune {
     }
 }
 
-impl From<Fortune> for Luck {
-    fn from(fortune: Fortune) -> Self {
-        match fortune {
-            Fortune::Seeded => Self::Seeded,
-            Fortune::None => Self::None,
+impl From<RandomnessArg> for Randomness {
+    fn from(mode: RandomnessArg) -> Self {
+        match mode {
+            RandomnessArg::Seeded => Self::Seeded,
+            RandomnessArg::None => Self::None,
         }
     }
 }
@@ -117,8 +117,8 @@ impl Changes {
         for choice in &self.choices {
             scenario = scenario.with_pin(choice)?;
         }
-        if let Some(fortune) = self.luck {
-            scenario = scenario.with_randomness(fortune.into())?;
+        if let Some(mode) = self.luck {
+            scenario = scenario.with_randomness(mode.into())?;
         }
         Ok(scenario)
     }
@@ -135,8 +135,8 @@ impl Changes {
         for choice in &self.choices {
             text += &format!(" --choose {}", quoted(choice));
         }
-        if let Some(fortune) = self.luck {
-            text += &format!(" --randomness {}", fortune.word());
+        if let Some(mode) = self.luck {
+            text += &format!(" --randomness {}", mode.as_str());
         }
         text
     }
@@ -170,7 +170,7 @@ pub fn find_file(name: &str) -> Result<ScenarioFile, Problem> {
     Err(Problem::with_help(format!("there is no scenario or file named `{name}`"), suggestion(name)))
 }
 
-pub fn kind_word(kind: ScenarioKind) -> &'static str {
+pub fn kind_name(kind: ScenarioKind) -> &'static str {
     match kind {
         ScenarioKind::Story => "story",
         ScenarioKind::Rule => "rule",
@@ -210,7 +210,7 @@ pub fn record(options: &ScenarioOptions) -> Result<RecordedRun, Problem> {
 /// Loads a run from a trace file.
 pub fn open_trace(path: &Path) -> Result<RecordedRun, Problem> {
     let trace = read_trace(path)?;
-    Ok(RecordedRun { scenario: scenario_of(&trace)?, trace, outcome: None })
+    Ok(RecordedRun { scenario: scenario_from_trace(&trace)?, trace, outcome: None })
 }
 
 /// Loads a scenario by name, from a file or from a trace. If the scenario comes from a trace, also returns the trace's seed.
@@ -218,25 +218,25 @@ pub fn find_with_seed(name: &str) -> Result<(Scenario, Option<u64>), Problem> {
     let path = Path::new(name);
     if is_trace(path) {
         let trace = read_trace(path)?;
-        return Ok((scenario_of(&trace)?, trace.run().map(|run| run.seed)));
+        return Ok((scenario_from_trace(&trace)?, trace.run().map(|run| run.seed)));
     }
     Ok((find(name)?, None))
 }
 
 /// Returns a copy of the options with the command-line settings, faults and pinned choices removed. Returns `None` if there is
 /// nothing to remove.
-pub fn without_additions(options: &ScenarioOptions) -> Option<ScenarioOptions> {
+pub fn without_overrides(options: &ScenarioOptions) -> Option<ScenarioOptions> {
     let Changes { settings, faults, choices, .. } = &options.changes;
     if settings.is_empty() && faults.is_empty() && choices.is_empty() {
         return None;
     }
-    let luck = options.changes.luck;
-    Some(ScenarioOptions { changes: Changes { luck, ..Changes::default() }, ..options.clone() })
+    let randomness = options.changes.luck;
+    Some(ScenarioOptions { changes: Changes { luck: randomness, ..Changes::default() }, ..options.clone() })
 }
 
 /// Runs a scenario and keeps its trace.
 pub fn record_scenario(scenario: Scenario, seed: u64) -> RecordedRun {
-    let mut outcome = Trial::of(&scenario).with_client_summary().run(seed);
+    let mut outcome = Trial::new(&scenario).with_client_summary().run(seed);
     let trace = outcome.trace.take().expect("the trial keeps its trace by default");
     RecordedRun { trace, scenario, outcome: Some(outcome) }
 }
@@ -283,9 +283,9 @@ pub fn built_in(path: &Path) -> Option<&'static [u8]> {
 }
 
 /// Returns the scenario stored in the first event of a trace.
-pub fn scenario_of(trace: &Trace) -> Result<Scenario, Problem> {
+pub fn scenario_from_trace(trace: &Trace) -> Result<Scenario, Problem> {
     let run = trace.run().ok_or_else(|| Problem::new("the trace does not begin with RunStarted"))?;
-    Ok(Scenario::of_run(run)?)
+    Ok(Scenario::from_run(run)?)
 }
 
 /// Parses a hexadecimal or decimal seed.
@@ -319,17 +319,17 @@ pub fn setting(text: &str) -> Result<(String, String), String> {
 
 /// Returns the records that match the argument of `--follow`.
 pub fn records(trace: &Trace, names: &Names, text: &str) -> Result<Vec<RecordId>, Problem> {
-    life::find(&trace.events, names, text).map_err(|error| Problem::new(format!("`--follow {text}`: {error}")))
+    record_history::find(&trace.events, names, text).map_err(|error| Problem::new(format!("`--follow {text}`: {error}")))
 }
 
 /// Resolves a step number (`412` or `#412`) or a time (`1.284s`). A time resolves to the last key event whose displayed timestamp
 /// is no later than that time.
-pub fn step_of(trace: &Trace, text: &str) -> Result<Step, Problem> {
-    find_step(trace, text, Event::is_beat).map_err(Problem::new)
+pub fn resolve_step(trace: &Trace, text: &str) -> Result<Step, Problem> {
+    find_step(trace, text, Event::is_key_event).map_err(Problem::new)
 }
 
-/// Like [`step_of`], but a time selects the last event of any kind, because a disk's contents can also change between key events.
-pub fn exact_step_of(trace: &Trace, text: &str) -> Result<Step, Problem> {
+/// Like [`resolve_step`], but a time selects the last event of any kind, because a disk's contents can also change between key events.
+pub fn resolve_exact_step(trace: &Trace, text: &str) -> Result<Step, Problem> {
     find_step(trace, text, |_| true).map_err(Problem::new)
 }
 
@@ -348,11 +348,18 @@ pub fn replay_session(path: &Path) -> Result<(SessionFile, Replay), Problem> {
 }
 
 /// Returns the message that reports where the session was saved.
-pub fn saved_session(file: &Path, recorded: Recorded) -> String {
+pub fn saved_session(file: &Path, recorded: RecordingExtent) -> String {
     let file = output::shown(&file.display().to_string()).into_owned();
     let part = match recorded {
-        Recorded::Whole => String::new(),
-        Recorded::Until(end) => format!(" (only up to {end}, because the full session is too long to replay)"),
+        RecordingExtent::Whole => String::new(),
+        RecordingExtent::Until(end) => format!(" (only up to {end}, because the full session is too long to replay)"),
     };
     format!("Saved the session to {file}{part}. Replay it with `tribunal replay`, or view it with `tribunal watch`.")
 }
+
+// These former names remain available for existing programs.
+#[doc(hidden)]
+pub use self::{
+    RandomnessArg as Fortune, kind_name as kind_word, resolve_exact_step as exact_step_of, resolve_step as step_of,
+    scenario_from_trace as scenario_of, without_overrides as without_additions,
+};

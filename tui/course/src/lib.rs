@@ -5,6 +5,7 @@
 //!
 //! This crate is a part of the program. Only the items that `tribunal-tui` re-exports are a stable API.
 
+mod former_names;
 #[cfg(not(target_family = "wasm"))]
 pub mod grading;
 pub mod learn;

@@ -8,10 +8,10 @@ use tribunal::record::digest;
 use tribunal_console::output;
 use tribunal_console::problem::{ExitVerdict, Problem};
 
-use crate::learn::folder::{self, UnreadableFile};
-use crate::learn::grade::{FIRST_SEED, Judged, first_seed};
+use crate::learn::answer_files::{self, UnreadableFile};
+use crate::learn::grade::{FIRST_SEED, GoalResult, first_seed};
 use crate::learn::progress::{self, CourseProgress};
-use crate::learn::receipt::{ENDING, Receipt};
+use crate::learn::submission::{SUFFIX, Submission};
 use crate::learn::{Exercise, Report, RunSpec, StudentAnswer, grade, rust, shop, text};
 
 use crate::grading;
@@ -20,11 +20,11 @@ use crate::grading;
 const SEEDS_MAX: u64 = 500;
 
 pub struct StudentCourse {
-    folder: PathBuf,
+    directory: PathBuf,
     pub exercises: Vec<Exercise>,
     pub progress: CourseProgress,
     /// The error from reading the progress file, if any. An unreadable progress file is never overwritten.
-    unreadable: Option<UnreadableFile>,
+    read_error: Option<UnreadableFile>,
 }
 
 impl From<UnreadableFile> for Problem {
@@ -34,23 +34,23 @@ impl From<UnreadableFile> for Problem {
 }
 
 impl StudentCourse {
-    pub fn open(folder: &Path) -> Self {
+    pub fn open(directory: &Path) -> Self {
         // Print paths as the student would type them: `06-durable.toml`, not `./06-durable.toml`.
-        let folder = if folder == Path::new(".") { PathBuf::new() } else { folder.to_owned() };
-        let (progress, unreadable) = match CourseProgress::read(&folder) {
+        let directory = if directory == Path::new(".") { PathBuf::new() } else { directory.to_owned() };
+        let (progress, read_error) = match CourseProgress::read(&directory) {
             Ok(progress) => (progress, None),
             Err(error) => {
                 output::note(&format!("{error}; progress will not be saved until you move or delete that file"));
                 (CourseProgress::default(), Some(error))
             }
         };
-        Self { folder, exercises: Exercise::all_for(progress.salt()), progress, unreadable }
+        Self { directory, exercises: Exercise::all_for(progress.salt()), progress, read_error }
     }
 
     /// Returns the default exercise for commands that do not name one. The default is the exercise that the student selected. If
     /// that exercise is complete, the default is the next incomplete exercise. After the last exercise, the search continues from
     /// the first.
-    pub fn upcoming(&self) -> Option<&Exercise> {
+    pub fn next_exercise(&self) -> Option<&Exercise> {
         let chosen = self.exercises.iter().position(|exercise| self.progress.chosen() == Some(exercise.id)).unwrap_or(0);
         let from_chosen = self.exercises.iter().cycle().skip(chosen).take(self.exercises.len());
         from_chosen.into_iter().find(|exercise| !self.progress.is_passed(exercise.id))
@@ -59,10 +59,10 @@ impl StudentCourse {
     pub fn exercise(&self, name: Option<&str>) -> Result<Exercise, Problem> {
         let found = match name {
             Some(name) if name == "shop" || name == shop::FILE => {
-                let mut pieces = self.exercises.iter().filter(|exercise| exercise.shop.is_some());
-                let last = pieces.clone().next_back();
-                pieces
-                    .find(|piece| !self.progress.is_passed(piece.id))
+                let mut stages = self.exercises.iter().filter(|exercise| exercise.shop.is_some());
+                let last = stages.clone().next_back();
+                stages
+                    .find(|stage| !self.progress.is_passed(stage.id))
                     .or(last)
                     .expect("the course should have at least one shop exercise")
             }
@@ -70,7 +70,7 @@ impl StudentCourse {
                 let missing = |help| Problem::with_help(format!("unknown exercise `{}`", output::shown(name)), help);
                 Exercise::find(&self.exercises, name).map_err(missing)?
             }
-            None => self.upcoming().ok_or_else(|| {
+            None => self.next_exercise().ok_or_else(|| {
                 Problem::with_help(
                     "you have passed all exercises",
                     "specify an exercise by name; run `tribunal learn` to list them",
@@ -115,12 +115,12 @@ impl StudentCourse {
     }
 
     /// Writes all of the student's answers to a single submission file (a receipt).
-    pub fn receipt(&self, name: Option<&str>) -> Result<ExitVerdict, Problem> {
+    pub fn write_submission(&self, name: Option<&str>) -> Result<ExitVerdict, Problem> {
         let name = grading::checked_name(name.or(self.progress.salt()).unwrap_or("answers"))?;
-        let receipt = Receipt::of(&self.folder, &self.exercises, &self.progress);
-        let file = self.folder.join(format!("{name}{ENDING}"));
-        grading::write(&file, &receipt)?;
-        let answers = tribunal::event::counted(receipt.answers.len(), "answer");
+        let submission = Submission::from_directory(&self.directory, &self.exercises, &self.progress);
+        let file = self.directory.join(format!("{name}{SUFFIX}"));
+        grading::write(&file, &submission)?;
+        let answers = tribunal::event::counted(submission.answers.len(), "answer");
         output::print(&format!(
             "Wrote {} with {answers}. Your teacher can grade it with: tribunal learn grade DIRECTORY",
             file.display()
@@ -129,52 +129,53 @@ impl StudentCourse {
 
     /// Creates the answer file if it does not exist, and returns its path.
     pub fn start(&self, exercise: &Exercise) -> Result<PathBuf, Problem> {
-        let file = self.folder.join(exercise.file());
-        folder::start(&self.folder, exercise).map_err(|error| cannot_write(&file, &error))?;
+        let file = self.directory.join(exercise.file());
+        answer_files::write_starter(&self.directory, exercise).map_err(|error| cannot_write(&file, &error))?;
         Ok(file)
     }
 
     pub fn check(&mut self, exercise: &Exercise, is_json: bool) -> Result<ExitVerdict, Problem> {
         let file = self.start(exercise)?;
-        let report = self.graded(exercise, &file, &folder::read(&file)?)?;
+        let report = self.grade_file(exercise, &file, &answer_files::read(&file)?)?;
         if !is_json {
             return self.finish(exercise, &report);
         }
         output::line(&as_json(exercise, &report).to_string())?;
         if !report.is_passed() {
-            return self.miss(exercise).map(|()| ExitVerdict::NotMet);
+            return self.mark_failed(exercise).map(|()| ExitVerdict::NotMet);
         }
-        self.pass(exercise).map(|()| ExitVerdict::Met)
+        self.mark_passed(exercise).map(|()| ExitVerdict::Met)
     }
 
     /// Returns a one-sentence summary of how the student's shop project performs, or `None` if `shop.toml` does not exist yet.
     pub fn shop(&self) -> Option<String> {
-        let file = self.folder.join(shop::FILE);
-        let text = match folder::read(&file) {
+        let file = self.directory.join(shop::FILE);
+        let text = match answer_files::read(&file) {
             Ok(text) => text,
             Err(UnreadableFile::Missing(_)) => return None,
             Err(error) => return Some(output::shown(&error.to_string()).into_owned()),
         };
         let file = file.display().to_string();
-        Some(match shop::today(&self.exercises, &file, &text) {
-            Ok(orders) => format!("With two crashes, your shop has {}.", orders.sentence()),
-            Err(mistake) => {
-                output::shown(&format!("Your shop file has an error: {file}:{}: {}", mistake.line, mistake.message)).into_owned()
+        Some(match shop::run_summary(&self.exercises, &file, &text) {
+            Ok(orders) => format!("With two crashes, your shop has {}.", orders.summary()),
+            Err(scenario_error) => {
+                output::shown(&format!("Your shop file has an error: {file}:{}: {}", scenario_error.line, scenario_error.message))
+                    .into_owned()
             }
         })
     }
 
     /// Grades the contents of the student's file. If a failing run cannot be reproduced with a command, its trace is saved next to
     /// the file.
-    pub fn graded(&self, exercise: &Exercise, file: &Path, text: &str) -> Result<Report, Problem> {
-        let report = graded(exercise, file, text, first_seed(self.progress.salt()));
+    pub fn grade_file(&self, exercise: &Exercise, file: &Path, text: &str) -> Result<Report, Problem> {
+        let report = grade_file(exercise, file, text, first_seed(self.progress.salt()));
         if !report.as_ref().is_ok_and(Report::is_passed)
             && let Some(earlier) = self.passed_earlier(exercise, file, text)
         {
             return Ok(earlier);
         }
         let mut report = report?;
-        report.save_traces(&self.folder).map_err(|error| Problem::new(output::shown(&error.to_string())))?;
+        report.save_traces(&self.directory).map_err(|error| Problem::new(output::shown(&error.to_string())))?;
         Ok(report)
     }
 
@@ -182,11 +183,11 @@ impl StudentCourse {
     fn passed_earlier(&self, exercise: &Exercise, file: &Path, text: &str) -> Option<Report> {
         // An earlier pass counts only if the answer file is unchanged, because an edited file is graded against the current version
         // of the exercise. Progress files from the first releases contain no hash of the answer.
-        let known = self.progress.answer(exercise.id);
-        let is_same = known.map_or_else(|| self.progress.is_passed(exercise.id), |known| known == mark(text));
-        let earlier = if is_same { exercise.earlier() } else { Vec::new() };
+        let saved_hash = self.progress.answer(exercise.id);
+        let is_same = saved_hash.map_or_else(|| self.progress.is_passed(exercise.id), |saved_hash| saved_hash == hash_text(text));
+        let earlier = if is_same { exercise.earlier_versions() } else { Vec::new() };
         earlier.iter().find_map(|(_, earlier)| {
-            let report = graded(earlier, file, text, first_seed(self.progress.salt())).ok()?;
+            let report = grade_file(earlier, file, text, first_seed(self.progress.salt())).ok()?;
             report.is_passed().then_some(Report { is_of_earlier: true, ..report })
         })
     }
@@ -195,49 +196,51 @@ impl StudentCourse {
     pub fn finish(&mut self, exercise: &Exercise, report: &Report) -> Result<ExitVerdict, Problem> {
         output::line(&text::report(exercise, report))?;
         if !report.is_passed() {
-            return self.miss(exercise).map(|()| ExitVerdict::NotMet);
+            return self.mark_failed(exercise).map(|()| ExitVerdict::NotMet);
         }
-        self.pass(exercise)?;
-        output::line(&text::after(self.upcoming()))?;
+        self.mark_passed(exercise)?;
+        output::line(&text::passed_message(self.next_exercise()))?;
         Ok(ExitVerdict::Met)
     }
 
     /// Marks an exercise as passed.
-    fn pass(&mut self, exercise: &Exercise) -> Result<(), Problem> {
-        let mark = self.mark(exercise);
-        let is_other = mark.is_some_and(|mark| self.progress.set_answer(exercise.id, &mark));
-        if self.progress.pass(exercise.id, &today()) || is_other { self.save() } else { Ok(()) }
+    fn mark_passed(&mut self, exercise: &Exercise) -> Result<(), Problem> {
+        let hash = self.answer_hash(exercise);
+        let has_changed = hash.is_some_and(|hash| self.progress.set_answer(exercise.id, &hash));
+        if self.progress.pass(exercise.id, &today()) || has_changed { self.save() } else { Ok(()) }
     }
 
     /// Returns the hash of the student's answer file.
-    fn mark(&self, exercise: &Exercise) -> Option<String> {
-        let text = folder::read(&self.folder.join(exercise.file())).ok()?;
-        Some(mark(&text))
+    fn answer_hash(&self, exercise: &Exercise) -> Option<String> {
+        let text = answer_files::read(&self.directory.join(exercise.file())).ok()?;
+        Some(hash_text(&text))
     }
 
     /// Regrades the answers that have changed since they passed.
-    pub fn look_again(&mut self) -> Result<(), Problem> {
-        let mut is_told = false;
+    pub fn regrade_changed(&mut self) -> Result<(), Problem> {
+        let mut is_reported = false;
         for exercise in self.exercises.clone() {
             let is_passed = self.progress.is_passed(exercise.id);
             // All exercises of the shop project share `shop.toml`. A single error in that file fails every one of these exercises,
             // so they must all be regraded once the error is fixed.
-            let is_shared = exercise.shop.is_some() && self.progress.is_missed(exercise.id);
-            let known = self.progress.answer(exercise.id).filter(|_| is_passed || is_shared);
-            if known.is_none() || self.mark(&exercise).as_deref().is_none_or(|mark| is_passed && known == Some(mark)) {
+            let is_shared = exercise.shop.is_some() && self.progress.has_regressed(exercise.id);
+            let saved_hash = self.progress.answer(exercise.id).filter(|_| is_passed || is_shared);
+            if saved_hash.is_none()
+                || self.answer_hash(&exercise).as_deref().is_none_or(|hash| is_passed && saved_hash == Some(hash))
+            {
                 continue;
             }
-            let file = self.folder.join(exercise.file());
+            let file = self.directory.join(exercise.file());
             // Print a notice first, because regrading every exercise that depends on `shop.toml` takes many simulation runs.
-            if exercise.shop.is_some() && !std::mem::replace(&mut is_told, true) {
+            if exercise.shop.is_some() && !std::mem::replace(&mut is_reported, true) {
                 output::note(&format!("{} has changed; regrading the shop exercises", file.display()));
             }
             // If an answer can no longer be parsed, it fails. A Rust answer keeps its previous result if no compiler is available.
             let is_gradable = exercise.rust.is_none() || rust::is_available();
-            let report = graded(&exercise, &file, &folder::read(&file)?, first_seed(self.progress.salt()));
+            let report = grade_file(&exercise, &file, &answer_files::read(&file)?, first_seed(self.progress.salt()));
             match report {
-                Ok(report) if report.is_passed() => self.pass(&exercise)?,
-                _ if is_gradable => self.miss(&exercise)?,
+                Ok(report) if report.is_passed() => self.mark_passed(&exercise)?,
+                _ if is_gradable => self.mark_failed(&exercise)?,
                 _ => {}
             }
         }
@@ -245,8 +248,8 @@ impl StudentCourse {
     }
 
     /// Records that an answer failed. The student's saved progress changes only if the exercise was previously marked as passed.
-    fn miss(&mut self, exercise: &Exercise) -> Result<(), Problem> {
-        if self.progress.miss(exercise.id, &today()) { self.save() } else { Ok(()) }
+    fn mark_failed(&mut self, exercise: &Exercise) -> Result<(), Problem> {
+        if self.progress.mark_failed(exercise.id, &today()) { self.save() } else { Ok(()) }
     }
 
     pub fn hint(&mut self, exercise: &Exercise) -> Result<ExitVerdict, Problem> {
@@ -265,10 +268,13 @@ impl StudentCourse {
             output::line(&format!("Try the hints first ({hints} available): tribunal learn hint {}", exercise.id))?;
             return Ok(ExitVerdict::NotMet);
         }
-        let sign = if exercise.rust.is_some() { "//" } else { "#" };
-        output::line(&format!("{sign} One solution to {}. Any answer that meets the goals is equally valid.", exercise.id))?;
-        if let Some(piece) = &exercise.shop {
-            return output::print(&piece.solution());
+        let comment_prefix = if exercise.rust.is_some() { "//" } else { "#" };
+        output::line(&format!(
+            "{comment_prefix} One solution to {}. Any answer that meets the goals is equally valid.",
+            exercise.id
+        ))?;
+        if let Some(stage) = &exercise.shop {
+            return output::print(&stage.solution());
         }
         let first = first_seed(self.progress.salt());
         if !exercise.may.seed || first == FIRST_SEED {
@@ -285,13 +291,13 @@ impl StudentCourse {
         }
     }
 
-    pub fn reset(&mut self, exercise: &Exercise, is_sure: bool) -> Result<ExitVerdict, Problem> {
-        let file = self.folder.join(exercise.file());
-        if !is_sure && !confirmed(exercise)? {
+    pub fn reset(&mut self, exercise: &Exercise, skip_confirmation: bool) -> Result<ExitVerdict, Problem> {
+        let file = self.directory.join(exercise.file());
+        if !skip_confirmation && !confirm_reset(exercise)? {
             output::line("Nothing was changed.")?;
             return Ok(ExitVerdict::NotMet);
         }
-        let backup = folder::set_aside(&self.folder, exercise).map_err(|error| cannot_write(&file, &error))?;
+        let backup = answer_files::back_up(&self.directory, exercise).map_err(|error| cannot_write(&file, &error))?;
         self.start(exercise)?;
         self.progress.reset(exercise.id);
         self.save()?;
@@ -302,15 +308,17 @@ impl StudentCourse {
     }
 
     fn save(&self) -> Result<(), Problem> {
-        match &self.unreadable {
+        match &self.read_error {
             Some(_) => Ok(()),
-            None => self.progress.write(&self.folder).map_err(|error| cannot_write(&self.folder.join(progress::FILE), &error)),
+            None => {
+                self.progress.write(&self.directory).map_err(|error| cannot_write(&self.directory.join(progress::FILE), &error))
+            }
         }
     }
 }
 
 /// Returns a hash of an answer's text.
-fn mark(text: &str) -> String {
+fn hash_text(text: &str) -> String {
     format!("{:016x}", digest(None, Some(text.as_bytes())).0)
 }
 
@@ -327,7 +335,7 @@ fn cannot_write(file: &Path, error: &std::io::Error) -> Problem {
 }
 
 /// Asks the student to confirm that the exercise should be reset.
-fn confirmed(exercise: &Exercise) -> Result<bool, Problem> {
+fn confirm_reset(exercise: &Exercise) -> Result<bool, Problem> {
     if !std::io::stdin().is_terminal() {
         let help = format!("tribunal learn reset {} --yes", exercise.id);
         return Err(Problem::with_help("cannot ask for confirmation without a terminal; nothing was changed", help));
@@ -341,7 +349,7 @@ fn confirmed(exercise: &Exercise) -> Result<bool, Problem> {
 }
 
 /// Grades the contents of a student's file.
-pub fn graded(exercise: &Exercise, file: &Path, text: &str, first_seed: u64) -> Result<Report, Problem> {
+pub fn grade_file(exercise: &Exercise, file: &Path, text: &str, first_seed: u64) -> Result<Report, Problem> {
     if exercise.rust.is_some() && !rust::is_available() {
         let help = "install Rust from https://rustup.rs, or continue with the other exercises, which need only an editor";
         return Err(Problem::with_help(
@@ -349,23 +357,27 @@ pub fn graded(exercise: &Exercise, file: &Path, text: &str, first_seed: u64) -> 
             help,
         ));
     }
-    let story = exercise.scenario()?;
-    let answer = StudentAnswer::read(exercise, &story, &file.display().to_string(), text)?;
+    let base_scenario = exercise.scenario()?;
+    let answer = StudentAnswer::read(exercise, &base_scenario, &file.display().to_string(), text)?;
     Ok(grade(exercise, &answer, first_seed)?)
 }
 
 fn as_json(exercise: &Exercise, report: &Report) -> serde_json::Value {
-    let goal = |goal: &Judged| match &goal.miss {
+    let goal = |goal: &GoalResult| match &goal.miss {
         None => json!({ "text": goal.text, "reached": true }),
-        Some(miss) => json!({
+        Some(failure) => json!({
             "text": goal.text,
             "reached": false,
-            "found": miss.found,
-            "rule": miss.rule.map(|rule| rule.name),
-            "steps": miss.steps.iter().map(|step| step.step.0).collect::<Vec<_>>(),
-            "why": miss.why,
-            "see": miss.run.as_ref().map(RunSpec::command),
+            "found": failure.found,
+            "rule": failure.rule.map(|rule| rule.name),
+            "steps": failure.steps.iter().map(|step| step.step.0).collect::<Vec<_>>(),
+            "why": failure.why,
+            "see": failure.run.as_ref().map(RunSpec::command),
         }),
     };
     json!({ "exercise": exercise.id, "passed": report.is_passed(), "goals": report.goals.iter().map(goal).collect::<Vec<_>>() })
 }
+
+// These former names remain available for existing programs.
+#[doc(hidden)]
+pub use self::grade_file as graded;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use crate::learn::{Exercise, RunSpec, folder};
+use crate::learn::{Exercise, RunSpec, answer_files};
 use crossterm::event::{self, Event, KeyCode, KeyEventKind};
 use tribunal_console::output;
 use tribunal_console::problem::{ExitVerdict, Problem};
@@ -13,7 +13,7 @@ use tribunal_console::problem::{ExitVerdict, Problem};
 use crate::student::StudentCourse;
 
 /// The interval at which the answer file is polled for changes.
-const PAUSE: Duration = Duration::from_millis(250);
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Grades the answer until the program is interrupted. `open` shows a run in the terminal UI.
 pub fn watch(
@@ -27,15 +27,15 @@ pub fn watch(
     let file = course.start(exercise)?;
     course.print_task(exercise, &file)?;
     let signals = Signals::new()?;
-    let (mut before, mut judged) = (None, None);
-    let mut shown: Option<RunSpec> = None;
+    let (mut before, mut last_graded) = (None, None);
+    let mut watchable_run: Option<RunSpec> = None;
     loop {
-        let now = Some(folder::read(&file));
+        let now = Some(answer_files::read(&file));
         // An editor may save a file in several writes, so grade it only after two consecutive reads return the same contents.
-        if now == before && now != judged {
+        if now == before && now != last_graded {
             output::line("\n──────────────────────────────────────────────────────────────────────────────")?;
-            shown = match now.clone() {
-                Some(Ok(text)) => one(course, exercise, &file, &text),
+            watchable_run = match now.clone() {
+                Some(Ok(text)) => grade_once(course, exercise, &file, &text),
                 Some(Err(error)) => Err(error.into()),
                 None => Ok(None),
             }
@@ -46,14 +46,14 @@ pub fn watch(
                     Ok(None)
                 }
             })?;
-            let shows = if shown.is_some() { "Press Enter to open the run. " } else { "" };
-            output::line(&format!("\n{shows}Save {} to grade it again, or press Ctrl-C to quit.", file.display()))?;
-            judged.clone_from(&now);
+            let prompt = if watchable_run.is_some() { "Press Enter to open the run. " } else { "" };
+            output::line(&format!("\n{prompt}Save {} to grade it again, or press Ctrl-C to quit.", file.display()))?;
+            last_graded.clone_from(&now);
         }
         before = now;
-        if is_entered()? {
-            match &shown {
-                Some(run) => signals.left_to(|| open(run))?,
+        if poll_enter()? {
+            match &watchable_run {
+                Some(run) => signals.delegate_to(|| open(run))?,
                 None => output::line("There is no run to open for this result.")?,
             }
         }
@@ -61,15 +61,20 @@ pub fn watch(
 }
 
 /// Grades the text, prints the result, and returns the run that the student can open.
-fn one(course: &mut StudentCourse, exercise: &Exercise, file: &std::path::Path, text: &str) -> Result<Option<RunSpec>, Problem> {
-    let report = course.graded(exercise, file, text)?;
+fn grade_once(
+    course: &mut StudentCourse,
+    exercise: &Exercise,
+    file: &std::path::Path,
+    text: &str,
+) -> Result<Option<RunSpec>, Problem> {
+    let report = course.grade_file(exercise, file, text)?;
     course.finish(exercise, &report)?;
     Ok(report.run().cloned())
 }
 
 /// Waits up to one polling interval and returns whether Enter was pressed.
-fn is_entered() -> Result<bool, Problem> {
-    if !event::poll(PAUSE)? {
+fn poll_enter() -> Result<bool, Problem> {
+    if !event::poll(POLL_INTERVAL)? {
         return Ok(false);
     }
     Ok(matches!(event::read()?, Event::Key(key) if key.kind == KeyEventKind::Press && key.code == KeyCode::Enter))
@@ -81,21 +86,21 @@ struct Signals(Arc<AtomicBool>);
 
 impl Signals {
     fn new() -> Result<Self, Problem> {
-        let ends = Arc::new(AtomicBool::new(true));
+        let exit_on_signal = Arc::new(AtomicBool::new(true));
         #[cfg(unix)]
         for signal in
             [signal_hook::consts::SIGINT, signal_hook::consts::SIGQUIT, signal_hook::consts::SIGTERM, signal_hook::consts::SIGHUP]
         {
-            signal_hook::flag::register_conditional_default(signal, Arc::clone(&ends))?;
+            signal_hook::flag::register_conditional_default(signal, Arc::clone(&exit_on_signal))?;
         }
-        Ok(Self(ends))
+        Ok(Self(exit_on_signal))
     }
 
     /// Runs `screen` and lets it handle signals until it returns.
-    fn left_to<T>(&self, screen: impl FnOnce() -> T) -> T {
+    fn delegate_to<T>(&self, screen: impl FnOnce() -> T) -> T {
         self.0.store(false, Ordering::SeqCst);
-        let ended = screen();
+        let result = screen();
         self.0.store(true, Ordering::SeqCst);
-        ended
+        result
     }
 }

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use ratatui_core::layout::Rect;
 use tribunal_play::terminal::PlayScreen;
-use tribunal_play::{Action, MenuId, Message, Mood, Playground, Setting};
+use tribunal_play::{Action, MenuId, Message, Playground, Setting, Severity};
 
 #[cfg(unix)]
 #[global_allocator]
@@ -14,12 +14,12 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 /// Sends a message and draws the next frame. Returns the time for both.
 fn timed(screen: &mut PlayScreen, message: Message) -> Duration {
-    let began = Instant::now();
+    let started = Instant::now();
     screen.playground.update(message);
     black_box(screen.frame(Rect::new(0, 0, 120, 36)));
-    let taken = began.elapsed();
-    assert!(!matches!(screen.playground.display().notice, Some((Mood::Bad, _))), "{:?}", screen.playground.display().notice);
-    taken
+    let elapsed = started.elapsed();
+    assert!(!matches!(screen.playground.display().notice, Some((Severity::Bad, _))), "{:?}", screen.playground.display().notice);
+    elapsed
 }
 
 /// Plays at four times the normal speed, which takes every checkpoint that normal playback takes.
@@ -32,10 +32,10 @@ fn play_until(screen: &mut PlayScreen, seconds: u64) {
     }
 }
 
-fn report(what: &str, mut times: Vec<Duration>) {
+fn report(label: &str, mut times: Vec<Duration>) {
     times.sort_unstable();
     let at = |index: usize| times.get(index).copied().unwrap_or_default();
-    println!("{what}: median {:.1?}, slowest {:.1?} of {}", at(times.len() / 2), at(times.len() - 1), times.len());
+    println!("{label}: median {:.1?}, slowest {:.1?} of {}", at(times.len() / 2), at(times.len() - 1), times.len());
 }
 
 fn main() {

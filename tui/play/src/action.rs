@@ -3,10 +3,10 @@
 use serde::{Deserialize, Serialize};
 use tribunal::event::counted;
 use tribunal::ids::ProcessId;
-use tribunal::trace::narration::listed;
+use tribunal::trace::narration::join_names;
 
+use crate::cluster_state::{ClusterState, SHARE_GROUP};
 use crate::setting::{KIP_848, Setting};
-use crate::situation::{SHARE_GROUP, Situation};
 
 /// A change to the cluster. Processes are identified by their displayed names.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -75,7 +75,7 @@ impl Action {
             Self::Restart(process) => format!("Restart {process}"),
             Self::Pause(process) => format!("Pause {process}"),
             Self::Resume(process) => format!("Resume {process}"),
-            Self::Cut { process, peers } => format!("Cut {process} off from {}", listed(peers)),
+            Self::Cut { process, peers } => format!("Cut {process} off from {}", join_names(peers)),
             Self::Heal(process) => format!("Heal the links of {process}"),
             Self::SkewClock { process, seconds } => {
                 format!("Move the clock of {process} {} s {}", seconds.unsigned_abs(), if *seconds < 0 { "back" } else { "ahead" })
@@ -85,9 +85,9 @@ impl Action {
     }
 
     /// Returns the command or the client call that does the same with Apache Kafka.
-    pub(crate) fn equivalent(&self, now: &Situation<'_>) -> String {
-        let topic = now.topic();
-        let is_server = |name: &str| now.find(name).is_some_and(|it| !matches!(it.process, ProcessId::Client(_)));
+    pub(crate) fn kafka_equivalent(&self, cluster: &ClusterState<'_>) -> String {
+        let topic = cluster.topic();
+        let is_server = |name: &str| cluster.find(name).is_some_and(|it| !matches!(it.process, ProcessId::Client(_)));
         let consume = |group: &str| format!("kafka-console-consumer.sh {SERVER} --topic {topic} --group {group} --from-beginning");
         let share = |group: &str| format!("kafka-console-share-consumer.sh {SERVER} --topic {topic} --group {group}");
         let partitions = |count: usize| format!("kafka-topics.sh {SERVER} --alter --topic {topic} --partitions {count}");
@@ -99,17 +99,17 @@ impl Action {
                 "kafka-producer-perf-test.sh {SERVER} --topic {topic} --throughput {rate} --num-records 100000 --record-size 16"
             ),
             Self::AddProducer => format!("kafka-console-producer.sh {SERVER} --topic {topic}"),
-            Self::AddConsumer(group) if now.is_share_group(group) => share(group),
+            Self::AddConsumer(group) if cluster.is_share_group(group) => share(group),
             Self::AddConsumer(group) => consume(group),
             Self::AddShareGroup => share(SHARE_GROUP),
-            Self::AddGroup => consume(&now.next_group()),
+            Self::AddGroup => consume(&cluster.next_group()),
             Self::RemoveGroup(_) => "consumer.close() in each member".to_owned(),
-            Self::AddPartition => partitions(now.partition_count() + 1),
-            Self::RemovePartition => partitions(now.partition_count().saturating_sub(1)),
+            Self::AddPartition => partitions(cluster.partition_count() + 1),
+            Self::RemovePartition => partitions(cluster.partition_count().saturating_sub(1)),
             Self::AddBroker => "kafka-server-start.sh server.properties, with a new node.id".to_owned(),
             Self::Spread | Self::Set(Setting::ReplicationFactor, _) => reassign,
             Self::Remove(process) if is_server(process) => format!("{reassign}; kafka-server-stop.sh"),
-            Self::Remove(process) if now.consumers().any(|it| it.name == *process) => "consumer.close()".to_owned(),
+            Self::Remove(process) if cluster.consumers().any(|it| it.name == *process) => "consumer.close()".to_owned(),
             Self::Remove(_) | Self::StopLoad => "producer.close()".to_owned(),
             Self::Crash(_) => "kill -9 PID".to_owned(),
             Self::ReplaceDisk(_) => "kill -9 PID, then delete log.dirs and run kafka-storage.sh format".to_owned(),
@@ -118,7 +118,7 @@ impl Action {
             Self::Pause(_) => "kill -STOP PID, which acts like a long garbage collection pause".to_owned(),
             Self::Resume(_) => "kill -CONT PID".to_owned(),
             Self::Cut { peers, .. } => firewall("-A", peers),
-            Self::Heal(process) => firewall("-D", &now.cut_from(process)),
+            Self::Heal(process) => firewall("-D", &cluster.partitioned_from(process)),
             Self::SkewClock { seconds, .. } => format!("date --set '{seconds:+} seconds'"),
             Self::Set(Setting::Acks, value) => format!("acks={value} in the producer's configuration"),
             Self::Set(Setting::Assignor, value) if value == KIP_848 => {

@@ -8,21 +8,21 @@ use tribunal::time::{Duration, Instant};
 use tribunal::trace::view::{GroupView, PartitionView, ProcessState};
 use tribunal_screen::flow::{StepKind, Totals};
 
-use crate::display::Mood;
+use crate::cluster_state::{ClusterState, target_replicas};
+use crate::display::Severity;
 use crate::playground::Playground;
-use crate::session::Performed;
+use crate::session::AppliedAction;
 use crate::setting::Setting;
-use crate::situation::{Situation, target_replicas};
 
 /// The number of recent records of each partition whose keys are compared.
-const COMPARED: u64 = 32;
+const RECORDS_COMPARED: u64 = 32;
 
 pub(crate) struct Challenge {
     pub goal: &'static str,
     pub hint: &'static str,
     /// What the solution shows about Kafka.
     lesson: &'static str,
-    is_met: fn(&Playground, &Situation<'_>, &Totals) -> bool,
+    is_met: fn(&Playground, &ClusterState<'_>, &Totals) -> bool,
 }
 
 pub(crate) const CHALLENGES: [Challenge; 6] = [
@@ -69,11 +69,11 @@ pub(crate) const CHALLENGES: [Challenge; 6] = [
 pub(crate) struct Replayed {
     /// The time by which the replay would have revealed the loss.
     until: Instant,
-    last: Arc<Performed>,
+    last: Arc<AppliedAction>,
 }
 
 impl Replayed {
-    pub fn new(loss: Instant, last: Arc<Performed>) -> Self {
+    pub fn new(loss: Instant, last: Arc<AppliedAction>) -> Self {
         Self { until: loss.max(last.at).plus(Duration::from_secs(3)), last }
     }
 }
@@ -86,38 +86,42 @@ pub(crate) struct Progress {
     pub replayed: Option<Replayed>,
 }
 
-fn has_idle_member(now: &Situation<'_>, group: &GroupView) -> bool {
+fn has_idle_member(cluster: &ClusterState<'_>, group: &GroupView) -> bool {
     // A crashed consumer stays a member until its session times out, and every member is idle during an eager rebalance.
-    let members = || group.consumers.iter().filter(|it| it.member.is_some() && now.state(it.process) == ProcessState::Up);
+    let members = || group.consumers.iter().filter(|it| it.member.is_some() && cluster.state(it.process) == ProcessState::Up);
     let is_assigned = |member: &tribunal::trace::view::ConsumerView| member.epoch == group.epoch;
-    let partitions = now.partitions().count();
+    let partitions = cluster.partitions().count();
     members().all(is_assigned) && members().map(|it| it.owns.len()).sum::<usize>() == partitions && members().count() > partitions
 }
 
-fn has_split_key(now: &Situation<'_>) -> bool {
-    let mut homes = BTreeMap::new();
-    now.partitions().any(|partition| {
-        let recent = partition.leader().into_iter().flat_map(|log| log.cells(Offset(log.end.0.saturating_sub(COMPARED)), log.end));
-        recent.filter_map(|cell| cell.key).any(|key| *homes.entry(key).or_insert(partition.partition) != partition.partition)
+fn has_split_key(cluster: &ClusterState<'_>) -> bool {
+    let mut partition_by_key = BTreeMap::new();
+    cluster.partitions().any(|partition| {
+        let recent =
+            partition.leader().into_iter().flat_map(|log| log.records(Offset(log.end.0.saturating_sub(RECORDS_COMPARED)), log.end));
+        recent
+            .filter_map(|cell| cell.key)
+            .any(|key| *partition_by_key.entry(key).or_insert(partition.partition) != partition.partition)
     })
 }
 
-fn is_stopped_by_one_crash(now: &Situation<'_>) -> bool {
-    let troubled: Vec<_> =
-        now.participants().filter(|it| it.state != ProcessState::Up && !matches!(it.process, ProcessId::Client(_))).collect();
-    let [only] = troubled.as_slice() else { return false };
+fn is_stopped_by_one_crash(cluster: &ClusterState<'_>) -> bool {
+    let unhealthy: Vec<_> =
+        cluster.participants().filter(|it| it.state != ProcessState::Up && !matches!(it.process, ProcessId::Client(_))).collect();
+    let [only] = unhealthy.as_slice() else { return false };
     let (ProcessId::Broker(crashed), ProcessState::Down(_)) = (only.process, only.state) else { return false };
     // Every other replica must be in sync, or the crash is not the only cause.
     let is_otherwise_healthy = |partition: &PartitionView| {
         target_replicas(partition).into_iter().all(|broker: BrokerId| partition.is_in_sync(broker) != (broker == crashed))
     };
-    let needs_isr = now.setting(Setting::Acks) == "all";
-    let is_stopped = |partition: &PartitionView| partition.authority().is_none() || (needs_isr && !now.is_writable(partition));
-    now.participants().all(|it| now.view.cut_from(it.process).is_empty())
-        && now.partitions().all(|partition| is_stopped(partition) && is_otherwise_healthy(partition))
+    let needs_isr = cluster.setting(Setting::Acks) == "all";
+    let is_stopped =
+        |partition: &PartitionView| partition.live_leader().is_none() || (needs_isr && !cluster.is_writable(partition));
+    cluster.participants().all(|it| cluster.view.partitioned_peers(it.process).is_empty())
+        && cluster.partitions().all(|partition| is_stopped(partition) && is_otherwise_healthy(partition))
 }
 
-fn is_loss_prevented(playground: &Playground, now: &Situation<'_>, totals: &Totals) -> bool {
+fn is_loss_prevented(playground: &Playground, cluster: &ClusterState<'_>, totals: &Totals) -> bool {
     let (Some(Replayed { until, last }), Some(session)) = (&playground.progress.replayed, playground.session()) else {
         return false;
     };
@@ -125,8 +129,8 @@ fn is_loss_prevented(playground: &Playground, now: &Situation<'_>, totals: &Tota
     let is_intact = session.actions_until(*until).last().is_some_and(|actual| Arc::ptr_eq(actual, last));
     let is_safe = last.plan.client_settings.get(&Setting::Acks).is_some_and(|acks| acks == "all");
     // Stopping all writes loses nothing either, but it is not harmless.
-    let is_working = totals.acknowledged > 0 && now.partitions().all(|partition| now.is_writable(partition));
-    is_intact && is_safe && is_working && now.now >= *until && totals.lost == 0
+    let is_working = totals.acknowledged > 0 && cluster.partitions().all(|partition| cluster.is_writable(partition));
+    is_intact && is_safe && is_working && cluster.now >= *until && totals.lost == 0
 }
 
 impl Playground {
@@ -140,7 +144,7 @@ impl Playground {
     pub(crate) fn choose_challenge(&mut self, index: usize) {
         let Some(challenge) = CHALLENGES.get(index) else { return };
         if self.progress.solved.contains(&index) {
-            self.notify(Mood::Good, format!("You have solved this challenge. {}", challenge.lesson));
+            self.notify(Severity::Good, format!("You have solved this challenge. {}", challenge.lesson));
         } else {
             self.progress.current = Some(index);
         }
@@ -151,13 +155,13 @@ impl Playground {
         if !self.has_challenges {
             return;
         }
-        let (now, totals) = (self.situation(), self.flow().totals(&self.cursor.view));
+        let (now, totals) = (self.cluster_state(), self.flow().totals(&self.cursor.view));
         let is_new = |(index, it): &(usize, &Challenge)| !self.progress.solved.contains(index) && (it.is_met)(self, &now, &totals);
         if let Some((index, challenge)) = CHALLENGES.iter().enumerate().find(is_new) {
             self.progress.solved.insert(index);
             self.progress.current = self.progress.current.filter(|current| *current != index);
             let count = format!("{} of {}", self.progress.solved.len(), CHALLENGES.len());
-            self.notify(Mood::Good, format!("Challenge solved ({count}): {}. {}", challenge.goal, challenge.lesson));
+            self.notify(Severity::Good, format!("Challenge solved ({count}): {}. {}", challenge.goal, challenge.lesson));
         }
     }
 }

@@ -18,7 +18,7 @@ const CAPTIONS: usize = 4;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Mood {
+pub enum Severity {
     Plain,
     Good,
     Bad,
@@ -30,16 +30,16 @@ pub struct Caption {
     /// The simulated time, such as `1.284s`.
     pub at: String,
     pub text: String,
-    pub mood: Mood,
+    pub mood: Severity,
 }
 
 /// An action or a loss on the timeline.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
-pub struct TimelineSign {
+pub struct TimelineMarker {
     pub ms: u64,
     pub label: String,
-    pub mood: Mood,
+    pub mood: Severity,
 }
 
 #[derive(Clone, Debug, Serialize)]
@@ -52,12 +52,12 @@ pub struct Display {
     /// Whether the front end must report the passing of time.
     pub needs_time: bool,
     /// The counts of records and checks.
-    pub totals: Vec<(String, Mood)>,
+    pub totals: Vec<(String, Severity)>,
     /// The recent captions, starting with the latest.
     pub captions: Vec<Caption>,
     /// The latest action and its equivalent on a real cluster.
     pub action: Option<(String, String)>,
-    pub notice: Option<(Mood, String)>,
+    pub notice: Option<(Severity, String)>,
     /// The goal and the hint of the chosen challenge.
     pub challenge: Option<(&'static str, &'static str)>,
     /// The paragraphs of the explanation, if it is open.
@@ -67,7 +67,7 @@ pub struct Display {
     pub asks_key: Option<String>,
     /// The start of the timeline, the cursor and the end of the timeline, in milliseconds.
     pub times: [u64; 3],
-    pub signs: Vec<TimelineSign>,
+    pub signs: Vec<TimelineMarker>,
     pub can_undo: bool,
     pub has_unsaved_actions: bool,
 }
@@ -80,7 +80,7 @@ impl Playground {
         self.session().into_iter().flat_map(Session::results).filter(is_violated)
     }
 
-    fn totals(&self) -> Vec<(String, Mood)> {
+    fn totals(&self) -> Vec<(String, Severity)> {
         let totals = self.flow().totals(&self.cursor.view);
         let problems = [
             (totals.lost, "lost"),
@@ -90,25 +90,25 @@ impl Playground {
             (totals.failed, "failed"),
         ];
         let problems =
-            problems.into_iter().filter(|(count, _)| *count > 0).map(|(count, word)| (format!("{count} {word}"), Mood::Bad));
+            problems.into_iter().filter(|(count, _)| *count > 0).map(|(count, label)| (format!("{count} {label}"), Severity::Bad));
         let checks = self.session().and_then(|_| match self.violations().count() {
             // If every replica's disk is erased, a record is lost although no guarantee applies. That must not look like a pass.
             0 if totals.lost > 0 => None,
-            0 => Some(("no check violated".to_owned(), Mood::Good)),
-            count => Some((format!("{} violated", counted(count, "check")), Mood::Bad)),
+            0 => Some(("no check violated".to_owned(), Severity::Good)),
+            count => Some((format!("{} violated", counted(count, "check")), Severity::Bad)),
         });
-        [(format!("{} acknowledged", totals.acknowledged), Mood::Plain)].into_iter().chain(problems).chain(checks).collect()
+        [(format!("{} acknowledged", totals.acknowledged), Severity::Plain)].into_iter().chain(problems).chain(checks).collect()
     }
 
     fn captions(&self) -> Vec<Caption> {
         let steps = self.past_steps().take(CAPTIONS * CAPTIONS).map(|(step, text)| {
             let is_bad = step.kind == StepKind::Loss || step.is_duplicate();
-            (step.at, text.to_owned(), if is_bad { Mood::Bad } else { Mood::Plain })
+            (step.at, text.to_owned(), if is_bad { Severity::Bad } else { Severity::Plain })
         });
         let actions =
             self.session().into_iter().flat_map(|session| session.actions_until(self.cursor.now).iter().rev().take(CAPTIONS));
-        let remarks = actions.filter(|it| !it.remark.is_empty()).map(|it| (it.at, it.remark.clone(), Mood::Plain));
-        let mut all: Vec<_> = steps.chain(remarks).collect();
+        let notes = actions.filter(|it| !it.note.is_empty()).map(|it| (it.at, it.note.clone(), Severity::Plain));
+        let mut all: Vec<_> = steps.chain(notes).collect();
         all.sort_by_key(|(at, ..)| std::cmp::Reverse(*at));
         // A producer that retries would fill the list with one sentence.
         all.dedup_by(|(_, earlier, _), (_, later, _)| earlier == later);
@@ -117,17 +117,17 @@ impl Playground {
                 Source::Simulated(_) => "The cluster is running. Send a record, add a consumer or crash a broker.".to_owned(),
                 Source::Served(served) => format!("Connect a client with bootstrap.servers={}", served.address()),
             };
-            all.push((self.start(), text, Mood::Plain));
+            all.push((self.start(), text, Severity::Plain));
         }
-        all.into_iter().take(CAPTIONS).map(|(at, text, mood)| Caption { at: at.to_string(), text, mood }).collect()
+        all.into_iter().take(CAPTIONS).map(|(at, text, severity)| Caption { at: at.to_string(), text, mood: severity }).collect()
     }
 
-    fn signs(&self) -> Vec<TimelineSign> {
+    fn timeline_markers(&self) -> Vec<TimelineMarker> {
         let actions = self.session().into_iter().flat_map(Session::actions);
-        let actions = actions.map(|it| TimelineSign { ms: it.at.0 / 1_000, label: it.action.label(), mood: Mood::Plain });
+        let actions = actions.map(|it| TimelineMarker { ms: it.at.0 / 1_000, label: it.action.label(), mood: Severity::Plain });
         let losses = self.flow().steps().filter(|(step, _)| step.kind == StepKind::Loss && step.at <= self.end());
         actions
-            .chain(losses.map(|(step, text)| TimelineSign { ms: step.at.0 / 1_000, label: text.to_owned(), mood: Mood::Bad }))
+            .chain(losses.map(|(step, text)| TimelineMarker { ms: step.at.0 / 1_000, label: text.to_owned(), mood: Severity::Bad }))
             .collect()
     }
 
@@ -148,79 +148,81 @@ impl Playground {
         Display {
             title,
             playback,
-            is_playing: self.cursor.is_playing && !self.shows_why,
+            is_playing: self.cursor.is_playing && !self.shows_explanation,
             needs_time: self.is_running() || self.session().is_none(),
             totals: self.totals(),
             captions: self.captions(),
-            action: last.map(|last| (last.action.label(), last.equivalent.clone())),
+            action: last.map(|last| (last.action.label(), last.kafka_equivalent.clone())),
             notice: self.notice.clone(),
             challenge: self.progress.current.and_then(|index| CHALLENGES.get(index)).map(|it| (it.goal, it.hint)),
-            why: if self.shows_why { self.why() } else { Vec::new() },
+            why: if self.shows_explanation { self.explanation() } else { Vec::new() },
             menu: self.menu.as_ref().and_then(|id| self.menu(id)),
-            asks_key: self.asks_key.clone(),
+            asks_key: self.key_prompt.clone(),
             times: [self.start(), self.cursor.now, self.end()].map(|time| time.0 / 1_000),
-            signs: self.signs(),
+            signs: self.timeline_markers(),
             can_undo: self.can_undo(),
             has_unsaved_actions: self.has_unsaved_actions(),
         }
     }
 
-    fn shown_partitions(&self) -> impl Iterator<Item = &PartitionView> {
-        let is_shown = |it: &&PartitionView| it.committed.is_some() && !is_internal(&self.flow().names().topic(it.partition.topic));
-        self.cursor.view.partitions().filter(|it| it.partition != TopicPartition::METADATA).filter(is_shown)
+    fn visible_partitions(&self) -> impl Iterator<Item = &PartitionView> {
+        let is_visible =
+            |it: &&PartitionView| it.committed.is_some() && !is_internal(&self.flow().names().topic(it.partition.topic));
+        self.cursor.view.partitions().filter(|it| it.partition != TopicPartition::METADATA).filter(is_visible)
     }
 
     pub(crate) fn select(&mut self, is_next: bool) {
-        let count = self.shown_partitions().count().max(1);
+        let count = self.visible_partitions().count().max(1);
         self.selected = Some(self.selected.map_or(0, |index| (index + if is_next { 1 } else { count - 1 }) % count));
     }
 
     /// Returns the first partition with a replica that is down or cut off, or whose ISR has shrunk.
-    fn troubled_partition(&self) -> Option<TopicPartition> {
+    fn unhealthy_partition(&self) -> Option<TopicPartition> {
         let view = &self.cursor.view;
         let is_broken = |process: ProcessId| {
-            let is_cut = view.cut_from(process).iter().any(|peer| !matches!(peer, ProcessId::Client(_)));
-            is_cut || view.process(process).is_some_and(|known| known.state != ProcessState::Up)
+            let is_partitioned = view.partitioned_peers(process).iter().any(|peer| !matches!(peer, ProcessId::Client(_)));
+            is_partitioned || view.process(process).is_some_and(|process_view| process_view.state != ProcessState::Up)
         };
         let severity = |partition: &&PartitionView| {
-            let replicas = || partition.committed.iter().flat_map(|facts| &facts.replicas).copied();
+            let replicas = || partition.committed.iter().flat_map(|metadata| &metadata.replicas).copied();
             let has_loss = self.flow().has_loss(partition.partition, view);
             let is_leader_broken = partition.leader_id().is_none_or(|leader| is_broken(ProcessId::Broker(leader)));
             let is_behind = replicas().any(|broker| is_broken(ProcessId::Broker(broker)) || !partition.is_in_sync(broker));
-            let followers_cut = partition.leader_id().map_or(0, |leader| view.cut_from(ProcessId::Broker(leader)).len());
+            let unreachable_followers =
+                partition.leader_id().map_or(0, |leader| view.partitioned_peers(ProcessId::Broker(leader)).len());
             (is_behind || is_leader_broken).then_some((
                 has_loss,
                 is_leader_broken,
-                followers_cut,
+                unreachable_followers,
                 std::cmp::Reverse(partition.partition),
             ))
         };
-        self.shown_partitions().filter_map(|partition| severity(&partition)).max().map(|(.., partition)| partition.0)
+        self.visible_partitions().filter_map(|partition| severity(&partition)).max().map(|(.., partition)| partition.0)
     }
 
     pub(crate) fn has_replicas(&self) -> bool {
-        self.shows_replicas.unwrap_or_else(|| self.troubled_partition().is_some())
+        self.shows_replicas.unwrap_or_else(|| self.unhealthy_partition().is_some())
     }
 
     /// Returns the diagram for a grid of the given size, and how far its records have traveled in thousandths of their way.
     #[must_use]
     pub fn diagram(&self, (columns, rows): (i32, i32)) -> (FlowFrame, Option<i64>) {
-        let selected = self.selected.and_then(|index| self.shown_partitions().nth(index)).map(|it| it.partition);
+        let selected = self.selected.and_then(|index| self.visible_partitions().nth(index)).map(|it| it.partition);
         let options = FlowOptions {
             columns,
             rows,
-            selected: selected.or_else(|| self.troubled_partition()),
+            selected: selected.or_else(|| self.unhealthy_partition()),
             toggled: self.has_replicas().then_some(Layer::Replicas).into_iter().collect(),
-            hidden: self.situation().hidden(),
+            hidden: self.cluster_state().hidden(),
             ..FlowOptions::default()
         };
-        (self.flow().frame(&self.cursor.view, self.cursor.step, &options), self.cursor.flight())
+        (self.flow().frame(&self.cursor.view, self.cursor.step, &options), self.cursor.animation_progress())
     }
 
     /// Returns the name and the menu of a process in the diagram, unless the user has removed the process.
     #[must_use]
     pub fn menu_of(&self, process: ProcessId) -> Option<(String, MenuId)> {
-        let name = self.situation().participants().find(|participant| participant.process == process)?.name;
+        let name = self.cluster_state().participants().find(|participant| participant.process == process)?.name;
         Some((name.clone(), MenuId::Process(name)))
     }
 }

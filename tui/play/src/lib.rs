@@ -7,11 +7,11 @@
 //!                        Plan ──▶ Session
 //! ```
 //!
-//! * `action` and `setting` define what the user can do, and `menu` lists what is possible in a `situation`.
+//! * `action` and `setting` define what the user can do, and `menu` lists what is possible in a `cluster_state`.
 //! * `plan` is the scenario that results from the actions so far, and `edit` adds an action to it.
 //! * `session` runs the plan and keeps checkpoints. `remote` takes its place for a served cluster.
 //! * `playground` handles the messages of both front ends. `playback` moves its cursor, and `challenge` grades the run.
-//! * `display` and `why` produce what both front ends show.
+//! * `display` and `explanation` produce what both front ends show.
 //!
 //! Invariant: the scenario that [`Playground::save`] returns produces the same events as the session, apart from the first event,
 //! which contains the scenario's text.
@@ -20,8 +20,11 @@
 
 mod action;
 mod challenge;
+mod cluster_state;
 mod display;
 mod edit;
+mod explanation;
+mod former_names;
 mod menu;
 mod plan;
 mod playback;
@@ -29,15 +32,17 @@ mod playground;
 mod remote;
 mod session;
 mod setting;
-mod situation;
 #[cfg(not(target_family = "wasm"))]
 pub mod terminal;
 #[cfg(test)]
 mod tests;
-mod why;
 
 pub use action::Action;
-pub use display::{Caption, Display, Mood, TimelineSign};
+pub use display::{Caption, Display, Severity, TimelineMarker};
 pub use menu::{Choice, Menu, MenuId};
-pub use playground::{Effect, Message, Playground, Saved};
+pub use playground::{Effect, Message, Playground, SavedSession};
 pub use setting::Setting;
+
+// These former names remain available for existing programs.
+#[doc(hidden)]
+pub use self::{SavedSession as Saved, Severity as Mood, TimelineMarker as TimelineSign};

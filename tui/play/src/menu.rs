@@ -5,15 +5,15 @@
 use serde::{Deserialize, Serialize};
 use tribunal::client::partitioner::partition_of_key;
 use tribunal::ids::ProcessId;
-use tribunal::trace::narration::listed;
+use tribunal::trace::narration::join_names;
 use tribunal::trace::view::ProcessState;
 
 use crate::action::Action;
 use crate::challenge::CHALLENGES;
+use crate::cluster_state::{ClusterState, Participant};
 use crate::plan::LOAD;
 use crate::playground::{Message, Playground};
 use crate::setting::Setting;
-use crate::situation::{Participant, Situation};
 
 /// The keys that the menus offer. Each of the first partitions gets the first key that hashes to it.
 const KEYS: [&str; 24] = [
@@ -72,22 +72,26 @@ impl Choice {
     }
 }
 
-impl Situation<'_> {
-    fn offer(&self, action: Action) -> Choice {
-        Choice::new(action.label(), &action.equivalent(self), Message::Act(action))
+impl ClusterState<'_> {
+    fn action_choice(&self, action: Action) -> Choice {
+        Choice::new(action.label(), &action.kafka_equivalent(self), Message::Act(action))
     }
 
     fn submenu(&self, participant: &Participant) -> Choice {
-        let led = self.partitions().filter(|it| it.leader_id().map(ProcessId::Broker) == Some(participant.process));
-        let led: Vec<String> = led.map(|it| it.partition.partition.to_string()).collect();
+        let led_partitions = self.partitions().filter(|it| it.leader_id().map(ProcessId::Broker) == Some(participant.process));
+        let led_partitions: Vec<String> = led_partitions.map(|it| it.partition.partition.to_string()).collect();
         let role = match participant.process {
             ProcessId::Controller(_) => "controller".to_owned(),
-            _ if led.len() > 4 => format!("leads {} partitions", led.len()),
-            _ if led.is_empty() => String::new(),
-            _ => format!("leads {} {}", if led.len() == 1 { "partition" } else { "partitions" }, listed(&led)),
+            _ if led_partitions.len() > 4 => format!("leads {} partitions", led_partitions.len()),
+            _ if led_partitions.is_empty() => String::new(),
+            _ => format!(
+                "leads {} {}",
+                if led_partitions.len() == 1 { "partition" } else { "partitions" },
+                join_names(&led_partitions)
+            ),
         };
         let state = match participant.state {
-            ProcessState::Up if !self.view.cut_from(participant.process).is_empty() => "has cut links",
+            ProcessState::Up if !self.view.partitioned_peers(participant.process).is_empty() => "has cut links",
             ProcessState::Up => "",
             ProcessState::Paused => "paused",
             _ => "down",
@@ -98,8 +102,8 @@ impl Situation<'_> {
             .with_note(notes.join(", "))
     }
 
-    fn submenus(&self, is_meant: impl Fn(&Participant) -> bool) -> Vec<Choice> {
-        self.participants().filter(is_meant).map(|participant| self.submenu(&participant)).collect()
+    fn submenus(&self, is_match: impl Fn(&Participant) -> bool) -> Vec<Choice> {
+        self.participants().filter(is_match).map(|participant| self.submenu(&participant)).collect()
     }
 
     /// Returns the producer that sends a record unless the user chooses another one.
@@ -114,16 +118,16 @@ impl Situation<'_> {
         KEYS.get(sent % 6).copied().unwrap_or_default()
     }
 
-    fn sends(&self, producer: &str) -> Vec<Choice> {
+    fn send_choices(&self, producer: &str) -> Vec<Choice> {
         let count = u32::try_from(self.partitions().count()).unwrap_or(1);
         let send = |partition: &tribunal::trace::view::PartitionView| {
             let index = partition.partition.partition;
             let key = KEYS.into_iter().find(|key| partition_of_key(key.as_bytes(), count) == index)?;
             let leader = partition.leader_id().map_or_else(|| "no leader".to_owned(), |leader| format!("leader {leader}"));
-            let choice = self.offer(Action::Send { producer: producer.to_owned(), key: key.to_owned() });
+            let choice = self.action_choice(Action::Send { producer: producer.to_owned(), key: key.to_owned() });
             Some(choice.with_note(format!("partition {index}, {leader}")))
         };
-        let detail = Action::Send { producer: String::new(), key: "KEY".to_owned() }.equivalent(self);
+        let detail = Action::Send { producer: String::new(), key: "KEY".to_owned() }.kafka_equivalent(self);
         let other = Choice::new("Send another key", &detail, Message::AskKey(producer.to_owned()));
         self.partitions().filter_map(send).take(KEYS_OFFERED).chain([other]).collect()
     }
@@ -132,21 +136,23 @@ impl Situation<'_> {
         self.plan.is_some_and(|plan| plan.loads().any(|(_, load)| load.until > self.now))
     }
 
-    fn process_choices(&self, it: &Participant) -> Vec<Choice> {
-        let (name, is_client) = (|| it.name.clone(), matches!(it.process, ProcessId::Client(_)));
-        let is_producer = self.producers().any(|producer| producer.name == it.name && it.name != LOAD);
-        let mut choices = if is_producer && it.state == ProcessState::Up { self.sends(&it.name) } else { Vec::new() };
+    fn process_choices(&self, participant: &Participant) -> Vec<Choice> {
+        let (name, is_client) = (|| participant.name.clone(), matches!(participant.process, ProcessId::Client(_)));
+        let is_producer = self.producers().any(|producer| producer.name == participant.name && participant.name != LOAD);
+        let mut choices =
+            if is_producer && participant.state == ProcessState::Up { self.send_choices(&participant.name) } else { Vec::new() };
         // A served cluster controls only the connections of an application.
         let is_external = is_client && self.plan.is_none();
-        let mut actions = match it.state {
+        let mut actions = match participant.state {
             ProcessState::Up if is_external => vec![Action::Crash(name())],
             ProcessState::Up => vec![Action::Crash(name()), Action::Pause(name())],
             ProcessState::Paused => vec![Action::Resume(name()), Action::Crash(name())],
             _ => vec![Action::Restart(name())],
         };
-        let cut = self.cut_from(&it.name);
-        actions.extend((!cut.is_empty()).then(|| Action::Heal(name())));
-        let peers: Vec<Participant> = self.servers().filter(|peer| peer.name != it.name && !cut.contains(&peer.name)).collect();
+        let unreachable_peers = self.partitioned_from(&participant.name);
+        actions.extend((!unreachable_peers.is_empty()).then(|| Action::Heal(name())));
+        let peers: Vec<Participant> =
+            self.servers().filter(|peer| peer.name != participant.name && !unreachable_peers.contains(&peer.name)).collect();
         let is_broker = |peer: &&Participant| matches!(peer.process, ProcessId::Broker(_));
         let brokers: Vec<String> = peers.iter().filter(is_broker).map(|peer| peer.name.clone()).collect();
         let mut sides: Vec<Vec<String>> = vec![brokers.clone()];
@@ -155,22 +161,27 @@ impl Situation<'_> {
         sides.dedup();
         actions.extend(sides.into_iter().filter(|peers| !peers.is_empty()).map(|peers| Action::Cut { process: name(), peers }));
         if !is_external {
-            let is_ahead = self.view.process(it.process).is_some_and(|known| known.clock_offset_us > 0);
+            let is_ahead = self.view.process(participant.process).is_some_and(|process_view| process_view.clock_offset_us > 0);
             actions.push(Action::SkewClock { process: name(), seconds: if is_ahead { -SKEW_SECONDS } else { SKEW_SECONDS } });
         }
-        actions.extend((matches!(it.process, ProcessId::Broker(_)) && it.is_running()).then(|| Action::ReplaceDisk(name())));
-        actions.extend((self.plan.is_some() && !matches!(it.process, ProcessId::Controller(_))).then(|| Action::Remove(name())));
-        choices.extend(actions.into_iter().map(|action| self.offer(action)));
+        actions.extend(
+            (matches!(participant.process, ProcessId::Broker(_)) && participant.is_running()).then(|| Action::ReplaceDisk(name())),
+        );
+        actions.extend(
+            (self.plan.is_some() && !matches!(participant.process, ProcessId::Controller(_))).then(|| Action::Remove(name())),
+        );
+        choices.extend(actions.into_iter().map(|action| self.action_choice(action)));
         choices
     }
 
     /// Returns the title and the choices of a menu that acts on the cluster.
     fn cluster_menu(&self, id: &MenuId) -> Option<(String, Vec<Choice>)> {
         let is_client = |it: &Participant| matches!(it.process, ProcessId::Client(_));
-        let offers = |actions: Vec<Action>| actions.into_iter().filter(|_| self.plan.is_some()).map(|it| self.offer(it)).collect();
+        let to_choices =
+            |actions: Vec<Action>| actions.into_iter().filter(|_| self.plan.is_some()).map(|it| self.action_choice(it)).collect();
         let (title, parts): (&str, Vec<Vec<Choice>>) = match id {
             MenuId::Brokers => {
-                ("Brokers", vec![self.submenus(|it| !is_client(it)), offers(vec![Action::AddBroker, Action::Spread])])
+                ("Brokers", vec![self.submenus(|it| !is_client(it)), to_choices(vec![Action::AddBroker, Action::Spread])])
             }
             MenuId::Applications => ("Applications", vec![self.submenus(is_client)]),
             MenuId::Process(name) => {
@@ -182,11 +193,11 @@ impl Situation<'_> {
             _ if self.plan.is_none() => return None,
             MenuId::Producers => {
                 let loads = RATES.into_iter().map(Action::StartLoad).chain(self.has_load().then_some(Action::StopLoad));
-                let sends = self.default_producer().map(|producer| self.sends(&producer)).unwrap_or_default();
+                let sends = self.default_producer().map(|producer| self.send_choices(&producer)).unwrap_or_default();
                 let producers = self.submenus(|it| self.producers().any(|producer| producer.name == it.name));
-                ("Producers", vec![sends, offers(loads.chain([Action::AddProducer]).collect()), producers])
+                ("Producers", vec![sends, to_choices(loads.chain([Action::AddProducer]).collect()), producers])
             }
-            MenuId::Topic => ("Topic", vec![offers(vec![Action::AddPartition, Action::RemovePartition])]),
+            MenuId::Topic => ("Topic", vec![to_choices(vec![Action::AddPartition, Action::RemovePartition])]),
             MenuId::Consumers => {
                 let groups = || self.groups().into_iter().map(str::to_owned);
                 let share = groups().all(|group| !self.is_share_group(&group)).then_some(Action::AddShareGroup);
@@ -198,12 +209,12 @@ impl Situation<'_> {
                         it.group.as_deref().into_iter().chain(Some(choice.note.as_str()).filter(|it| !it.is_empty())).collect();
                     Some(choice.clone().with_note(notes.join(", ")))
                 };
-                ("Consumers", vec![offers(actions.collect()), self.consumers().filter_map(member).collect()])
+                ("Consumers", vec![to_choices(actions.collect()), self.consumers().filter_map(member).collect()])
             }
             MenuId::Settings => {
                 let choice = |setting: Setting| {
                     let value = self.setting(setting);
-                    let detail = Action::Set(setting, value.clone()).equivalent(self);
+                    let detail = Action::Set(setting, value.clone()).kafka_equivalent(self);
                     Choice::new(setting.name(), &detail, Message::Open(MenuId::Setting(setting))).with_note(value)
                 };
                 ("Settings", vec![Setting::ALL.map(choice).into()])
@@ -212,7 +223,7 @@ impl Situation<'_> {
                 let choice = |(value, note): &(&str, &str)| Choice {
                     label: (*value).to_owned(),
                     is_marked: self.setting(*setting) == *value,
-                    ..self.offer(Action::Set(*setting, (*value).to_owned())).with_note(*note)
+                    ..self.action_choice(Action::Set(*setting, (*value).to_owned())).with_note(*note)
                 };
                 (setting.name(), vec![setting.values().iter().map(choice).collect()])
             }
@@ -222,17 +233,17 @@ impl Situation<'_> {
     }
 
     /// Returns every action that a menu offers.
-    pub fn offered(&self) -> Vec<Action> {
+    pub fn available_actions(&self) -> Vec<Action> {
         let columns = [MenuId::Producers, MenuId::Topic, MenuId::Consumers, MenuId::Brokers].into_iter();
         let menus = columns.chain(Setting::ALL.map(MenuId::Setting)).chain(self.participants().map(|it| MenuId::Process(it.name)));
         let choices = menus.filter_map(|id| self.cluster_menu(&id)).flat_map(|(_, choices)| choices);
         choices.filter_map(|choice| if let Message::Act(action) = choice.message { Some(action) } else { None }).collect()
     }
 
-    pub fn is_offered(&self, action: &Action) -> bool {
-        self.offered().iter().any(|offered| match (offered, action) {
-            (Action::Send { producer, .. }, Action::Send { producer: wanted, .. }) => producer == wanted,
-            _ => offered == action,
+    pub fn is_available(&self, action: &Action) -> bool {
+        self.available_actions().iter().any(|available| match (available, action) {
+            (Action::Send { producer, .. }, Action::Send { producer: requested, .. }) => producer == requested,
+            _ => available == action,
         })
     }
 
@@ -301,7 +312,7 @@ impl Playground {
                 ];
                 ("Save this session?".to_owned(), choices)
             }
-            _ => self.situation().cluster_menu(id)?,
+            _ => self.cluster_state().cluster_menu(id)?,
         };
         Some(Menu { id: id.clone(), title, choices })
     }

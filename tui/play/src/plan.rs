@@ -27,7 +27,7 @@ const RATE_MAX: u64 = 1_000;
 const RECORDS_MAX: u64 = 200_000;
 const PARTITIONS_MAX: u32 = 200;
 /// The keys that describe or evaluate the original run, and that are therefore wrong after any action.
-const DROPPED: [&str; 8] = ["kind", "story", "fixed-by", "sources", "expect", "rules", "guide", "lesson"];
+const DROPPED_KEYS: [&str; 8] = ["kind", "story", "fixed-by", "sources", "expect", "rules", "guide", "lesson"];
 
 #[derive(Clone, Debug)]
 pub(crate) struct Instance {
@@ -68,25 +68,25 @@ pub(crate) struct Plan {
 }
 
 /// Formats a time for a scenario.
-pub(crate) fn time(at: Instant) -> Value {
+pub(crate) fn time_value(at: Instant) -> Value {
     let fraction = format!(".{:06}", at.0 % 1_000_000);
     format!("{}{}s", at.0 / 1_000_000, fraction.trim_end_matches('0').trim_end_matches('.')).into()
 }
 
-pub(crate) fn reason(error: &ScenarioError) -> String {
+pub(crate) fn error_text(error: &ScenarioError) -> String {
     error.help.as_ref().map_or_else(|| error.message.clone(), |help| format!("{} ({help})", error.message))
 }
 
 impl Plan {
     /// Creates the plan without any action. Returns an error if the playground cannot run the scenario.
-    pub fn of(original: &Scenario, seed: u64) -> Result<Self, String> {
-        let scenario = original.drawn(seed).into_owned();
+    pub fn from_scenario(original: &Scenario, seed: u64) -> Result<Self, String> {
+        let scenario = original.for_seed(seed).into_owned();
         check(&scenario)?;
         let topic =
             scenario.producers.iter().map(|producer| &producer.setup.topic).chain(scenario.topics.iter().map(|it| &it.name));
         let topic = topic.into_iter().find(|name| scenario.topics.iter().any(|topic| topic.name == **name)).cloned();
-        let mut values = original.to_values().map_err(|error| reason(&error))?;
-        values.retain(|key, _| !DROPPED.contains(&key));
+        let mut values = original.to_values().map_err(|error| error_text(&error))?;
+        values.retain(|key, _| !DROPPED_KEYS.contains(&key));
         values.insert("name".to_owned(), "playground".into());
         let cluster = &scenario.cluster;
         let used_spares = cluster.brokers - cluster.initial_brokers();
@@ -121,22 +121,22 @@ impl Plan {
     /// Reads the scenario again after a change of the values.
     pub fn rebuild(&mut self) -> Result<(), String> {
         let end = TIME_MAX.plus(Duration::from_secs(60));
-        self.scenario = Arc::new(self.read(end, self.spares)?.drawn(self.seed).into_owned());
+        self.scenario = Arc::new(self.read(end, self.spares)?.for_seed(self.seed).into_owned());
         Ok(())
     }
 
     /// Returns the scenario for a file, which runs at least until `end`.
-    pub fn saved(&self, end: Instant) -> Result<Scenario, String> {
+    pub fn to_saved_scenario(&self, end: Instant) -> Result<Scenario, String> {
         self.read(end, self.used_spares)
     }
 
     fn read(&self, end: Instant, spares: u16) -> Result<Scenario, String> {
         let mut values = self.values.clone();
-        values.insert("duration".to_owned(), time(end.max(Instant::ZERO.plus(self.duration))));
+        values.insert("duration".to_owned(), time_value(end.max(Instant::ZERO.plus(self.duration))));
         if let Some(cluster) = values.get_mut("cluster").and_then(Value::as_table_mut).filter(|_| spares > 0) {
             cluster.insert("spare-brokers".to_owned(), i64::from(spares).into());
         }
-        Scenario::from_values(&values, self.seed, "playground.toml").map_err(|error| reason(&error))
+        Scenario::from_values(&values, self.seed, "playground.toml").map_err(|error| error_text(&error))
     }
 
     /// Returns the time at which a new load must end to stay within the limits of a scenario, unless the scenario ends first.
@@ -145,7 +145,7 @@ impl Plan {
     }
 
     /// Returns the time from which the run is shown. Everything earlier is the setup of the cluster.
-    pub fn opening(&self) -> Instant {
+    pub fn start_time(&self) -> Instant {
         let sends = self.scenario.producers.iter().flat_map(|producer| &producer.sends).map(|(at, _)| *at);
         let faults = self.scenario.faults.iter().filter_map(|fault| fault.when.time());
         let first = sends.chain(faults).fold(Instant(1_050_000), Instant::min);
@@ -182,7 +182,7 @@ impl Plan {
     /// Sets `from` or `until` in a producer's load.
     pub fn change_load(&mut self, id: &str, key: &str, at: Instant) {
         let load = self.table_mut("producers", id).and_then(|table| table.get_mut("load")?.as_table_mut());
-        load.into_iter().for_each(|load| _ = load.insert(key.to_owned(), time(at)));
+        load.into_iter().for_each(|load| _ = load.insert(key.to_owned(), time_value(at)));
     }
 }
 
@@ -240,7 +240,7 @@ fn instances(scenario: &Scenario) -> Vec<Instance> {
     let mut all: Vec<Instance> = Vec::new();
     for mut instance in producers.chain(consumers) {
         let name = instance.id.rsplit_once("-v").filter(|(_, version)| version.parse::<u16>().is_ok()).map(|(name, _)| name);
-        let is_predecessor = |known: &&mut Instance| Some(known.name.as_str()) == name && known.start < instance.start;
+        let is_predecessor = |existing: &&mut Instance| Some(existing.name.as_str()) == name && existing.start < instance.start;
         if let Some(earlier) = all.iter_mut().rev().find(is_predecessor) {
             earlier.retired.get_or_insert(instance.start);
             instance.name.clone_from(&earlier.name);

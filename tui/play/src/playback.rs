@@ -8,27 +8,27 @@ use tribunal::time::{Duration, Instant};
 use tribunal::trace::View;
 use tribunal_screen::flow::{FlowStep, StepKind};
 
-use crate::display::Mood;
+use crate::display::Severity;
 use crate::plan::TIME_MAX;
 use crate::playground::{Playground, Source};
-use crate::session::FORESIGHT;
+use crate::session::LOOKAHEAD;
 
 /// The speeds, in quarters of real time.
 const SPEEDS: [u64; 7] = [1, 2, 4, 8, 16, 64, 256];
-const NORMAL: usize = 2;
+const NORMAL_SPEED: usize = 2;
 /// The factor by which an election or a rebalance slows playback.
 const SLOWDOWN: u64 = 3;
 /// The wall-clock time for which playback stops at a record's normal step, and at any other step.
-const RECORD_STOP: Duration = Duration::from_millis(700);
-const OTHER_STOP: Duration = Duration::from_millis(1_800);
+const RECORD_PAUSE: Duration = Duration::from_millis(700);
+const OTHER_PAUSE: Duration = Duration::from_millis(1_800);
 /// The wall-clock time in which a record travels along its arrow.
-const FLIGHT: Duration = Duration::from_millis(450);
+const ANIMATION_TIME: Duration = Duration::from_millis(450);
 /// The time after an action within which its first effect is shown immediately.
-const REACTION: Duration = Duration::from_millis(100);
+const EFFECT_WINDOW: Duration = Duration::from_millis(100);
 /// The time for which a step forward searches for the next step.
-const SEARCHED: Duration = Duration::from_secs(8);
+const STEP_SEARCH_WINDOW: Duration = Duration::from_secs(8);
 /// The maximum simulated time between two frames, which bounds the work for a frame.
-const LEAP_MAX: Duration = Duration::from_secs(4);
+const FRAME_ADVANCE_MAX: Duration = Duration::from_secs(4);
 
 pub(crate) const TIME_IS_UP: &str = "A session ends after two simulated hours. You can still save it, rewind it or start over.";
 
@@ -39,40 +39,50 @@ pub(crate) struct Cursor {
     pub step: Step,
     pub view: View,
     /// The earliest time that the cursor visits, and the latest time that it has visited since the last change.
-    pub opening: Instant,
+    pub start_time: Instant,
     pub furthest: Instant,
     pub is_playing: bool,
     speed: usize,
     /// The wall-clock time for which playback has stopped at this step, and the time after which it continues.
-    stop: (Duration, Duration),
+    pause: (Duration, Duration),
 }
 
 impl Cursor {
-    pub fn new(opening: Instant) -> Self {
-        let (view, stop) = (View::new(), Default::default());
-        Self { now: opening, step: Step(0), view, opening, furthest: opening, is_playing: true, speed: NORMAL, stop }
+    pub fn new(start_time: Instant) -> Self {
+        let (view, pause) = (View::new(), Default::default());
+        Self {
+            now: start_time,
+            step: Step(0),
+            view,
+            start_time,
+            furthest: start_time,
+            is_playing: true,
+            speed: NORMAL_SPEED,
+            pause,
+        }
     }
 
     pub fn change_speed(&mut self, is_faster: bool) {
         self.speed = if is_faster { (self.speed + 1).min(SPEEDS.len() - 1) } else { self.speed.saturating_sub(1) };
     }
 
-    fn quarters(&self) -> u64 {
+    fn speed_quarters(&self) -> u64 {
         SPEEDS.get(self.speed).copied().unwrap_or(4)
     }
 
     /// Returns the speed, such as `1/2×` or `4×`.
     pub fn speed(&self) -> String {
-        match self.quarters() {
+        match self.speed_quarters() {
             quarters @ ..4 => format!("1/{}×", 4 / quarters),
             quarters => format!("{}×", quarters / 4),
         }
     }
 
     /// Returns how far the records of the step have traveled, in thousandths of their way.
-    pub fn flight(&self) -> Option<i64> {
-        let (waited, length) = self.stop;
-        (self.is_playing && waited < length.min(FLIGHT)).then(|| i64::try_from(waited.0 * 1_000 / FLIGHT.0).unwrap_or(0))
+    pub fn animation_progress(&self) -> Option<i64> {
+        let (waited, length) = self.pause;
+        (self.is_playing && waited < length.min(ANIMATION_TIME))
+            .then(|| i64::try_from(waited.0 * 1_000 / ANIMATION_TIME.0).unwrap_or(0))
     }
 }
 
@@ -86,33 +96,33 @@ impl Playground {
     /// Returns the earliest time that the cursor can move to.
     pub(crate) fn start(&self) -> Instant {
         match &self.source {
-            Source::Simulated(_) => self.cursor.opening,
-            Source::Served(served) => served.flow.kept_from(),
+            Source::Simulated(_) => self.cursor.start_time,
+            Source::Served(served) => served.flow.retained_from(),
         }
     }
 
-    fn reach(&mut self, time: Instant) -> Instant {
+    fn simulate_to(&mut self, time: Instant) -> Instant {
         let time = time.max(self.start());
         let Source::Simulated(session) = &mut self.source else { return time };
-        session.reach(time.min(TIME_MAX));
+        session.simulate_to(time.min(TIME_MAX));
         time.min(TIME_MAX)
     }
 
     pub(crate) fn move_to(&mut self, time: Instant) {
-        let time = self.reach(time);
+        let time = self.simulate_to(time);
         let step = self.flow().last_event_by(time).map_or(self.cursor.step, |event| event.step);
         self.show(time, (step, step));
     }
 
     fn move_to_step(&mut self, step: &FlowStep) {
-        self.reach(step.at);
+        self.simulate_to(step.at);
         self.show(step.at, (step.step, step.shown));
     }
 
-    fn show(&mut self, now: Instant, (step, shown): (Step, Step)) {
-        if let Some(view) = self.flow().view_at(shown) {
+    fn show(&mut self, now: Instant, (step, visible): (Step, Step)) {
+        if let Some(view) = self.flow().view_at(visible) {
             self.cursor =
-                Cursor { now, step, view, furthest: self.cursor.furthest.max(now), stop: Default::default(), ..self.cursor };
+                Cursor { now, step, view, furthest: self.cursor.furthest.max(now), pause: Default::default(), ..self.cursor };
         }
     }
 
@@ -124,10 +134,10 @@ impl Playground {
 
     /// Moves to the first effect of the action at the time `at`.
     pub(crate) fn show_action(&mut self, at: Instant) {
-        self.reach(at);
-        let first = self.flow().steps().map(|(step, _)| step).find(|step| step.at >= at && step.at <= at.plus(REACTION));
+        self.simulate_to(at);
+        let first = self.flow().steps().map(|(step, _)| step).find(|step| step.at >= at && step.at <= at.plus(EFFECT_WINDOW));
         match first.cloned() {
-            Some(step) => self.stop_at(&step),
+            Some(step) => self.pause_at(&step),
             None => self.move_to(at),
         }
         self.cursor.furthest = self.cursor.now;
@@ -148,24 +158,26 @@ impl Playground {
     }
 
     /// Moves to a step, where playback then stops for long enough to read the caption.
-    fn stop_at(&mut self, step: &FlowStep) {
+    fn pause_at(&mut self, step: &FlowStep) {
         self.move_to_step(step);
         let captions: Vec<&str> = self.past_steps().take(4).map(|(_, caption)| caption).collect();
         let is_repeated = captions.split_first().is_some_and(|(caption, earlier)| earlier.contains(caption));
         let length = match step.kind {
             StepKind::Summary | StepKind::Commit => Duration::ZERO,
             _ if is_repeated => Duration::ZERO,
-            kind if kind.is_traffic() || matches!(kind, StepKind::Retry | StepKind::Retention | StepKind::SendError) => RECORD_STOP,
-            _ => OTHER_STOP,
+            kind if kind.is_traffic() || matches!(kind, StepKind::Retry | StepKind::Retention | StepKind::SendError) => {
+                RECORD_PAUSE
+            }
+            _ => OTHER_PAUSE,
         };
-        self.cursor.stop = (Duration::ZERO, length);
+        self.cursor.pause = (Duration::ZERO, length);
     }
 
     /// Returns what slows playback at the cursor, if anything.
     pub(crate) fn slowdown(&self) -> Option<&'static str> {
-        let (now, soon) = (self.cursor.now, self.cursor.now.plus(FORESIGHT));
+        let (now, soon) = (self.cursor.now, self.cursor.now.plus(LOOKAHEAD));
         let steps = self.session()?.flow().steps().rev().map(|(step, _)| step).skip_while(|step| step.at > soon);
-        steps.take_while(|step| now.since(step.at) <= REACTION).find_map(|step| match step.kind {
+        steps.take_while(|step| now.since(step.at) <= EFFECT_WINDOW).find_map(|step| match step.kind {
             StepKind::Election | StepKind::Controller => Some("an election"),
             StepKind::Join | StepKind::Leave | StepKind::Revoke | StepKind::Assign => Some("a rebalance"),
             _ => None,
@@ -174,15 +186,15 @@ impl Playground {
 
     /// Returns whether time passes, which it does not while the user reads a menu or an explanation.
     pub(crate) fn is_running(&self) -> bool {
-        let is_reading = self.menu.is_some() || self.asks_key.is_some();
-        self.cursor.is_playing && !self.shows_why && (!is_reading || self.session().is_none())
+        let is_reading = self.menu.is_some() || self.key_prompt.is_some();
+        self.cursor.is_playing && !self.shows_explanation && (!is_reading || self.session().is_none())
     }
 
     /// Lets wall-clock time pass.
-    pub(crate) fn pass(&mut self, real: Duration) {
+    pub(crate) fn advance(&mut self, elapsed: Duration) {
         if let Source::Served(served) = &mut self.source {
             let (message, latest) = (served.receive(), served.flow.final_until());
-            message.into_iter().for_each(|message| self.notify(Mood::Plain, message));
+            message.into_iter().for_each(|message| self.notify(Severity::Plain, message));
             self.cursor.furthest = latest;
             if self.is_running() {
                 self.move_to(latest);
@@ -192,40 +204,40 @@ impl Playground {
         if !self.is_running() {
             return;
         }
-        let scaled = Duration(real.0 * self.cursor.quarters() / 4);
-        let (waited, length) = self.cursor.stop;
+        let scaled = Duration(elapsed.0 * self.cursor.speed_quarters() / 4);
+        let (waited, length) = self.cursor.pause;
         // A stop that is shorter than a frame would limit high speeds to one step per frame.
         if waited < length && scaled < length {
-            self.cursor.stop.0 = waited.plus(scaled);
+            self.cursor.pause.0 = waited.plus(scaled);
             return;
         }
         let span = Duration(scaled.0 / if self.slowdown().is_some() { SLOWDOWN } else { 1 });
-        let target = self.reach(self.cursor.now.plus(span.min(LEAP_MAX)));
-        match self.next_step(target).filter(|_| scaled < OTHER_STOP) {
-            Some(step) => self.stop_at(&step),
+        let target = self.simulate_to(self.cursor.now.plus(span.min(FRAME_ADVANCE_MAX)));
+        match self.next_step(target).filter(|_| scaled < OTHER_PAUSE) {
+            Some(step) => self.pause_at(&step),
             None => self.move_to(target),
         }
         let failure = self.session().and_then(|session| session.failure());
-        let failure =
-            failure.map(|why| format!("The simulator has a bug and has stopped: {why}. Please save this session and report it."));
+        let failure = failure
+            .map(|reason| format!("The simulator has a bug and has stopped: {reason}. Please save this session and report it."));
         if let Some(text) = failure.or_else(|| (self.cursor.now >= TIME_MAX).then(|| TIME_IS_UP.to_owned())) {
             self.cursor.is_playing = false;
-            self.notify(Mood::Bad, text);
+            self.notify(Severity::Bad, text);
         }
     }
 
     pub(crate) fn step_forward(&mut self) {
         self.cursor.is_playing = false;
         let now = self.cursor.now;
-        for searched in (0..SEARCHED.0).step_by(500_000) {
-            let until = self.reach(now.plus(Duration(searched))).plus(FORESIGHT);
+        for lookahead in (0..STEP_SEARCH_WINDOW.0).step_by(500_000) {
+            let until = self.simulate_to(now.plus(Duration(lookahead))).plus(LOOKAHEAD);
             if let Some(step) = self.next_step(until) {
                 return self.move_to_step(&step);
             }
         }
         let next = now.plus(Duration::from_secs(1));
         self.move_to(if self.session().is_some() { next } else { next.min(self.end()) });
-        self.notify(Mood::Plain, "Nothing happens in the next few seconds.");
+        self.notify(Severity::Plain, "Nothing happens in the next few seconds.");
     }
 
     pub(crate) fn step_back(&mut self) {
@@ -233,13 +245,13 @@ impl Playground {
         let previous = self.past_steps().map(|(step, _)| step).find(|step| step.step < self.cursor.step && step.at >= self.start());
         match previous.cloned() {
             Some(step) => self.move_to_step(&step),
-            None => self.move_to(Instant(self.cursor.now.0.saturating_sub(SEARCHED.0))),
+            None => self.move_to(Instant(self.cursor.now.0.saturating_sub(STEP_SEARCH_WINDOW.0))),
         }
     }
 
     /// Opens or closes the explanation of the latest step. The cursor returns to that step if its causes are no longer at hand.
     pub(crate) fn explain(&mut self, opens: bool) {
-        self.shows_why = opens;
+        self.shows_explanation = opens;
         let latest = self.explained_step().map(|(step, _)| step);
         if let Some(step) = latest.filter(|step| opens && self.cursor.now.since(step.at) > Duration::from_secs(5)).cloned() {
             let (now, furthest) = (self.cursor.now, self.cursor.furthest);

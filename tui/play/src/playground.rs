@@ -11,14 +11,14 @@ use tribunal_screen::flow::LiveFlow;
 
 use crate::action::Action;
 use crate::challenge::{Progress, Replayed};
-use crate::display::Mood;
+use crate::cluster_state::ClusterState;
+use crate::display::Severity;
 use crate::menu::MenuId;
 use crate::plan::{Plan, TIME_MAX};
 use crate::playback::Cursor;
-use crate::remote::Served;
-use crate::session::{Performed, Session};
+use crate::remote::ServedCluster;
+use crate::session::{AppliedAction, Session};
 use crate::setting::Setting;
-use crate::situation::Situation;
 
 const DEFAULT: &str = include_str!("../playground.toml");
 const ACTIONS_MAX: usize = 300;
@@ -80,7 +80,7 @@ pub enum Effect {
 /// A session as a scenario file.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
-pub struct Saved {
+pub struct SavedSession {
     pub text: String,
     /// A warning for the user if the file does not replay the session exactly.
     pub warning: Option<&'static str>,
@@ -89,7 +89,7 @@ pub struct Saved {
 #[derive(Clone)]
 pub(crate) enum Source {
     Simulated(Box<Session>),
-    Served(Box<Served>),
+    Served(Box<ServedCluster>),
 }
 
 #[derive(Clone)]
@@ -97,9 +97,9 @@ pub struct Playground {
     pub(crate) source: Source,
     pub(crate) cursor: Cursor,
     /// The actions and the time before each change that can be undone.
-    history: Vec<(Vec<Arc<Performed>>, Instant)>,
+    history: Vec<(Vec<Arc<AppliedAction>>, Instant)>,
     /// The last action at the time when the session was saved.
-    saved: Option<Arc<Performed>>,
+    saved: Option<Arc<AppliedAction>>,
     /// The name of the scenario from which the session started, or an empty string for the default cluster.
     pub(crate) origin: String,
     /// The challenges assume the default cluster. Another scenario might solve them without any action.
@@ -107,12 +107,12 @@ pub struct Playground {
     pub(crate) progress: Progress,
     pub(crate) menu: Option<MenuId>,
     /// The producer for which the user is entering a key.
-    pub(crate) asks_key: Option<String>,
-    pub(crate) shows_why: bool,
+    pub(crate) key_prompt: Option<String>,
+    pub(crate) shows_explanation: bool,
     /// Whether the replicas are shown, or `None` to show them while something is broken.
     pub(crate) shows_replicas: Option<bool>,
     pub(crate) selected: Option<usize>,
-    pub(crate) notice: Option<(Mood, String)>,
+    pub(crate) notice: Option<(Severity, String)>,
     effect: Option<Effect>,
 }
 
@@ -125,7 +125,7 @@ impl fmt::Debug for Playground {
 impl Default for Playground {
     fn default() -> Self {
         let scenario = Scenario::read(DEFAULT, "playground.toml").expect("a test reads the default scenario");
-        let playground = Self::of(&scenario, scenario.seed, None).expect("a test starts the default scenario");
+        let playground = Self::from_scenario(&scenario, scenario.seed, None).expect("a test starts the default scenario");
         Self { has_challenges: true, origin: String::new(), ..playground }
     }
 }
@@ -133,37 +133,37 @@ impl Default for Playground {
 impl Playground {
     /// Starts from a scenario. If `at` is given, the playground is paused at that time. Returns an error if the scenario is beyond
     /// the playground's limits.
-    pub fn of(scenario: &Scenario, seed: u64, at: Option<Instant>) -> Result<Self, String> {
+    pub fn from_scenario(scenario: &Scenario, seed: u64, at: Option<Instant>) -> Result<Self, String> {
         if at.is_some_and(|at| at >= TIME_MAX) {
             return Err("the playground covers only the first two simulated hours of a run".to_owned());
         }
-        let plan = Plan::of(scenario, seed)?;
-        let opening = plan.opening();
+        let plan = Plan::from_scenario(scenario, seed)?;
+        let start_time = plan.start_time();
         let mut playground =
-            Self { origin: scenario.name.clone(), ..Self::new(Source::Simulated(Box::new(Session::new(plan))), opening) };
+            Self { origin: scenario.name.clone(), ..Self::new(Source::Simulated(Box::new(Session::new(plan))), start_time) };
         playground.cursor.is_playing = at.is_none();
-        playground.move_to(at.unwrap_or(opening));
+        playground.move_to(at.unwrap_or(start_time));
         Ok(playground)
     }
 
     /// Shows a served cluster.
     #[must_use]
-    pub fn of_served(remote: Remote) -> Self {
-        Self::new(Source::Served(Box::new(Served::new(remote))), Instant::ZERO)
+    pub fn from_remote(remote: Remote) -> Self {
+        Self::new(Source::Served(Box::new(ServedCluster::new(remote))), Instant::ZERO)
     }
 
-    fn new(source: Source, opening: Instant) -> Self {
+    fn new(source: Source, start_time: Instant) -> Self {
         Self {
             source,
-            cursor: Cursor::new(opening),
+            cursor: Cursor::new(start_time),
             history: Vec::new(),
             saved: None,
             origin: String::new(),
             has_challenges: false,
             progress: Progress::default(),
             menu: None,
-            asks_key: None,
-            shows_why: false,
+            key_prompt: None,
+            shows_explanation: false,
             shows_replicas: None,
             selected: None,
             notice: None,
@@ -182,9 +182,9 @@ impl Playground {
         }
     }
 
-    pub(crate) fn situation(&self) -> Situation<'_> {
+    pub(crate) fn cluster_state(&self) -> ClusterState<'_> {
         let Cursor { view, now, .. } = &self.cursor;
-        Situation { flow: self.flow(), view, plan: self.session().map(|session| session.plan_at(*now)), now: *now }
+        ClusterState { flow: self.flow(), view, plan: self.session().map(|session| session.plan_at(*now)), now: *now }
     }
 
     /// Returns the simulated time at the cursor.
@@ -194,8 +194,8 @@ impl Playground {
     }
 
     /// Shows a message until the user's next input.
-    pub fn notify(&mut self, mood: Mood, text: impl Into<String>) {
-        self.notice = Some((mood, text.into()));
+    pub fn notify(&mut self, severity: Severity, text: impl Into<String>) {
+        self.notice = Some((severity, text.into()));
     }
 
     /// Returns the side effect that the last message has requested, if any.
@@ -205,18 +205,18 @@ impl Playground {
 
     pub fn update(&mut self, message: Message) {
         if !matches!(message, Message::Passed(_)) {
-            (self.notice, self.asks_key, self.menu) = (None, None, None);
+            (self.notice, self.key_prompt, self.menu) = (None, None, None);
         }
-        let explains = matches!(message, Message::Passed(_) | Message::Back | Message::Forward) && self.shows_why;
-        let was_explaining = std::mem::replace(&mut self.shows_why, explains);
+        let explains = matches!(message, Message::Passed(_) | Message::Back | Message::Forward) && self.shows_explanation;
+        let was_explaining = std::mem::replace(&mut self.shows_explanation, explains);
         if let Err(reason) = self.handle(message, was_explaining) {
-            self.notify(Mood::Bad, reason);
+            self.notify(Severity::Bad, reason);
         }
         self.grade();
     }
 
     fn handle(&mut self, message: Message, was_explaining: bool) -> Result<(), String> {
-        let now = self.situation();
+        let now = self.cluster_state();
         match message {
             Message::Act(action) => self.act(&action)?,
             Message::Send => {
@@ -226,7 +226,7 @@ impl Playground {
             Message::Load => self.act(&if now.has_load() { Action::StopLoad } else { Action::StartLoad(5) })?,
             Message::Add(column) => self.act(&now.shortcut(&column, true).ok_or("Nothing can be added here.")?)?,
             Message::Remove(column) => self.act(&now.shortcut(&column, false).ok_or("There is nothing to remove here.")?)?,
-            Message::AskKey(producer) => self.asks_key = Some(producer),
+            Message::AskKey(producer) => self.key_prompt = Some(producer),
             Message::Open(id) => self.menu = Some(self.menu(&id).ok_or("That menu is not available now.")?.id),
             Message::Close => {}
             Message::PlayOrPause => self.cursor.is_playing = was_explaining || !self.cursor.is_playing,
@@ -235,12 +235,12 @@ impl Playground {
             Message::Back => self.step_back(),
             Message::Forward => self.step_forward(),
             Message::Seek(ms) => self.move_to(Instant(ms.saturating_mul(1_000)).min(self.end())),
-            Message::Passed(ms) => self.pass(Duration::from_millis(ms.min(1_000))),
+            Message::Passed(ms) => self.advance(Duration::from_millis(ms.min(1_000))),
             Message::Undo => self.undo()?,
             Message::Replay => self.replay()?,
             Message::Reset => {
                 self.replace_actions(Vec::new())?;
-                self.restart_at(self.cursor.opening);
+                self.restart_at(self.cursor.start_time);
             }
             Message::Why => self.explain(!was_explaining),
             Message::Replicas => self.shows_replicas = Some(!self.has_replicas()),
@@ -257,9 +257,9 @@ impl Playground {
 
     fn act(&mut self, action: &Action) -> Result<(), String> {
         if let Source::Served(served) = &self.source {
-            self.check_offered(action)?;
-            served.perform(action, &self.situation());
-            self.notify(Mood::Plain, format!("{}: {}", action.label(), action.equivalent(&self.situation())));
+            self.check_available(action)?;
+            served.perform(action, &self.cluster_state());
+            self.notify(Severity::Plain, format!("{}: {}", action.label(), action.kafka_equivalent(&self.cluster_state())));
             self.cursor.is_playing = true;
             return Ok(());
         }
@@ -270,18 +270,18 @@ impl Playground {
         if dropped > 0 {
             let actions = tribunal::event::counted(dropped, "later action");
             self.notify(
-                Mood::Plain,
+                Severity::Plain,
                 format!("The run now continues differently, without {actions}. Undo restores the previous run."),
             );
         } else if matches!(action, Action::Set(..)) && self.loss_time().is_some() {
             let text = "A setting cannot bring back a lost record. To test it, choose \"Replay my actions\" under More.";
-            self.notify(Mood::Plain, text);
+            self.notify(Severity::Plain, text);
         }
         Ok(())
     }
 
-    fn check_offered(&self, action: &Action) -> Result<(), String> {
-        if self.situation().is_offered(action) {
+    fn check_available(&self, action: &Action) -> Result<(), String> {
+        if self.cluster_state().is_available(action) {
             Ok(())
         } else {
             Err("That action is not possible at this point of the run.".to_owned())
@@ -289,9 +289,9 @@ impl Playground {
     }
 
     /// Returns the actions up to the cursor followed by `action`, and the time at which that action takes effect.
-    fn with_action(&self, action: &Action) -> Result<(Vec<Arc<Performed>>, Instant), String> {
-        let (session, now) = (self.session().ok_or(NO_REWIND)?, self.situation());
-        self.check_offered(action)?;
+    fn with_action(&self, action: &Action) -> Result<(Vec<Arc<AppliedAction>>, Instant), String> {
+        let (session, now) = (self.session().ok_or(NO_REWIND)?, self.cluster_state());
+        self.check_available(action)?;
         let mut actions = session.actions_until(now.now).to_vec();
         if actions.len() >= ACTIONS_MAX {
             return Err(format!("A session has at most {ACTIONS_MAX} actions. Save it, and start a new session from the file."));
@@ -300,13 +300,19 @@ impl Playground {
             return Err(crate::playback::TIME_IS_UP.to_owned());
         }
         let at = Instant((now.now.0 / 1_000 + 1) * 1_000);
-        let (plan, remark) = session.plan_at(now.now).with(action, &now, at)?;
-        actions.push(Arc::new(Performed { at, action: action.clone(), equivalent: action.equivalent(&now), remark, plan }));
+        let (plan, note) = session.plan_at(now.now).with_action(action, &now, at)?;
+        actions.push(Arc::new(AppliedAction {
+            at,
+            action: action.clone(),
+            kafka_equivalent: action.kafka_equivalent(&now),
+            note,
+            plan,
+        }));
         Ok((actions, at))
     }
 
     /// Replaces the actions in a way that can be undone.
-    fn replace_actions(&mut self, actions: Vec<Arc<Performed>>) -> Result<(), String> {
+    fn replace_actions(&mut self, actions: Vec<Arc<AppliedAction>>) -> Result<(), String> {
         let before = self.session().ok_or(NO_REWIND)?.actions().to_vec();
         self.history.drain(..self.history.len().saturating_sub(UNDO_MAX - 1));
         self.history.push((before, self.cursor.now));
@@ -314,7 +320,7 @@ impl Playground {
         Ok(())
     }
 
-    fn set_actions(&mut self, actions: Vec<Arc<Performed>>) {
+    fn set_actions(&mut self, actions: Vec<Arc<AppliedAction>>) {
         if let Source::Simulated(session) = &mut self.source {
             session.set_actions(actions);
         }
@@ -326,23 +332,24 @@ impl Playground {
         self.set_actions(actions);
         self.restart_at(now);
         self.cursor.is_playing = false;
-        let what =
+        let description =
             last.filter(|(_, at)| at.since(now) <= Duration::from_millis(1) && *at > now).map(|(label, _)| format!(": {label}"));
-        self.notify(Mood::Plain, format!("Undone{}. The run is paused at that point.", what.unwrap_or_default()));
+        self.notify(Severity::Plain, format!("Undone{}. The run is paused at that point.", description.unwrap_or_default()));
         Ok(())
     }
 
     /// Starts again with the current settings, and repeats the other actions up to the cursor. If those actions have lost a
     /// record, playback starts shortly before the loss, so that the user does not have to wait through earlier idle time.
     fn replay(&mut self) -> Result<(), String> {
-        let (session, now) = (self.session().ok_or(NO_REWIND)?, self.situation());
+        let (session, now) = (self.session().ok_or(NO_REWIND)?, self.cluster_state());
         let done = session.actions_until(now.now).iter().filter(|it| !matches!(it.action, Action::Set(..)));
         let done: Vec<(Instant, Action)> = done.map(|it| (it.at, it.action.clone())).collect();
         let (first, _) = *done.first().ok_or("There is nothing to replay yet. Change the cluster first.")?;
         let (settings, loss) = (Setting::ALL.map(|setting| (setting, now.setting(setting))), self.loss_time());
-        let shown = loss.and_then(|loss| start_of_burst(done.iter().map(|(at, _)| *at).filter(|at| *at <= loss))).unwrap_or(first);
+        let playback_start =
+            loss.and_then(|loss| start_of_burst(done.iter().map(|(at, _)| *at).filter(|at| *at <= loss))).unwrap_or(first);
         self.replace_actions(Vec::new())?;
-        self.restart_at(self.cursor.opening);
+        self.restart_at(self.cursor.start_time);
         let mut rejected = Vec::new();
         let mut repeat = |this: &mut Self, action: Action| match this.with_action(&action) {
             Ok((actions, at)) => {
@@ -352,7 +359,7 @@ impl Playground {
             Err(_) => rejected.push(action.label()),
         };
         for (setting, value) in settings {
-            if self.situation().setting(setting) != value {
+            if self.cluster_state().setting(setting) != value {
                 repeat(self, Action::Set(setting, value));
                 self.move_to(self.cursor.now.plus(SETTING_TIME));
             }
@@ -365,11 +372,11 @@ impl Playground {
         let last = self.session().and_then(|session| session.actions().last().cloned());
         self.progress.replayed =
             loss.zip(last).filter(|_| rejected.is_empty()).map(|(loss, last)| Replayed::new(loss.plus(shift), last));
-        self.restart_at(Instant(shown.plus(shift).0.saturating_sub(200_000)));
+        self.restart_at(Instant(playback_start.plus(shift).0.saturating_sub(200_000)));
         self.cursor.is_playing = true;
         match rejected.as_slice() {
-            [] => self.notify(Mood::Plain, "Your actions are being replayed with the current settings."),
-            _ => self.notify(Mood::Bad, format!("The replay leaves out what is no longer possible: {}.", rejected.join("; "))),
+            [] => self.notify(Severity::Plain, "Your actions are being replayed with the current settings."),
+            _ => self.notify(Severity::Bad, format!("The replay leaves out what is no longer possible: {}.", rejected.join("; "))),
         }
         Ok(())
     }
@@ -386,15 +393,15 @@ impl Playground {
     }
 
     /// Returns the session as a scenario file. Call [`Playground::mark_saved`] when the file has been stored.
-    pub fn save(&self) -> Result<Saved, String> {
+    pub fn save(&self) -> Result<SavedSession, String> {
         let session = self.session().ok_or("To record a served cluster, start it with --session FILE.")?;
-        let scenario = session.saved()?;
+        let scenario = session.to_saved_scenario()?;
         // A scripted fault that targets a role or a region can also match a client that the user added later. Only a replay finds
         // that out, which takes too long to do without need.
         let is_exact = self.has_challenges || session.is_reproduced_by(&scenario);
         let warning =
             "The file does not replay this session exactly, because a scripted fault also affects a client that you added.";
-        Ok(Saved { text: scenario.text, warning: (!is_exact).then_some(warning) })
+        Ok(SavedSession { text: scenario.text, warning: (!is_exact).then_some(warning) })
     }
 
     pub fn mark_saved(&mut self) {

@@ -5,20 +5,20 @@ use tribunal_console::remote::{Remote, RemoteCommand, RemoteUpdate};
 use tribunal_screen::flow::LiveFlow;
 
 use crate::action::Action;
-use crate::situation::Situation;
+use crate::cluster_state::ClusterState;
 
 /// The maximum number of updates that one frame takes, so that the keys stay responsive under a heavy load.
-const UPDATES_AT_ONCE: usize = 8;
+const UPDATES_PER_FRAME: usize = 8;
 
 #[derive(Clone)]
-pub(crate) struct Served {
+pub(crate) struct ServedCluster {
     remote: Remote,
     pub flow: LiveFlow,
     /// Whether the cluster has stopped.
     pub has_ended: bool,
 }
 
-impl Served {
+impl ServedCluster {
     pub fn new(remote: Remote) -> Self {
         let (started, wall) = remote.started;
         let mut flow = LiveFlow::new(started);
@@ -33,7 +33,7 @@ impl Served {
     /// Takes the cluster's new events. Returns its latest message for the user, if any.
     pub fn receive(&mut self) -> Option<String> {
         let mut message = None;
-        for _ in 0..UPDATES_AT_ONCE {
+        for _ in 0..UPDATES_PER_FRAME {
             match self.remote.receive() {
                 Some(RemoteUpdate::Events(events, until)) => self.flow.extend(events, until),
                 Some(RemoteUpdate::Client(process, name)) => self.flow.set_name(process, name),
@@ -46,7 +46,7 @@ impl Served {
     }
 
     /// Injects a fault through the cluster's shell.
-    pub fn perform(&self, action: &Action, now: &Situation<'_>) {
+    pub fn perform(&self, action: &Action, cluster: &ClusterState<'_>) {
         let line = RemoteCommand::Line;
         self.remote.send(match action {
             Action::Crash(name) => line(format!("crash {name}")),
@@ -55,7 +55,7 @@ impl Served {
             Action::Pause(name) => line(format!("pause {name}")),
             Action::Resume(name) => line(format!("resume {name}")),
             Action::Cut { process, peers } => line(format!("cut {process} {}", peers.join(","))),
-            Action::Heal(name) => line(format!("heal {name} {}", now.cut_from(name).join(","))),
+            Action::Heal(name) => line(format!("heal {name} {}", cluster.partitioned_from(name).join(","))),
             Action::SkewClock { process, seconds } => line(format!("skew {process} {seconds}s")),
             // The menus of a served cluster offer only faults.
             _ => return,

@@ -22,9 +22,9 @@ use crate::plan::Plan;
 /// The simulated time in one batch of events. Checkpoints are taken between batches.
 const BATCH: Duration = Duration::from_millis(250);
 /// The time after the cursor for which the steps must be known, so that playback can slow down before them.
-pub(crate) const FORESIGHT: Duration = Duration::from_millis(500);
+pub(crate) const LOOKAHEAD: Duration = Duration::from_millis(500);
 /// The time before the cursor for which events must be available to explain a step.
-const HINDSIGHT: Duration = Duration::from_secs(2);
+const LOOKBEHIND: Duration = Duration::from_secs(2);
 const CHECKPOINT_INTERVAL: Duration = Duration::from_secs(2);
 /// The number of checkpoints in a small and in a large session. The checks keep about 700 bytes for each record in every checkpoint.
 const CHECKPOINTS_MAX: (usize, usize) = (16, 5);
@@ -33,17 +33,17 @@ const MANY_RECORDS: u64 = 15_000;
 
 /// An action that the session contains.
 #[derive(Debug)]
-pub(crate) struct Performed {
+pub(crate) struct AppliedAction {
     pub at: Instant,
     pub action: Action,
-    pub equivalent: String,
-    pub remark: String,
+    pub kafka_equivalent: String,
+    pub note: String,
     /// The plan that includes this action and all earlier ones.
     pub plan: Plan,
 }
 
 #[derive(Clone)]
-struct Progress {
+struct SimulationState {
     at: Instant,
     world: World,
     checks: Checks,
@@ -51,16 +51,16 @@ struct Progress {
     /// The hash of the events (see [`record`]).
     recorder: Recorder,
     /// The number of actions that the simulation has adopted.
-    adopted: usize,
+    applied_actions: usize,
 }
 
 #[derive(Clone)]
 pub(crate) struct Session {
     base: Plan,
-    actions: Vec<Arc<Performed>>,
-    head: Progress,
+    actions: Vec<Arc<AppliedAction>>,
+    head: SimulationState,
     /// The checkpoints in time order. The first one is at the start of the run.
-    checkpoints: Vec<Progress>,
+    checkpoints: Vec<SimulationState>,
     /// The time of the last change, and the time of the checkpoint before it. That checkpoint is kept so that undo is fast.
     changed: (Instant, Instant),
     /// The results of the checks, and the time up to which they have seen the run.
@@ -90,7 +90,7 @@ fn run(world: &mut World, until: Instant, observe: &mut dyn FnMut(&Event)) {
     }
 }
 
-impl Progress {
+impl SimulationState {
     fn run(&mut self, until: Instant, batch: &mut Vec<Event>) {
         run(&mut self.world, until, &mut |event| {
             self.checks.observe(event);
@@ -99,16 +99,18 @@ impl Progress {
         });
     }
 
-    fn advance(&mut self, actions: &[Arc<Performed>]) {
+    fn advance(&mut self, actions: &[Arc<AppliedAction>]) {
         let (end, mut batch) = (self.at.plus(BATCH), Vec::new());
-        while let Some(Performed { at, plan, .. }) = actions.get(self.adopted).map(Arc::as_ref).filter(|next| next.at <= end) {
+        while let Some(AppliedAction { at, plan, .. }) =
+            actions.get(self.applied_actions).map(Arc::as_ref).filter(|next| next.at <= end)
+        {
             self.run(Instant(at.0 - 1), &mut batch);
             self.world.adopt(&plan.scenario, plan.seed);
             let mut names = self.checks.names().clone();
             plan.instances.iter().for_each(|instance| names.set_process(instance.process, instance.name.clone()));
-            self.checks.adopt(plan.scenario.promises(), names);
+            self.checks.reconfigure(plan.scenario.guarantees(), names);
             self.flow.set_scenario(Arc::clone(&plan.scenario), plan.aliases());
-            self.adopted += 1;
+            self.applied_actions += 1;
         }
         self.run(end, &mut batch);
         self.flow.extend(batch, end);
@@ -118,10 +120,10 @@ impl Progress {
 
 impl Session {
     pub fn new(base: Plan) -> Self {
-        let mut flow = LiveFlow::new(base.opening());
+        let mut flow = LiveFlow::new(base.start_time());
         flow.set_scenario(Arc::clone(&base.scenario), base.aliases());
-        let (world, checks) = (World::new(&base.scenario, base.seed, &[], true), Checks::new(base.scenario.promises()));
-        let head = Progress { at: Instant::ZERO, world, checks, flow, recorder: Recorder::new(false), adopted: 0 };
+        let (world, checks) = (World::new(&base.scenario, base.seed, &[], true), Checks::new(base.scenario.guarantees()));
+        let head = SimulationState { at: Instant::ZERO, world, checks, flow, recorder: Recorder::new(false), applied_actions: 0 };
         Self {
             base,
             actions: Vec::new(),
@@ -136,11 +138,11 @@ impl Session {
         &self.head.flow
     }
 
-    pub fn actions(&self) -> &[Arc<Performed>] {
+    pub fn actions(&self) -> &[Arc<AppliedAction>] {
         &self.actions
     }
 
-    pub fn actions_until(&self, time: Instant) -> &[Arc<Performed>] {
+    pub fn actions_until(&self, time: Instant) -> &[Arc<AppliedAction>] {
         self.actions.get(..self.actions.partition_point(|action| action.at <= time)).unwrap_or_default()
     }
 
@@ -158,9 +160,9 @@ impl Session {
     }
 
     /// Replaces the actions, and discards everything that was simulated after the first difference.
-    pub fn set_actions(&mut self, actions: Vec<Arc<Performed>>) {
-        let same = self.actions.iter().zip(&actions).take_while(|(old, new)| Arc::ptr_eq(old, new)).count();
-        let changed = [&self.actions, &actions].into_iter().filter_map(|list| Some(list.get(same)?.at)).min();
+    pub fn set_actions(&mut self, actions: Vec<Arc<AppliedAction>>) {
+        let common_prefix = self.actions.iter().zip(&actions).take_while(|(old, new)| Arc::ptr_eq(old, new)).count();
+        let changed = [&self.actions, &actions].into_iter().filter_map(|list| Some(list.get(common_prefix)?.at)).min();
         self.actions = actions;
         let Some(changed) = changed else { return };
         self.checkpoints.retain(|checkpoint| checkpoint.at < changed);
@@ -172,19 +174,19 @@ impl Session {
     }
 
     /// Simulates or restores whatever is needed to show the run at `time`.
-    pub fn reach(&mut self, time: Instant) {
-        let target = time.plus(FORESIGHT).plus(LiveFlow::DELAY);
-        let kept_from = self.head.flow.kept_from();
-        let is_forgotten = kept_from > Instant::ZERO && time < kept_from.plus(HINDSIGHT);
-        if let Some(nearest) = self.checkpoints.iter().rfind(|it| it.at <= time).filter(|it| is_forgotten || it.at > self.head.at) {
+    pub fn simulate_to(&mut self, time: Instant) {
+        let target = time.plus(LOOKAHEAD).plus(LiveFlow::DELAY);
+        let retained_from = self.head.flow.retained_from();
+        let is_evicted = retained_from > Instant::ZERO && time < retained_from.plus(LOOKBEHIND);
+        if let Some(nearest) = self.checkpoints.iter().rfind(|it| it.at <= time).filter(|it| is_evicted || it.at > self.head.at) {
             self.head = nearest.clone();
         }
         while self.head.at < target {
             self.head.advance(&self.actions);
             // A long jump needs only a few checkpoints on its way, and the frame after an action should not wait for one.
-            let is_hurried = self.head.at.since(self.changed.0) < FORESIGHT.plus(LiveFlow::DELAY).plus(FORESIGHT);
-            let interval = Duration(CHECKPOINT_INTERVAL.0 * if is_hurried { 3 } else { 1 });
-            self.keep_checkpoint(interval.max(Duration(target.since(self.head.at).0 / 2)));
+            let is_fast_forward = self.head.at.since(self.changed.0) < LOOKAHEAD.plus(LiveFlow::DELAY).plus(LOOKAHEAD);
+            let interval = Duration(CHECKPOINT_INTERVAL.0 * if is_fast_forward { 3 } else { 1 });
+            self.maybe_checkpoint(interval.max(Duration(target.since(self.head.at).0 / 2)));
         }
         if self.results.1.is_none_or(|until| until < time) {
             self.results = (self.head.checks.results(), Some(self.head.at));
@@ -192,30 +194,30 @@ impl Session {
     }
 
     /// Takes a checkpoint if the previous one is at least `interval` old. Checkpoints get sparser with their distance from it.
-    fn keep_checkpoint(&mut self, interval: Duration) {
+    fn maybe_checkpoint(&mut self, interval: Duration) {
         let now = self.head.at;
         let Some(previous) = self.checkpoints.iter().map(|checkpoint| checkpoint.at).rfind(|at| *at <= now) else { return };
         if now.since(previous) < interval {
             return;
         }
-        let most = if self.head.checks.counts().acked < MANY_RECORDS { CHECKPOINTS_MAX.0 } else { CHECKPOINTS_MAX.1 };
-        while self.checkpoints.len() >= most {
+        let max = if self.head.checks.counts().acked < MANY_RECORDS { CHECKPOINTS_MAX.0 } else { CHECKPOINTS_MAX.1 };
+        while self.checkpoints.len() >= max {
             // Removing a checkpoint leaves a gap, which matters less the further it is from the current time.
-            let worth = |(index, around): (usize, &[Progress])| {
-                let [earlier, this, later] = around else { return None };
+            let score = |(index, window): (usize, &[SimulationState])| {
+                let [earlier, this, later] = window else { return None };
                 let gap = later.at.since(earlier.at).0 * 1_000 / this.at.0.abs_diff(now.0).max(1);
                 (this.at != previous && this.at != self.changed.1).then_some((gap, index + 1))
             };
-            let Some((_, index)) = self.checkpoints.windows(3).enumerate().filter_map(worth).min() else { break };
+            let Some((_, index)) = self.checkpoints.windows(3).enumerate().filter_map(score).min() else { break };
             self.checkpoints.remove(index);
         }
         self.checkpoints.insert(self.checkpoints.partition_point(|checkpoint| checkpoint.at <= now), self.head.clone());
     }
 
     /// Returns the session as a scenario that includes everything that was simulated, and some time after the last action.
-    pub fn saved(&self) -> Result<Scenario, String> {
+    pub fn to_saved_scenario(&self) -> Result<Scenario, String> {
         let end = self.actions.last().map_or(Instant::ZERO, |last| last.at.plus(Duration::from_secs(5))).max(self.head.at);
-        self.plan_at(end).saved(Instant((end.0 / 1_000_000 + 1) * 1_000_000))
+        self.plan_at(end).to_saved_scenario(Instant((end.0 / 1_000_000 + 1) * 1_000_000))
     }
 
     /// Runs a scenario from the start, and returns whether it produces the events that the session has simulated.

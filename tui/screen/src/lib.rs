@@ -16,6 +16,7 @@
 pub mod clip;
 pub mod export;
 pub mod flow;
+mod former_names;
 #[cfg(not(target_family = "wasm"))]
 pub mod launch;
 pub mod narrate;

@@ -8,7 +8,7 @@ use tribunal::ids::{ProcessId, Step};
 use tribunal::trace::fold::{self, Part};
 
 use crate::screen::Recording;
-use crate::screen::theme::plain_signs;
+use crate::screen::theme::plain_symbols;
 
 /// The maximum number of event lines between two guide stops.
 const LINES_BETWEEN: usize = 12;
@@ -39,20 +39,20 @@ pub fn narrate(recording: &Recording, mut answers: impl BufRead, out: impl Write
     let mut score = Score { questions: guide.questions().count(), ..Score::default() };
     narrator.begin(guide)?;
     let mut number = 0;
-    for moment in &guide.moments {
-        narrator.tell_until(moment.step, LINES_BETWEEN)?;
+    for guide_step in &guide.moments {
+        narrator.print_until(guide_step.step, LINES_BETWEEN)?;
         narrator.line("")?;
-        narrator.line(&moment.text)?;
-        let Some(question) = &moment.question else { continue };
+        narrator.line(&guide_step.text)?;
+        let Some(question) = &guide_step.question else { continue };
         number += 1;
         narrator.ask(question, number, score.questions)?;
-        match narrator.listen(question, number, score.questions, &mut answers)? {
+        match narrator.read_answer(question, number, score.questions, &mut answers)? {
             Some(true) => score.right += 1,
             Some(false) => {}
             None => score.skipped += 1,
         }
     }
-    narrator.tell_until(recording.last(), if guide.moments.is_empty() { fold::LINES } else { LINES_BETWEEN })?;
+    narrator.print_until(recording.last(), if guide.moments.is_empty() { fold::LINES } else { LINES_BETWEEN })?;
     narrator.end(score)?;
     Ok(score)
 }
@@ -60,8 +60,9 @@ pub fn narrate(recording: &Recording, mut answers: impl BufRead, out: impl Write
 impl<O: Write> PlainNarrator<'_, O> {
     /// Writes a line, replacing control characters so that a scenario's text cannot send them to a terminal.
     fn line(&mut self, text: &str) -> io::Result<()> {
-        let safe: String = text.chars().map(|letter| if tribunal::trace::keys::is_plain(letter) { letter } else { '?' }).collect();
-        writeln!(self.out, "{}", plain_signs(&safe, self.ascii).trim_end())
+        let safe: String =
+            text.chars().map(|letter| if tribunal::trace::keys::is_printable(letter) { letter } else { '?' }).collect();
+        writeln!(self.out, "{}", plain_symbols(&safe, self.ascii).trim_end())
     }
 
     fn begin(&mut self, guide: &Guide) -> io::Result<()> {
@@ -79,9 +80,9 @@ impl<O: Write> PlainNarrator<'_, O> {
     }
 
     /// Prints the events between the last printed step and `until`.
-    fn tell_until(&mut self, until: Step, lines: usize) -> io::Result<()> {
+    fn print_until(&mut self, until: Step, lines: usize) -> io::Result<()> {
         let recording = self.recording;
-        let violations: Vec<Step> = recording.broken().map(|(step, _)| step).filter(|step| *step <= until).collect();
+        let violations: Vec<Step> = recording.violated_checks().map(|(step, _)| step).filter(|step| *step <= until).collect();
         let parts = fold::fold_between(recording.events(), &recording.names, &violations, lines, self.narrated_to, until);
         for part in parts {
             match part {
@@ -99,13 +100,13 @@ impl<O: Write> PlainNarrator<'_, O> {
     fn event(&mut self, step: Step) -> io::Result<()> {
         let recording = self.recording;
         let Some(event) = recording.trace.event(step) else { return Ok(()) };
-        let words = event.text(&recording.names, recording.events()).words;
+        let text = event.text(&recording.names, recording.events()).words;
         let process = match event.process {
             ProcessId::World => String::new(),
             process => format!(" {}:", recording.names.process(process)),
         };
-        self.line(&format!("{}{process} {words} ({step})", event.at))?;
-        for finding in recording.verdicts(step) {
+        self.line(&format!("{}{process} {text} ({step})", event.at))?;
+        for finding in recording.violations_at(step) {
             self.line(&format!("  The check {} is violated: {}", finding.name, finding.detail))?;
         }
         Ok(())
@@ -114,7 +115,7 @@ impl<O: Write> PlainNarrator<'_, O> {
     fn ask(&mut self, question: &Question, number: usize, questions: usize) -> io::Result<()> {
         self.line("")?;
         self.line(&format!("Question {number} of {questions}: {}", question.text))?;
-        for (letter, choice) in question.lettered() {
+        for (letter, choice) in question.lettered_choices() {
             self.line(&format!("  {letter}) {choice}"))?;
         }
         if question.takes_numbers {
@@ -125,7 +126,7 @@ impl<O: Write> PlainNarrator<'_, O> {
     }
 
     /// Reads lines until it gets a valid answer. Returns whether the answer is correct, or `None` if the question is skipped.
-    fn listen(
+    fn read_answer(
         &mut self,
         question: &Question,
         number: usize,
@@ -144,8 +145,8 @@ impl<O: Write> PlainNarrator<'_, O> {
                 self.ask(question, number, questions)?;
                 continue;
             }
-            let Some(reply) = question.judge(line) else {
-                let last = question.lettered().last().map_or('a', |(letter, _)| letter);
+            let Some(reply) = question.grade(line) else {
+                let last = question.lettered_choices().last().map_or('a', |(letter, _)| letter);
                 self.line(&format!(
                     "Invalid answer. Enter a letter from a to {last} or one of the values, or enter ? to repeat the question."
                 ))?;
@@ -171,7 +172,7 @@ impl<O: Write> PlainNarrator<'_, O> {
     fn end(&mut self, score: Score) -> io::Result<()> {
         self.line("")?;
         let recording = self.recording;
-        let violated: Vec<&str> = recording.broken().map(|(_, finding)| finding.name.as_str()).collect();
+        let violated: Vec<&str> = recording.violated_checks().map(|(_, finding)| finding.name.as_str()).collect();
         match violated.as_slice() {
             [] => self.line("End of the run. No check was violated.")?,
             names => self.line(&format!("End of the run. Violated checks: {}.", names.join(", ")))?,
@@ -195,12 +196,12 @@ fn read_line(input: &mut impl BufRead) -> io::Result<String> {
             Err(error) => return Err(error),
         };
         let end = part.iter().position(|byte| *byte == b'\n');
-        let taken = end.unwrap_or(part.len());
-        let room = ANSWER_BYTES.saturating_sub(line.len()).min(taken);
-        line.extend_from_slice(part.get(..room).unwrap_or_default());
-        let is_over = end.is_some() || part.is_empty();
-        input.consume(taken + usize::from(end.is_some()));
-        if is_over {
+        let length = end.unwrap_or(part.len());
+        let available = ANSWER_BYTES.saturating_sub(line.len()).min(length);
+        line.extend_from_slice(part.get(..available).unwrap_or_default());
+        let is_done = end.is_some() || part.is_empty();
+        input.consume(length + usize::from(end.is_some()));
+        if is_done {
             return Ok(String::from_utf8_lossy(&line).into_owned());
         }
     }
@@ -213,7 +214,7 @@ mod tests {
     use super::*;
 
     fn narrated(text: &str, answers: &[u8]) -> (Score, String) {
-        let scenario = Scenario::read(text, "told.toml").unwrap_or_else(|mistake| panic!("{mistake}"));
+        let scenario = Scenario::read(text, "told.toml").unwrap_or_else(|error| panic!("{error}"));
         let recording = crate::screen::tests::record(scenario);
         let mut out = Vec::new();
         let score = narrate(&recording, answers, &mut out, true).expect("writing to a Vec cannot fail");
@@ -226,7 +227,7 @@ mod tests {
         [[guide]]\nat = \"1.5s\"\ntext = \"Later.\"\nask = \"leader of orders-0\"\n";
 
     #[test]
-    fn a_wrong_line_is_asked_again_and_the_end_of_the_input_skips() {
+    fn reprompts_on_invalid_answer_and_skips_on_eof() {
         let long = [b"\xff\0what?\n?\n".as_slice(), &vec![b'x'; 100_000], b"\n1\n"].concat();
         let (score, text) = narrated(&format!("{TEXT}{GUIDE}"), &long);
         assert_eq!(score, Score { questions: 2, right: 1, skipped: 1 });
@@ -239,7 +240,7 @@ mod tests {
     }
 
     #[test]
-    fn a_run_without_a_guide_is_told_beat_by_beat() {
+    fn narrates_key_events_without_guide() {
         let (score, text) = narrated(TEXT, b"");
         assert_eq!(score, Score::default());
         assert!(text.contains("p1: sends ") && text.contains("0.000s setup: "), "{text}");

@@ -40,7 +40,7 @@ pub struct LineEditor {
     history: Option<PathBuf>,
 }
 
-pub enum Edited {
+pub enum EditResult {
     /// One typed line, or several pasted lines.
     Line(String),
     /// The user pressed Ctrl-C.
@@ -60,7 +60,7 @@ impl LineEditor {
         Ok(Self { editor, history })
     }
 
-    pub fn read(&mut self, prompt: &str, completer: Completer) -> rustyline::Result<Edited> {
+    pub fn read(&mut self, prompt: &str, completer: Completer) -> rustyline::Result<EditResult> {
         self.editor.set_helper(Some(LineHelper(completer)));
         match self.editor.readline(prompt) {
             Ok(line) => {
@@ -68,10 +68,10 @@ impl LineEditor {
                     self.editor.add_history_entry(line.as_str())?;
                     self.save_history();
                 }
-                Ok(Edited::Line(line))
+                Ok(EditResult::Line(line))
             }
-            Err(ReadlineError::Interrupted) => Ok(Edited::Cancelled),
-            Err(ReadlineError::Eof) => Ok(Edited::End),
+            Err(ReadlineError::Interrupted) => Ok(EditResult::Cancelled),
+            Err(ReadlineError::Eof) => Ok(EditResult::End),
             Err(error) => Err(error),
         }
     }
@@ -79,7 +79,7 @@ impl LineEditor {
     /// Appends the new lines to the history file. Errors are ignored, because at worst some history is lost.
     fn save_history(&mut self) {
         let Some(file) = &self.history else { return };
-        if file.parent().is_none_or(|folder| std::fs::create_dir_all(folder).is_ok()) {
+        if file.parent().is_none_or(|directory| std::fs::create_dir_all(directory).is_ok()) {
             let _ = self.editor.append_history(file);
         }
     }
@@ -94,8 +94,12 @@ fn may_contain_password(line: &str) -> bool {
 /// `~/.local/state`.
 #[allow(clippy::disallowed_methods, reason = "the paths of the user's directories come from the environment")]
 fn history_file() -> Option<PathBuf> {
-    let folder = |name: &str| std::env::var_os(name).filter(|path| !path.is_empty()).map(PathBuf::from);
-    let state = folder("XDG_STATE_HOME").or_else(|| folder("LOCALAPPDATA"));
-    let state = state.or_else(|| Some(folder("HOME")?.join(".local").join("state")))?;
+    let directory = |name: &str| std::env::var_os(name).filter(|path| !path.is_empty()).map(PathBuf::from);
+    let state = directory("XDG_STATE_HOME").or_else(|| directory("LOCALAPPDATA"));
+    let state = state.or_else(|| Some(directory("HOME")?.join(".local").join("state")))?;
     Some(state.join("tribunal").join("shell-history"))
 }
+
+// These former names remain available for existing programs.
+#[doc(hidden)]
+pub use self::EditResult as Edited;

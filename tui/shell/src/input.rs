@@ -7,7 +7,7 @@ use tribunal_console::problem::Problem;
 
 use crate::prompt::PromptSession;
 
-use crate::edit::{Edited, LineEditor};
+use crate::edit::{EditResult, LineEditor};
 
 /// The maximum length of a line, in bytes. The limit equals the maximum size of a scenario file, because a session could not be
 /// saved if it produced a larger record.
@@ -70,9 +70,9 @@ impl ShellInput {
                 if pasted.is_empty() {
                     let edited = editor.read(&session.prompt(), session.completer());
                     match edited.map_err(|error| Problem::new(error.to_string()))? {
-                        Edited::Line(line) => pasted.extend(line.split('\n').map(str::to_owned)),
-                        Edited::Cancelled => return Ok(NextLine::Cancelled),
-                        Edited::End => return Ok(NextLine::End),
+                        EditResult::Line(line) => pasted.extend(line.split('\n').map(str::to_owned)),
+                        EditResult::Cancelled => return Ok(NextLine::Cancelled),
+                        EditResult::End => return Ok(NextLine::End),
                     }
                 }
                 Ok(pasted.pop_front().map_or(NextLine::End, NextLine::Line))
@@ -108,7 +108,7 @@ impl PipedLines {
 
 impl NextLine {
     /// Returns the error message for a line that is not valid UTF-8 or is too long.
-    pub fn refusal(&self) -> String {
+    pub fn error_message(&self) -> String {
         match self {
             Self::NotText(byte) => format!("this line is not UTF-8 text: byte {byte} is invalid"),
             _ => format!("this line is longer than {} MiB", LINE_MAX >> 20),
@@ -149,7 +149,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn line_ends_and_a_byte_order_mark_are_removed() {
+    fn strips_line_endings_and_bom() {
         let line = |text: &str| NextLine::Line(text.to_owned());
         assert_eq!(decode("\u{feff}status\r\n".into(), true), line("status"));
         assert_eq!(decode("\u{feff}a".into(), false), line("\u{feff}a"), "after the first line it is text");

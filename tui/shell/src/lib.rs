@@ -9,6 +9,7 @@
 pub mod dump;
 #[cfg(not(target_family = "wasm"))]
 pub mod edit;
+mod former_names;
 #[cfg(not(target_family = "wasm"))]
 pub mod input;
 #[cfg(not(target_family = "wasm"))]

@@ -8,6 +8,7 @@
 
 #[cfg(not(target_family = "wasm"))]
 pub mod export;
+mod former_names;
 #[cfg(not(target_family = "wasm"))]
 mod http;
 pub mod page;

@@ -17,14 +17,14 @@ pub fn plain(page: &str) -> String {
     for (event, range) in Parser::new_ext(page, Options::ENABLE_TABLES).into_offset_iter() {
         text.add(event, page.get(range).unwrap_or_default());
     }
-    format!("{}\n", (text.output + &text.other_part).trim_end_matches('\n'))
+    format!("{}\n", (text.output + &text.answers).trim_end_matches('\n'))
 }
 
 #[derive(Debug, Default)]
 struct PlainText {
     output: String,
     /// The answers. While an answer is being rendered, this field is swapped with `output`.
-    other_part: String,
+    answers: String,
     /// The text of the current paragraph, heading or table cell.
     inline: String,
     /// The text that follows each open link.
@@ -82,11 +82,11 @@ impl PlainText {
     fn add_html(&mut self, line: &str) {
         if let Some(summary) = line.strip_prefix("<details><summary>") {
             self.output += "(The answers are at the end of this page.)\n\n";
-            std::mem::swap(&mut self.output, &mut self.other_part);
+            std::mem::swap(&mut self.output, &mut self.answers);
             self.inline += summary.trim_end_matches("</summary>");
             self.end_heading("-");
         } else if line == "</details>" {
-            std::mem::swap(&mut self.output, &mut self.other_part);
+            std::mem::swap(&mut self.output, &mut self.answers);
         }
     }
 
@@ -118,8 +118,8 @@ fn address_of(target: &str) -> String {
     match file.strip_suffix(".md") {
         _ if target.starts_with("https://") => format!(" ({target})"),
         Some(page) => tribunal_book::page(page.trim_start_matches("../"))
-            .or_else(|| tribunal_book::page(tribunal_book::short(page)))
-            .map_or_else(String::new, |(name, _)| format!(" ({})", tribunal_book::short(name))),
+            .or_else(|| tribunal_book::page(tribunal_book::short_name(page)))
+            .map_or_else(String::new, |(name, _)| format!(" ({})", tribunal_book::short_name(name))),
         None => String::new(),
     }
 }
@@ -156,7 +156,7 @@ fn table(rows: &[Vec<String>]) -> Vec<String> {
     };
     let widths: Vec<usize> = (0..head.len()).map(widest).collect();
     if widths.iter().sum::<usize>() + GAP.len() * widths.len().saturating_sub(1) > WIDTH {
-        return rows.iter().flat_map(|row| listed(head, row)).collect();
+        return rows.iter().flat_map(|row| row_as_list(head, row)).collect();
     }
     let aligned = |row: &Vec<String>| {
         let cells = row.iter().zip(&widths).map(|(cell, width)| format!("{cell}{}", " ".repeat(width - cell.width())));
@@ -169,7 +169,7 @@ fn table(rows: &[Vec<String>]) -> Vec<String> {
 }
 
 /// Renders one row of a wide table as a list item.
-fn listed(head: &[String], row: &[String]) -> Vec<String> {
+fn row_as_list(head: &[String], row: &[String]) -> Vec<String> {
     let mut lines = Vec::new();
     for (column, (head, cell)) in head.iter().zip(row).enumerate().filter(|(_, (_, cell))| !cell.is_empty()) {
         let text = if head.is_empty() { cell.clone() } else { format!("{head}: {cell}") };
@@ -184,11 +184,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn paragraphs_lists_and_quotes_are_wrapped_and_marks_are_removed() {
+    fn wraps_blocks_and_strips_markup() {
         let words = "word ".repeat(20);
         let page = format!("# A *title*\n\n**Bold**, 2 * 3 and `a  b`.\n{words}\n\n1. {words}\n2. two\n\n> {words}\n");
         let word = |count: usize| vec!["word"; count].join(" ");
-        let wanted = format!(
+        let expected = format!(
             "A *title*\n=========\n\nBold, 2 * 3 and `a  b`. {}\n{}\n\n1. {}\n   {}\n2. two\n\n> {}\n> {}\n",
             word(11),
             word(9),
@@ -197,11 +197,11 @@ mod tests {
             word(15),
             word(5),
         );
-        assert_eq!(plain(&page), wanted);
+        assert_eq!(plain(&page), expected);
     }
 
     #[test]
-    fn code_is_kept_and_comments_are_not() {
+    fn keeps_code_and_drops_comments() {
         let long = format!("tribunal run {}", "x ".repeat(60));
         let page = format!(
             "<!-- shows x -->\n```text\n  {long}\n\n\n```\n<details><summary>Answers</summary>\n\n`{long}`\n\n</details>\n"
@@ -211,7 +211,7 @@ mod tests {
     }
 
     #[test]
-    fn a_link_names_the_page_or_the_address() {
+    fn link_shows_page_name_or_url() {
         assert_eq!(
             plain("See [chapter 6](06-lost-ack.md#why), [it](https://a.b) and [R1](museum/r1-truncate-hw.md)."),
             "\
@@ -224,11 +224,11 @@ mod tests {
     }
 
     #[test]
-    fn a_table_is_aligned_or_becomes_a_list() {
+    fn aligns_table_or_falls_back_to_list() {
         assert_eq!(plain("| a | long |\n|---|---|\n| `x \\| y` | 1 |\n"), "a        long\n-------  ----\n`x | y`  1\n");
         let wide = "word ".repeat(18);
         let word = |count: usize| vec!["word"; count].join(" ");
-        let listed = plain(&format!("| name | |\n|---|---|\n| x | {wide} |\n| y | |\n"));
-        assert_eq!(listed, format!("* name: x\n    {}\n      {}\n* name: y\n", word(15), word(3)));
+        let row_as_list = plain(&format!("| name | |\n|---|---|\n| x | {wide} |\n| y | |\n"));
+        assert_eq!(row_as_list, format!("* name: x\n    {}\n      {}\n* name: y\n", word(15), word(3)));
     }
 }

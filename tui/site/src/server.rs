@@ -16,7 +16,7 @@ use tribunal_console::problem::{ExitVerdict, Problem};
 
 use crate::http::{self, Request, Response};
 use crate::page::Page;
-use crate::page::picture::with_first_picture;
+use crate::page::animation::with_first_animation;
 use crate::site;
 
 /// The number of minutes without a request after which the server exits. An open page sends a request at least once a minute.
@@ -24,7 +24,7 @@ const IDLE_MINUTES: u64 = 5;
 /// The path under which the book is served.
 const BOOK: &str = "book/";
 /// A script that keeps the server alive, so that a user who reads a chapter for a long time can still run its scenarios.
-const STAY: &str = "setInterval(() => fetch('/book/stay.js'), 60000);\n";
+const KEEP_ALIVE_SCRIPT: &str = "setInterval(() => fetch('/book/stay.js'), 60000);\n";
 /// The maximum number of tabs whose runs are kept in memory. An evicted tab has to reopen its run.
 const TABS_MAX: usize = 20;
 
@@ -36,7 +36,7 @@ pub fn book(page: &str) -> Result<ExitVerdict, Problem> {
 /// Validates the public URL of the page. The URL is embedded in the HTML and is the prefix of every copied link.
 pub fn public_address(text: &str) -> Result<String, String> {
     let is_address = ["http://", "https://"].iter().any(|scheme| text.strip_prefix(scheme).is_some_and(|rest| !rest.is_empty()));
-    let is_plain = |sign: char| sign.is_ascii_graphic() && !"\"'<>#".contains(sign);
+    let is_plain = |ch: char| ch.is_ascii_graphic() && !"\"'<>#".contains(ch);
     if is_address && text.chars().all(is_plain) {
         return Ok(text.to_owned());
     }
@@ -73,7 +73,7 @@ struct Tabs {
 }
 
 impl Tabs {
-    fn answer(&self, tab: &str, text: &str) -> Option<String> {
+    fn handle(&self, tab: &str, text: &str) -> Option<String> {
         let number = self.requests.fetch_add(1, Ordering::SeqCst);
         let page = {
             let mut open = lock(&self.open);
@@ -87,7 +87,7 @@ impl Tabs {
             }
             page
         };
-        let reply = catch_unwind(AssertUnwindSafe(|| lock(&page).answer(text)));
+        let reply = catch_unwind(AssertUnwindSafe(|| lock(&page).handle_json(text)));
         if reply.is_err() {
             lock(&self.open).remove(tab);
         }
@@ -107,7 +107,7 @@ fn serve(listener: TcpListener, site: Site, page: &Page) -> std::io::Result<()> 
     http::spawn(listener, move |request| {
         // If the channel is full, an earlier request is about to restart the idle time.
         let _ = activity.try_send(());
-        answer(request, &site, |tab, text| tabs.answer(tab, text))
+        handle(request, &site, |tab, text| tabs.handle(tab, text))
     })?;
     while requests.recv_timeout(Duration::from_secs(IDLE_MINUTES * 60)).is_ok() {}
     Ok(())
@@ -121,37 +121,39 @@ struct Site {
 
 /// Returns the page's HTML. `public` is the URL at which the page is publicly hosted, if any.
 pub fn html(public: Option<&str>) -> String {
-    let own = "name=\"public-address\" content=\"";
-    with_first_picture(&crate::INDEX.replace(own, &format!("{own}{}", public.unwrap_or_default())))
+    let meta_attribute = "name=\"public-address\" content=\"";
+    with_first_animation(&crate::INDEX.replace(meta_attribute, &format!("{meta_attribute}{}", public.unwrap_or_default())))
 }
 
-fn answer(request: &Request, site: &Site, ask: impl FnOnce(&str, &str) -> Option<String>) -> Response {
+fn handle(request: &Request, site: &Site, handle_api: impl FnOnce(&str, &str) -> Option<String>) -> Response {
     let host = &site.host;
     if request.header("Host") != host {
         return plain(403, "This server accepts requests only at the URL that `tribunal open` printed.");
     }
-    let is_own = request.header("Origin") == format!("http://{host}");
+    let is_same_origin = request.header("Origin") == format!("http://{host}");
     match (request.method.as_str(), request.path.as_str(), request.path.strip_prefix("/ask/")) {
-        ("GET", "/book/stay.js", _) => file("text/javascript", STAY),
+        ("GET", "/book/stay.js", _) => file("text/javascript", KEEP_ALIVE_SCRIPT),
         ("GET", path, _) if path.strip_prefix('/').is_some_and(|path| path.starts_with(BOOK)) => {
             let path = path.get(BOOK.len() + 1..).unwrap_or_default();
-            let beside = site::Beside { page: Some("../"), script: Some("/book/stay.js") };
-            match site::file(path, beside) {
+            let extras = site::SiteExtras { page: Some("../"), script: Some("/book/stay.js") };
+            match site::file(path, extras) {
                 Some(found) if path.ends_with(".js") => file("text/javascript", &found.text),
                 Some(found) if path.ends_with(".css") => file("text/css", &found.text),
-                Some(found) if path.ends_with(".svg") => picture(&found.text),
+                Some(found) if path.ends_with(".svg") => svg_response(&found.text),
                 Some(found) => file("text/html", &found.text),
                 None => plain(404, "Page not found in the book."),
             }
         }
         ("GET", "/", _) => file("text/html", &site.html),
-        ("GET", path, _) if let Some((_, kind, text)) = crate::ASSETS.iter().find(|(own, ..)| *own == path) => file(kind, text),
-        ("POST", _, Some(_)) if !is_own => plain(403, "Cross-origin requests for runs are not allowed."),
+        ("GET", path, _) if let Some((_, kind, text)) = crate::ASSETS.iter().find(|(asset_path, ..)| *asset_path == path) => {
+            file(kind, text)
+        }
+        ("POST", _, Some(_)) if !is_same_origin => plain(403, "Cross-origin requests for runs are not allowed."),
         ("POST", _, Some(tab)) => {
             let Some(body) = &request.body else {
                 return plain(413, "The request is larger than 2 MiB. Use `tribunal watch FILE` instead.");
             };
-            match ask(tab, &String::from_utf8_lossy(body)) {
+            match handle_api(tab, &String::from_utf8_lossy(body)) {
                 Some(reply) => file("application/json", &reply),
                 None => plain(500, "Tribunal closed this run because of an internal error. See the terminal for details."),
             }
@@ -165,17 +167,17 @@ fn plain(status: u16, text: &str) -> Response {
 }
 
 fn file(kind: &str, text: &str) -> Response {
-    guarded(kind, "default-src 'self'; img-src 'self' data:; frame-ancestors 'none'", text)
+    response_with_csp(kind, "default-src 'self'; img-src 'self' data:; frame-ancestors 'none'", text)
 }
 
 /// Builds the response for an animation. The content security policy allows inline styles, because an animation embeds its style
 /// sheet.
-fn picture(text: &str) -> Response {
-    guarded("image/svg+xml", "default-src 'none'; style-src 'unsafe-inline'", text)
+fn svg_response(text: &str) -> Response {
+    response_with_csp("image/svg+xml", "default-src 'none'; style-src 'unsafe-inline'", text)
 }
 
 /// Builds a response with the content security policy `policy`, which blocks external resources and embedding in other pages.
-fn guarded(kind: &str, policy: &str, text: &str) -> Response {
+fn response_with_csp(kind: &str, policy: &str, text: &str) -> Response {
     let headers = vec![
         ("Content-Type", format!("{kind}; charset=utf-8")),
         ("Content-Security-Policy", policy.to_owned()),

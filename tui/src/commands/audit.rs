@@ -16,7 +16,7 @@ use tribunal_console::run::printer::Printer;
 use tribunal_console::run::report::RunReport;
 use tribunal_console::{output, source};
 
-use super::import::ClusterFacts;
+use super::import::ClusterOverrides;
 
 /// Find out whether a configuration can lose data.
 ///
@@ -28,7 +28,7 @@ pub(crate) struct Audit {
     #[arg(required = true, value_name = "FILE")]
     files: Vec<PathBuf>,
     #[command(flatten)]
-    facts: ClusterFacts,
+    facts: ClusterOverrides,
     /// Override a setting, as in `tribunal run`. The name `*` selects all topics, producers or consumers, as in
     /// `producer.*.acks=all`. The keys `brokers`, `controllers` and `racks` resize the cluster.
     #[arg(long = "set", value_name = "KEY=VALUE", value_parser = source::setting)]
@@ -97,8 +97,8 @@ impl FailOn {
 }
 
 fn failure(all: &'static [Failure]) -> impl TypedValueParser<Value = Failure> {
-    let named = |name: String| all.iter().copied().find(|failure| failure.name() == name).unwrap_or(Failure::None);
-    PossibleValuesParser::new(all.iter().map(|failure| failure.name())).map(named)
+    let by_name = |name: String| all.iter().copied().find(|failure| failure.name() == name).unwrap_or(Failure::None);
+    PossibleValuesParser::new(all.iter().map(|failure| failure.name())).map(by_name)
 }
 
 fn stall(text: &str) -> Result<Duration, String> {
@@ -117,20 +117,20 @@ impl Audit {
             &self.save,
             OutputKind::Text,
         )?;
-        let (scenario, mut assumed) = self.read()?;
+        let (scenario, mut assumptions) = self.read()?;
         let subject = Subject::new(&scenario)?;
         if let Some(failure) = self.replay {
             return self.replay(&subject, failure);
         }
         let is_selected = |failure: &Failure| (self.only.is_empty() || self.only.contains(failure)) && !self.skip.contains(failure);
-        let (failures, left_out): (Vec<Failure>, Vec<Failure>) = Failure::ALL.into_iter().partition(is_selected);
+        let (failures, omitted): (Vec<Failure>, Vec<Failure>) = Failure::ALL.into_iter().partition(is_selected);
         if failures.is_empty() {
             return Err(Problem::with_help("--only and --skip leave no failure to test", "remove one of the options"));
         }
-        assumed.extend_from_slice(subject.assumed());
-        if !left_out.is_empty() {
-            let names: Vec<&str> = left_out.into_iter().map(Failure::name).collect();
-            assumed.push(format!("These failures do not happen, because the options exclude them: {}.", names.join(", ")));
+        assumptions.extend_from_slice(subject.assumptions());
+        if !omitted.is_empty() {
+            let names: Vec<&str> = omitted.into_iter().map(Failure::name).collect();
+            assumptions.push(format!("These failures do not happen, because the options exclude them: {}.", names.join(", ")));
         }
         let options = AuditOptions {
             failures,
@@ -140,12 +140,12 @@ impl Audit {
             jobs: self.jobs.map(usize::from),
         };
         let bar = ProgressBar::new(true);
-        let result = audit(&subject, &options, &mut |stage, done, all| bar.show(done, all, stage));
+        let result = audit(&subject, &options, &mut |stage, done, total| bar.show(done, total, stage));
         bar.clear();
         let result = result?;
         let has_problem = self.fail_on.iter().flat_map(|problem| problem.damages()).any(|damage| result.has(*damage));
         let has_passed = (!self.fail_on.is_empty()).then(|| !has_problem && result.is_complete());
-        let report = Report { audit: &result, command: self.command(), assumed, has_passed };
+        let report = Report { audit: &result, command: self.command(), assumed: assumptions, has_passed };
         output::print(&if self.json { format!("{}\n", report.json()) } else { report.text() })?;
         if let Some(path) = &self.markdown {
             write(path, &report.markdown())?;
@@ -163,7 +163,7 @@ impl Audit {
             [file] if is_scenario(file) => Ok((source::find(&file.to_string_lossy())?, Vec::new())),
             files => {
                 let imported = import(files, &self.facts.options())?;
-                Ok((Scenario::read(&imported.text, "imported")?, imported.notes.assumed().to_vec()))
+                Ok((Scenario::read(&imported.text, "imported")?, imported.notes.assumptions().to_vec()))
             }
         }
     }
@@ -190,6 +190,6 @@ impl Audit {
                 .map(|()| format!("Step through this run with: tribunal watch {}", quoted(&path.to_string_lossy())))?,
             None => "To step through this run, add --save run.toml and then use: tribunal watch run.toml".to_owned(),
         };
-        output::print(&format!("\n{}\n", output::in_line(&next)))
+        output::print(&format!("\n{}\n", output::escape_line(&next)))
     }
 }

@@ -7,9 +7,9 @@ use std::process::{Command, Stdio};
 use clap::Args;
 use tribunal::config::nearest;
 use tribunal_book::{self as book, Entry, PAGES};
+use tribunal_console::catalog::GETTING_STARTED;
 use tribunal_console::files::{self, quoted};
 use tribunal_console::problem::{ExitVerdict, Problem};
-use tribunal_console::stories::DOOR;
 use tribunal_console::{examples, output};
 use tribunal_site::{plain, site};
 
@@ -36,20 +36,20 @@ pub(crate) struct Book {
 
 impl Book {
     pub(crate) fn execute(&self) -> Result<ExitVerdict, Problem> {
-        if let Some(folder) = &self.files {
-            return examples::write(folder);
+        if let Some(directory) = &self.files {
+            return examples::write(directory);
         }
         let page = match &self.chapter {
             Some(name) => Some(book::page(name).ok_or_else(|| unknown(name))?),
             None => None,
         };
-        let place = self.chapter.as_deref().and_then(book::place);
-        let first = place.map_or_else(|| "index.html".to_owned(), |(name, _)| site::path_of(name));
-        let anchor = place.and_then(|(_, anchor)| anchor).map(|anchor| format!("#{anchor}")).unwrap_or_default();
+        let location = self.chapter.as_deref().and_then(book::resolve);
+        let first = location.map_or_else(|| "index.html".to_owned(), |(name, _)| site::path_of(name));
+        let anchor = location.and_then(|(_, anchor)| anchor).map(|anchor| format!("#{anchor}")).unwrap_or_default();
         match (&self.html, page) {
-            (Some(folder), _) => {
-                write_site(folder, self.page.as_deref())?;
-                output::print(&format!("Wrote the book to {}", folder.join(first).display()))
+            (Some(directory), _) => {
+                write_site(directory, self.page.as_deref())?;
+                output::print(&format!("Wrote the book to {}", directory.join(first).display()))
             }
             (None, _) if self.open => tribunal_site::server::book(&format!("{first}{anchor}")),
             (None, Some((_, page))) => show(&plain::plain(page)),
@@ -58,9 +58,9 @@ impl Book {
     }
 }
 
-fn write_site(folder: &Path, page: Option<&str>) -> Result<(), Problem> {
-    for file in site::files(site::Beside { page, script: None }) {
-        let path = folder.join(&file.path);
+fn write_site(directory: &Path, page: Option<&str>) -> Result<(), Problem> {
+    for file in site::files(site::SiteExtras { page, script: None }) {
+        let path = directory.join(&file.path);
         let written = path.parent().map_or(Ok(()), std::fs::create_dir_all).and_then(|()| files::replace(&path, &file.text));
         written.map_err(|error| Problem::new(format!("cannot write {}: {error}", quoted(&path.display().to_string()))))?;
     }
@@ -68,12 +68,13 @@ fn write_site(folder: &Path, page: Option<&str>) -> Result<(), Problem> {
 }
 
 fn contents() -> String {
-    let mut list =
-        format!("The Tribunal book. To read a chapter, run a command such as `tribunal book 06-lost-ack`.\n\n{DOOR}\n\n");
+    let mut list = format!(
+        "The Tribunal book. To read a chapter, run a command such as `tribunal book 06-lost-ack`.\n\n{GETTING_STARTED}\n\n"
+    );
     for entry in book::contents() {
         match entry {
             Entry::Part(title) => list = format!("{}\n\n{title}\n", list.trim_end()),
-            Entry::Page(name, title) => list += &format!("  {:<27} {title}\n", book::short(name)),
+            Entry::Page(name, title) => list += &format!("  {:<27} {title}\n", book::short_name(name)),
         }
     }
     list
@@ -81,11 +82,13 @@ fn contents() -> String {
 
 fn unknown(name: &str) -> Problem {
     let message = format!("the book has no chapter `{}`", output::shown(name));
-    let names = PAGES.iter().map(|(name, _)| book::short(name));
+    let names = PAGES.iter().map(|(name, _)| book::short_name(name));
     // Also compare the names without their numbers, because `lost-akc` is close to `lost-ack` but not to `06-lost-ack`.
-    let bare = names.clone().filter_map(|name| name.split_once('-').map(|(_, bare)| bare));
-    match nearest(name, names.chain(bare)) {
-        Some(near) => Problem::with_help(message, format!("did you mean `{near}`? Run `tribunal book` to list the chapters")),
+    let short_name = names.clone().filter_map(|name| name.split_once('-').map(|(_, short_name)| short_name));
+    match nearest(name, names.chain(short_name)) {
+        Some(suggestion) => {
+            Problem::with_help(message, format!("did you mean `{suggestion}`? Run `tribunal book` to list the chapters"))
+        }
         None => Problem::with_help(message, "run `tribunal book` to list the chapters"),
     }
 }

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use clap::Args;
 use tribunal::Verdict;
 use tribunal::event::counted;
-use tribunal::history::JudgeOptions;
+use tribunal::history::CheckerOptions;
 use tribunal::live::replay::is_session_file;
 use tribunal_console::problem::{ExitVerdict, Problem};
 use tribunal_console::{history, json, output, source, verdict};
@@ -27,7 +27,7 @@ pub(crate) struct CheckTrace {
 impl CheckTrace {
     pub(crate) fn execute(&self) -> Result<ExitVerdict, Problem> {
         if history::is_history(&self.trace) {
-            return history::check(&self.trace, JudgeOptions { write_order: self.ww_deps }, self.json);
+            return history::check(&self.trace, CheckerOptions { write_order: self.ww_deps }, self.json);
         }
         if self.ww_deps {
             return Err(Problem::with_help(
@@ -41,22 +41,23 @@ impl CheckTrace {
         } else {
             (source::read_trace(&self.trace)?, None)
         };
-        let scenario = source::scenario_of(&trace)?;
-        let (mut verdict, checks, account) = Verdict::of_trace(&scenario, &trace);
+        let scenario = source::scenario_from_trace(&trace)?;
+        let (mut verdict, checks, client_summary) = Verdict::from_trace(&scenario, &trace);
         if let Some((step, recorded)) = divergence {
             verdict.add_divergence(step, recorded);
         }
         if self.json {
-            let judgement = json::TraceJudgement { scenario: &scenario, checks: &checks, verdict: &verdict, account: &account };
-            output::line(&json::of_trace(&trace, &judgement).to_string())?;
+            let evaluation =
+                json::TraceEvaluation { scenario: &scenario, checks: &checks, verdict: &verdict, account: &client_summary };
+            output::line(&json::trace_json(&trace, &evaluation).to_string())?;
             return Ok((&verdict).into());
         }
         verdict::print_problems(&verdict)?;
         for check in &checks {
             let at = check.step.map(|step| format!(" at step {}", step.0)).unwrap_or_default();
-            output::line(&format!("{:<14} {}{at} {}", check.status.label(), check.name, output::in_line(&check.detail)))?;
+            output::line(&format!("{:<14} {}{at} {}", check.status.label(), check.name, output::escape_line(&check.detail)))?;
         }
-        output::line(&account.to_string())?;
+        output::line(&client_summary.to_string())?;
         verdict::print_notes(&verdict)?;
         output::line(&format!("{} ({})", verdict.conclusion(), counted(trace.events.len(), "event")))?;
         Ok((&verdict).into())

@@ -29,7 +29,7 @@ impl Diff {
 pub(crate) fn print(left: &Trace, right: &Trace) -> Result<ExitVerdict, Problem> {
     let inputs = differing_inputs(left, right);
     for input in &inputs {
-        output::line(&output::in_line(input))?;
+        output::line(&output::escape_line(input))?;
     }
     // Skip the first event, which contains the inputs that were compared above.
     let Some(difference) = diff::first_difference(after_first(left), after_first(right)) else {
@@ -51,19 +51,19 @@ fn after_first(trace: &Trace) -> &[Event] {
 }
 
 fn differing_inputs(left: &Trace, right: &Trace) -> Vec<String> {
-    let (Some(one), Some(other)) = (left.run(), right.run()) else { return Vec::new() };
+    let (Some(a), Some(b)) = (left.run(), right.run()) else { return Vec::new() };
     let mut differences = Vec::new();
-    let mut compare = |what: &str, one: String, other: String| {
-        if one != other {
-            differences.push(format!("{what}: {one} / {other}"));
+    let mut compare = |label: &str, a: String, b: String| {
+        if a != b {
+            differences.push(format!("{label}: {a} / {b}"));
         }
     };
-    compare("scenario", one.scenario.clone(), other.scenario.clone());
-    compare("version", one.version.clone(), other.version.clone());
-    compare("seed", format!("{:#x}", one.seed), format!("{:#x}", other.seed));
-    compare("settings", settings(&one.settings), settings(&other.settings));
-    compare("faults", one.faults.join("; "), other.faults.join("; "));
-    compare("pinned choices", one.pins.join("; "), other.pins.join("; "));
+    compare("scenario", a.scenario.clone(), b.scenario.clone());
+    compare("version", a.version.clone(), b.version.clone());
+    compare("seed", format!("{:#x}", a.seed), format!("{:#x}", b.seed));
+    compare("settings", settings(&a.settings), settings(&b.settings));
+    compare("faults", a.faults.join("; "), b.faults.join("; "));
+    compare("pinned choices", a.pins.join("; "), b.pins.join("; "));
     differences
 }
 

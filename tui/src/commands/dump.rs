@@ -45,7 +45,7 @@ struct ServerState {
 impl Dump {
     pub(crate) fn execute(&self) -> Result<ExitVerdict, Problem> {
         let recorded = source::record(&self.options)?;
-        let step = source::exact_step_of(&recorded.trace, &self.at)?;
+        let step = source::resolve_exact_step(&recorded.trace, &self.at)?;
         let seed = recorded.trace.run().map_or(recorded.scenario.seed, |run| run.seed);
         let events = recorded.trace.events.iter().take_while(|event| event.step <= step);
         let mut names = Names::default();
@@ -69,22 +69,22 @@ impl Dump {
         }
     }
 
-    fn find(&self, log: &str, found: &ServerState) -> Result<LogDump, Problem> {
-        let disk = found.disk();
-        let there: Vec<_> = dump::directories(disk)
+    fn find(&self, log: &str, state: &ServerState) -> Result<LogDump, Problem> {
+        let disk = state.disk();
+        let available: Vec<_> = dump::directories(disk)
             .into_iter()
             .flat_map(|directory| dump::dump_directory(directory, disk).logs)
-            .map(|partition| found.names.partition(partition))
+            .map(|partition| state.names.partition(partition))
             .collect();
-        let help = match there.as_slice() {
+        let help = match available.as_slice() {
             [] => "the server's disk is empty".to_owned(),
-            there => format!("available logs: {}", there.join(", ")),
+            available => format!("available logs: {}", available.join(", ")),
         };
-        let missing = |why: String| Problem::with_help(why, help.clone());
-        let partition = partition_named(log, &found.names);
-        let partition = partition.ok_or_else(|| missing(format!("at step {}, partition `{log}` does not exist", found.step.0)))?;
-        let server = found.names.process(found.server).into_owned();
-        dump::dump_log(partition, disk).ok_or_else(|| missing(format!("at step {}, {server} has no log for {log}", found.step.0)))
+        let missing = |reason: String| Problem::with_help(reason, help.clone());
+        let partition = partition_named(log, &state.names);
+        let partition = partition.ok_or_else(|| missing(format!("at step {}, partition `{log}` does not exist", state.step.0)))?;
+        let server = state.names.process(state.server).into_owned();
+        dump::dump_log(partition, disk).ok_or_else(|| missing(format!("at step {}, {server} has no log for {log}", state.step.0)))
     }
 }
 
@@ -142,7 +142,7 @@ fn server_named(name: &str, names: &Names) -> Result<ProcessId, Problem> {
     let is_server = |id: ProcessId| matches!(id, ProcessId::Broker(_) | ProcessId::Controller(_));
     let servers: Vec<_> = names.processes().filter(|(id, _)| is_server(*id)).map(|(_, name)| name).collect();
     let help = format!("available servers: {}", servers.join(", "));
-    match names.processes().find(|(_, known)| *known == name) {
+    match names.processes().find(|(_, candidate)| *candidate == name) {
         Some((id, _)) if is_server(id) => Ok(id),
         Some(_) => Err(Problem::with_help(format!("`{name}` has no disk: only brokers and controllers have disks"), help)),
         None if partition_named(name, names).is_some() => {

@@ -6,13 +6,13 @@ use tribunal::check::group_failure::GroupFailure;
 use tribunal::event::{ClientFact, Event, Fact, TransactionCall, TransactionFact};
 use tribunal::ids::Step;
 use tribunal::time::{Duration, Instant};
-use tribunal::trace::life;
+use tribunal::trace::record_history;
 use tribunal::trace::{Trace, cause, line::line};
 use tribunal::trial::explore::Plan;
-use tribunal_console::doom::evaluate;
+use tribunal_console::point_of_no_return::evaluate;
 use tribunal_console::problem::{ExitVerdict, Problem};
 use tribunal_console::source::{self, RecordedRun, ScenarioOptions};
-use tribunal_console::{doom, output};
+use tribunal_console::{output, point_of_no_return};
 
 /// Print the causal chain of a step with source locations, or the history of a record.
 #[derive(Args, Debug)]
@@ -53,10 +53,10 @@ impl Explain {
     pub(crate) fn execute(&self) -> Result<ExitVerdict, Problem> {
         let recorded = source::record(&self.options)?;
         if let Some(check) = &self.doom {
-            return doom::print(&recorded, check, self.jobs.unwrap_or_else(|| Plan::of(0..0).jobs));
+            return point_of_no_return::print(&recorded, check, self.jobs.unwrap_or_else(|| Plan::from_seeds(0..0).jobs));
         }
         match (&self.step, &self.follow) {
-            (_, Some(record)) => follow(&recorded.trace, record),
+            (_, Some(record)) => print_record_history(&recorded.trace, record),
             (Some(step), None) => self.print_step(&recorded, step),
             (None, None) => unreachable!("clap requires one of --step, --follow and --doom"),
         }
@@ -64,12 +64,12 @@ impl Explain {
 
     fn print_step(&self, recorded: &RecordedRun, step: &str) -> Result<ExitVerdict, Problem> {
         let trace = &recorded.trace;
-        let step = source::step_of(trace, step)?;
+        let step = source::resolve_step(trace, step)?;
         let checks = evaluate(recorded);
         let mut violated = checks.iter().filter(|check| check.step == Some(step));
-        match violated.find_map(|check| Some((check, GroupFailure::of(&trace.events, check)?))) {
+        match violated.find_map(|check| Some((check, GroupFailure::from_events(&trace.events, check)?))) {
             Some((check, failure)) => self.print_group(trace, check, &failure),
-            None => self.print_causes(trace, &cause::why(&trace.events, step)),
+            None => self.print_causes(trace, &cause::causal_chain(&trace.events, step)),
         }
     }
 
@@ -79,30 +79,30 @@ impl Explain {
         self.print_causes(trace, causes)?;
         output::line(&format!("\nThe events of group {group} that led to this point, latest first:"))?;
         let names = trace.names();
-        let shown = if self.all { history.len() } else { history.len().min(GROUP_EVENTS_MAX) };
-        for event in history.iter().take(shown).filter_map(|step| trace.event(*step)) {
+        let limit = if self.all { history.len() } else { history.len().min(GROUP_EVENTS_MAX) };
+        for event in history.iter().take(limit).filter_map(|step| trace.event(*step)) {
             output::line(&format!("{:>8}{}", "", line(event, &names, &trace.events).trim()))?;
         }
-        if let Some(first) = history.last().filter(|_| shown < history.len()) {
-            output::line(&format!("{:>8}and {} more, back to {first} (--all prints them all)", "", history.len() - shown))?;
+        if let Some(first) = history.last().filter(|_| limit < history.len()) {
+            output::line(&format!("{:>8}and {} more, back to {first} (--all prints them all)", "", history.len() - limit))?;
         }
         Ok(ExitVerdict::Met)
     }
 
     fn print_causes(&self, trace: &Trace, chain: &[Step]) -> Result<ExitVerdict, Problem> {
         let names = trace.names();
-        let shown = if self.all { chain.len() } else { chain.len().min(EVENTS_MAX) };
+        let limit = if self.all { chain.len() } else { chain.len().min(EVENTS_MAX) };
         let mut later = None;
-        for (depth, earlier) in chain.iter().copied().take(shown).enumerate() {
+        for (depth, earlier) in chain.iter().copied().take(limit).enumerate() {
             let Some(event) = trace.event(earlier) else { continue };
-            let passed = later.map_or(Duration::ZERO, |later: Instant| later.since(event.at));
-            if passed >= PAUSE_MIN {
-                output::line(&format!("{:>8}  … {} earlier …", "", Duration::from_millis(passed.as_millis())))?;
+            let gap = later.map_or(Duration::ZERO, |later: Instant| later.since(event.at));
+            if gap >= PAUSE_MIN {
+                output::line(&format!("{:>8}  … {} earlier …", "", Duration::from_millis(gap.as_millis())))?;
             }
             later = Some(event.at);
-            let because = if depth == 0 { "" } else { "because " };
-            output::line(&format!("{because:>8}{}", line(event, &names, &trace.events).trim()))?;
-            if let Some(timed_out) = time_out_behind(trace, event).filter(|step| !chain.contains(step))
+            let prefix = if depth == 0 { "" } else { "because " };
+            output::line(&format!("{prefix:>8}{}", line(event, &names, &trace.events).trim()))?;
+            if let Some(timed_out) = causing_timeout(trace, event).filter(|step| !chain.contains(step))
                 && let Some(event) = trace.event(timed_out)
             {
                 output::line(&format!("{:>8}{}", "after ", line(event, &names, &trace.events).trim()))?;
@@ -111,8 +111,8 @@ impl Explain {
                 output::line(&format!("{:>8}  from {}:{}", "", source.file, source.line))?;
             }
         }
-        if let Some(first) = chain.last().filter(|_| shown < chain.len()) {
-            output::line(&format!("{:>8}and {} more, back to {first} (--all prints the entire chain)", "", chain.len() - shown))?;
+        if let Some(first) = chain.last().filter(|_| limit < chain.len()) {
+            output::line(&format!("{:>8}and {} more, back to {first} (--all prints the entire chain)", "", chain.len() - limit))?;
         }
         Ok(ExitVerdict::Met)
     }
@@ -120,7 +120,7 @@ impl Explain {
 
 /// Returns the step of the transaction timeout that caused a transactional call to fail. No message links the two events, because
 /// the producer only discovers the timeout through a later request.
-fn time_out_behind(trace: &Trace, event: &Event) -> Option<Step> {
+fn causing_timeout(trace: &Trace, event: &Event) -> Option<Step> {
     let Fact::Client(ClientFact::TransactionReturned { id, code: Some(_), .. }) = &event.fact else { return None };
     let earlier = trace.events.iter().rev().skip_while(|earlier| earlier.step >= event.step);
     for earlier in earlier {
@@ -140,15 +140,15 @@ fn time_out_behind(trace: &Trace, event: &Event) -> Option<Step> {
 
 /// Prints the history of each record that matches `text`. Several records can match, because an offset can be reused after a
 /// truncation and a key can be written more than once.
-fn follow(trace: &Trace, text: &str) -> Result<ExitVerdict, Problem> {
+fn print_record_history(trace: &Trace, text: &str) -> Result<ExitVerdict, Problem> {
     let names = trace.names();
     let records = source::records(trace, &names, text)?;
     for record in &records {
-        let (place, epoch) = (names.place(record.partition, record.offset), record.epoch);
-        output::line(&format!("{place}, written in leader epoch {}", epoch.0))?;
-        for moment in life::life(&trace.events, *record, &names) {
-            let at = trace.event(moment.step).map_or_else(String::new, |event| event.at.to_string());
-            output::line(&format!("{at:>8}  {} ({})", moment.text, moment.step))?;
+        let (location, epoch) = (names.location(record.partition, record.offset), record.epoch);
+        output::line(&format!("{location}, written in leader epoch {}", epoch.0))?;
+        for entry in record_history::record_history(&trace.events, *record, &names) {
+            let at = trace.event(entry.step).map_or_else(String::new, |event| event.at.to_string());
+            output::line(&format!("{at:>8}  {} ({})", entry.text, entry.step))?;
         }
     }
     Ok(ExitVerdict::Met)

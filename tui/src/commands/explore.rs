@@ -6,7 +6,7 @@ use clap::Args;
 use tribunal::trial::explore::{Plan, Shard};
 use tribunal_console::files::{CommandPaths, OutputKind};
 use tribunal_console::problem::{ExitVerdict, Problem};
-use tribunal_console::search::report::Repeat;
+use tribunal_console::search::report::RerunCommand;
 use tribunal_console::search::run::SeedSearch;
 use tribunal_console::source::{Changes, find, seeds};
 
@@ -60,11 +60,11 @@ impl Explore {
         let jobs = self.jobs.unwrap_or_else(|| std::thread::available_parallelism().map_or(1, std::num::NonZero::get)).max(1);
         let seeds = self.seeds.clone().unwrap_or(0..if self.time.is_some() { SEEDS_MAX } else { 100 });
         let plan = Plan { seeds, jobs, shard: self.shard.unwrap_or(Shard::WHOLE) };
-        let repeat = Repeat { scenario: self.scenario.clone(), arguments: self.changes.as_arguments(&self.changes.settings) };
+        let rerun = RerunCommand { scenario: self.scenario.clone(), arguments: self.changes.as_arguments(&self.changes.settings) };
         let search = SeedSearch {
             scenario,
             plan,
-            repeat,
+            repeat: rerun,
             time: self.time,
             until_failure: self.until_failure,
             results: self.results.as_deref(),
@@ -78,8 +78,8 @@ impl Explore {
 
 /// Parses a shard written as `I/N`, where `I` is zero-based.
 fn shard(text: &str) -> Result<Shard, String> {
-    let wrong = || format!("invalid shard `{text}`: expected I/N, where I is between 0 and N - 1");
-    let (index, of) = text.split_once('/').ok_or_else(wrong)?;
-    let (index, of) = (index.parse().map_err(|_| wrong())?, of.parse().map_err(|_| wrong())?);
-    if index < of { Ok(Shard { index, of }) } else { Err(wrong()) }
+    let invalid = || format!("invalid shard `{text}`: expected I/N, where I is between 0 and N - 1");
+    let (index, shard_count) = text.split_once('/').ok_or_else(invalid)?;
+    let (index, shard_count) = (index.parse().map_err(|_| invalid())?, shard_count.parse().map_err(|_| invalid())?);
+    if index < shard_count { Ok(Shard { index, of: shard_count }) } else { Err(invalid()) }
 }

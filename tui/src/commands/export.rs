@@ -11,13 +11,13 @@ use tribunal_console::files::{self, CommandPaths, OutputKind};
 use tribunal_console::perfetto::perfetto;
 use tribunal_console::problem::{ExitVerdict, Problem};
 use tribunal_console::source::{self, ScenarioOptions};
-use tribunal_screen::clip::{beats, picture};
-use tribunal_screen::export::{Format, cast};
+use tribunal_screen::clip::{key_events, render_svg};
+use tribunal_screen::export::{Format, record_asciicast};
 use tribunal_screen::launch;
 use tribunal_screen::screen::{self, ViewKind};
 use tribunal_site::export::animation;
 
-use super::watch::{self, ColourChoice, ViewChoice};
+use super::watch::{self, ColorChoice, ViewChoice};
 
 /// Export part of a run as an asciinema recording, an animation or a Perfetto trace, or export a single frame as an image or text.
 #[derive(Args, Debug)]
@@ -26,7 +26,7 @@ pub(crate) struct Export {
     options: ScenarioOptions,
     /// The output format.
     #[arg(long, value_enum, default_value_t = ExportForm::Cast)]
-    format: ExportForm,
+    format: ExportFormat,
     /// Export the Flow view as an animated SVG image instead of the terminal UI. Records move from the producers through the
     /// partitions to the consumers, and each step has a caption.
     #[arg(long, conflicts_with_all = ["format", "from", "to", "only", "seconds", "view", "size", "ascii", "color"])]
@@ -60,14 +60,14 @@ pub(crate) struct Export {
     ascii: bool,
     /// The color mode.
     #[arg(long, value_enum, default_value_t = ColourChoice::Auto)]
-    color: ColourChoice,
+    color: ColorChoice,
     /// The file to write. Defaults to standard output.
     #[arg(short, long, value_name = "FILE")]
     output: Option<PathBuf>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-enum ExportForm {
+enum ExportFormat {
     /// A terminal recording with one frame per key event (asciicast v2).
     Cast,
     /// An SVG image of the first frame, or an animation if `--to` is given.
@@ -81,9 +81,9 @@ enum ExportForm {
     Perfetto,
 }
 
-impl ExportForm {
+impl ExportFormat {
     /// Returns the corresponding single-frame format, or `None` if this format cannot hold a single frame.
-    fn still(self) -> Option<Format> {
+    fn frame_format(self) -> Option<Format> {
         match self {
             Self::Cast | Self::Perfetto => None,
             Self::Svg => Some(Format::Svg),
@@ -99,31 +99,31 @@ impl Export {
         if self.scene {
             return self.write(&animation(&self.options, self.partition.as_deref(), self.record.as_deref())?);
         }
-        if self.format == ExportForm::Perfetto {
+        if self.format == ExportFormat::Perfetto {
             return self.perfetto();
         }
-        let moves = (self.to.is_some() || !self.only.is_empty()) && self.format == ExportForm::Svg;
-        if self.to.is_some() && !moves && self.format.still().is_some() {
+        let is_animated = (self.to.is_some() || !self.only.is_empty()) && self.format == ExportFormat::Svg;
+        if self.to.is_some() && !is_animated && self.format.frame_format().is_some() {
             let help = "omit --to, or export several frames with --format cast or --format svg";
             return Err(Problem::with_help(
                 "--to cannot be used with this format, which contains only the frame selected by --from",
                 help,
             ));
         }
-        if !self.only.is_empty() && !moves && self.format.still().is_some() {
+        if !self.only.is_empty() && !is_animated && self.format.frame_format().is_some() {
             let help = "select a single frame with --from";
             return Err(Problem::with_help("--only selects several frames, but this format contains only one frame", help));
         }
-        if self.seconds.is_some() && !moves {
+        if self.seconds.is_some() && !is_animated {
             let help = "export an animation with --format svg --to STEP";
             return Err(Problem::with_help("--seconds applies only to animations", help));
         }
         let recorded = source::record(&self.options)?;
-        let step = |text: &Option<String>| text.as_deref().map(|text| source::step_of(&recorded.trace, text)).transpose();
+        let step = |text: &Option<String>| text.as_deref().map(|text| source::resolve_step(&recorded.trace, text)).transpose();
         let (from, to) = (step(&self.from)?, step(&self.to)?);
-        let only = self.only.iter().map(|text| source::step_of(&recorded.trace, text)).collect::<Result<Vec<_>, _>>()?;
+        let only = self.only.iter().map(|text| source::resolve_step(&recorded.trace, text)).collect::<Result<Vec<_>, _>>()?;
         let mut model = match self.view.into() {
-            ViewKind::Futures => launch::compared(recorded, &self.options)?,
+            ViewKind::Futures => launch::comparison_model(recorded, &self.options)?,
             _ => launch::model(recorded, &self.options),
         };
         model.shows = self.view.into();
@@ -132,18 +132,18 @@ impl Export {
             Some(step) => model.move_to(step),
             // The model is already positioned at the first difference between the two runs.
             None if model.fork.is_some() => {}
-            None => model.move_to_opening(),
+            None => model.move_to_initial_step(),
         }
-        let look = watch::printed_look(self.color, self.ascii);
-        let text = match self.format.still().filter(|_| !moves) {
-            Some(format) => screen::snapshot(&model, self.size, format, look),
+        let appearance = watch::printed_appearance(self.color, self.ascii);
+        let text = match self.format.frame_format().filter(|_| !is_animated) {
+            Some(format) => screen::snapshot(&model, self.size, format, appearance),
             None => {
                 let steps =
-                    if only.is_empty() { beats(&model, model.cursor(), to.unwrap_or(model.recording.last()))? } else { only };
-                if moves {
-                    picture(&mut model, &steps, self.size, look, self.seconds)
+                    if only.is_empty() { key_events(&model, model.cursor(), to.unwrap_or(model.recording.last()))? } else { only };
+                if is_animated {
+                    render_svg(&mut model, &steps, self.size, appearance, self.seconds)
                 } else {
-                    cast(&mut model, &steps, self.size, look)?
+                    record_asciicast(&mut model, &steps, self.size, appearance)?
                 }
             }
         };
@@ -170,7 +170,7 @@ impl Export {
         }
         let trace = source::record(&self.options)?.trace;
         let time = |text: &Option<String>| -> Result<Option<Instant>, Problem> {
-            let step = text.as_deref().map(|text| source::step_of(&trace, text)).transpose()?;
+            let step = text.as_deref().map(|text| source::resolve_step(&trace, text)).transpose()?;
             Ok(step.and_then(|step| trace.event(step)).map(|event| event.at))
         };
         let (from, to) = (time(&self.from)?.unwrap_or(Instant::ZERO), time(&self.to)?.unwrap_or(Instant(u64::MAX)));

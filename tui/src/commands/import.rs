@@ -23,12 +23,12 @@ pub(crate) struct Import {
     #[arg(long, short, value_name = "FILE")]
     output: Option<PathBuf>,
     #[command(flatten)]
-    facts: ClusterFacts,
+    facts: ClusterOverrides,
 }
 
 /// The options that state what the files do not say.
 #[derive(Args, Debug)]
-pub(crate) struct ClusterFacts {
+pub(crate) struct ClusterOverrides {
     /// The number of brokers, if the files describe only some of them.
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=63))]
     brokers: Option<u16>,
@@ -41,7 +41,7 @@ pub(crate) struct ClusterFacts {
 }
 
 fn release(text: &str) -> Result<Release, String> {
-    Release::named(text).ok_or_else(|| format!("expected one of {}, with or without a patch number", Release::WORDS.join(", ")))
+    Release::from_name(text).ok_or_else(|| format!("expected one of {}, with or without a patch number", Release::NAMES.join(", ")))
 }
 
 /// Parses `NAME=VALUE`. The options are repeated in reports, so the value of a secret is discarded. No secret affects a simulation.
@@ -54,7 +54,7 @@ fn variable(text: &str) -> Result<(String, String), String> {
     Ok((name.trim().to_owned(), if is_secret { known::HIDDEN } else { value.trim() }.to_owned()))
 }
 
-impl ClusterFacts {
+impl ClusterOverrides {
     pub(crate) fn options(&self) -> ImportOptions {
         ImportOptions { brokers: self.brokers, kafka: self.kafka, variables: self.variables.clone() }
     }
@@ -77,6 +77,6 @@ impl Import {
         let name = path.display().to_string();
         let next =
             format!("Wrote {name}. Test it with `tribunal audit {0}`, or add a fault and use `tribunal run {0}`.", quoted(&name));
-        output::print(&format!("{}\n\n{}\n", imported.notes.lines().join("\n"), output::in_line(&next)))
+        output::print(&format!("{}\n\n{}\n", imported.notes.lines().join("\n"), output::escape_line(&next)))
     }
 }

@@ -26,25 +26,25 @@ pub(crate) struct Learn {
 #[derive(Subcommand, Debug)]
 enum LearnAction {
     /// Print an exercise's task and create the file for your answer.
-    Next(Which),
+    Next(ExerciseArg),
     /// Grade an answer. The exit status is 0 if the answer passes, 1 if it fails, and 2 if the file cannot be read.
     Check {
         #[command(flatten)]
-        which: Which,
+        which: ExerciseArg,
         /// Print one JSON object instead of text.
         #[arg(long)]
         json: bool,
     },
     /// Grade an answer each time you save it. Press Enter to open the failing run.
-    Watch(Which),
+    Watch(ExerciseArg),
     /// Print the next of an exercise's three hints.
-    Hint(Which),
+    Hint(ExerciseArg),
     /// Print a solution, after you have passed the exercise or seen all of its hints.
-    Solution(Which),
+    Solution(ExerciseArg),
     /// Start an exercise over. Your current answer is kept as a backup.
     Reset {
         #[command(flatten)]
-        which: Which,
+        which: ExerciseArg,
         /// Do not ask for confirmation.
         #[arg(long)]
         yes: bool,
@@ -65,7 +65,7 @@ enum LearnAction {
 }
 
 #[derive(Args, Debug)]
-struct Which {
+struct ExerciseArg {
     /// The exercise, such as 06-durable, durable, 6 (the first exercise in chapter 6) or shop (the next shop exercise). Defaults to
     /// the next exercise.
     exercise: Option<String>,
@@ -83,42 +83,42 @@ impl Learn {
         }
         match &self.action {
             None => {
-                course.look_again()?;
+                course.regrade_changed()?;
                 let shop = course.shop();
-                output::print(&text::list(&course.exercises, &course.progress, course.upcoming(), shop.as_deref()))
+                output::print(&text::list(&course.exercises, &course.progress, course.next_exercise(), shop.as_deref()))
             }
-            Some(LearnAction::Next(which)) => {
-                if which.exercise.is_none() && course.upcoming().is_none() {
+            Some(LearnAction::Next(arg)) => {
+                if arg.exercise.is_none() && course.next_exercise().is_none() {
                     return output::print("You have passed all exercises.");
                 }
-                let exercise = course.exercise(which.exercise.as_deref())?;
-                course.begin(&exercise, which.exercise.is_some())
+                let exercise = course.exercise(arg.exercise.as_deref())?;
+                course.begin(&exercise, arg.exercise.is_some())
             }
-            Some(LearnAction::Check { which, json }) => {
-                let exercise = course.exercise(which.exercise.as_deref())?;
+            Some(LearnAction::Check { which: arg, json }) => {
+                let exercise = course.exercise(arg.exercise.as_deref())?;
                 course.check(&exercise, *json)
             }
-            Some(LearnAction::Watch(which)) => {
-                let exercise = course.exercise(which.exercise.as_deref())?;
-                watching::watch(&mut course, &exercise, |run| super::watch::Watch::of_run(run).execute().map(drop))
+            Some(LearnAction::Watch(arg)) => {
+                let exercise = course.exercise(arg.exercise.as_deref())?;
+                watching::watch(&mut course, &exercise, |run| super::watch::Watch::for_run(run).execute().map(drop))
             }
-            Some(LearnAction::Hint(which)) => {
-                let exercise = course.exercise(which.exercise.as_deref())?;
+            Some(LearnAction::Hint(arg)) => {
+                let exercise = course.exercise(arg.exercise.as_deref())?;
                 course.hint(&exercise)
             }
-            Some(LearnAction::Solution(which)) => {
-                let exercise = course.exercise(which.exercise.as_deref())?;
+            Some(LearnAction::Solution(arg)) => {
+                let exercise = course.exercise(arg.exercise.as_deref())?;
                 course.solution(&exercise)
             }
-            Some(LearnAction::Reset { which, yes }) => {
-                let exercise = course.exercise(which.exercise.as_deref())?;
+            Some(LearnAction::Reset { which: arg, yes }) => {
+                let exercise = course.exercise(arg.exercise.as_deref())?;
                 course.reset(&exercise, *yes)
             }
             Some(LearnAction::Receipt { name }) => {
-                course.look_again()?;
-                course.receipt(name.as_deref())
+                course.regrade_changed()?;
+                course.write_submission(name.as_deref())
             }
-            Some(LearnAction::Grade { folder, csv }) => grading::grade_all(folder, *csv),
+            Some(LearnAction::Grade { folder: directory, csv }) => grading::grade_all(directory, *csv),
         }
     }
 }

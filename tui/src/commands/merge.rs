@@ -9,10 +9,10 @@ use tribunal::event::counted;
 use tribunal_console::output;
 use tribunal_console::problem::{ExitVerdict, Problem};
 use tribunal_console::search::combined::CombinedRuns;
-use tribunal_console::search::file::{ReadResults, read};
+use tribunal_console::search::file::{ResultsInfo, read};
 use tribunal_console::search::missing::missing_runs;
 use tribunal_console::search::report::{SearchReport, print_verdict};
-use tribunal_console::search::results::{of_batch, of_failure};
+use tribunal_console::search::results::{batch_json, failure_json};
 
 /// Combine the files written by `explore --results` on one or more machines, and report each kind of failure and any missing shards
 /// or seeds.
@@ -33,29 +33,29 @@ impl Merge {
     pub(crate) fn execute(&self) -> Result<ExitVerdict, Problem> {
         let (mut runs, mut notes) = (CombinedRuns::default(), Vec::new());
         let files = self.read_files(&mut runs, &mut notes)?;
-        let Some(ReadResults { head, .. }) = files.first() else {
+        let Some(ResultsInfo { head, .. }) = files.first() else {
             return Err(Problem::new("none of the files contains results"));
         };
         let mut batch = runs.batch;
         batch.sort();
-        let repeat = head.repeat();
+        let rerun = head.rerun();
         let missing = missing_runs(&files, &batch.done);
-        let mut verdict = Verdict::of_batch(&batch);
+        let mut verdict = Verdict::from_batch(&batch);
         missing.sentences().into_iter().for_each(|sentence| verdict.add_missing_runs(sentence));
         verdict.warnings.clone_from(&notes);
         if self.json {
-            let more = [
+            let extra = [
                 ("scenario", json!(head.explore)),
                 ("version", json!(head.version)),
-                ("failures", batch.failures.iter().map(|failure| of_failure(failure, &repeat)).collect()),
+                ("failures", batch.failures.iter().map(|failure| failure_json(failure, &rerun)).collect()),
                 ("missing", json!(missing.seeds)),
                 ("missing_shards", missing.shards.iter().map(|shard| json!([shard.index, shard.of])).collect()),
                 ("notes", json!(notes)),
             ];
-            output::line(&of_batch(&batch, &verdict, &repeat, more).to_string())?;
+            output::line(&batch_json(&batch, &verdict, &rerun, extra).to_string())?;
         } else {
-            let name = output::in_line(&head.explore);
-            SearchReport { name: &name, repeat: &repeat, batch: &batch, rates: None, has_marks: self.marks }.print()?;
+            let name = output::escape_line(&head.explore);
+            SearchReport { name: &name, repeat: &rerun, batch: &batch, rates: None, has_marks: self.marks }.print()?;
             print_verdict(&verdict)?;
         }
         Ok((&verdict).into())
@@ -63,13 +63,13 @@ impl Merge {
 
     /// Adds the runs of all files to `runs`, and appends a note for each irregularity. Returns an error if the files belong to
     /// different searches.
-    fn read_files(&self, runs: &mut CombinedRuns, notes: &mut Vec<String>) -> Result<Vec<ReadResults>, Problem> {
-        let mut files: Vec<ReadResults> = Vec::new();
+    fn read_files(&self, runs: &mut CombinedRuns, notes: &mut Vec<String>) -> Result<Vec<ResultsInfo>, Problem> {
+        let mut files: Vec<ResultsInfo> = Vec::new();
         for path in &self.files {
             let (name, repeated_before) = (path.display(), runs.repeated);
             let file = read(path, runs)?;
             if let Some((first, first_path)) = files.first().zip(self.files.first())
-                && !file.head.is_like(&first.head)
+                && !file.head.is_same_search(&first.head)
             {
                 let message = format!("{name} and {} contain the results of different searches", first_path.display());
                 return Err(Problem::with_help(message, "all files must use the same scenario, settings and version of Tribunal"));

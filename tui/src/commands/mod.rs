@@ -17,10 +17,10 @@ mod open;
 mod play;
 mod replay;
 mod run;
+mod scenarios;
 mod serve;
 mod shell;
 mod shrink;
-mod stories;
 mod verify;
 mod watch;
 
@@ -119,9 +119,9 @@ pub(crate) fn run() -> ExitCode {
     let arguments =
         match help::grouped(Arguments::command()).try_get_matches().and_then(|matches| Arguments::from_arg_matches(&matches)) {
             Ok(arguments) => arguments,
-            Err(refusal) => {
-                let _ = refusal.print();
-                return ExitCode::from(if refusal.use_stderr() { 2 } else { 0 });
+            Err(parse_error) => {
+                let _ = parse_error.print();
+                return ExitCode::from(if parse_error.use_stderr() { 2 } else { 0 });
             }
         };
     let on_closed_pipe = arguments.command.as_ref().map_or(OnClosedPipe::Succeed, ProgramCommand::on_closed_pipe);
@@ -129,7 +129,7 @@ pub(crate) fn run() -> ExitCode {
         output::continue_after_closed_pipe();
     }
     let result = match arguments.command {
-        None => stories::browse(),
+        None => scenarios::browse(),
         Some(ProgramCommand::Run(command)) => command.execute(),
         Some(ProgramCommand::Watch(command)) => command.execute(),
         Some(ProgramCommand::Play(command)) => command.execute(),

@@ -9,11 +9,11 @@ use clap::Args;
 use serde_json::json;
 use tribunal::config::nearest;
 use tribunal::scenario::MUSEUM;
-use tribunal_console::museum::exhibit::{Exhibit, ShownRule};
+use tribunal_console::museum::exhibit::{Exhibit, ExhibitRun};
 use tribunal_console::museum::{WIDTH, detail};
 use tribunal_console::output;
 use tribunal_console::problem::{ExitVerdict, Problem};
-use tribunal_console::source::{kind_word, seeds};
+use tribunal_console::source::{kind_name, seeds};
 use tribunal_console::text::wrapped;
 
 /// Reproduce well-known Kafka failures, with and without their fixes.
@@ -32,18 +32,18 @@ pub(crate) struct Museum {
 impl Museum {
     pub(crate) fn execute(&self) -> Result<ExitVerdict, Problem> {
         let selected = self.selected()?;
-        let is_one = self.name.is_some();
-        if !self.json && !is_one {
-            output::line(&opening(selected.len(), self.seeds.as_ref()))?;
+        let is_single = self.name.is_some();
+        if !self.json && !is_single {
+            output::line(&header(selected.len(), self.seeds.as_ref()))?;
             output::line("")?;
         }
         let mut exhibits = Vec::new();
         for (name, text) in selected {
             if output::is_closed() {
-                return output::cut_short(!exhibits.iter().all(Exhibit::behaves));
+                return output::early_exit_verdict(!exhibits.iter().all(Exhibit::meets_expectations));
             }
             let exhibit = Exhibit::run(name, text, self.seeds.as_ref())?;
-            match (self.json, is_one) {
+            match (self.json, is_single) {
                 (true, _) => {}
                 (false, true) => detail::print(&exhibit)?,
                 (false, false) => {
@@ -53,38 +53,38 @@ impl Museum {
             }
             exhibits.push(exhibit);
         }
-        let behaving = exhibits.iter().filter(|exhibit| exhibit.behaves()).count();
+        let passed = exhibits.iter().filter(|exhibit| exhibit.meets_expectations()).count();
         if self.json {
             output::line(&as_json(&exhibits).to_string())?;
         } else {
-            output::line(&closing(behaving, exhibits.len()))?;
+            output::line(&footer(passed, exhibits.len()))?;
         }
-        Ok(if behaving == exhibits.len() { ExitVerdict::Met } else { ExitVerdict::NotMet })
+        Ok(if passed == exhibits.len() { ExitVerdict::Met } else { ExitVerdict::NotMet })
     }
 
     /// Returns the exhibits that match the given name, or all exhibits if no name was given.
     fn selected(&self) -> Result<Vec<(&'static str, &'static str)>, Problem> {
         let Some(name) = &self.name else { return Ok(MUSEUM.to_vec()) };
         let number = |full: &'static str| full.split_once('-').map_or(full, |(number, _)| number);
-        let bare = |full: &'static str| full.split_once('-').map_or(full, |(_, bare)| bare);
+        let short_name = |full: &'static str| full.split_once('-').map_or(full, |(_, short_name)| short_name);
         let lowercase = name.to_lowercase();
         // `r12` matches r12a, r12b and r12c.
-        let room = |full: &'static str| number(full).trim_end_matches(|letter: char| letter.is_ascii_lowercase());
-        let is_meant = |full: &'static str| [full, number(full), room(full), bare(full)].contains(&lowercase.as_str());
-        let found: Vec<_> = MUSEUM.iter().copied().filter(|(full, _)| is_meant(full)).collect();
+        let category = |full: &'static str| number(full).trim_end_matches(|ch: char| ch.is_ascii_lowercase());
+        let is_match = |full: &'static str| [full, number(full), category(full), short_name(full)].contains(&lowercase.as_str());
+        let found: Vec<_> = MUSEUM.iter().copied().filter(|(full, _)| is_match(full)).collect();
         if !found.is_empty() {
             return Ok(found);
         }
-        let words = MUSEUM.iter().flat_map(|(full, _)| [*full, number(full), bare(full)]);
+        let words = MUSEUM.iter().flat_map(|(full, _)| [*full, number(full), short_name(full)]);
         let help = match nearest(&lowercase, words) {
-            Some(meant) => format!("did you mean `{meant}`?"),
+            Some(suggestion) => format!("did you mean `{suggestion}`?"),
             None => "run `tribunal museum` to list the exhibits".to_owned(),
         };
         Err(Problem::with_help(format!("the museum has no exhibit `{name}`"), help))
     }
 }
 
-fn opening(count: usize, seeds: Option<&Range<u64>>) -> String {
+fn header(count: usize, seeds: Option<&Range<u64>>) -> String {
     let mut text = format!(
         "The museum reproduces {count} well-known Kafka failures, and then reruns each failure with its fixes, \
          using\nthe same seed and faults. `tribunal museum r1` prints the details of an exhibit, and\n`tribunal watch \
@@ -96,27 +96,27 @@ fn opening(count: usize, seeds: Option<&Range<u64>>) -> String {
     text
 }
 
-fn closing(behaving: usize, all: usize) -> String {
-    if behaving == all {
-        format!("PASSED: {all} of {all} exhibits behaved as expected.")
+fn footer(passed: usize, total: usize) -> String {
+    if passed == total {
+        format!("PASSED: {total} of {total} exhibits behaved as expected.")
     } else {
-        format!("FAILED: only {behaving} of {all} exhibits behaved as expected.")
+        format!("FAILED: only {passed} of {total} exhibits behaved as expected.")
     }
 }
 
 /// Formats an exhibit for the list, with its name, its kind, its first sentence and the result of each run.
 fn row(exhibit: &Exhibit) -> String {
-    let mark = if exhibit.behaves() { '✓' } else { '✗' };
-    let mut text = format!("{mark} {}   {}\n", exhibit.name, kind_word(exhibit.scenario.kind));
+    let symbol = if exhibit.meets_expectations() { '✓' } else { '✗' };
+    let mut text = format!("{symbol} {}   {}\n", exhibit.name, kind_name(exhibit.scenario.kind));
     for line in wrapped(exhibit.headline(), WIDTH - 4) {
         text += &format!("    {line}\n");
     }
-    let under = |shown: &ShownRule| shown.rule.as_ref().map_or("original".to_owned(), |rule| format!("with {rule}"));
-    let width = exhibit.shown.iter().map(|shown| under(shown).chars().count()).max().unwrap_or(0);
-    for shown in &exhibit.shown {
-        text += &format!("      {:<width$}  {}\n", under(shown), shown.result());
-        for wrong in shown.differences() {
-            text += &format!("      {:<width$}  ✗ {wrong}\n", "");
+    let variant = |run: &ExhibitRun| run.rule.as_ref().map_or("original".to_owned(), |alternative| format!("with {alternative}"));
+    let width = exhibit.shown.iter().map(|run| variant(run).chars().count()).max().unwrap_or(0);
+    for run in &exhibit.shown {
+        text += &format!("      {:<width$}  {}\n", variant(run), run.result());
+        for difference in run.differences() {
+            text += &format!("      {:<width$}  ✗ {difference}\n", "");
         }
     }
     text
@@ -128,15 +128,15 @@ fn as_json(exhibits: &[Exhibit]) -> serde_json::Value {
         .map(|exhibit| {
             json!({
                 "name": exhibit.name,
-                "kind": kind_word(exhibit.scenario.kind),
-                "behaves": exhibit.behaves(),
-                "runs": exhibit.shown.iter().map(ShownRule::as_json).collect::<Vec<_>>(),
+                "kind": kind_name(exhibit.scenario.kind),
+                "behaves": exhibit.meets_expectations(),
+                "runs": exhibit.shown.iter().map(ExhibitRun::as_json).collect::<Vec<_>>(),
             })
         })
         .collect();
     json!({
         "version": env!("CARGO_PKG_VERSION"),
-        "behave": exhibits.iter().all(Exhibit::behaves),
+        "behave": exhibits.iter().all(Exhibit::meets_expectations),
         "exhibits": all,
     })
 }

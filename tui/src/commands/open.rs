@@ -9,8 +9,8 @@ use tribunal_console::problem::{ExitVerdict, Problem};
 use tribunal_console::source::{self, Changes, ScenarioOptions};
 use tribunal_screen::screen::ViewKind;
 use tribunal_site::page::Page;
+use tribunal_site::page::animation::{self as moving, ANIMATION, AnimationRequest};
 use tribunal_site::page::link::FrameLink;
-use tribunal_site::page::picture::{self as moving, PICTURE, PictureRequest};
 use tribunal_site::page::play::PLAY;
 use tribunal_site::server::{html, public_address, show};
 
@@ -56,17 +56,17 @@ impl Open {
     /// Returns the initial state of each tab and the URL fragment. Returns an error if the scenario or a change to it is invalid.
     fn page(&self) -> Result<(Page, String), Problem> {
         let Some(name) = &self.scenario else { return Ok((Page::default(), String::new())) };
-        if name.split(['/', '?']).next() == Some(PICTURE) && !Path::new(name).exists() {
-            if let Some(story) = name.strip_prefix("picture/").and_then(|rest| rest.split('?').next()) {
-                source::find_with_seed(story)?;
+        if name.split(['/', '?']).next() == Some(ANIMATION) && !Path::new(name).exists() {
+            if let Some(scenario_name) = name.strip_prefix("picture/").and_then(|rest| rest.split('?').next()) {
+                source::find_with_seed(scenario_name)?;
             }
-            moving::answer(&PictureRequest { address: name.clone(), is_narrow: false })
+            moving::handle(&AnimationRequest { address: name.clone(), is_narrow: false })
                 .map_err(|error| Problem::new(error.message))?;
             return Ok((Page::default(), format!("#{name}")));
         }
         if name.split('/').next() == Some(PLAY) && !Path::new(name).exists() {
-            let Some(story) = name.strip_prefix("play/") else { return Ok((Page::default(), format!("#{PLAY}"))) };
-            let (page, link) = Self { scenario: Some(story.to_owned()), ..self.clone() }.page()?;
+            let Some(scenario_name) = name.strip_prefix("play/") else { return Ok((Page::default(), format!("#{PLAY}"))) };
+            let (page, link) = Self { scenario: Some(scenario_name.to_owned()), ..self.clone() }.page()?;
             return Ok((page, link.replacen('#', "#play/", 1)));
         }
         let (scenario, seed) = source::find_with_seed(name)?;
@@ -79,7 +79,7 @@ impl Open {
             Page::with_file(name, &scenario.text)
         };
         let options = ScenarioOptions { scenario: name.clone(), seed: self.seed.or(seed), changes };
-        let mut link = FrameLink::of_command(&options.watch_command());
+        let mut link = FrameLink::from_command(&options.watch_command());
         let view = ViewKind::from(self.frame.view);
         let frame = [
             ("at", self.frame.at.clone()),

@@ -11,7 +11,7 @@ use tribunal_play::terminal::{self, PlayScreen};
 use tribunal_screen::export::Format;
 use tribunal_screen::launch;
 
-use super::watch::{ColourChoice, chosen_look, printed_look};
+use super::watch::{ColorChoice, chosen_appearance, printed_appearance};
 
 /// Change a running cluster by hand: send records, add consumers, crash brokers, and rewind.
 #[derive(Args, Debug)]
@@ -35,7 +35,7 @@ pub(crate) struct Play {
     ascii: bool,
     /// The color mode.
     #[arg(long, value_enum, default_value_t = ColourChoice::Auto)]
-    color: ColourChoice,
+    color: ColorChoice,
     /// Do not capture the mouse, so that you can select text in the terminal.
     #[arg(long)]
     no_mouse: bool,
@@ -47,21 +47,21 @@ impl Play {
             Some(name) => {
                 let (scenario, seed) = source::find_with_seed(name)?;
                 let scenario = self.changes.apply(scenario)?;
-                Playground::of(&scenario, self.seed.or(seed).unwrap_or(scenario.seed), self.at).map_err(Problem::new)?
+                Playground::from_scenario(&scenario, self.seed.or(seed).unwrap_or(scenario.seed), self.at).map_err(Problem::new)?
             }
             None if self.changes.is_empty() => Playground::default(),
             None => return Err(Problem::with_help("these options need a scenario", "name one, as in `tribunal play 06-lost-ack`")),
         };
         if let Some(size) = self.snapshot {
             let mut frame = PlayScreen::new(playground).frame(Rect::from((Position::ORIGIN, size)));
-            printed_look(self.color, self.ascii).apply(&mut frame);
+            printed_appearance(self.color, self.ascii).apply(&mut frame);
             return output::print(&Format::Text.print(&frame));
         }
         if !launch::has_terminal() {
             let help = "use the playground in a browser instead: tribunal open play";
             return Err(Problem::with_help("the playground requires an interactive terminal", help));
         }
-        let saved = terminal::run(playground, chosen_look(self.color, self.ascii), !self.no_mouse)?;
+        let saved = terminal::run(playground, chosen_appearance(self.color, self.ascii), !self.no_mouse)?;
         saved.iter().try_for_each(|message| output::line(message)).map(|()| ExitVerdict::Met)
     }
 }

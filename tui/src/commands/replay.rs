@@ -28,7 +28,7 @@ impl ReplaySession {
         if let Some(file) = &self.trace {
             trace.write(file).map_err(|error| Problem::new(error.to_string()))?;
         }
-        let (mut verdict, ..) = Verdict::of_trace(&source::scenario_of(&trace)?, &trace);
+        let (mut verdict, ..) = Verdict::from_trace(&source::scenario_from_trace(&trace)?, &trace);
         if let Some(step) = difference {
             verdict.add_divergence(step, session.recorded_events());
         }

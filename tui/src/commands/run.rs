@@ -11,13 +11,13 @@ use tribunal::trace::metrics;
 use tribunal::trial::{Outcome, Trial};
 use tribunal_console::files::{self, CommandPaths, OutputKind};
 use tribunal_console::problem::{ExitVerdict, Problem};
-use tribunal_console::run::distances::DistanceCosts;
 use tribunal_console::run::printer::Printer;
+use tribunal_console::run::region_latency::RegionLatencies;
 use tribunal_console::run::report::{Events, RunReport};
 use tribunal_console::source::ScenarioOptions;
 use tribunal_console::stopwatch::Stopwatch;
 use tribunal_console::{history, json, output};
-use tribunal_shell::pair::file_of;
+use tribunal_shell::pair::file_for_cluster;
 
 /// Run a scenario and report what happened.
 #[derive(Args, Clone, Debug)]
@@ -90,11 +90,11 @@ impl Run {
     pub(crate) fn execute(&self) -> Result<ExitVerdict, Problem> {
         let scenario = self.options.read()?;
         self.check_paths(&scenario)?;
-        let mut verdict = self.one(&scenario)?;
+        let mut verdict = self.run_once(&scenario)?;
         if self.rules {
-            for (index, rule) in scenario.rules.iter().enumerate() {
-                let under_rule = scenario.with_settings(&rule.set)?;
-                if self.for_alternative(index).one(&under_rule)? == ExitVerdict::NotMet {
+            for (index, alternative) in scenario.rules.iter().enumerate() {
+                let variant = scenario.with_settings(&alternative.set)?;
+                if self.for_alternative(index).run_once(&variant)? == ExitVerdict::NotMet {
                     verdict = ExitVerdict::NotMet;
                 }
             }
@@ -102,45 +102,45 @@ impl Run {
         Ok(verdict)
     }
 
-    fn one(&self, scenario: &Scenario) -> Result<ExitVerdict, Problem> {
+    fn run_once(&self, scenario: &Scenario) -> Result<ExitVerdict, Problem> {
         let seed = self.options.seed.unwrap_or(scenario.seed);
         let keep_trace = self.trace.is_some() || self.metrics.is_some() || self.history.is_some() || !(self.quiet || self.json);
         // The latencies between regions are measured from the trace's events.
         let keep_trace = keep_trace || (self.json && !scenario.geography.regions.is_empty());
         let host = available(self.host);
         let started = Stopwatch::start();
-        let outcome = Trial::of(scenario).host(host).keep_trace(keep_trace).with_client_summary().run(seed);
+        let outcome = Trial::new(scenario).host(host).keep_trace(keep_trace).with_client_summary().run(seed);
         let wall_us = started.elapsed().0;
         // A target that matches no process is an error in the scenario, which has its own exit status.
-        let is_missed = |fault: &&FaultEffect| {
+        let is_unfired = |fault: &&FaultEffect| {
             fault.effect.was_missed && outcome.verdict.failures.iter().any(|failure| failure.subject == fault.text)
         };
-        if let Some(missed) = outcome.summary.faults.iter().filter(|fault| !fault.is_random).find(is_missed) {
+        if let Some(unfired) = outcome.summary.faults.iter().filter(|fault| !fault.is_random).find(is_unfired) {
             let help = "a target such as leader(orders-0) is resolved from the latest committed metadata when the fault fires";
-            return Err(Problem::with_help(format!("the target of this fault matched no process: {}", missed.text), help));
+            return Err(Problem::with_help(format!("the target of this fault matched no process: {}", unfired.text), help));
         }
         if let (Some(path), Some(trace)) = (&self.trace, &outcome.trace) {
             trace.write(path).map_err(|error| Problem::new(error.to_string()))?;
         }
         if let (Some(path), Some(trace)) = (&self.metrics, &outcome.trace) {
-            let samples = metrics::sample_with(&trace.events, METRICS_INTERVAL, &scenario.promises().read_committed);
+            let samples = metrics::sample_with(&trace.events, METRICS_INTERVAL, &scenario.guarantees().read_committed);
             let written = files::replace(path, &metrics::to_csv(&samples, &trace.names()));
             written.map_err(|error| Problem::new(format!("cannot write {}: {error}", path.display())))?;
         }
         if self.json {
-            let mut told = json::of_run(scenario, &outcome, wall_us);
-            if let (Some(keys), Some(costs)) =
-                (told.as_object_mut(), DistanceCosts::of(&scenario.geography, outcome.trace.as_ref()))
+            let mut run_report = json::run_json(scenario, &outcome, wall_us);
+            if let (Some(keys), Some(latencies)) =
+                (run_report.as_object_mut(), RegionLatencies::from_trace(&scenario.geography, outcome.trace.as_ref()))
             {
-                keys.insert("distances".to_owned(), costs.json());
+                keys.insert("distances".to_owned(), latencies.json());
             }
-            output::line(&told.to_string())?;
+            output::line(&run_report.to_string())?;
         } else {
             self.print(scenario, &outcome)?;
         }
         // Write the history last, so that the verdict is printed even if the disk is full.
         if let (Some(path), Some(trace)) = (&self.history, &outcome.trace) {
-            history::write(path, &trace.events, &scenario.drawn(seed).promises())?;
+            history::write(path, &trace.events, &scenario.for_seed(seed).guarantees())?;
         }
         let strict_failure = self.strict && !(outcome.warnings.is_empty() && outcome.verdict.doubts.is_empty());
         Ok(if strict_failure { ExitVerdict::NotMet } else { (&outcome.verdict).into() })
@@ -176,7 +176,7 @@ impl Run {
     /// first alternative writes `run-1.trace` for `--trace run.trace`. Devices and pipes are shared.
     fn for_alternative(&self, index: usize) -> Self {
         let numbered = |file: &Option<PathBuf>| match file {
-            Some(file) if file.is_file() || !file.exists() => Some(file_of(file, &(index + 1).to_string())),
+            Some(file) if file.is_file() || !file.exists() => Some(file_for_cluster(file, &(index + 1).to_string())),
             other => other.clone(),
         };
         Self { trace: numbered(&self.trace), metrics: numbered(&self.metrics), history: numbered(&self.history), ..self.clone() }
@@ -188,8 +188,8 @@ impl Run {
 fn available(host: HostChoice) -> HostKind {
     match HostKind::from(host).available() {
         Ok(host) => host,
-        Err(why) => {
-            output::note(why);
+        Err(reason) => {
+            output::note(reason);
             HostKind::Plain
         }
     }

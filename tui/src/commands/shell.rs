@@ -6,7 +6,7 @@ use clap::Args;
 use tribunal_console::problem::{ExitVerdict, Problem};
 use tribunal_console::{output, source};
 use tribunal_shell::input::{NextLine, ShellInput};
-use tribunal_shell::prompt::{AfterLine, PromptSession};
+use tribunal_shell::prompt::{NextAction, PromptSession};
 
 /// Control three simulated brokers from a shell, using Kafka's command-line tools and fault injection commands.
 ///
@@ -27,7 +27,7 @@ impl Shell {
         let is_terminal = input.is_terminal();
         if is_terminal {
             handle_interrupts(&session)?;
-            give_back_terminal()?;
+            restore_terminal_on_signal()?;
             output::line(&greeting(self.seed))?;
         }
         let mut has_failed = false;
@@ -38,10 +38,10 @@ impl Shell {
             {
                 print(&summary)?;
             }
-            session.forget_interrupt();
+            session.clear_interrupt();
             let reply = match input.read(&session)? {
                 NextLine::Line(line) => session.execute(&line),
-                line @ (NextLine::NotText(_) | NextLine::TooLong) => session.reject_line(&line.refusal()),
+                line @ (NextLine::NotText(_) | NextLine::TooLong) => session.reject_line(&line.error_message()),
                 NextLine::Cancelled => {
                     print(&session.end_input().unwrap_or_default())?;
                     continue;
@@ -61,9 +61,9 @@ impl Shell {
             print(&reply.text)?;
             has_failed |= reply.is_error;
             match reply.next {
-                AfterLine::Continue => {}
-                AfterLine::Watch(scenario) => tribunal_screen::launch::show_end(source::record_scenario(*scenario, self.seed))?,
-                AfterLine::Quit => break,
+                NextAction::Continue => {}
+                NextAction::Watch(scenario) => tribunal_screen::launch::show_end(source::record_scenario(*scenario, self.seed))?,
+                NextAction::Quit => break,
             }
         }
         Ok(if has_failed && !is_terminal { ExitVerdict::NotMet } else { ExitVerdict::Met })
@@ -90,10 +90,10 @@ fn handle_interrupts(session: &PromptSession) -> Result<(), Problem> {
     use signal_hook::flag::{register, register_conditional_shutdown};
 
     let flag = session.interrupt_flag();
-    let wrong = |error: std::io::Error| Problem::new(format!("cannot install the Ctrl-C handler: {error}"));
+    let to_problem = |error: std::io::Error| Problem::new(format!("cannot install the Ctrl-C handler: {error}"));
     // Register the conditional handler first, because it must check the flag before the other handler sets it on the first signal.
-    register_conditional_shutdown(SIGINT, 130, std::sync::Arc::clone(&flag)).map_err(wrong)?;
-    register(SIGINT, flag).map_err(wrong)?;
+    register_conditional_shutdown(SIGINT, 130, std::sync::Arc::clone(&flag)).map_err(to_problem)?;
+    register(SIGINT, flag).map_err(to_problem)?;
     Ok(())
 }
 
@@ -101,7 +101,7 @@ fn handle_interrupts(session: &PromptSession) -> Result<(), Problem> {
 /// echoing input.
 #[cfg(unix)]
 #[allow(clippy::disallowed_methods, reason = "the thread only waits for signals, so runs stay deterministic")]
-fn give_back_terminal() -> Result<(), Problem> {
+fn restore_terminal_on_signal() -> Result<(), Problem> {
     use rustix::termios::{OptionalActions, tcgetattr, tcsetattr};
     use signal_hook::consts::{SIGHUP, SIGQUIT, SIGTERM};
 
@@ -118,7 +118,7 @@ fn give_back_terminal() -> Result<(), Problem> {
 }
 
 #[cfg(not(unix))]
-fn give_back_terminal() -> Result<(), Problem> {
+fn restore_terminal_on_signal() -> Result<(), Problem> {
     Ok(())
 }
 

@@ -15,11 +15,11 @@ use tribunal::time::Duration;
 use tribunal::trial::explore::Plan;
 use tribunal::trial::shrink::{Goal, ShrinkError, Size, script_random_faults, shrink_with_jobs};
 use tribunal::trial::{self, Trial};
-use tribunal_console::doom::main_violation;
 use tribunal_console::files::{CommandPaths, OutputKind, quoted, replace};
 use tribunal_console::output;
+use tribunal_console::point_of_no_return::main_violation;
 use tribunal_console::problem::{ExitVerdict, Problem};
-use tribunal_console::search::run::note_interrupts;
+use tribunal_console::search::run::flag_on_interrupt;
 use tribunal_console::source::{Changes, find, seed};
 
 /// Shrink a failing run by removing the faults, clients and settings that do not affect the failure, and print the result as a
@@ -70,24 +70,25 @@ impl Shrink {
         let goal = self.goal(&scenario, seed)?;
         // The first Ctrl-C stops shrinking and keeps the smallest scenario found so far. A second Ctrl-C exits immediately.
         let is_interrupted = Arc::new(AtomicBool::new(false));
-        note_interrupts(&is_interrupted)?;
+        flag_on_interrupt(&is_interrupted)?;
         let shows_progress = std::io::stderr().is_terminal();
-        let jobs = self.jobs.unwrap_or_else(|| Plan::of(0..0).jobs);
-        let small = shrink_with_jobs(&scenario, seed, &goal, jobs, &mut |size| {
+        let jobs = self.jobs.unwrap_or_else(|| Plan::from_seeds(0..0).jobs);
+        let shrunk = shrink_with_jobs(&scenario, seed, &goal, jobs, &mut |size| {
             if shows_progress {
-                let _ = write!(std::io::stderr().lock(), "\r\x1b[K{}", told(size));
+                let _ = write!(std::io::stderr().lock(), "\r\x1b[K{}", describe_size(size));
             }
             if is_interrupted.load(Ordering::SeqCst) { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
         });
         if shows_progress {
             let _ = write!(std::io::stderr().lock(), "\r\x1b[K");
         }
-        let small = small.map_err(|error| problem(&error, &goal))?;
-        let _ = writeln!(std::io::stderr().lock(), "Shrank the run from {} events to {}", small.before, told(&small.size));
-        for note in &small.notes {
+        let shrunk = shrunk.map_err(|error| problem(&error, &goal))?;
+        let _ =
+            writeln!(std::io::stderr().lock(), "Shrank the run from {} events to {}", shrunk.before, describe_size(&shrunk.size));
+        for note in &shrunk.notes {
             let _ = writeln!(std::io::stderr().lock(), "{note}");
         }
-        self.write(&small.scenario)
+        self.write(&shrunk.scenario)
     }
 
     fn write(&self, scenario: &Scenario) -> Result<ExitVerdict, Problem> {
@@ -112,17 +113,18 @@ impl Shrink {
             return Ok(Goal::Waited(Duration(u64::try_from(length.as_micros()).unwrap_or(u64::MAX))));
         }
         if let Some(name) = &self.check {
-            let names = || CLAIMS.iter().map(|claim| claim.name);
-            if names().all(|known| known != name) {
-                let near = nearest(name, names()).map(|near| format!(" (did you mean `{near}`?)")).unwrap_or_default();
+            let names = || CLAIMS.iter().map(|info| info.name);
+            if names().all(|candidate| candidate != name) {
+                let suggestion =
+                    nearest(name, names()).map(|suggestion| format!(" (did you mean `{suggestion}`?)")).unwrap_or_default();
                 return Err(Problem::with_help(
-                    format!("unknown check `{name}`{near}"),
+                    format!("unknown check `{name}`{suggestion}"),
                     "run `tribunal run SCENARIO --checks` to list the checks",
                 ));
             }
             return Ok(Goal::Violated(name.clone()));
         }
-        let outcome = Trial::of(scenario).keep_trace(false).run(seed);
+        let outcome = Trial::new(scenario).keep_trace(false).run(seed);
         // If no check fails the run, use an expected or advisory violation, because museum scenarios are also worth shrinking.
         let first = trial::failures(scenario, &outcome.checks).next().or_else(|| main_violation(scenario, &outcome.checks));
         let first = first.ok_or_else(|| {
@@ -134,7 +136,7 @@ impl Shrink {
 }
 
 fn problem(error: &ShrinkError, goal: &Goal) -> Problem {
-    let ShrinkError::NotShown { seed, shows } = error else { return Problem::new(error.to_string()) };
+    let ShrinkError::NotShown { seed, shows: violated } = error else { return Problem::new(error.to_string()) };
     let message = match goal {
         Goal::Violated(_) => return Problem::new(error.to_string()),
         Goal::Lost => format!("no record is lost with seed {seed:#x}"),
@@ -143,15 +145,15 @@ fn problem(error: &ShrinkError, goal: &Goal) -> Problem {
             format!("no client waits for {} or longer with seed {seed:#x}", (*length).max(Duration::from_secs(1)))
         }
     };
-    match shows.as_slice() {
+    match violated.as_slice() {
         [] => Problem::new(message),
-        shows => Problem::with_help(message, format!("the run violates {}", shows.join(", "))),
+        violated => Problem::with_help(message, format!("the run violates {}", violated.join(", "))),
     }
 }
 
-fn told(size: &Size) -> String {
+fn describe_size(size: &Size) -> String {
     let Size { events, faults, random_faults, pins, clients, runs } = *size;
-    let count = |count: usize, what: &str| counted(count as u64, what);
+    let count = |count: usize, noun: &str| counted(count as u64, noun);
     let random = if random_faults > 0 { format!(" ({random_faults} generated by [chaos])") } else { String::new() };
     let pins = if pins > 0 { format!(", {}", count(pins, "pinned choice")) } else { String::new() };
     let (faults, clients) = (count(faults, "fault"), count(clients, "client"));

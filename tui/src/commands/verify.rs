@@ -38,7 +38,7 @@ impl Verify {
                         "FAILED: with seed {seed:#x}, the hosts `plain` and `{}` produce different runs",
                         host.name()
                     ))?;
-                    let traces = [HostKind::Plain, host].map(|host| Trial::of(&scenario).host(host).run(seed).trace);
+                    let traces = [HostKind::Plain, host].map(|host| Trial::new(&scenario).host(host).run(seed).trace);
                     if let [Some(left), Some(right)] = &traces {
                         diff::print(left, right)?;
                     }
@@ -76,8 +76,8 @@ impl Verify {
         for choice in &self.changes.choices {
             command.args(["--choose", choice]);
         }
-        if let Some(fortune) = self.changes.luck {
-            command.args(["--randomness", fortune.word()]);
+        if let Some(mode) = self.changes.luck {
+            command.args(["--randomness", mode.as_str()]);
         }
         let output = command.output()?;
         let output: serde_json::Value = serde_json::from_slice(&output.stdout)
@@ -87,5 +87,5 @@ impl Verify {
 }
 
 fn hash(scenario: &Scenario, host: HostKind, seed: u64) -> u64 {
-    Trial::of(scenario).host(host).keep_trace(false).run(seed).hash
+    Trial::new(scenario).host(host).keep_trace(false).run(seed).hash
 }

@@ -7,14 +7,14 @@ use clap::builder::PossibleValue;
 use clap::{Args, ValueEnum};
 use ratatui_core::layout::Size;
 use tribunal_console::problem::{ExitVerdict, Problem};
-use tribunal_console::source::{self, Changes, Fortune, ScenarioOptions};
+use tribunal_console::source::{self, Changes, RandomnessArg, ScenarioOptions};
 use tribunal_course::learn::RunSpec;
 use tribunal_play::terminal::continue_run;
 use tribunal_screen::export::Format;
-use tribunal_screen::launch::{self, choose_partition, compared, recording, size, terminal_look};
+use tribunal_screen::launch::{self, choose_partition, comparison_model, detect_appearance, recording, size};
 use tribunal_screen::narrate::narrate;
-use tribunal_screen::screen::theme::Colours;
-use tribunal_screen::screen::{self, Look, ViewKind};
+use tribunal_screen::screen::theme::Colors;
+use tribunal_screen::screen::{self, Appearance, ViewKind};
 
 /// Step forward and backward through a run, or print a single frame of it.
 #[derive(Args, Debug)]
@@ -32,13 +32,13 @@ pub(crate) struct Watch {
     snapshot: Option<Size>,
     /// The format of the frame.
     #[arg(long, value_enum, default_value_t = FrameForm::Text, requires = "snapshot")]
-    format: FrameForm,
+    format: FrameFormat,
     /// Use only ASCII characters.
     #[arg(long)]
     ascii: bool,
     /// The color mode.
     #[arg(long, value_enum, default_value_t = ColourChoice::Auto)]
-    color: ColourChoice,
+    color: ColorChoice,
     /// Do not capture the mouse, so that you can select text in the terminal.
     #[arg(long)]
     no_mouse: bool,
@@ -85,7 +85,7 @@ impl From<ViewChoice> for ViewKind {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-enum FrameForm {
+enum FrameFormat {
     /// Plain text.
     Text,
     /// Text with ANSI color codes.
@@ -95,7 +95,7 @@ enum FrameForm {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub(crate) enum ColourChoice {
+pub(crate) enum ColorChoice {
     /// Use as many colors as the terminal supports, or no colors if NO_COLOR is set.
     Auto,
     /// 24-bit colors.
@@ -114,39 +114,40 @@ pub(crate) enum ColourChoice {
 
 impl Watch {
     /// Returns the command that shows a built-in scenario.
-    pub(crate) fn of(name: &str) -> Self {
+    pub(crate) fn for_scenario(name: &str) -> Self {
         Self {
             options: ScenarioOptions { scenario: name.to_owned(), seed: None, changes: Changes::default() },
             frame: FrameOptions::default(),
             narrate: false,
             snapshot: None,
-            format: FrameForm::Text,
+            format: FrameFormat::Text,
             ascii: false,
-            color: ColourChoice::Auto,
+            color: ColorChoice::Auto,
             no_mouse: false,
         }
     }
 
     /// Returns the command that shows a run from an exercise.
-    pub(crate) fn of_run(run: &RunSpec) -> Self {
-        let luck = run.is_lucky.then_some(Fortune::Seeded);
-        let changes = Changes { settings: run.settings.clone(), faults: run.faults.clone(), luck, ..Changes::default() };
+    pub(crate) fn for_run(run: &RunSpec) -> Self {
+        let randomness = run.is_lucky.then_some(RandomnessArg::Seeded);
+        let changes =
+            Changes { settings: run.settings.clone(), faults: run.faults.clone(), luck: randomness, ..Changes::default() };
         // A recorded trace already contains its seed.
         let seed = run.recorded.is_none().then_some(run.seed);
         let options = ScenarioOptions { scenario: run.story.clone(), seed, changes };
         let frame = FrameOptions { at: run.at.map(|step| step.0.to_string()), ..FrameOptions::default() };
-        Self { options, frame, ..Self::of("") }
+        Self { options, frame, ..Self::for_scenario("") }
     }
 
     pub(crate) fn execute(&self) -> Result<ExitVerdict, Problem> {
         let recorded = source::record(&self.options)?;
-        let at = self.frame.at.as_deref().map(|text| source::step_of(&recorded.trace, text)).transpose()?;
+        let at = self.frame.at.as_deref().map(|text| source::resolve_step(&recorded.trace, text)).transpose()?;
         if self.narrate {
-            let ascii = self.ascii || terminal_look().ascii;
+            let ascii = self.ascii || detect_appearance().ascii;
             narrate(&recording(recorded), std::io::stdin().lock(), std::io::stdout().lock(), ascii)?;
             return Ok(ExitVerdict::Met);
         }
-        let mut model = compared(recorded, &self.options)?;
+        let mut model = comparison_model(recorded, &self.options)?;
         model.shows = self.frame.view.into();
         choose_partition(&mut model, self.frame.partition.as_deref())?;
         if let Some(text) = &self.frame.follow {
@@ -161,52 +162,52 @@ impl Watch {
             // A snapshot of any view except Flow shows the start of the run unless `--at` is given.
             None if self.snapshot.is_some() && model.shows != ViewKind::Flow => {}
             None => {
-                model.move_to_opening();
+                model.move_to_initial_step();
                 model.open_at_first_record();
             }
         }
         match self.snapshot {
             Some(size) => {
-                let frame = screen::snapshot(&model, size, self.format.into(), self.printed_look());
+                let frame = screen::snapshot(&model, size, self.format.into(), self.printed_appearance());
                 std::io::stdout().lock().write_all(frame.as_bytes())?;
             }
-            None => launch::open(model, chosen_look(self.color, self.ascii), !self.no_mouse, continue_run)?,
+            None => launch::open(model, chosen_appearance(self.color, self.ascii), !self.no_mouse, continue_run)?,
         }
         Ok(ExitVerdict::Met)
     }
 
-    fn printed_look(&self) -> Look {
-        printed_look(self.color, self.ascii)
+    fn printed_appearance(&self) -> Appearance {
+        printed_appearance(self.color, self.ascii)
     }
 }
 
 /// Returns the color and character settings for this terminal, unless the user has chosen others.
-pub(crate) fn chosen_look(color: ColourChoice, ascii: bool) -> Look {
-    let terminal = terminal_look();
-    let colours = if color == ColourChoice::Auto { terminal.colours } else { printed_look(color, ascii).colours };
-    Look { colours, ascii: ascii || terminal.ascii }
+pub(crate) fn chosen_appearance(color: ColorChoice, ascii: bool) -> Appearance {
+    let terminal = detect_appearance();
+    let colors = if color == ColorChoice::Auto { terminal.colours } else { printed_appearance(color, ascii).colours };
+    Appearance { colours: colors, ascii: ascii || terminal.ascii }
 }
 
 /// Returns the color and character settings for a printed frame. By default, these settings do not depend on the terminal's
 /// capabilities.
-pub(crate) fn printed_look(color: ColourChoice, ascii: bool) -> Look {
-    let colours = match color {
-        ColourChoice::Auto => launch::printed_colours(),
-        ColourChoice::Always => Colours::True,
-        ColourChoice::Contrast => Colours::Contrast,
-        ColourChoice::Never => Colours::Mono,
-        ColourChoice::Ansi256 => Colours::Ansi256,
-        ColourChoice::Ansi16 => Colours::Ansi16,
+pub(crate) fn printed_appearance(color: ColorChoice, ascii: bool) -> Appearance {
+    let colors = match color {
+        ColorChoice::Auto => launch::printed_colors(),
+        ColorChoice::Always => Colors::True,
+        ColorChoice::Contrast => Colors::Contrast,
+        ColorChoice::Never => Colors::Mono,
+        ColorChoice::Ansi256 => Colors::Ansi256,
+        ColorChoice::Ansi16 => Colors::Ansi16,
     };
-    Look { colours, ascii }
+    Appearance { colours: colors, ascii }
 }
 
-impl From<FrameForm> for Format {
-    fn from(form: FrameForm) -> Self {
+impl From<FrameFormat> for Format {
+    fn from(form: FrameFormat) -> Self {
         match form {
-            FrameForm::Text => Self::Text,
-            FrameForm::Ansi => Self::Ansi,
-            FrameForm::Svg => Self::Svg,
+            FrameFormat::Text => Self::Text,
+            FrameFormat::Ansi => Self::Ansi,
+            FrameFormat::Svg => Self::Svg,
         }
     }
 }

@@ -6,7 +6,7 @@ use std::process::{Command, Stdio};
 
 use super::serve::Client;
 use crate::files::Directory;
-use crate::process::{Piped, finish, next_line, program};
+use crate::process::{PipedProcess, finish, next_line, program};
 
 fn tribunal_test(arguments: &[&str]) -> (Option<i32>, String) {
     finish(program(["test"]).args(arguments))
@@ -22,7 +22,7 @@ fn send_until_acknowledged(arguments: &[&str]) -> (Option<i32>, String) {
     // The command prints the bootstrap addresses and exits when its input is closed.
     let mut command = program(["test"]);
     command.arg(directory.path("topic.toml")).args(arguments).args(["--", "sh", "-c", "echo $KAFKA_BOOTSTRAP_SERVERS; cat"]);
-    let mut test = Piped::start(command.stderr(Stdio::piped()));
+    let mut test = PipedProcess::start(command.stderr(Stdio::piped()));
     // With `--json`, standard output is reserved for the verdict.
     let addresses = if arguments.contains(&"--json") { next_line(&mut test.errors()) } else { test.line() };
     let addresses: Vec<&str> = addresses.trim().split(',').collect();
@@ -33,7 +33,7 @@ fn send_until_acknowledged(arguments: &[&str]) -> (Option<i32>, String) {
 }
 
 #[test]
-fn a_lost_answer_makes_a_plain_producer_store_its_record_twice() {
+fn lost_response_duplicates_without_idempotence() {
     let (status, verdict) = send_until_acknowledged(&[]);
     assert!(
         status == Some(0) && verdict.contains("PASSED: 1 record acknowledged and none lost, no record was duplicated"),
@@ -49,7 +49,7 @@ fn a_lost_answer_makes_a_plain_producer_store_its_record_twice() {
 }
 
 #[test]
-fn a_record_that_no_broker_stored_leaves_the_test_without_a_verdict() {
+fn no_verdict_if_no_record_was_stored() {
     // The application does not resend a record that the broker has rejected.
     let (status, verdict) = send_until_acknowledged(&["--response-fault", "Produce=INVALID_RECORD", "--allow", "idle"]);
     assert!(
@@ -59,7 +59,7 @@ fn a_record_that_no_broker_stored_leaves_the_test_without_a_verdict() {
 }
 
 #[test]
-fn a_test_expects_a_number_of_records_and_one_result_for_each() {
+fn checks_record_count_and_one_result_per_record() {
     let (status, verdict) = send_until_acknowledged(&["--count", "orders=1", "--within", "30s"]);
     assert!(
         status == Some(0) && verdict.contains("no record was reordered, orders has 1 record, no wait exceeded 30.0 s"),
@@ -82,23 +82,23 @@ fn a_test_expects_a_number_of_records_and_one_result_for_each() {
 }
 
 #[test]
-fn an_answer_is_harmed_for_one_topic_and_the_verdict_is_json() {
+fn response_fault_targets_one_topic_with_json_verdict() {
     let (status, verdict) = send_until_acknowledged(&["--json", "--response-fault", "Produce=drop,topic=orders-0"]);
     let verdict: serde_json::Value = serde_json::from_str(&verdict).expect("nothing else is printed");
     assert_eq!((status, &verdict["met"], &verdict["doubled"]["orders-0"]), (Some(1), &false.into(), &1.into()));
     let (status, verdict) = send_until_acknowledged(&["--response-fault", "Produce=drop,topic=parcels"]);
     assert!(status == Some(1) && verdict.contains("matched no request"), "{verdict}");
-    let (status, said) = tribunal_test(&["--response-fault", "Produce=drop,group=packers", "--", "true"]);
-    assert!(status == Some(2) && said.contains("Produce requests do not contain a group"), "{said}");
+    let (status, output_text) = tribunal_test(&["--response-fault", "Produce=drop,group=packers", "--", "true"]);
+    assert!(status == Some(2) && output_text.contains("Produce requests do not contain a group"), "{output_text}");
 }
 
 #[test]
-fn each_answer_of_one_api_is_harmed_by_all_its_faults() {
+fn all_faults_of_an_api_apply_to_each_response() {
     for order in [["Produce=1ms,times=always", "Produce=drop"], ["Produce=drop", "Produce=1ms,times=always"]] {
         let (status, verdict) = send_until_acknowledged(&["--response-fault", order[0], "--response-fault", order[1]]);
-        let harmed = |text: &str| verdict.contains(&format!("injected   `{text}"));
+        let reports_fault = |text: &str| verdict.contains(&format!("injected   `{text}"));
         assert!(
-            harmed("Produce=1ms,times=always` affected 2 responses") && harmed("Produce=drop` affected 1 response"),
+            reports_fault("Produce=1ms,times=always` affected 2 responses") && reports_fault("Produce=drop` affected 1 response"),
             "{verdict}"
         );
         assert!(status == Some(1) && verdict.contains("records were stored more than once"), "{verdict}");
@@ -106,7 +106,7 @@ fn each_answer_of_one_api_is_harmed_by_all_its_faults() {
 }
 
 #[test]
-fn a_run_with_a_harmed_answer_runs_again_without_the_command() {
+fn replays_response_fault_without_application() {
     let file = std::env::temp_dir().join(format!("tribunal-application-{}.session", std::process::id())).display().to_string();
     let (status, verdict) = send_until_acknowledged(&["--response-fault", "Produce=drop", "--session", &file]);
     assert!(status == Some(1) && verdict.contains("Replay it with `tribunal replay`"), "{verdict}");
@@ -116,7 +116,7 @@ fn a_run_with_a_harmed_answer_runs_again_without_the_command() {
 }
 
 #[test]
-fn the_last_values_of_a_topic_are_those_of_a_file() {
+fn compares_latest_values_with_file() {
     let file = std::env::temp_dir().join(format!("tribunal-expected-{}.txt", std::process::id())).display().to_string();
     std::fs::write(&file, "cup=3\n").expect("it can be written");
     let (status, verdict) = send_until_acknowledged(&["--expect", &format!("orders={file}")]);
@@ -126,19 +126,20 @@ fn the_last_values_of_a_topic_are_those_of_a_file() {
         "{verdict}"
     );
     std::fs::write(&file, "cup\n").expect("it can be written");
-    let (status, said) = tribunal_test(&["--expect", &format!("orders={file}"), "--", "true"]);
-    assert!(status == Some(2) && said.contains(":1: missing value for `cup`"), "{said}");
+    let (status, output_text) = tribunal_test(&["--expect", &format!("orders={file}"), "--", "true"]);
+    assert!(status == Some(2) && output_text.contains(":1: missing value for `cup`"), "{output_text}");
     // `--record` must not overwrite a file that the command reads.
-    let (status, said) = tribunal_test(&["--record", &file, "--", "cat", &file]);
-    assert!(status == Some(2) && said.contains("is an input of this command"), "{said}");
+    let (status, output_text) = tribunal_test(&["--record", &file, "--", "cat", &file]);
+    assert!(status == Some(2) && output_text.contains("is an input of this command"), "{output_text}");
     drop(std::fs::remove_file(&file));
 }
 
 #[test]
-fn an_interrupted_test_ends_its_command_and_keeps_the_run() {
+fn interrupt_stops_command_and_saves_run() {
     let directory = Directory::empty();
     let trace = directory.path("run.trace");
-    let mut test = Piped::start(program(["test", "--record"]).arg(&trace).args(["--", "sh", "-c", "echo $$; sleep 3600 & wait"]));
+    let mut test =
+        PipedProcess::start(program(["test", "--record"]).arg(&trace).args(["--", "sh", "-c", "echo $$; sleep 3600 & wait"]));
     test.line();
     let sent = Command::new("kill").args(["-TERM", &test.child.id().to_string()]).status();
     assert!(sent.expect("there is kill").success());
@@ -149,13 +150,13 @@ fn an_interrupted_test_ends_its_command_and_keeps_the_run() {
 }
 
 #[test]
-fn a_command_that_tests_nothing_is_not_met() {
-    let (status, said) = tribunal_test(&["--", "true"]);
-    assert!(status == Some(1) && said.contains("the application never connected"), "{said}");
-    let (status, said) = tribunal_test(&["--timeout", "1", "--", "sleep", "30"]);
-    assert!(status == Some(1) && said.contains("exceeded --timeout and was killed"), "{said}");
-    let (status, said) = tribunal_test(&["--", "no-such-program"]);
-    assert!(status == Some(2) && said.contains("cannot start `no-such-program`"), "{said}");
-    let (status, said) = tribunal_test(&["--response-fault", "Offsets=drop", "--", "true"]);
-    assert!(status == Some(2) && said.contains("unknown API `Offsets`"), "{said}");
+fn command_that_tests_nothing_does_not_pass() {
+    let (status, output_text) = tribunal_test(&["--", "true"]);
+    assert!(status == Some(1) && output_text.contains("the application never connected"), "{output_text}");
+    let (status, output_text) = tribunal_test(&["--timeout", "1", "--", "sleep", "30"]);
+    assert!(status == Some(1) && output_text.contains("exceeded --timeout and was killed"), "{output_text}");
+    let (status, output_text) = tribunal_test(&["--", "no-such-program"]);
+    assert!(status == Some(2) && output_text.contains("cannot start `no-such-program`"), "{output_text}");
+    let (status, output_text) = tribunal_test(&["--response-fault", "Offsets=drop", "--", "true"]);
+    assert!(status == Some(2) && output_text.contains("unknown API `Offsets`"), "{output_text}");
 }

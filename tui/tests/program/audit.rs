@@ -57,7 +57,7 @@ fn five_safe_configurations_lose_nothing() {
 }
 
 #[test]
-fn five_unsafe_configurations_lose_records_and_get_the_textbook_fix() {
+fn five_unsafe_configurations_lose_records_and_get_textbook_fix() {
     let flushed = format!("{STANDARD}log.flush.interval.messages=1\n");
     for (server, producer, expected) in [
         (STANDARD.to_owned(), "acks=1", "leader-partition [producer.*.acks=all]"),
@@ -81,7 +81,7 @@ fn five_unsafe_configurations_lose_records_and_get_the_textbook_fix() {
 }
 
 #[test]
-fn the_printed_commands_replay_the_loss_and_verify_the_fix() {
+fn printed_commands_replay_loss_and_verify_fix() {
     let directory = cluster(STANDARD, "acks=1");
     let (status, report) = audit(&directory, "--only leader-partition --markdown report.md");
     assert_eq!(status, 0, "without --fail-on, a loss does not change the exit status");
@@ -96,7 +96,7 @@ fn the_printed_commands_replay_the_loss_and_verify_the_fix() {
 }
 
 #[test]
-fn replicas_that_share_a_rack_are_found_among_many_safe_topics() {
+fn replicas_that_share_rack_are_found_among_many_safe_topics() {
     let directory = Directory::empty();
     let topic = |number| {
         format!(
@@ -117,7 +117,7 @@ fn replicas_that_share_a_rack_are_found_among_many_safe_topics() {
 }
 
 #[test]
-fn a_cluster_that_accepts_no_writes_or_an_untested_failure_does_not_pass() {
+fn cluster_that_accepts_no_writes_or_untested_failure_does_not_pass() {
     let (status, report) =
         audit(&cluster("default.replication.factor=3\nmessage.max.bytes=1", ""), "--fail-on loss --only broker-crash");
     assert_eq!(

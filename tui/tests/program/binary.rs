@@ -14,18 +14,18 @@ fn open(arguments: &[&str]) -> Terminal {
 }
 
 #[test]
-fn a_story_opens_at_its_first_record_and_its_start_can_be_reached() {
+fn scenario_opens_at_first_record_and_can_rewind() {
     let mut terminal = open(&["watch", "06-lost-ack", "--view", "logs"]);
     terminal.wait_for("what it is about", |screen| screen.contains("no follower has fetched"));
     terminal.wait_for("the first record", |screen| screen.contains("RecordsAppended"));
     terminal.press("g");
     terminal.wait_for("the start", |screen| screen.contains("RunStarted") && screen.contains("step 0"));
     terminal.press("q");
-    assert_eq!(terminal.wait_for_end(), 0);
+    assert_eq!(terminal.wait_for_exit(), 0);
 }
 
 #[test]
-fn watch_opens_with_the_flow_view_and_the_arrow_keys_step_through_it() {
+fn watch_opens_with_flow_view_and_arrow_keys_step_through_it() {
     let mut terminal = open(&["watch", "06-lost-ack"]);
     let first = terminal.wait_for("the Flow view", |screen| screen.contains("Topic orders") && screen.contains("Producer"));
     terminal.press("\x1b[C");
@@ -33,24 +33,24 @@ fn watch_opens_with_the_flow_view_and_the_arrow_keys_step_through_it() {
     terminal.press("2");
     terminal.wait_for("the Logs view", |screen| screen.contains("orders-0"));
     terminal.press("q");
-    assert_eq!(terminal.wait_for_end(), 0);
+    assert_eq!(terminal.wait_for_exit(), 0);
 }
 
 #[cfg(unix)]
 #[test]
-fn a_signal_restores_the_terminal() {
+fn signal_restores_terminal() {
     let mut terminal = open(&["watch", "06-lost-ack"]);
     terminal.wait_for("the topic", |screen| screen.contains("Topic orders"));
     assert!(!terminal.is_restored(), "the screen is open");
     let id = terminal.child.process_id().expect("it runs");
     let printed = std::process::Command::new("kill").args(["-TERM", &id.to_string()]).status().expect("kill can be run");
     assert!(printed.success());
-    assert_ne!(terminal.wait_for_end(), 0);
+    assert_ne!(terminal.wait_for_exit(), 0);
     assert!(terminal.is_restored(), "{}", terminal.parser.screen().contents());
 }
 
 #[test]
-fn a_run_opens_and_quitting_restores_the_terminal() {
+fn run_opens_and_quitting_restores_terminal() {
     let mut terminal = open(&["watch", "06-lost-ack"]);
     let start = terminal.wait_for("the topic", |screen| screen.contains("Topic orders"));
     terminal.press("G");
@@ -61,12 +61,12 @@ fn a_run_opens_and_quitting_restores_the_terminal() {
     terminal.wait_for("the keys", |screen| screen.to_lowercase().contains("quit"));
     terminal.press("\x1b");
     terminal.press("q");
-    assert_eq!(terminal.wait_for_end(), 0);
+    assert_eq!(terminal.wait_for_exit(), 0);
     assert!(terminal.is_restored(), "{}", terminal.parser.screen().contents());
 }
 
 #[test]
-fn it_follows_the_size_of_its_window() {
+fn adapts_to_window_size() {
     let mut terminal = open(&["watch", "06-lost-ack"]);
     terminal.wait_for("the topic", |screen| screen.contains("Topic orders"));
     for (rows, cols) in [(10, 30), (40, 140), (24, 80)] {
@@ -75,24 +75,24 @@ fn it_follows_the_size_of_its_window() {
     }
     terminal.wait_for("the topic again", |screen| screen.contains("Topic orders"));
     terminal.press("q");
-    assert_eq!(terminal.wait_for_end(), 0);
+    assert_eq!(terminal.wait_for_exit(), 0);
     assert!(terminal.is_restored());
 }
 
 #[test]
-fn ctrl_c_leaves_too() {
+fn ctrl_c_exits() {
     let mut terminal = open(&["watch", "06-lost-ack"]);
     terminal.wait_for("the topic", |screen| screen.contains("Topic orders"));
     terminal.press("\x03");
-    terminal.wait_for_end();
+    terminal.wait_for_exit();
     assert!(terminal.is_restored());
 }
 
 #[test]
-fn an_exercise_is_graded_on_each_save_and_enter_shows_the_run_that_missed_it() {
+fn grades_on_save_and_enter_opens_failing_run() {
     let directory = Directory::empty();
-    let (folder, file) = (directory.path("course"), directory.path("course/06-durable.toml"));
-    let mut terminal = open(&["learn", "--dir", folder.to_str().expect("a plain name"), "watch", "06-durable"]);
+    let (course_dir, file) = (directory.path("course"), directory.path("course/06-durable.toml"));
+    let mut terminal = open(&["learn", "--dir", course_dir.to_str().expect("a plain name"), "watch", "06-durable"]);
     terminal.wait_for("the result of the starter", |screen| screen.contains("Press Enter to open the run."));
     terminal.press("\r");
     terminal.wait_for("the run at its step", |screen| {
@@ -106,5 +106,5 @@ fn an_exercise_is_graded_on_each_save_and_enter_shows_the_run_that_missed_it() {
     std::fs::write(&file, answer).expect("the file is there");
     terminal.wait_for("the note after passing", |screen| screen.contains("Next: 00-who-leads"));
     terminal.press("\u{3}");
-    terminal.wait_for_end();
+    terminal.wait_for_exit();
 }

@@ -32,69 +32,69 @@ const LINES_PER_EXCERPT: usize = 64;
 const ANCHORS: usize = 40;
 
 #[test]
-fn every_output_in_the_book_is_what_the_program_prints() {
-    let mut wrong = Vec::new();
-    let mut made = BTreeMap::new();
+fn book_outputs_match_program() {
+    let mut problems = Vec::new();
+    let mut generated = BTreeMap::new();
     for excerpt in sample(excerpts()) {
-        match make(&excerpt) {
+        match generate_excerpt(&excerpt) {
             Ok(output) => {
                 assert!(output.lines().count() <= LINES_PER_EXCERPT, "{} is longer than anybody reads", excerpt.file);
                 assert!(!output.contains("```"), "{} would end its block", excerpt.file);
-                made.insert(excerpt.file.to_string(), (quotes::prompt(&excerpt), output));
+                generated.insert(excerpt.file.to_string(), (quotes::prompt(&excerpt), output));
             }
-            Err(missing) => wrong.push(missing),
+            Err(missing) => problems.push(missing),
         }
     }
     for (page, text) in pages() {
         // If an excerpt could not be generated, the page keeps its block and the error is reported.
-        let wanted = filled(&text, |name, shown| match made.get(name) {
+        let expected = fill_blocks(&text, |name, shown| match generated.get(name) {
             Some((prompt, output)) if shown.starts_with(quotes::PROMPT) => format!("{prompt}\n{output}"),
             Some((_, output)) => output.clone(),
             None => code(name).unwrap_or_else(|| shown.to_owned()),
         });
-        compare(&book().join(&page), &wanted, &mut wrong);
+        compare(&book().join(&page), &expected, &mut problems);
     }
-    report(&wrong);
+    report(&problems);
 }
 
 #[test]
-fn the_readme_shows_the_real_output_test_and_screen() {
+fn readme_shows_real_output_test_and_screen() {
     let readme = root().join("README.md");
     let shown = fs::read_to_string(&readme).expect("the README exists");
-    assert_eq!(shows(&shown).len(), 2, "the README shows an output and a test");
-    let mut wrong = Vec::new();
-    compare(&readme, &filled(&shown, |name, _| code(name).unwrap_or_else(|| tidy(&text(&tribunal(name))))), &mut wrong);
+    assert_eq!(generated_blocks(&shown).len(), 2, "the README shows an output and a test");
+    let mut problems = Vec::new();
+    compare(&readme, &fill_blocks(&shown, |name, _| code(name).unwrap_or_else(|| tidy(&text(&tribunal(name))))), &mut problems);
     let screen = tribunal("watch 06-lost-ack --at 1211 --snapshot 100x24 --format svg --color always");
-    compare(&book().join("pictures/terminal.svg"), &text(&screen), &mut wrong);
-    report(&wrong);
+    compare(&book().join("pictures/terminal.svg"), &text(&screen), &mut problems);
+    report(&problems);
 }
 
 #[test]
-fn the_glossary_is_made_from_the_facts() {
-    let mut wrong = Vec::new();
-    compare(&book().join("glossary.md"), &glossary(), &mut wrong);
-    report(&wrong);
+fn glossary_matches_event_declarations() {
+    let mut problems = Vec::new();
+    compare(&book().join("glossary.md"), &glossary(), &mut problems);
+    report(&problems);
 }
 
 #[test]
-fn the_page_of_keys_is_made_from_the_program_s_table() {
-    let mut wrong = Vec::new();
-    compare(&book().join("screen.md"), &tribunal_tui::screen::keys::book_page(), &mut wrong);
-    report(&wrong);
+fn keys_page_matches_key_table() {
+    let mut problems = Vec::new();
+    compare(&book().join("screen.md"), &tribunal_tui::screen::keys::book_page(), &mut problems);
+    report(&problems);
 }
 
 /// The command for the animation in chapter 6, which shows the loss of an acknowledged record in ten seconds. Unlike the other
 /// outputs, the animation needs colors.
-const PICTURE: &str =
+const ANIMATION: &str =
     "export 06-lost-ack --view logs --format svg --color always --seconds 10 --only 1.19s,1.204s,1.284s,2.009s,2.019s,2.517s";
 
 #[test]
-fn the_moving_picture_shows_the_run() {
+fn terminal_animation_matches_run() {
     let page = fs::read_to_string(book().join("06-lost-ack.md")).expect("a page");
     assert!(page.contains("pictures/lost-ack.svg)"), "chapter 6 does not show the picture");
-    let mut wrong = Vec::new();
-    compare(&book().join("pictures/lost-ack.svg"), &text(&tribunal(PICTURE)), &mut wrong);
-    report(&wrong);
+    let mut problems = Vec::new();
+    compare(&book().join("pictures/lost-ack.svg"), &text(&tribunal(ANIMATION)), &mut problems);
+    report(&problems);
 }
 
 /// Each animation, with its scenario and the page that shows it.
@@ -126,7 +126,7 @@ const SCENES: [(&str, &str, &str); 24] = [
 ];
 
 #[test]
-fn every_chapter_of_the_course_shows_its_animation_before_its_first_section() {
+fn every_chapter_opens_with_its_animation() {
     let summary = fs::read_to_string(book().join("SUMMARY.md")).expect("the summary exists");
     let course = between(&summary, "# Course", "\n# ").concat();
     let chapters: Vec<String> = links(&course).into_iter().filter(|page| page != "exercises.md").collect();
@@ -134,72 +134,72 @@ fn every_chapter_of_the_course_shows_its_animation_before_its_first_section() {
     for page in chapters {
         let text = fs::read_to_string(book().join(&page)).expect("the chapter exists");
         let opening = text.split("\n## ").next().unwrap_or_default();
-        assert!(SCENES.iter().any(|(picture, ..)| opening.contains(picture)), "{page} does not open with an animation");
+        assert!(SCENES.iter().any(|(animation, ..)| opening.contains(animation)), "{page} does not open with an animation");
     }
 }
 
 #[test]
-fn the_pictures_of_moving_records_are_those_of_their_runs() {
-    let mut wrong = Vec::new();
-    for (picture, run, page) in SCENES {
-        let text_of_page = fs::read_to_string(root().join(page)).expect("a page");
-        assert!(text_of_page.contains(picture), "{page} does not show {picture}");
-        compare(&book().join(picture), &text(&tribunal(&format!("export {run} --scene"))), &mut wrong);
+fn record_animations_match_runs() {
+    let mut problems = Vec::new();
+    for (animation, run, page) in SCENES {
+        let page_text = fs::read_to_string(root().join(page)).expect("a page");
+        assert!(page_text.contains(animation), "{page} does not show {animation}");
+        compare(&book().join(animation), &text(&tribunal(&format!("export {run} --scene"))), &mut problems);
     }
-    report(&wrong);
+    report(&problems);
 }
 
 #[test]
-fn every_output_made_is_shown_and_everything_shown_is_made() {
+fn generated_and_shown_excerpts_match() {
     let excerpts = excerpts();
-    let made: BTreeSet<&str> = excerpts.iter().map(|excerpt| &*excerpt.file).collect();
-    assert_eq!(made.len(), excerpts.len(), "two excerpts have one name");
+    let generated: BTreeSet<&str> = excerpts.iter().map(|excerpt| &*excerpt.file).collect();
+    assert_eq!(generated.len(), excerpts.len(), "two excerpts have one name");
     let mut shown = BTreeSet::new();
     for (page, text) in pages() {
         assert!(!text.contains("{{#include"), "{page} includes a file, which an editor does not show");
-        for (name, _) in shows(&text) {
-            assert!(made.contains(name.as_str()) || code(&name).is_some(), "{page} shows {name}, which nothing makes");
+        for (name, _) in generated_blocks(&text) {
+            assert!(generated.contains(name.as_str()) || code(&name).is_some(), "{page} shows {name}, which nothing makes");
             shown.insert(name);
         }
     }
-    for name in &made {
+    for name in &generated {
         assert!(shown.contains(*name), "{name} is shown by no page");
     }
 }
 
 #[test]
-fn every_anchor_is_used_and_every_anchor_used_is_there() {
-    let mut there = BTreeMap::new();
-    let folders = ["src", "examples/service"];
-    for file in folders.iter().flat_map(|folder| files_below(&root().join(folder), "rs")) {
+fn anchors_are_defined_and_used() {
+    let mut anchors = BTreeMap::new();
+    let directories = ["src", "examples/service"];
+    for file in directories.iter().flat_map(|directory| files_below(&root().join(directory), "rs")) {
         let text = fs::read_to_string(&file).expect("a source file is text");
         let name = file.strip_prefix(root()).expect("it lies below the root").to_string_lossy().replace('\\', "/");
         for line in text.lines().filter_map(|line| line.trim().strip_prefix("// ANCHOR: ")) {
             assert!(text.contains(&format!("// ANCHOR_END: {line}\n")), "{name}: the anchor {line} has no end");
-            assert!(there.insert(format!("{name}:{line}"), 0).is_none(), "{name} has the anchor {line} twice");
+            assert!(anchors.insert(format!("{name}:{line}"), 0).is_none(), "{name} has the anchor {line} twice");
         }
     }
-    assert!(there.len() <= ANCHORS, "{} anchors: the code is for reading, too", there.len());
+    assert!(anchors.len() <= ANCHORS, "{} anchors: the code is for reading, too", anchors.len());
     for (page, text) in pages() {
-        for (code, _) in shows(&text).into_iter().filter(|(name, _)| name.contains(".rs:")) {
-            let count = there.get_mut(&code).unwrap_or_else(|| panic!("{page} shows {code}, which is not there"));
+        for (code, _) in generated_blocks(&text).into_iter().filter(|(name, _)| name.contains(".rs:")) {
+            let count = anchors.get_mut(&code).unwrap_or_else(|| panic!("{page} shows {code}, which is not there"));
             *count += 1;
         }
     }
-    let unused: Vec<&String> = there.iter().filter(|(_, count)| **count == 0).map(|(anchor, _)| anchor).collect();
+    let unused: Vec<&String> = anchors.iter().filter(|(_, count)| **count == 0).map(|(anchor, _)| anchor).collect();
     assert!(unused.is_empty(), "shown by no page: {unused:?}");
 }
 
 #[test]
-fn every_link_leads_to_a_file_and_the_summary_lists_every_page() {
+fn links_resolve_and_summary_lists_every_page() {
     let summary = fs::read_to_string(book().join("SUMMARY.md")).expect("the book has a summary");
     for (page, text) in pages() {
         assert!(summary.contains(&format!("]({page})")), "SUMMARY.md does not list {page}");
         for target in links(&text) {
             let path = target.split('#').next().unwrap_or_default();
-            let is_elsewhere = target.starts_with("https://") || path.is_empty();
-            let is_there = || book().join(from_the_book(&page, path)).is_file();
-            assert!(is_elsewhere || is_there(), "{page} links to {target}, which is not there");
+            let is_external = target.starts_with("https://") || path.is_empty();
+            let exists = || book().join(book_relative_path(&page, path)).is_file();
+            assert!(is_external || exists(), "{page} links to {target}, which is not there");
         }
     }
     for target in links(&summary) {
@@ -214,12 +214,12 @@ fn every_command_shown_is_accepted() {
         commands.extend(commands_in(&text).into_iter().map(|command| (command, page.clone())));
     }
     for (page, text) in pages() {
-        let outputs = shows(&text).into_iter().filter(|(name, _)| !name.contains('/'));
+        let outputs = generated_blocks(&text).into_iter().filter(|(name, _)| !name.contains('/'));
         let lines: Vec<String> = outputs.flat_map(|(_, output)| output.lines().map(str::to_owned).collect::<Vec<_>>()).collect();
         // A prompt line contains the command that generated the output, which has already run.
         let printed = lines.iter().filter(|line| !line.starts_with(quotes::PROMPT));
-        let again = printed.filter_map(|line| line.split_once("tribunal ").map(|(_, command)| command.to_owned()));
-        commands.extend(again.filter(|command| command.starts_with("run ")).map(|command| (command, page.clone())));
+        let suggested = printed.filter_map(|line| line.split_once("tribunal ").map(|(_, command)| command.to_owned()));
+        commands.extend(suggested.filter(|command| command.starts_with("run ")).map(|command| (command, page.clone())));
     }
     assert!(commands.len() > 10, "the book shows commands");
     for (command, page) in sample(commands) {
@@ -234,7 +234,10 @@ fn every_command_shown_is_accepted() {
         // The text names these commands without the files that they require.
         let command = if command == "audit" || command == "import" { format!("{command} --help") } else { command };
         // `test` would run a program that may not be installed.
-        let command = match command.strip_prefix("test").map(|options| options.split_once(" -- ").map_or(options, |(own, _)| own)) {
+        let command = match command
+            .strip_prefix("test")
+            .map(|options| options.split_once(" -- ").map_or(options, |(arguments, _)| arguments))
+        {
             Some(options) => format!("test{options} --help"),
             None => command,
         };
@@ -242,15 +245,15 @@ fn every_command_shown_is_accepted() {
             && !command.contains("--snapshot")
             && !command.contains("--narrate");
         let command = if is_screen { format!("{command} --snapshot 80x24") } else { command };
-        let output = tribunal(&of_two_seeds(&command.replace("--step K", "--step 100")));
+        let output = tribunal(&limit_to_two_seeds(&command.replace("--step K", "--step 100")));
         let status = output.status.code();
-        let said = String::from_utf8_lossy(&output.stderr);
-        assert!(matches!(status, Some(0 | 1)), "{page}: tribunal {command}: status {status:?}\n{said}");
+        let stderr = String::from_utf8_lossy(&output.stderr);
+        assert!(matches!(status, Some(0 | 1)), "{page}: tribunal {command}: status {status:?}\n{stderr}");
     }
 }
 
 /// Limits a command to two seeds, which is enough to show that the command is accepted.
-fn of_two_seeds(command: &str) -> String {
+fn limit_to_two_seeds(command: &str) -> String {
     let words = command.split(' ').map(|word| match word.split_once("..").map(|(from, _)| from.parse::<u64>()) {
         Some(Ok(from)) => format!("{from}..{}", from + 2),
         _ => word.to_owned(),
@@ -260,41 +263,41 @@ fn of_two_seeds(command: &str) -> String {
 
 /// Checks that each path in backticks exists, and that the file contains each function (`fn name`) that is named after the path.
 #[test]
-fn every_file_and_function_named_is_there() {
-    let mut named = 0;
+fn referenced_files_and_functions_exist() {
+    let mut named_count = 0;
     for (page, text) in pages() {
         let mut file: Option<(String, String)> = None;
         for code in code_spans(&text) {
             if let Some(name) = code.strip_prefix("fn ") {
                 let (path, source) = file.as_ref().unwrap_or_else(|| panic!("{page}: `fn {name}` of which file?"));
-                let is_there = [format!("fn {name}("), format!("fn {name}<")].iter().any(|declared| source.contains(declared));
-                assert!(is_there, "{page}: {path} has no `fn {name}`");
-                named += 1;
-            } else if ["src/", "tests/", "tui/", "scenarios/", "book/"].iter().any(|folder| code.starts_with(folder)) {
+                let exists = [format!("fn {name}("), format!("fn {name}<")].iter().any(|declared| source.contains(declared));
+                assert!(exists, "{page}: {path} has no `fn {name}`");
+                named_count += 1;
+            } else if ["src/", "tests/", "tui/", "scenarios/", "book/"].iter().any(|directory| code.starts_with(directory)) {
                 let path = root().join(&code);
                 assert!(path.exists(), "{page} names {code}, which is not there");
                 file = Some((code, fs::read_to_string(path).unwrap_or_default()));
             }
         }
     }
-    assert!(named >= 10, "the walk of a produce names its functions");
+    assert!(named_count >= 10, "the walk of a produce names its functions");
 }
 
 #[test]
-fn a_chapter_is_short() {
+fn chapters_are_short() {
     for (page, text) in pages() {
-        // Generated blocks do not count. Also exclude each block's `shows` comment, its two fence lines and any introductory line.
-        let prose = filled(&text, |_, _| String::new());
-        let lines = prose.lines().filter(|line| *line != quotes::CUT).count() - 3 * shows(&text).len();
-        let is_for_looking_up = ["glossary.md", "scenario-format.md", "screen.md"].contains(&page.as_str());
-        assert!(is_for_looking_up || lines <= LINES_PER_CHAPTER, "{page} has {lines} lines");
+        // Generated blocks do not count. Also exclude each block's `generated_blocks` comment, its two fence lines and any introductory line.
+        let prose = fill_blocks(&text, |_, _| String::new());
+        let lines = prose.lines().filter(|line| *line != quotes::EXCERPT_NOTICE).count() - 3 * generated_blocks(&text).len();
+        let is_reference = ["glossary.md", "scenario-format.md", "screen.md"].contains(&page.as_str());
+        assert!(is_reference || lines <= LINES_PER_CHAPTER, "{page} has {lines} lines");
     }
 }
 
-/// Returns the program named by `TRIBUNAL_PROGRAM`, which is used to run every command in the book. `.ci/run` sets the variable to
+/// Returns the program named by `TRIBUNAL_PROGRAM`, which is used to run every command in the book. `.ci/full` sets the variable to
 /// the release build. If the variable is not set, only every sixth command is run, because the test build is ten times slower.
 #[allow(clippy::disallowed_methods, reason = "a test is told so by whoever runs it")]
-fn whole_book() -> Option<PathBuf> {
+fn full_test_program() -> Option<PathBuf> {
     std::env::var_os("TRIBUNAL_PROGRAM").map(|path| root().join(path))
 }
 
@@ -305,8 +308,8 @@ fn is_update() -> bool {
 
 /// Returns every sixth item, or all items if the whole book is being tested or regenerated.
 fn sample<T>(all: impl IntoIterator<Item = T>) -> impl Iterator<Item = T> {
-    let is_whole = whole_book().is_some() || is_update();
-    all.into_iter().step_by(if is_whole { 1 } else { 6 })
+    let is_full_test = full_test_program().is_some() || is_update();
+    all.into_iter().step_by(if is_full_test { 1 } else { 6 })
 }
 
 /// Returns every output that the book shows.
@@ -322,7 +325,7 @@ fn is_screenshot(name: &str) -> bool {
 
 /// Returns the terminal UI frames that pages request by command.
 fn frames() -> Vec<Excerpt> {
-    let names = pages().into_values().flat_map(|text| shows(&text)).map(|(name, _)| name);
+    let names = pages().into_values().flat_map(|text| generated_blocks(&text)).map(|(name, _)| name);
     let names: BTreeSet<String> = names.filter(|name| is_screenshot(name)).collect();
     let frame = |name: String| Excerpt {
         command: format!("{name} --snapshot 80x24").into(),
@@ -341,18 +344,18 @@ fn book() -> PathBuf {
 }
 
 /// Converts a path that is relative to a page into a path that is relative to the book's directory.
-fn from_the_book(page: &str, path: &str) -> String {
-    let mut folders: Vec<&str> = page.split('/').collect();
-    folders.pop();
+fn book_relative_path(page: &str, path: &str) -> String {
+    let mut directories: Vec<&str> = page.split('/').collect();
+    directories.pop();
     for part in path.split('/') {
         match part {
-            ".." if folders.last().is_some_and(|last| *last != "..") => {
-                folders.pop();
+            ".." if directories.last().is_some_and(|last| *last != "..") => {
+                directories.pop();
             }
-            part => folders.push(part),
+            part => directories.push(part),
         }
     }
-    folders.join("/")
+    directories.join("/")
 }
 
 /// Returns the text of every page except the summary, by path.
@@ -369,7 +372,7 @@ fn pages() -> BTreeMap<String, String> {
 
 /// Returns the lines of output that the excerpt selects, with an ellipsis for each gap. Returns an error if a pattern matches no
 /// line.
-fn make(excerpt: &Excerpt) -> Result<String, String> {
+fn generate_excerpt(excerpt: &Excerpt) -> Result<String, String> {
     let printed = tidy(&text(&tribunal(&excerpt.command)));
     if excerpt.keep.is_empty() {
         return Ok(printed);
@@ -378,9 +381,9 @@ fn make(excerpt: &Excerpt) -> Result<String, String> {
     let mut kept = String::new();
     let mut next = 0;
     for (from, to) in excerpt.keep.iter() {
-        let find = |what: &str, after: usize| {
-            let found = lines.iter().skip(after).position(|line| what.split(" … ").all(|part| line.contains(part)));
-            found.map(|index| index + after).ok_or_else(|| format!("{}: no line after {after} has {what:?}", excerpt.file))
+        let find = |pattern: &str, after: usize| {
+            let found = lines.iter().skip(after).position(|line| pattern.split(" … ").all(|part| line.contains(part)));
+            found.map(|index| index + after).ok_or_else(|| format!("{}: no line after {after} has {pattern:?}", excerpt.file))
         };
         let first = find(from, next)?;
         let last = find(to, first)?;
@@ -398,8 +401,8 @@ fn make(excerpt: &Excerpt) -> Result<String, String> {
 
 /// Runs the program with arguments in shell syntax.
 fn tribunal(command: &str) -> Output {
-    let mut program = Command::new(whole_book().unwrap_or_else(|| env!("CARGO_BIN_EXE_tribunal").into()));
-    program.args(words(command)).current_dir(root()).env("LANG", "C.UTF-8").env("NO_COLOR", "1");
+    let mut program = Command::new(full_test_program().unwrap_or_else(|| env!("CARGO_BIN_EXE_tribunal").into()));
+    program.args(split_command(command)).current_dir(root()).env("LANG", "C.UTF-8").env("NO_COLOR", "1");
     if !command.starts_with("learn") {
         return program.output().expect("the binary was built");
     }
@@ -422,37 +425,41 @@ fn tidy(printed: &str) -> String {
     tidy
 }
 
-fn compare(path: &Path, made: &str, wrong: &mut Vec<String>) {
-    let there = fs::read_to_string(path).unwrap_or_default().replace("\r\n", "\n");
-    if there == made {
+fn compare(path: &Path, generated: &str, problems: &mut Vec<String>) {
+    let existing = fs::read_to_string(path).unwrap_or_default().replace("\r\n", "\n");
+    if existing == generated {
         return;
     }
     if is_update() {
         fs::create_dir_all(path.parent().expect("a file has a folder")).expect("the book can be written");
-        fs::write(path, made).expect("the book can be written");
+        fs::write(path, generated).expect("the book can be written");
         return;
     }
-    let differs = there.lines().zip(made.lines()).find(|(there, made)| there != made);
-    let (there, made) = differs.unwrap_or(("another number of lines", "another number of lines"));
-    wrong.push(format!("{}\n  has  {there}\n  made {made}", path.display()));
+    let differs = existing.lines().zip(generated.lines()).find(|(existing, generated)| existing != generated);
+    let (existing, generated) = differs.unwrap_or(("another number of lines", "another number of lines"));
+    problems.push(format!("{}\n  has  {existing}\n  made {generated}", path.display()));
 }
 
-fn report(wrong: &[String]) {
-    assert!(wrong.is_empty(), "these are no longer what the program says (UPDATE_BOOK=1 writes them anew):\n{}", wrong.join("\n"));
+fn report(problems: &[String]) {
+    assert!(
+        problems.is_empty(),
+        "these are no longer what the program says (UPDATE_BOOK=1 writes them anew):\n{}",
+        problems.join("\n")
+    );
 }
 
 /// Returns the name and text of each generated block in a page.
-fn shows(text: &str) -> Vec<(String, String)> {
+fn generated_blocks(text: &str) -> Vec<(String, String)> {
     let mut shown = Vec::new();
-    filled(text, |name, text| {
+    fill_blocks(text, |name, text| {
         shown.push((name.to_owned(), text.to_owned()));
         String::new()
     });
     shown
 }
 
-/// Replaces each generated block in a page with the result of `make`, which receives the block's name and current text.
-fn filled(page: &str, mut make: impl FnMut(&str, &str) -> String) -> String {
+/// Replaces each generated block in a page with the result of `generate`, which receives the block's name and current text.
+fn fill_blocks(page: &str, mut generate: impl FnMut(&str, &str) -> String) -> String {
     let mut filled = String::new();
     let mut rest = page;
     while let Some((before, after)) = rest.split_once("<!-- shows ") {
@@ -462,7 +469,7 @@ fn filled(page: &str, mut make: impl FnMut(&str, &str) -> String) -> String {
         // In an empty code block, the closing fence directly follows the opening fence.
         let end = if text.starts_with("```") { 0 } else { text.find("\n```").expect("a fenced block ends") + 1 };
         let (text, after) = text.split_at(end);
-        filled += &format!("{before}<!-- shows {name} -->\n{fence}\n{}", make(name, text));
+        filled += &format!("{before}<!-- shows {name} -->\n{fence}\n{}", generate(name, text));
         rest = after;
     }
     filled + rest
@@ -525,6 +532,6 @@ fn commands_in(text: &str) -> Vec<String> {
 }
 
 /// Splits a command into words, handling quotes as a shell does.
-fn words(command: &str) -> Vec<String> {
+fn split_command(command: &str) -> Vec<String> {
     shlex::split(command).expect("the quotes are balanced")
 }

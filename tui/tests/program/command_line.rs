@@ -5,7 +5,7 @@
 use std::path::PathBuf;
 use std::process::Output;
 
-use crate::process::{feed, printed, program};
+use crate::process::{combined_output, program, run_with_stdin};
 
 fn tribunal(arguments: &[&str]) -> Output {
     program(arguments).env("NO_COLOR", "1").output().expect("the binary was built")
@@ -16,9 +16,9 @@ fn status(output: &Output) -> i32 {
 }
 
 fn scratch(name: &str) -> PathBuf {
-    let folder = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join(name);
-    std::fs::create_dir_all(&folder).expect("the target folder can be written");
-    folder
+    let directory = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join(name);
+    std::fs::create_dir_all(&directory).expect("the target folder can be written");
+    directory
 }
 
 /// Writes a scenario to a file and runs it. Returns the exit status and the output.
@@ -26,7 +26,7 @@ fn run_text(name: &str, text: impl AsRef<[u8]>) -> (i32, String) {
     let path = scratch("bad").join(name);
     std::fs::write(&path, text).expect("the scratch folder can be written");
     let output = tribunal(&["run", &path.to_string_lossy()]);
-    (status(&output), printed(&output))
+    (status(&output), combined_output(&output))
 }
 
 const GOOD: &str = r#"
@@ -51,10 +51,10 @@ send = [ { at = "1s", key = "a", value = "1" } ]
 "#;
 
 #[test]
-fn the_lost_ack_is_shown_and_its_rule_keeps_the_record() {
+fn shows_lost_ack_and_fix_prevents_it() {
     let output = tribunal(&["run", "06-lost-ack", "--rules"]);
-    assert_eq!(status(&output), 0, "{}", printed(&output));
-    let text = printed(&output);
+    assert_eq!(status(&output), 0, "{}", combined_output(&output));
+    let text = combined_output(&output);
     assert!(text.contains("any-ack-durable"), "{text}");
     assert!(text.contains("1 violated: any-ack-durable\nPASSED: 1 acknowledged record was lost, as lost-ack expects."), "{text}");
     assert!(text.contains("PASSED: lost-ack (alternative `acks=all`) violated no check."), "{text}");
@@ -62,15 +62,15 @@ fn the_lost_ack_is_shown_and_its_rule_keeps_the_record() {
 }
 
 #[test]
-fn a_guided_story_is_told_and_answered_without_a_terminal() {
-    let output = feed(program(["watch", "06-lost-ack", "--narrate"]).env("LC_ALL", "C"), "2\nno\n");
-    let text = printed(&output);
+fn prints_guide_and_answers_without_terminal() {
+    let output = run_with_stdin(program(["watch", "06-lost-ack", "--narrate"]).env("LC_ALL", "C"), "2\nno\n");
+    let text = combined_output(&output);
     assert_eq!(status(&output), 0, "{text}");
     assert!(text.is_ascii() && text.ends_with("2 of 2 answered correctly.\n"), "{text}");
 }
 
 #[test]
-fn bad_input_ends_with_status_2_a_place_and_a_suggestion() {
+fn bad_input_exits_2_with_location_and_suggestion() {
     let cases: &[(&str, String, &str)] = &[
         ("unknown.toml", GOOD.replace("brokers = 3", "brokerz = 3"), "brokers"),
         (
@@ -96,7 +96,7 @@ fn bad_input_ends_with_status_2_a_place_and_a_suggestion() {
 }
 
 #[test]
-fn all_errors_of_a_file_are_printed() {
+fn all_errors_of_file_are_printed() {
     let text = format!("{GOOD}\n[[faults]]\nat = \"1ms\"\ncrash = \"b9\"\n[[faults]]\nat = \"1ms\"\ncrush = \"b1\"\n");
     let (status, printed) = run_text("two-errors.toml", text);
     assert_eq!((status, printed.matches("error: ").count()), (2, 2), "{printed}");
@@ -104,24 +104,24 @@ fn all_errors_of_a_file_are_printed() {
 }
 
 #[test]
-fn a_file_that_is_not_a_scenario_is_an_error() {
-    let folder = scratch("a-directory");
-    let output = tribunal(&["run", &folder.to_string_lossy()]);
-    assert_eq!(status(&output), 2, "{}", printed(&output));
+fn file_that_is_not_scenario_is_error() {
+    let directory = scratch("a-directory");
+    let output = tribunal(&["run", &directory.to_string_lossy()]);
+    assert_eq!(status(&output), 2, "{}", combined_output(&output));
     let (code, text) = run_text("binary.toml", [0xff, 0xfe, 0x00, 0x81]);
     assert_eq!(code, 2, "{text}");
     let (code, text) = run_text("huge.toml", vec![b'#'; 50 * 1024 * 1024]);
     assert_eq!(code, 2, "{}", &text[..text.len().min(400)]);
     let output = tribunal(&["run", "no-such-story"]);
     assert_eq!(status(&output), 2);
-    assert!(printed(&output).contains("06-lost-ack"), "{}", printed(&output));
+    assert!(combined_output(&output).contains("06-lost-ack"), "{}", combined_output(&output));
     let output = tribunal(&["run", "06-lost-ack", "--set", "producer.p1.ackz=all"]);
     assert_eq!(status(&output), 2);
-    assert!(printed(&output).contains("acks"), "{}", printed(&output));
+    assert!(combined_output(&output).contains("acks"), "{}", combined_output(&output));
 }
 
 #[test]
-fn a_fault_whose_target_matches_no_process_is_an_error() {
+fn fault_whose_target_matches_no_process_is_error() {
     let text = format!("{GOOD}\n[[faults]]\nat = \"1ms\"\ncrash = \"leader(orders-0)\"\n");
     let (status, printed) = run_text("nobody.toml", text);
     assert_eq!(status, 2, "{printed}");
@@ -129,60 +129,64 @@ fn a_fault_whose_target_matches_no_process_is_an_error() {
 }
 
 #[test]
-fn a_trace_is_saved_judged_compared_and_explained() {
-    let folder = scratch("traces");
-    let (one, two, cut) = (folder.join("one.trace"), folder.join("two.trace"), folder.join("cut.trace"));
+fn saves_checks_diffs_and_explains_trace() {
+    let directory = scratch("traces");
+    let (first, second, truncated_path) = (directory.join("one.trace"), directory.join("two.trace"), directory.join("cut.trace"));
     let path = |path: &PathBuf| path.to_string_lossy().into_owned();
-    assert_eq!(status(&tribunal(&["run", "06-lost-ack", "--quiet", "--trace", &path(&one)])), 0);
-    assert_eq!(status(&tribunal(&["run", "06-lost-ack", "--quiet", "--seed", "7", "--trace", &path(&two)])), 0);
+    assert_eq!(status(&tribunal(&["run", "06-lost-ack", "--quiet", "--trace", &path(&first)])), 0);
+    assert_eq!(status(&tribunal(&["run", "06-lost-ack", "--quiet", "--seed", "7", "--trace", &path(&second)])), 0);
 
-    let judged = tribunal(&["check", &path(&one)]);
-    assert_eq!(status(&judged), 0, "{}", printed(&judged));
-    assert!(printed(&judged).contains("not exercised  no-stale-commit no offset was committed\n"), "{}", printed(&judged));
-    assert_eq!(status(&tribunal(&["diff", &path(&one), &path(&one)])), 0);
-    let differing = tribunal(&["diff", &path(&one), &path(&two)]);
+    let checked = tribunal(&["check", &path(&first)]);
+    assert_eq!(status(&checked), 0, "{}", combined_output(&checked));
+    assert!(
+        combined_output(&checked).contains("not exercised  no-stale-commit no offset was committed\n"),
+        "{}",
+        combined_output(&checked)
+    );
+    assert_eq!(status(&tribunal(&["diff", &path(&first), &path(&first)])), 0);
+    let differing = tribunal(&["diff", &path(&first), &path(&second)]);
     assert_eq!(status(&differing), 1);
-    let explained = tribunal(&["explain", &path(&one), "--step", "1.284s"]);
-    assert_eq!(status(&explained), 0, "{}", printed(&explained));
+    let explained = tribunal(&["explain", &path(&first), "--step", "1.284s"]);
+    assert_eq!(status(&explained), 0, "{}", combined_output(&explained));
 
-    let bytes = std::fs::read(&one).expect("it was written");
-    std::fs::write(&cut, &bytes[..bytes.len() / 2]).expect("the scratch folder can be written");
-    let truncated = tribunal(&["check", &path(&cut)]);
-    assert_eq!(status(&truncated), 2, "{}", printed(&truncated));
-    assert!(printed(&truncated).contains("truncated"), "{}", printed(&truncated));
-    let unreadable = tribunal(&["check", &path(&folder)]);
-    assert_eq!(status(&unreadable), 2, "{}", printed(&unreadable));
-    let nowhere = tribunal(&["run", "06-lost-ack", "--quiet", "--trace", "/no/such/folder/x.trace"]);
-    assert_eq!(status(&nowhere), 2, "{}", printed(&nowhere));
+    let bytes = std::fs::read(&first).expect("it was written");
+    std::fs::write(&truncated_path, &bytes[..bytes.len() / 2]).expect("the scratch folder can be written");
+    let truncated = tribunal(&["check", &path(&truncated_path)]);
+    assert_eq!(status(&truncated), 2, "{}", combined_output(&truncated));
+    assert!(combined_output(&truncated).contains("truncated"), "{}", combined_output(&truncated));
+    let unreadable = tribunal(&["check", &path(&directory)]);
+    assert_eq!(status(&unreadable), 2, "{}", combined_output(&unreadable));
+    let bad_path = tribunal(&["run", "06-lost-ack", "--quiet", "--trace", "/no/such/folder/x.trace"]);
+    assert_eq!(status(&bad_path), 2, "{}", combined_output(&bad_path));
 }
 
 #[test]
-fn a_record_is_followed_by_place_or_key() {
+fn explains_record_by_offset_or_key() {
     let by_key = tribunal(&["explain", "06-lost-ack", "--follow", "key=E"]);
-    assert_eq!(status(&by_key), 0, "{}", printed(&by_key));
-    assert!(printed(&by_key).contains("No replica has the record anymore"), "{}", printed(&by_key));
-    assert_eq!(printed(&tribunal(&["explain", "06-lost-ack", "--follow", "orders-0@1"])), printed(&by_key));
+    assert_eq!(status(&by_key), 0, "{}", combined_output(&by_key));
+    assert!(combined_output(&by_key).contains("No replica has the record anymore"), "{}", combined_output(&by_key));
+    assert_eq!(combined_output(&tribunal(&["explain", "06-lost-ack", "--follow", "orders-0@1"])), combined_output(&by_key));
     for (record, expected) in
         [("orders-0@99", "no leader appended"), ("orders", "invalid record reference"), ("orders-0@x", "invalid record reference")]
     {
-        let refused = tribunal(&["explain", "06-lost-ack", "--follow", record]);
-        assert_eq!(status(&refused), 2, "{record}");
-        assert!(printed(&refused).contains(expected), "{}", printed(&refused));
+        let rejected = tribunal(&["explain", "06-lost-ack", "--follow", record]);
+        assert_eq!(status(&rejected), 2, "{record}");
+        assert!(combined_output(&rejected).contains(expected), "{}", combined_output(&rejected));
     }
 }
 
 #[test]
-fn metrics_are_written_as_a_table() {
+fn metrics_are_written_as_table() {
     let file = scratch("metrics").join("lost-ack.csv");
     let run = tribunal(&["run", "06-lost-ack", "--quiet", "--metrics", &file.to_string_lossy()]);
-    assert_eq!(status(&run), 0, "{}", printed(&run));
+    assert_eq!(status(&run), 0, "{}", combined_output(&run));
     let table = std::fs::read_to_string(&file).expect("it was written");
     assert!(table.starts_with("time_ms,process,metric,attribute,value\n"), "{table}");
     // b1 is the only in-sync replica until the other brokers rejoin the ISR.
     let row = "\n2300.000,\"b1\",\"kafka.server:type=ReplicaManager,name=UnderReplicatedPartitions\",Value,1\n";
     assert!(table.contains(row), "{table}");
-    let refused = tribunal(&["run", "06-lost-ack", "--quiet", "--metrics", "/no/such/folder/x.csv"]);
-    assert_eq!(status(&refused), 2, "{}", printed(&refused));
+    let rejected = tribunal(&["run", "06-lost-ack", "--quiet", "--metrics", "/no/such/folder/x.csv"]);
+    assert_eq!(status(&rejected), 2, "{}", combined_output(&rejected));
 }
 
 #[test]
@@ -215,7 +219,7 @@ fn json_has_all_its_keys() {
 }
 
 #[test]
-fn a_run_without_expectations_is_unjudged_and_ends_with_status_0() {
+fn run_without_expectations_exits_0_without_verdict() {
     let output = tribunal(&["run", "06-lost-ack", "--json", "--set", "topic.orders.min.insync.replicas=2"]);
     let object: serde_json::Value = serde_json::from_slice(&output.stdout).expect("one JSON object");
     assert_eq!(object["met"], serde_json::Value::Null);
@@ -223,10 +227,10 @@ fn a_run_without_expectations_is_unjudged_and_ends_with_status_0() {
 }
 
 #[test]
-fn a_run_without_expectations_does_not_lose_a_promised_record_in_silence() {
+fn run_without_expectations_reports_data_loss() {
     let run = ["run", "r1-truncate-hw", "--quiet", "--set", "producer.p1.linger.ms=1"];
     let output = tribunal(&run);
-    let text = printed(&output);
+    let text = combined_output(&output);
     assert_eq!(status(&output), 0, "{text}");
     assert!(text.starts_with("Problem: the check acks-all-durable was violated"), "{text}");
     assert!(text.contains("NO VERDICT: 1 acknowledged record was lost"), "{text}");
@@ -234,84 +238,85 @@ fn a_run_without_expectations_does_not_lose_a_promised_record_in_silence() {
 }
 
 #[test]
-fn hosts_and_processes_agree() {
+fn runs_match_across_hosts_and_processes() {
     let output = tribunal(&["verify", "06-lost-ack", "--seeds", "0..2"]);
-    assert_eq!(status(&output), 0, "{}", printed(&output));
+    assert_eq!(status(&output), 0, "{}", combined_output(&output));
 }
 
 #[test]
-fn without_a_command_it_lists_the_first_steps() {
+fn no_command_prints_getting_started() {
     let output = tribunal(&[]);
     assert_eq!(status(&output), 0);
-    assert!(printed(&output).contains("tribunal run 06-lost-ack"), "{}", printed(&output));
+    assert!(combined_output(&output).contains("tribunal run 06-lost-ack"), "{}", combined_output(&output));
 }
 
 #[test]
-fn a_snapshot_is_the_same_frame_twice() {
+fn snapshot_is_deterministic() {
     let frame = || tribunal(&["watch", "06-lost-ack", "--at", "1.284s", "--snapshot", "80x24", "--format", "text"]);
-    let (one, two) = (frame(), frame());
-    assert_eq!(status(&one), 0, "{}", printed(&one));
-    assert_eq!(one.stdout, two.stdout);
-    assert!(printed(&one).contains("Topic orders"), "{}", printed(&one));
+    let (first, second) = (frame(), frame());
+    assert_eq!(status(&first), 0, "{}", combined_output(&first));
+    assert_eq!(first.stdout, second.stdout);
+    assert!(combined_output(&first).contains("Topic orders"), "{}", combined_output(&first));
 }
 
 #[test]
 fn every_consumer_is_shown_or_counted() {
-    let frame = |size| printed(&tribunal(&["watch", "12-late-reader", "--at", "25s", "--view", "logs", "--snapshot", size]));
+    let frame =
+        |size| combined_output(&tribunal(&["watch", "12-late-reader", "--at", "25s", "--view", "logs", "--snapshot", size]));
     let small = frame("80x24");
-    for reader in ["ward reads", "screen reads", "nurse reads"] {
-        assert!(small.contains(reader), "{small}");
+    for consumer in ["ward reads", "screen reads", "nurse reads"] {
+        assert!(small.contains(consumer), "{small}");
     }
     assert!(frame("60x20").contains("+3 consumers"), "{}", frame("60x20"));
 }
 
 #[test]
-fn the_logs_show_the_offset_of_a_violated_check() {
+fn logs_show_offset_of_violated_check() {
     let run = tribunal(&["run", "s16-epoch-cleaned-away", "--json"]);
     let object: serde_json::Value = serde_json::from_slice(&run.stdout).expect("one JSON object");
     let mut checks = object["checks"].as_array().expect("a list").iter();
     let step = checks.find(|check| check["name"] == "log-matching").expect("every check is listed")["step"].to_string();
     let output = tribunal(&["watch", "s16-epoch-cleaned-away", "--at", &step, "--view", "logs", "--snapshot", "80x24"]);
-    let frame = printed(&output);
+    let frame = combined_output(&output);
     assert!(frame.contains("✗1 ") && frame.contains("✗ log-matching is violated"), "{frame}");
 }
 
 #[test]
 fn records_of_groups_are_decoded_everywhere() {
-    let run = printed(&tribunal(&["run", "03-commit-crash", "--all"]));
+    let run = combined_output(&tribunal(&["run", "03-commit-crash", "--all"]));
     assert!(run.contains("appends offset 3 to __consumer_offsets-3 in epoch 0 (packers orders-0)"), "{run}");
-    let dump = printed(&tribunal(&["dump", "03-commit-crash", "--at", "10s", "--log", "__consumer_offsets-3@b2"]));
+    let dump = combined_output(&tribunal(&["dump", "03-commit-crash", "--at", "10s", "--log", "__consumer_offsets-3@b2"]));
     assert!(dump.contains(" key: packers orders-0 payload: StoredOffset { offset: 10,"), "{dump}");
 }
 
 #[test]
-fn a_trace_is_written_to_plain_files_only_and_read_as_what_it_is() {
-    let folder = scratch("targets");
-    let file = folder.join("run.trace").to_string_lossy().into_owned();
+fn trace_needs_regular_file_and_is_recognized() {
+    let scratch_dir = scratch("targets");
+    let file = scratch_dir.join("run.trace").to_string_lossy().into_owned();
     assert_eq!(status(&tribunal(&["run", "06", "--quiet", "--trace", &file])), 0);
-    let mistaken = tribunal(&["run", &file]);
-    assert_eq!(status(&mistaken), 2);
-    assert!(printed(&mistaken).contains("is a trace"), "{}", printed(&mistaken));
-    let directory = tribunal(&["run", "06", "--quiet", "--trace", &folder.to_string_lossy()]);
-    assert_eq!(status(&directory), 2, "{}", printed(&directory));
+    let wrong_type = tribunal(&["run", &file]);
+    assert_eq!(status(&wrong_type), 2);
+    assert!(combined_output(&wrong_type).contains("is a trace"), "{}", combined_output(&wrong_type));
+    let directory = tribunal(&["run", "06", "--quiet", "--trace", &scratch_dir.to_string_lossy()]);
+    assert_eq!(status(&directory), 2, "{}", combined_output(&directory));
     if cfg!(unix) {
         let device = tribunal(&["run", "06", "--quiet", "--trace", "/dev/null"]);
-        assert_eq!(status(&device), 2, "{}", printed(&device));
-        assert!(printed(&device).contains("not a regular file"), "{}", printed(&device));
+        assert_eq!(status(&device), 2, "{}", combined_output(&device));
+        assert!(combined_output(&device).contains("not a regular file"), "{}", combined_output(&device));
     }
 }
 
 #[test]
 fn any_number_of_jobs_is_accepted() {
     let output = tribunal(&["explore", "06", "--seeds", "0..2", "--jobs", "100000"]);
-    assert_eq!(status(&output), 0, "{}", printed(&output));
+    assert_eq!(status(&output), 0, "{}", combined_output(&output));
 }
 
 #[test]
-fn a_disk_is_dumped_as_it_lies_there_at_a_step() {
+fn dumps_disk_at_given_step() {
     let dumped = tribunal(&["dump", "06-lost-ack", "--at", "1.284s", "--log", "orders-0@b3"]);
-    assert_eq!(status(&dumped), 0, "{}", printed(&dumped));
-    let text = printed(&dumped);
+    assert_eq!(status(&dumped), 0, "{}", combined_output(&dumped));
+    let text = combined_output(&dumped);
     for expected in [
         "orders-0 on b3 at step",
         "is down",
@@ -325,16 +330,16 @@ fn a_disk_is_dumped_as_it_lies_there_at_a_step() {
     }
     // The followers never replicated offset 1.
     let other = tribunal(&["dump", "06-lost-ack", "--at", "1.284s", "--log", "orders-0@b1"]);
-    assert!(!printed(&other).contains("offset: 1 "), "{}", printed(&other));
+    assert!(!combined_output(&other).contains("offset: 1 "), "{}", combined_output(&other));
     // By the end of the run, b3 has truncated its log to match the new leader, so the record is no longer on its disk.
     let later = tribunal(&["dump", "06-lost-ack", "--at", "3.9s", "--log", "orders-0@b3"]);
-    assert!(!printed(&later).contains("key: E payload: 5"), "{}", printed(&later));
+    assert!(!combined_output(&later).contains("key: E payload: 5"), "{}", combined_output(&later));
 }
 
 #[test]
-fn the_metadata_log_is_dumped_with_its_records_decoded() {
+fn metadata_log_is_dumped_with_its_records_decoded() {
     let dumped = tribunal(&["dump", "06-lost-ack", "--at", "1.284s", "--log", "__cluster_metadata-0@k1"]);
-    let text = printed(&dumped);
+    let text = combined_output(&dumped);
     assert_eq!(status(&dumped), 0, "{text}");
     assert!(text.contains("isControl: true"), "{text}");
     assert!(text.contains("payload: LeaderChange { leader: 3001"), "{text}");
@@ -343,7 +348,7 @@ fn the_metadata_log_is_dumped_with_its_records_decoded() {
 }
 
 #[test]
-fn an_error_of_dump_lists_what_exists() {
+fn error_of_dump_lists_what_exists() {
     for (at, log, expected) in [
         ("100", "orders-0@b9", "unknown server `b9`"),
         ("100", "orders-0@p1", "only brokers and controllers have disks"),
@@ -354,22 +359,22 @@ fn an_error_of_dump_lists_what_exists() {
         ("soon", "orders-0@b1", "not a step or a time"),
     ] {
         let output = tribunal(&["dump", "06-lost-ack", "--at", at, "--log", log]);
-        assert_eq!(status(&output), 2, "{log}: {}", printed(&output));
-        assert!(printed(&output).contains(expected), "{log}: {}", printed(&output));
+        assert_eq!(status(&output), 2, "{log}: {}", combined_output(&output));
+        assert!(combined_output(&output).contains(expected), "{log}: {}", combined_output(&output));
     }
 }
 
 #[test]
-fn the_museum_prints_one_exhibit_in_detail() {
-    let one = tribunal(&["museum", "r1", "--seeds", "0..3"]);
-    assert_eq!(status(&one), 0, "{}", printed(&one));
+fn museum_prints_one_exhibit_in_detail() {
+    let single = tribunal(&["museum", "r1", "--seeds", "0..3"]);
+    assert_eq!(status(&single), 0, "{}", combined_output(&single));
     let many = "truncation=kip-279  passed with 3 of 3 seeds";
     for expected in ["\nFaults\n", "\nFix\n", "\nFurther reading\n", "KIP-101", "tribunal watch r1-truncate-hw", many] {
-        assert!(printed(&one).contains(expected), "{expected}\n{}", printed(&one));
+        assert!(combined_output(&single).contains(expected), "{expected}\n{}", combined_output(&single));
     }
     let none = tribunal(&["museum", "r1-truncate-h"]);
-    assert_eq!(status(&none), 2, "{}", printed(&none));
-    assert!(printed(&none).contains("did you mean `r1-truncate-hw`?"), "{}", printed(&none));
+    assert_eq!(status(&none), 2, "{}", combined_output(&none));
+    assert!(combined_output(&none).contains("did you mean `r1-truncate-hw`?"), "{}", combined_output(&none));
     let object = tribunal(&["museum", "r12", "--json"]);
     let object: serde_json::Value = serde_json::from_slice(&object.stdout).expect("one JSON object");
     assert_eq!(object["behave"], true);
@@ -377,12 +382,12 @@ fn the_museum_prints_one_exhibit_in_detail() {
 }
 
 #[test]
-fn a_misspelt_scenario_has_a_suggestion_and_luck_can_be_set() {
+fn suggests_scenario_name_and_accepts_randomness() {
     let output = tribunal(&["run", "06-lost-akc"]);
     assert_eq!(status(&output), 2);
-    assert!(printed(&output).contains("did you mean `06-lost-ack`?"), "{}", printed(&output));
-    let hash = |luck: &str| {
-        let output = tribunal(&["run", "r1", "--json", "--randomness", luck, "--set", "truncation=kip-279"]);
+    assert!(combined_output(&output).contains("did you mean `06-lost-ack`?"), "{}", combined_output(&output));
+    let hash = |randomness: &str| {
+        let output = tribunal(&["run", "r1", "--json", "--randomness", randomness, "--set", "truncation=kip-279"]);
         let object: serde_json::Value = serde_json::from_slice(&output.stdout).expect("one JSON object");
         assert_eq!(object["met"], true, "a rule holds with any luck: {object}");
         object["hash"].clone()
@@ -392,140 +397,165 @@ fn a_misspelt_scenario_has_a_suggestion_and_luck_can_be_set() {
 
 #[test]
 fn every_suggested_scenario_exists() {
-    for (wrong, meant) in [("lost", "lost-ack"), ("log", "one-log"), ("divergent-logs", "r2-divergent-logs")] {
-        let output = tribunal(&["run", wrong]);
-        assert!(printed(&output).contains(&format!("did you mean `{meant}`?")), "{}", printed(&output));
+    for (typo, suggestion) in [("lost", "lost-ack"), ("log", "one-log"), ("divergent-logs", "r2-divergent-logs")] {
+        let output = tribunal(&["run", typo]);
+        assert!(combined_output(&output).contains(&format!("did you mean `{suggestion}`?")), "{}", combined_output(&output));
     }
 }
 
 #[test]
-fn a_dump_of_a_partition_asks_for_the_server() {
+fn partition_dump_requires_server() {
     let output = tribunal(&["dump", "06-lost-ack", "--at", "1.284s", "--log", "orders-0"]);
-    assert!(printed(&output).contains("`orders-0@b1`"), "{}", printed(&output));
+    assert!(combined_output(&output).contains("`orders-0@b1`"), "{}", combined_output(&output));
 }
 
 #[test]
-fn the_book_lists_its_chapters_and_prints_one_as_plain_text() {
+fn book_lists_its_chapters_and_prints_one_as_plain_text() {
     let list = tribunal(&["book"]);
     assert_eq!(status(&list), 0);
     for name in ["04-retry", "06-lost-ack", "then-and-now", "r1-truncate-hw"] {
-        assert!(printed(&list).contains(&format!("  {name} ")), "{name} is not listed");
+        assert!(combined_output(&list).contains(&format!("  {name} ")), "{name} is not listed");
     }
-    let chapter = printed(&tribunal(&["book", "06"]));
+    let chapter = combined_output(&tribunal(&["book", "06"]));
     assert!(chapter.starts_with("6. What an acknowledgment guarantees\n==="), "{chapter}");
     assert!(chapter.contains("\ntribunal run 06-lost-ack --long\n"), "a command can be copied");
-    for mark in ["<!--", "```", "**", "](", "<details>"] {
-        assert!(!chapter.contains(mark), "{mark} is left in the text");
+    for markup in ["<!--", "```", "**", "](", "<details>"] {
+        assert!(!chapter.contains(markup), "{markup} is left in the text");
     }
-    assert_eq!(chapter, printed(&tribunal(&["book", "lost-ack"])));
+    assert_eq!(chapter, combined_output(&tribunal(&["book", "lost-ack"])));
 }
 
 #[test]
-fn the_book_is_written_as_web_pages() {
-    let folder = scratch("book").join("new");
-    let output = tribunal(&["book", "06", "--html", &folder.to_string_lossy()]);
-    let page = folder.join("06-lost-ack.html");
-    assert_eq!((status(&output), printed(&output)), (0, format!("Wrote the book to {}\n", page.display())));
+fn book_is_written_as_web_pages() {
+    let directory = scratch("book").join("new");
+    let output = tribunal(&["book", "06", "--html", &directory.to_string_lossy()]);
+    let page = directory.join("06-lost-ack.html");
+    assert_eq!((status(&output), combined_output(&output)), (0, format!("Wrote the book to {}\n", page.display())));
     let text = std::fs::read_to_string(page).expect("the page was written");
     assert!(text.contains("<h2 id=\"the-run\">The run</h2>"), "{text}");
     // The output path is a file instead of a directory.
-    let output = tribunal(&["book", "--html", &folder.join("book.css").to_string_lossy()]);
-    assert_eq!(status(&output), 2, "{}", printed(&output));
+    let output = tribunal(&["book", "--html", &directory.join("book.css").to_string_lossy()]);
+    assert_eq!(status(&output), 2, "{}", combined_output(&output));
 }
 
 #[test]
-fn an_unknown_chapter_of_the_book_has_a_suggestion() {
-    for (name, near) in [("06-lost-akc", "06-lost-ack"), ("then-and-nwo", "then-and-now")] {
+fn unknown_chapter_of_book_has_suggestion() {
+    for (name, suggestion) in [("06-lost-akc", "06-lost-ack"), ("then-and-nwo", "then-and-now")] {
         let output = tribunal(&["book", name]);
-        let said = String::from_utf8_lossy(&output.stderr).into_owned();
+        let stderr = String::from_utf8_lossy(&output.stderr).into_owned();
         assert_eq!(status(&output), 2);
-        assert!(said.contains(&format!("did you mean `{near}`?")), "{said}");
+        assert!(stderr.contains(&format!("did you mean `{suggestion}`?")), "{stderr}");
     }
 }
 
 #[test]
-fn a_frame_has_a_smallest_and_a_largest_size() {
+fn frame_size_is_bounded() {
     for size in ["40x10", "0x0", "59x40", "80x15", "1001x40", "99999x99999", "99999999999999999999x24", "80", "x", "80x24x2"] {
         for arguments in [["watch", "06-lost-ack", "--snapshot"], ["export", "06-lost-ack", "--size"]] {
             let output = tribunal(&[&arguments[..], &[size]].concat());
-            assert_eq!(status(&output), 2, "{size}: {}", printed(&output));
-            assert!(printed(&output).contains("60x16") && printed(&output).contains("1000x1000"), "{}", printed(&output));
+            assert_eq!(status(&output), 2, "{size}: {}", combined_output(&output));
+            assert!(
+                combined_output(&output).contains("60x16") && combined_output(&output).contains("1000x1000"),
+                "{}",
+                combined_output(&output)
+            );
         }
     }
     assert_eq!(status(&tribunal(&["watch", "06-lost-ack", "--snapshot", "60x16"])), 0);
 }
 
 #[test]
-fn a_part_of_a_run_is_recorded_for_players() {
+fn exports_part_of_run_as_recording() {
     let path = scratch("export").join("lost-ack.cast");
     let file = path.to_string_lossy();
     let output = tribunal(&["export", "06-lost-ack", "--from", "1.190s", "--to", "1.284s", "--view", "messages", "-o", &file]);
-    assert_eq!((status(&output), printed(&output).as_str()), (0, ""));
+    assert_eq!((status(&output), combined_output(&output).as_str()), (0, ""));
     let text = std::fs::read_to_string(&path).expect("it was written");
     let lines: Vec<serde_json::Value> = text.lines().map(|line| serde_json::from_str(line).expect("each line is JSON")).collect();
     assert_eq!(lines[0]["version"], 2);
     assert!(lines.iter().any(|event| event[1] == "m" && event[2].as_str().is_some_and(|text| text.contains("crashes"))), "{text}");
-    let picture = tribunal(&["export", "06-lost-ack", "--format", "svg", "--from", "1.284s"]);
-    assert!(printed(&picture).starts_with("<svg") && printed(&picture).contains("b3 crashes"), "{}", printed(&picture));
-    assert!(!printed(&picture).contains("@keyframes"), "one frame stands still");
-    let moving = tribunal(&["export", "06-lost-ack", "--format", "svg", "--from", "1.19s", "--to", "1.3s", "--seconds", "5"]);
-    let moving = printed(&moving);
-    assert!(moving.contains("b3 crashes") && moving.contains("5.000s step-end") && !moving.contains("<script"), "{moving}");
+    let image = tribunal(&["export", "06-lost-ack", "--format", "svg", "--from", "1.284s"]);
+    assert!(
+        combined_output(&image).starts_with("<svg") && combined_output(&image).contains("b3 crashes"),
+        "{}",
+        combined_output(&image)
+    );
+    assert!(!combined_output(&image).contains("@keyframes"), "one frame stands still");
+    let animation = tribunal(&["export", "06-lost-ack", "--format", "svg", "--from", "1.19s", "--to", "1.3s", "--seconds", "5"]);
+    let animation = combined_output(&animation);
+    assert!(
+        animation.contains("b3 crashes") && animation.contains("5.000s step-end") && !animation.contains("<script"),
+        "{animation}"
+    );
 }
 
 #[test]
-fn a_range_between_two_steps_of_the_flow_view_is_recorded_at_its_key_events() {
+fn exports_key_events_between_flow_steps() {
     let output = tribunal(&["export", "06-lost-ack", "--from", "900", "--to", "908"]);
-    assert!(status(&output) == 0 && printed(&output).contains("--at 908"), "{}", printed(&output));
+    assert!(status(&output) == 0 && combined_output(&output).contains("--at 908"), "{}", combined_output(&output));
 }
 
 #[test]
-fn a_recording_without_frames_or_a_place_to_write_is_refused() {
-    let refused = |arguments: &[&str], words: &str| {
+fn rejects_recording_without_frames_or_destination() {
+    let rejected = |arguments: &[&str], phrase: &str| {
         let output = tribunal(&[&["export", "06-lost-ack"], arguments].concat());
-        assert_eq!(status(&output), 2, "{}", printed(&output));
+        assert_eq!(status(&output), 2, "{}", combined_output(&output));
         // Long messages are wrapped, so join the lines before comparing.
-        let text = printed(&output).split_whitespace().filter(|word| *word != "│").collect::<Vec<_>>().join(" ");
-        assert!(text.contains(words), "{arguments:?}: {text}");
+        let text = combined_output(&output).split_whitespace().filter(|word| *word != "│").collect::<Vec<_>>().join(" ");
+        assert!(text.contains(phrase), "{arguments:?}: {text}");
     };
-    refused(&["--from", "885", "--to", "895"], "there are no key events to record between step 885 and step 895");
-    refused(&["--from", "885", "--to", "895"], "are at these steps: 884, 908");
-    refused(&["--from", "900", "--to", "800"], "would end at step 800, before it begins at step 900");
-    refused(&["--from", "999999"], "there is no step 999999");
-    refused(&["--from", "soon"], "`soon` is not a step or a time");
-    refused(&["--format", "text", "--to", "900"], "--to cannot be used with this format");
-    refused(&["--format", "text", "--only", "850,900"], "--only selects several frames");
-    refused(&["--seconds", "10"], "--seconds applies only to animations");
-    refused(&["-o", "no/such/folder/a.cast"], "cannot write no/such/folder/a.cast");
+    rejected(&["--from", "885", "--to", "895"], "there are no key events to record between step 885 and step 895");
+    rejected(&["--from", "885", "--to", "895"], "are at these steps: 884, 908");
+    rejected(&["--from", "900", "--to", "800"], "would end at step 800, before it begins at step 900");
+    rejected(&["--from", "999999"], "there is no step 999999");
+    rejected(&["--from", "soon"], "`soon` is not a step or a time");
+    rejected(&["--format", "text", "--to", "900"], "--to cannot be used with this format");
+    rejected(&["--format", "text", "--only", "850,900"], "--only selects several frames");
+    rejected(&["--seconds", "10"], "--seconds applies only to animations");
+    rejected(&["-o", "no/such/folder/a.cast"], "cannot write no/such/folder/a.cast");
 }
 
 #[test]
-fn a_failing_run_is_made_small_and_the_file_shows_it() {
+fn shrunk_file_reproduces_failure() {
     let file = scratch("small").join("small.toml");
-    let small = tribunal(&["shrink", "06-lost-ack", "--lost", "--jobs", "2", "-o", &file.to_string_lossy()]);
-    assert_eq!((status(&small), printed(&small).contains("2 faults and 1 client")), (0, true), "{}", printed(&small));
-    let again = tribunal(&["run", &file.to_string_lossy(), "--quiet"]);
-    assert_eq!(status(&again), 0, "{}", printed(&again));
+    let shrunk = tribunal(&["shrink", "06-lost-ack", "--lost", "--jobs", "2", "-o", &file.to_string_lossy()]);
+    assert_eq!(
+        (status(&shrunk), combined_output(&shrunk).contains("2 faults and 1 client")),
+        (0, true),
+        "{}",
+        combined_output(&shrunk)
+    );
+    let rerun = tribunal(&["run", &file.to_string_lossy(), "--quiet"]);
+    assert_eq!(status(&rerun), 0, "{}", combined_output(&rerun));
 
-    let doomed = tribunal(&["explain", &file.to_string_lossy(), "--doom", "--jobs", "2"]);
-    assert_eq!((status(&doomed), printed(&doomed).contains("20  ████")), (0, true), "{}", printed(&doomed));
+    let inevitability = tribunal(&["explain", &file.to_string_lossy(), "--doom", "--jobs", "2"]);
+    assert_eq!(
+        (status(&inevitability), combined_output(&inevitability).contains("20  ████")),
+        (0, true),
+        "{}",
+        combined_output(&inevitability)
+    );
 
     let unknown = tribunal(&["shrink", "06-lost-ack", "--check", "acks-al-durable"]);
     assert_eq!(status(&unknown), 2);
-    assert!(printed(&unknown).contains("(did you mean `acks-all-durable`?)"), "{}", printed(&unknown));
+    assert!(combined_output(&unknown).contains("(did you mean `acks-all-durable`?)"), "{}", combined_output(&unknown));
     let advisory = tribunal(&["shrink", "11-clock-skew"]);
-    assert!(status(&advisory) == 0 && printed(&advisory).contains("name = \"healthy\""), "{}", printed(&advisory));
+    assert!(status(&advisory) == 0 && combined_output(&advisory).contains("name = \"healthy\""), "{}", combined_output(&advisory));
     let nothing_lost = tribunal(&["shrink", "01-one-log", "--lost"]);
-    assert!(status(&nothing_lost) == 2 && printed(&nothing_lost).contains("no record is lost"), "{}", printed(&nothing_lost));
-    let calm = tribunal(&["shrink", "01-one-log"]);
-    assert_eq!(status(&calm), 2);
-    assert!(printed(&calm).contains("violates no check"), "{}", printed(&calm));
+    assert!(
+        status(&nothing_lost) == 2 && combined_output(&nothing_lost).contains("no record is lost"),
+        "{}",
+        combined_output(&nothing_lost)
+    );
+    let healthy = tribunal(&["shrink", "01-one-log"]);
+    assert_eq!(status(&healthy), 2);
+    assert!(combined_output(&healthy).contains("violates no check"), "{}", combined_output(&healthy));
 }
 
 #[test]
-fn results_of_several_machines_are_joined() {
-    let folder = scratch("merge");
-    let path = |name: &str| folder.join(name).to_string_lossy().into_owned();
+fn merges_sharded_results() {
+    let directory = scratch("merge");
+    let path = |name: &str| directory.join(name).to_string_lossy().into_owned();
     let (first, second) = (path("0.jsonl"), path("1.jsonl"));
     // Delete any result files from an earlier test run, or `explore` would resume from them.
     for file in [&first, &second] {
@@ -533,37 +563,41 @@ fn results_of_several_machines_are_joined() {
     }
     let part = |shard: &str, file: &str| {
         let output = tribunal(&["explore", "08-cut-leader", "--seeds", "0..6", "--shard", shard, "--results", file]);
-        assert_eq!(status(&output), 0, "{}", printed(&output));
+        assert_eq!(status(&output), 0, "{}", combined_output(&output));
     };
     part("0/2", &first);
     // One shard is missing, so the result must not look like a search without failures.
     let alone = tribunal(&["merge", &first]);
     assert_eq!(status(&alone), 1);
-    assert!(printed(&alone).contains("3 of 6 seeds did not run: 1, 3, 5"), "{}", printed(&alone));
+    assert!(combined_output(&alone).contains("3 of 6 seeds did not run: 1, 3, 5"), "{}", combined_output(&alone));
     part("1/2", &second);
     let both = tribunal(&["merge", &first, &second, "--json"]);
-    assert_eq!(status(&both), 0, "{}", printed(&both));
-    let joined: serde_json::Value = serde_json::from_slice(&both.stdout).expect("one JSON object");
-    let whole = tribunal(&["explore", "08-cut-leader", "--seeds", "0..6", "--json"]);
-    let whole: serde_json::Value = serde_json::from_slice(&whole.stdout).expect("one JSON object");
+    assert_eq!(status(&both), 0, "{}", combined_output(&both));
+    let merged: serde_json::Value = serde_json::from_slice(&both.stdout).expect("one JSON object");
+    let unsharded = tribunal(&["explore", "08-cut-leader", "--seeds", "0..6", "--json"]);
+    let unsharded: serde_json::Value = serde_json::from_slice(&unsharded.stdout).expect("one JSON object");
     for key in ["seeds", "failed", "failures", "losses", "waits", "events", "turns", "counts", "marks"] {
-        assert_eq!(joined[key], whole[key], "{key}");
+        assert_eq!(merged[key], unsharded[key], "{key}");
     }
-    assert_eq!(joined["missing"], 0);
+    assert_eq!(merged["missing"], 0);
 
     // A file that is passed twice counts once, and results from a different scenario are rejected.
     let twice = tribunal(&["merge", &first, &second, &first]);
-    assert!(printed(&twice).contains("is counted only once") && printed(&twice).contains("6 seeds"), "{}", printed(&twice));
+    assert!(
+        combined_output(&twice).contains("is counted only once") && combined_output(&twice).contains("6 seeds"),
+        "{}",
+        combined_output(&twice)
+    );
     let other = path("other.jsonl");
     tribunal(&["explore", "06-lost-ack", "--seeds", "0..2", "--results", &other]);
     let mixed = tribunal(&["merge", &first, &other]);
     assert_eq!(status(&mixed), 2);
-    assert!(printed(&mixed).contains("different searches"), "{}", printed(&mixed));
+    assert!(combined_output(&mixed).contains("different searches"), "{}", combined_output(&mixed));
     assert_eq!(status(&tribunal(&["merge", &path("nothing")])), 2);
 }
 
 #[test]
-fn a_search_goes_on_where_it_was_killed() {
+fn killed_search_resumes() {
     let file = scratch("resume").join("runs.jsonl");
     let path = file.to_string_lossy().into_owned();
     let search = || tribunal(&["explore", "06-lost-ack", "--seeds", "0..4", "--results", &path]);
@@ -572,20 +606,20 @@ fn a_search_goes_on_where_it_was_killed() {
     // Simulate a search that was killed while it was writing the last line.
     std::fs::write(&file, &text[..text.len() - 20]).expect("it can be written");
     let merged = tribunal(&["merge", &path]);
-    assert!(printed(&merged).contains("is incomplete") && status(&merged) == 1, "{}", printed(&merged));
-    let again = search();
-    assert!(printed(&again).contains("4 seeds, 0 failed"), "{}", printed(&again));
+    assert!(combined_output(&merged).contains("is incomplete") && status(&merged) == 1, "{}", combined_output(&merged));
+    let rerun = search();
+    assert!(combined_output(&rerun).contains("4 seeds, 0 failed"), "{}", combined_output(&rerun));
     assert_eq!(status(&tribunal(&["merge", &path])), 0);
     // The search is already complete, so no seed runs again and the results are kept.
-    assert!(printed(&search()).contains("4 seeds, 0 failed"));
-    let refused = tribunal(&["explore", "08-cut-leader", "--seeds", "0..4", "--results", &path]);
-    assert!(status(&refused) == 2 && printed(&refused).contains("a different search"), "{}", printed(&refused));
+    assert!(combined_output(&search()).contains("4 seeds, 0 failed"));
+    let rejected = tribunal(&["explore", "08-cut-leader", "--seeds", "0..4", "--results", &path]);
+    assert!(status(&rejected) == 2 && combined_output(&rejected).contains("a different search"), "{}", combined_output(&rejected));
 }
 
 #[test]
-fn a_completion_script_names_the_commands_and_their_options() {
+fn completion_script_names_commands_and_their_options() {
     for shell in ["bash", "zsh", "fish", "powershell"] {
-        let script = printed(&tribunal(&["completions", shell]));
+        let script = combined_output(&tribunal(&["completions", shell]));
         assert!(script.contains("explore") && script.contains("until-failure"), "{shell}");
     }
     assert_eq!(status(&tribunal(&["completions", "dos"])), 2);

@@ -15,7 +15,7 @@ use tribunal_serve::{ClusterOptions, Served};
 use tribunal_wire::messages::produce::{PartitionProduceData, ProduceRequest, ProduceResponse, TopicProduceData};
 
 use crate::files::Directory;
-use crate::process::{Piped, finish, next_line, program};
+use crate::process::{PipedProcess, finish, next_line, program};
 use crate::serve::{Client, batch};
 
 /// A connection to a control port.
@@ -89,20 +89,21 @@ fn produce(address: &str, acks: i16, records: Bytes) -> bool {
     let partition_data = vec![PartitionProduceData { records: Some(records), ..Default::default() }];
     let topic_data = vec![TopicProduceData { name: "orders".to_owned(), partition_data, ..Default::default() }];
     let request = ProduceRequest { acks, timeout_ms: 10_000, topic_data, ..Default::default() };
-    let response: Option<ProduceResponse> = Client::connect(address).ask(0, 12, 9, &request);
+    let response: Option<ProduceResponse> = Client::connect(address).call(0, 12, 9, &request);
     response.is_some_and(|response| response.responses[0].partition_responses[0].error_code == 0)
 }
 
 /// Starts a fixture that has the topic `orders`.
-fn fixture(arguments: &[&str]) -> (Piped, Api) {
-    let mut process = Piped::start(program(["serve", "--fixture", "--topic", "orders"]).args(arguments).stderr(Stdio::piped()));
+fn fixture(arguments: &[&str]) -> (PipedProcess, Api) {
+    let mut process =
+        PipedProcess::start(program(["serve", "--fixture", "--topic", "orders"]).args(arguments).stderr(Stdio::piped()));
     let api = Api::connect(process.line().strip_prefix("control: ").expect("the first line is the control address"));
     assert!(process.line().starts_with("ready: bootstrap.servers="));
     (process, api)
 }
 
 #[test]
-fn options_define_the_cluster_and_only_two_lines_go_to_standard_output() {
+fn options_define_cluster_and_only_two_lines_go_to_standard_output() {
     let options = "--brokers 2 --first-broker-id 0 --config num.partitions=4 --config num.io.threads=3 --topic parcels:2:1";
     let (mut process, mut api) = fixture(&options.split(' ').collect::<Vec<_>>());
     assert_eq!(next_line(&mut process.errors()), "warning: this Kafka setting has no effect in the simulator: num.io.threads");
@@ -131,7 +132,7 @@ fn options_define_the_cluster_and_only_two_lines_go_to_standard_output() {
 }
 
 #[test]
-fn an_invalid_request_gets_a_typed_error_and_the_connection_stays_open() {
+fn invalid_request_gets_typed_error_and_connection_stays_open() {
     let (_process, mut api) = fixture(&[]);
     for (request, error, part) in [
         (json!({ "op": "hello", "api": 2 }), "unsupported-api", "supports version 1"),
@@ -160,7 +161,7 @@ fn an_invalid_request_gets_a_typed_error_and_the_connection_stays_open() {
 }
 
 #[test]
-fn records_have_their_exact_bytes_even_while_the_leader_is_down() {
+fn records_have_their_exact_bytes_even_while_leader_is_down() {
     let (_process, mut api) = fixture(&[]);
     let now = tribunal_serve::now();
     let headers = [("h".to_owned(), Some(Bytes::from_static(b"\xff"))), ("h".to_owned(), None)];
@@ -182,7 +183,7 @@ fn records_have_their_exact_bytes_even_while_the_leader_is_down() {
 }
 
 #[test]
-fn records_and_lag_leave_out_aborted_records_open_transactions_and_markers() {
+fn records_and_lag_exclude_uncommitted_and_markers() {
     let (_process, mut api) = fixture(&[]);
     for line in ["A", "commit", "B", "abort", "C"] {
         api.command(&if line.len() == 1 {
@@ -220,7 +221,7 @@ fn records_and_lag_leave_out_aborted_records_open_transactions_and_markers() {
 }
 
 #[test]
-fn a_fault_with_after_waits_for_its_event_and_the_session_replays() {
+fn fault_with_after_waits_for_its_event_and_session_replays() {
     let directory = Directory::empty();
     let session = directory.path("run.session").display().to_string();
     let (mut process, mut api) = fixture(&["--session", &session]);
@@ -246,7 +247,7 @@ fn a_fault_with_after_waits_for_its_event_and_the_session_replays() {
 }
 
 #[test]
-fn a_wait_delays_no_other_connection_and_heal_ends_a_fault() {
+fn wait_delays_no_other_connection_and_heal_ends_fault() {
     let (_process, mut api) = fixture(&[]);
     let address = api.0.get_ref().peer_addr().expect("it is connected").to_string();
     let waiting = std::thread::spawn(move || Api::connect(&address).wait("b3 fenced"));
@@ -262,7 +263,7 @@ fn a_wait_delays_no_other_connection_and_heal_ends_a_fault() {
 }
 
 #[test]
-fn each_standard_outage_exposes_its_bug_with_a_single_record() {
+fn each_standard_outage_exposes_its_bug_with_single_record() {
     let cases: [(&str, i16, &[&str]); 6] = [
         ("leader-crash", -1, &[]),
         ("isolated-leader", -1, &[]),
@@ -288,10 +289,10 @@ fn each_standard_outage_exposes_its_bug_with_a_single_record() {
 }
 
 #[test]
-fn a_test_that_tests_less_than_it_claims_does_not_pass() {
+fn vacuous_test_does_not_pass() {
     let (_process, mut api) = fixture(&["--topic", "parcels"]);
-    let nothing = api.ok(&json!({ "op": "verdict", "fixture": true, "each": [{ "from": "orders", "to": "parcels" }] }));
-    assert_eq!(nothing["verdict"]["failures"][0]["check"], "each", "{nothing}");
+    let empty_verdict = api.ok(&json!({ "op": "verdict", "fixture": true, "each": [{ "from": "orders", "to": "parcels" }] }));
+    assert_eq!(empty_verdict["verdict"]["failures"][0]["check"], "each", "{empty_verdict}");
     api.fault(&json!({ "crash": "b2" }));
     api.fault(&json!({ "restart": "b2" }));
     api.wait("cluster is healthy");
@@ -304,7 +305,7 @@ fn a_test_that_tests_less_than_it_claims_does_not_pass() {
 }
 
 #[test]
-fn records_include_a_transaction_whose_markers_are_delayed() {
+fn records_include_transaction_whose_markers_are_delayed() {
     let (_process, mut api) = fixture(&[]);
     api.command("produce orders --transactional-id tx1 A");
     api.fault(&json!({ "delay": { "from": ["b2", "b3"], "to": "b1", "by": "20ms" } }));
@@ -313,7 +314,7 @@ fn records_include_a_transaction_whose_markers_are_delayed() {
 }
 
 #[test]
-fn a_failed_verdict_keeps_the_trace_and_its_command_opens_it() {
+fn failed_verdict_keeps_trace_and_its_command_opens_it() {
     let (directory, (_process, mut api)) = (Directory::empty(), fixture(&[]));
     let file = directory.path("new directory/it's.trace");
     api.deliver(-1, "first");
@@ -336,8 +337,9 @@ fn a_failed_verdict_keeps_the_trace_and_its_command_opens_it() {
 }
 
 #[test]
-fn the_server_exits_when_its_parent_is_killed() {
-    let mut parent = Piped::start(Command::new("sh").args(["-c", "\"$0\" serve --fixture & wait", env!("CARGO_BIN_EXE_tribunal")]));
+fn server_exits_when_its_parent_is_killed() {
+    let mut parent =
+        PipedProcess::start(Command::new("sh").args(["-c", "\"$0\" serve --fixture & wait", env!("CARGO_BIN_EXE_tribunal")]));
     let control = parent.line().replace("control: ", "");
     parent.line();
     parent.child.kill().expect("the shell is running");
@@ -347,8 +349,8 @@ fn the_server_exits_when_its_parent_is_killed() {
 }
 
 #[test]
-fn the_application_of_tribunal_test_can_use_the_control_api() {
-    let mut test = Piped::start(&mut program(["test", "--", "sh", "-c", "echo $TRIBUNAL_CONTROL; cat"]));
+fn application_of_tribunal_test_can_use_control_api() {
+    let mut test = PipedProcess::start(&mut program(["test", "--", "sh", "-c", "echo $TRIBUNAL_CONTROL; cat"]));
     let mut api = Api::connect(&test.line());
     api.ok(&json!({ "op": "create-topic", "topic": "orders", "config": { "min.insync.replicas": 2 } }));
     api.ok(&json!({ "op": "outage", "name": "lost-response" }));
@@ -359,7 +361,7 @@ fn the_application_of_tribunal_test_can_use_the_control_api() {
     assert!(status == Some(1) && has_both, "{report}");
 
     let script = "echo $TRIBUNAL_CONTROL; echo $TRIBUNAL_CONTROL_TOKEN; cat";
-    let mut test = Piped::start(&mut program(["test", "--user", "shop", "--", "sh", "-c", script]));
+    let mut test = PipedProcess::start(&mut program(["test", "--user", "shop", "--", "sh", "-c", script]));
     let (address, token) = (test.line(), test.line());
     Api::connect(&address).rejects(&json!({ "op": "topics" }), "invalid-request", "needs a token");
     Api::connect(&address).ok(&json!({ "op": "topics", "token": token }));
@@ -372,7 +374,7 @@ fn with_two_clusters_each_request_names_its_cluster() {
     for name in ["west", "east"] {
         directory.write(&format!("{name}.toml"), format!("name = \"{name}\"\nduration = \"1h\"\ncluster = {{ brokers = 1 }}"));
     }
-    let mut process = Piped::start(program(["serve", "west.toml", "east.toml", "--fixture"]).current_dir(&directory.0));
+    let mut process = PipedProcess::start(program(["serve", "west.toml", "east.toml", "--fixture"]).current_dir(&directory.0));
     let mut api = Api::connect(&process.line().replace("control: ", ""));
     api.rejects(&json!({ "op": "topics" }), "invalid-request", "must be `west` or `east`");
     api.ok(&json!({ "op": "create-topic", "cluster": "east", "topic": "orders" }));
@@ -382,7 +384,7 @@ fn with_two_clusters_each_request_names_its_cluster() {
 }
 
 #[test]
-fn served_offers_the_same_operations_in_rust() -> Result<(), String> {
+fn served_offers_same_operations_in_rust() -> Result<(), String> {
     let cluster = Served::start_with(None, 1, ClusterOptions::fixture().brokers(2))?;
     cluster.create_topic(TopicOptions::new("orders"))?;
     let leader = cluster.partitions("orders")?[0].leader;

@@ -12,7 +12,7 @@ use tribunal_serve::{ClusterOptions, Served};
 
 use crate::control_api::Api;
 use crate::files::Directory;
-use crate::process::{Piped, program};
+use crate::process::{PipedProcess, program};
 
 const CLUSTER: &str = r#"name = "west"
 duration = "3s"
@@ -73,7 +73,7 @@ fn client_id(kind: &FaultKind) -> String {
 struct Server {
     api: Api,
     token: String,
-    _process: Piped,
+    _process: PipedProcess,
     directory: Directory,
 }
 
@@ -83,7 +83,7 @@ impl Server {
         directory.write("west.toml", CLUSTER);
         directory.write("east.toml", CLUSTER.replace("west", "east"));
         let mut command = program(["serve", "--fixture", "--passwords", "secrets"]);
-        let mut process = Piped::start(command.args(files).current_dir(&directory.0).stderr(Stdio::null()));
+        let mut process = PipedProcess::start(command.args(files).current_dir(&directory.0).stderr(Stdio::null()));
         let api = Api::connect(process.line().strip_prefix("control: ").expect("the first line is the control address"));
         Self { api, token: directory.read(token_file).trim().to_owned(), _process: process, directory }
     }
@@ -176,7 +176,7 @@ fn two_clusters_route_every_fault() {
         let west = ScenarioFile::new("west", format!("{CLUSTER}[[faults]]\nat = '1s'\n{}", fault.text()));
         let east = ScenarioFile::new("east", server.directory.read("east.toml"));
         let [west, _] = Scenario::read_pair(&[west, east]).expect(kind.key);
-        assert_eq!(west.line_faults().len(), 1, "{}", kind.key);
+        assert_eq!(west.link_faults().len(), 1, "{}", kind.key);
     }
 }
 

@@ -105,7 +105,7 @@ const WRITERS: [&str; 10] = [
 
 #[cfg(unix)]
 #[test]
-fn no_output_replaces_an_input_under_any_name() {
+fn no_output_replaces_input_under_any_name() {
     let directory = Directory::new();
     std::os::unix::fs::symlink("tiny.toml", directory.path("symbolic")).expect("a symbolic link");
     fs::hard_link(directory.path("tiny.toml"), directory.path("hard")).expect("a hard link");
@@ -145,15 +145,15 @@ fn no_output_replaces_another_output() {
 }
 
 #[test]
-fn an_output_path_is_checked_before_the_work_starts() {
+fn output_path_is_checked_before_work_starts() {
     let directory = Directory::new();
     directory.write("protected", "");
     let mut permissions = fs::metadata(directory.path("protected")).expect("the file exists").permissions();
     permissions.set_readonly(true);
     fs::set_permissions(directory.path("protected"), permissions).expect("the file is ours");
     for line in WRITERS {
-        for (name, why) in [("missing/file", "does not exist"), (".", "is a directory"), ("protected", "is read-only")] {
-            directory.rejects(&line.replace("OUT", name), why);
+        for (name, reason) in [("missing/file", "does not exist"), (".", "is a directory"), ("protected", "is read-only")] {
+            directory.rejects(&line.replace("OUT", name), reason);
         }
     }
     directory.rejects("explore tiny.toml --shrink tiny.toml/small", "cannot write tiny.toml/small");
@@ -170,7 +170,7 @@ fn each_alternative_has_its_own_output_files() {
 }
 
 #[test]
-fn a_shrunk_scenario_does_not_replace_the_explored_one() {
+fn shrunk_scenario_does_not_replace_explored_one() {
     let directory = Directory::new();
     // Without its expectations, this exhibit fails the check after which the file is named.
     let (_, exhibit) = tribunal::scenario::embedded("r6").expect("the exhibit is built in");
@@ -182,7 +182,7 @@ fn a_shrunk_scenario_does_not_replace_the_explored_one() {
 }
 
 #[test]
-fn a_closed_pipe_gives_the_status_of_the_verdict_or_141() {
+fn closed_pipe_gives_status_of_verdict_or_141() {
     let directory = Directory::new();
     directory.write("failing.toml", FAILING);
     for (line, status) in [
@@ -208,7 +208,7 @@ fn a_closed_pipe_gives_the_status_of_the_verdict_or_141() {
 }
 
 #[test]
-fn a_password_file_may_be_saved_by_a_windows_tool() {
+fn password_file_may_be_saved_by_windows_tool() {
     let text = "\u{feff}\r\n secret \r\n\r\n";
     for bytes in [text.into(), text.encode_utf16().flat_map(u16::to_le_bytes).collect::<Vec<u8>>()] {
         let directory = Directory::new();

@@ -18,9 +18,9 @@ fn tribunal(arguments: &[&str]) -> (Option<i32>, String, String) {
 
 /// Writes `text` to a scratch file and returns the file's path.
 fn file(name: &str, text: &str) -> String {
-    let folder = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join("histories");
-    std::fs::create_dir_all(&folder).expect("the target folder can be written");
-    let path = folder.join(name);
+    let directory = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join("histories");
+    std::fs::create_dir_all(&directory).expect("the target folder can be written");
+    let path = directory.join(name);
     std::fs::write(&path, text).expect("the target folder can be written");
     path.to_string_lossy().into_owned()
 }
@@ -32,7 +32,7 @@ const CLEAN: &str = "{:process 0, :type :invoke, :f :send, :value [[:send 0 1]]}
 ";
 
 #[test]
-fn the_history_of_a_run_is_written_and_judged_as_the_run_is() {
+fn exported_history_has_same_verdict_as_run() {
     let path = file("lost-ack.edn", "");
     let (status, ..) = tribunal(&["run", "06-lost-ack", "--quiet", "--history", &path]);
     assert_eq!(status, Some(0));
@@ -48,28 +48,28 @@ fn the_history_of_a_run_is_written_and_judged_as_the_run_is() {
     let (status, ..) = tribunal(&["run", "02-grow", "--json", "--history", &path]);
     assert_eq!(status, Some(0));
     let (status, printed, _) = tribunal(&["check", &path, "--json"]);
-    let judged: Value = serde_json::from_str(&printed).expect("one JSON object");
-    assert_eq!((status, &judged["valid"], &judged["anomalies"]), (Some(0), &Value::Bool(true), &Value::Array(Vec::new())));
-    assert!(judged["records"]["read"].as_u64() > Some(0) && judged["error"].is_null(), "{printed}");
+    let analysis: Value = serde_json::from_str(&printed).expect("one JSON object");
+    assert_eq!((status, &analysis["valid"], &analysis["anomalies"]), (Some(0), &Value::Bool(true), &Value::Array(Vec::new())));
+    assert!(analysis["records"]["read"].as_u64() > Some(0) && analysis["error"].is_null(), "{printed}");
 }
 
 #[test]
-fn only_what_was_tested_is_valid() {
+fn untested_history_is_not_valid() {
     assert_eq!(tribunal(&["check", &file("clean.edn", CLEAN)]).0, Some(0));
     let (status, printed, _) = tribunal(&["check", &file("empty.edn", "")]);
     assert_eq!(status, Some(1));
     assert!(printed.contains("NOT TESTED: the history contains no operations · 0 operations"), "{printed}");
     let sends: String = CLEAN.lines().take(2).collect();
     let (status, printed, _) = tribunal(&["check", &file("sends.edn", &sends), "--json"]);
-    let judged: Value = serde_json::from_str(&printed).expect("one JSON object");
+    let analysis: Value = serde_json::from_str(&printed).expect("one JSON object");
     assert_eq!(
-        (status, &judged["valid"], &judged["untested_because"]),
+        (status, &analysis["valid"], &analysis["untested_because"]),
         (Some(1), &"unknown".into(), &"no records were read".into())
     );
 }
 
 #[test]
-fn a_broken_history_is_judged_up_to_the_line_that_is_named() {
+fn checks_malformed_history_up_to_error_line() {
     let path = file("broken.edn", &format!("{CLEAN}{{:process 0, :type :ok, :f :send, :value [[:send 0 [1 2]]]}}\n"));
     let (status, printed, message) = tribunal(&["check", &path]);
     assert_eq!(status, Some(2), "{printed}");
@@ -80,8 +80,8 @@ fn a_broken_history_is_judged_up_to_the_line_that_is_named() {
     );
 
     let (status, printed, _) = tribunal(&["check", &file("deep.edn", &format!("{CLEAN}{}", "[".repeat(100_000))), "--json"]);
-    let judged: Value = serde_json::from_str(&printed).expect("one JSON object");
-    assert_eq!((status, &judged["error"]["line"], &judged["operations"]), (Some(2), &5.into(), &2.into()));
+    let analysis: Value = serde_json::from_str(&printed).expect("one JSON object");
+    assert_eq!((status, &analysis["error"]["line"], &analysis["operations"]), (Some(2), &5.into(), &2.into()));
 
     let (status, _, message) = tribunal(&["check", "no/such.edn"]);
     assert!(status == Some(2) && message.contains("cannot read no/such.edn"), "{message}");
@@ -92,7 +92,7 @@ fn a_broken_history_is_judged_up_to_the_line_that_is_named() {
 /// Writing to `/dev/full` simulates a full disk.
 #[cfg(target_os = "linux")]
 #[test]
-fn a_full_disk_does_not_take_away_the_verdict() {
+fn prints_verdict_despite_full_disk() {
     let (status, printed, message) = tribunal(&["run", "02-grow", "--quiet", "--history", "/dev/full"]);
     assert_eq!(status, Some(2), "{printed}");
     assert!(printed.ends_with("\nPASSED: grow violated no check.\n"), "{printed}");
@@ -100,34 +100,34 @@ fn a_full_disk_does_not_take_away_the_verdict() {
 }
 
 #[test]
-fn a_trace_for_perfetto_keeps_to_its_format() {
+fn perfetto_export_is_well_formed() {
     let path = file("lost-ack.json", "");
     let (status, printed, message) = tribunal(&["export", "06-lost-ack", "--format", "perfetto", "-o", &path]);
     assert_eq!((status, printed.as_str(), message.as_str()), (Some(0), "", ""));
     let trace: Value = serde_json::from_str(&std::fs::read_to_string(&path).expect("it was written")).expect("one JSON object");
     let rows = trace["traceEvents"].as_array().expect("a list of events");
-    let of_phase = |phase: &'static str| rows.iter().filter(move |row| row["ph"] == phase);
+    let rows_in_phase = |phase: &'static str| rows.iter().filter(move |row| row["ph"] == phase);
 
     // Slices on the same track do not overlap, and every track has a name.
     let named: BTreeSet<u64> =
-        of_phase("M").filter(|row| row["name"] == "thread_name").filter_map(|row| row["tid"].as_u64()).collect();
+        rows_in_phase("M").filter(|row| row["name"] == "thread_name").filter_map(|row| row["tid"].as_u64()).collect();
     let mut ends: BTreeMap<u64, u64> = BTreeMap::new();
-    for slice in of_phase("X") {
+    for slice in rows_in_phase("X") {
         let number = |key: &str| slice[key].as_u64().unwrap_or_else(|| panic!("{slice} has no {key}"));
         let (track, from, length) = (number("tid"), number("ts"), number("dur"));
         assert!(named.contains(&track) && length > 0 && ends.get(&track).is_none_or(|end| *end <= from), "{slice}");
         ends.insert(track, from + length);
     }
-    let begun: BTreeSet<u64> = of_phase("s").filter_map(|row| row["id"].as_u64()).collect();
-    let ended: BTreeSet<u64> = of_phase("f").filter_map(|row| row["id"].as_u64()).collect();
-    assert!(ended.len() > 100 && ended.is_subset(&begun), "each arrow that ends has begun");
+    let flow_starts: BTreeSet<u64> = rows_in_phase("s").filter_map(|row| row["id"].as_u64()).collect();
+    let flow_ends: BTreeSet<u64> = rows_in_phase("f").filter_map(|row| row["id"].as_u64()).collect();
+    assert!(flow_ends.len() > 100 && flow_ends.is_subset(&flow_starts), "each arrow that ends has begun");
 
-    let slice = |track: &str, name: &str| of_phase("X").find(|row| row["cat"] == track && row["name"] == name).cloned();
+    let slice = |track: &str, name: &str| rows_in_phase("X").find(|row| row["cat"] == track && row["name"] == name).cloned();
     let crash = slice("faults", "crash leader(orders-0)").expect("the fault is shown");
     assert_eq!((crash["ts"].as_u64(), crash["dur"].as_u64()), (Some(1_284_000), Some(1_200_000)));
-    let led = slice("leads orders-0", "epoch 0").expect("the first leader is shown");
+    let leadership = slice("leads orders-0", "epoch 0").expect("the first leader is shown");
     assert_eq!(
-        led["ts"].as_u64().zip(led["dur"].as_u64()).map(|(from, length)| from + length),
+        leadership["ts"].as_u64().zip(leadership["dur"].as_u64()).map(|(from, length)| from + length),
         Some(1_284_000),
         "until it crashes"
     );
@@ -138,7 +138,7 @@ fn a_trace_for_perfetto_keeps_to_its_format() {
 }
 
 #[test]
-fn a_perfetto_slice_ends_when_its_connection_closes() {
+fn perfetto_slice_ends_when_its_connection_closes() {
     // In both runs, clients close connections on which a broker has not responded to a request.
     for scenario in ["04-retry", "06-lost-ack"] {
         let trace: Value =

@@ -157,7 +157,7 @@ fn ids(scenario: &Scenario) -> Vec<u16> {
 }
 
 #[test]
-fn server_and_client_properties_become_a_scenario_that_runs() {
+fn server_and_client_properties_become_scenario_that_runs() {
     let directory = samples();
     let (scenario, notes) = import(&directory, "server.properties producer.properties");
     let (cluster, producer) = (&scenario.cluster, &scenario.producers[0].setup);
@@ -182,7 +182,7 @@ fn server_and_client_properties_become_a_scenario_that_runs() {
 }
 
 #[test]
-fn the_output_of_kafkas_tools_gives_topics_replicas_and_dynamic_settings() {
+fn imports_kafka_tool_output() {
     let (scenario, notes) = import(&samples(), "topics.txt");
     let topic = &scenario.topics[0];
     let assignment: Vec<Vec<u16>> =
@@ -200,11 +200,11 @@ fn the_output_of_kafkas_tools_gives_topics_replicas_and_dynamic_settings() {
 }
 
 #[test]
-fn a_compose_file_gives_its_brokers_their_releases_and_the_topics_that_it_creates() {
+fn imports_compose_brokers_releases_and_topics() {
     let (scenario, notes) = import(&samples(), "compose.yaml");
     let cluster = &scenario.cluster;
     assert_eq!((ids(&scenario), cluster.voters, cluster.is_combined), (vec![1, 2, 3], 3, true));
-    assert_eq!((cluster.release, scenario.releases.servers[0].1.to_string()), (Release::named("3.9"), "4.0".to_owned()));
+    assert_eq!((cluster.release, scenario.releases.servers[0].1.to_string()), (Release::from_name("3.9"), "4.0".to_owned()));
     assert_eq!(
         (cluster.topic_defaults.min_insync_replicas, scenario.topics[0].replication_factor, scenario.topics[0].config.len()),
         (2, 3, 1)
@@ -217,11 +217,11 @@ fn a_compose_file_gives_its_brokers_their_releases_and_the_topics_that_it_create
 }
 
 #[test]
-fn strimzi_resources_give_pools_zones_and_topics() {
+fn imports_strimzi_pools_zones_and_topics() {
     let (scenario, _) = import(&samples(), "kafka.yaml");
     let (cluster, topic) = (&scenario.cluster, &scenario.topics[0]);
     assert_eq!((ids(&scenario), cluster.voters, cluster.is_combined), (vec![0, 1, 2, 3], 3, false));
-    assert_eq!((cluster.racks.join(" "), cluster.release), ("zone-1 zone-2 zone-3 zone-1".to_owned(), Release::named("4.0")));
+    assert_eq!((cluster.racks.join(" "), cluster.release), ("zone-1 zone-2 zone-3 zone-1".to_owned(), Release::from_name("4.0")));
     assert_eq!((topic.name.as_str(), topic.partitions, topic.config[0].1.as_str()), ("Orders", 12, "compact,delete"));
 }
 
@@ -248,7 +248,7 @@ fn spring_properties_follow_their_spellings_units_and_profiles() {
 }
 
 #[test]
-fn the_way_a_file_is_saved_does_not_change_the_scenario() {
+fn file_encoding_does_not_change_scenario() {
     let directory = samples();
     for (name, text) in SAMPLES {
         let expected = import(&directory, name).0;
@@ -275,7 +275,7 @@ fn the_way_a_file_is_saved_does_not_change_the_scenario() {
 }
 
 #[test]
-fn a_large_cluster_keeps_one_topic_for_each_configuration_and_rack_placement() {
+fn keeps_one_topic_per_config_and_rack_placement() {
     let directory = Directory::empty();
     for (id, rack) in [(1, "a"), (2, "a"), (3, "b")] {
         directory.write(&format!("{id}.properties"), format!("node.id={id}\nbroker.rack={rack}\n"));
@@ -296,7 +296,7 @@ fn a_large_cluster_keeps_one_topic_for_each_configuration_and_rack_placement() {
 }
 
 #[test]
-fn an_error_names_the_place_and_what_to_do_but_quotes_no_line() {
+fn error_gives_location_and_fix_without_quoting_input() {
     let directory = samples();
     let aliases: String = (1..30).map(|level| format!("a{level}: &a{level} [*a{0}, *a{0}, *a{0}]\n", level - 1)).collect();
     for (name, text, message) in [
@@ -338,7 +338,7 @@ fn an_error_names_the_place_and_what_to_do_but_quotes_no_line() {
 
 /// Every truncation and every deleted line either imports or is rejected.
 #[test]
-fn a_damaged_file_causes_no_panic_and_reveals_no_secret() {
+fn damaged_file_causes_no_panic_and_reveals_no_secret() {
     let directory = Directory::empty();
     for (name, text) in SAMPLES {
         let without = |skipped: usize| {

@@ -12,49 +12,49 @@ use tribunal_tui::learn::{Exercise, Report, StudentAnswer, grade, text};
 use crate::files::Directory;
 use crate::process::{finish, program};
 
-fn graded(exercise: &Exercise, answer: &str) -> Result<Report, ScenarioError> {
-    graded_from(exercise, answer, FIRST_SEED)
+fn grade_answer(exercise: &Exercise, answer: &str) -> Result<Report, ScenarioError> {
+    grade_from_seed(exercise, answer, FIRST_SEED)
 }
 
-fn graded_from(exercise: &Exercise, answer: &str, first_seed: u64) -> Result<Report, ScenarioError> {
-    let story = exercise.scenario().expect("a built-in scenario can be read");
-    grade(exercise, &StudentAnswer::read(exercise, &story, &exercise.file(), answer)?, first_seed)
+fn grade_from_seed(exercise: &Exercise, answer: &str, first_seed: u64) -> Result<Report, ScenarioError> {
+    let scenario = exercise.scenario().expect("a built-in scenario can be read");
+    grade(exercise, &StudentAnswer::read(exercise, &scenario, &exercise.file(), answer)?, first_seed)
 }
 
-fn printed(exercise: &Exercise, answer: &str) -> (bool, String) {
-    let report = graded(exercise, answer).unwrap_or_else(|mistake| panic!("{}: {mistake}\n{answer}", exercise.id));
+fn grade_and_print(exercise: &Exercise, answer: &str) -> (bool, String) {
+    let report = grade_answer(exercise, answer).unwrap_or_else(|error| panic!("{}: {error}\n{answer}", exercise.id));
     // Join the lines so that expected phrases match regardless of wrapping.
     let text = text::report(exercise, &report).split_whitespace().collect::<Vec<_>>().join(" ");
     (report.is_passed(), text)
 }
 
 #[test]
-fn every_solution_passes_and_every_starter_fails_with_its_words() {
-    // By default, only a third of the exercises run, because a debug build is slow. `.ci/run` runs all of them.
-    let all: Vec<_> = Exercise::all().into_iter().step_by(if is_thorough() { 1 } else { 3 }).collect();
-    let count = u64::try_from(all.len()).expect("there are a few");
+fn solutions_pass_and_starters_fail_as_expected() {
+    // By default, only a third of the exercises run, because a debug build is slow. `.ci/full` runs all of them.
+    let exercises: Vec<_> = Exercise::all().into_iter().step_by(if is_thorough() { 1 } else { 3 }).collect();
+    let count = u64::try_from(exercises.len()).expect("there are a few");
     // Use all cores, because grading one exercise takes a few dozen runs.
-    let test = |index| all.get(usize::try_from(index).expect("there are a few")).map(solution_and_wrong_answers);
-    explore(&Plan::of(0..count), test, |_, _| ControlFlow::Continue(()));
+    let test = |index| exercises.get(usize::try_from(index).expect("there are a few")).map(check_answers);
+    explore(&Plan::from_seeds(0..count), test, |_, _| ControlFlow::Continue(()));
 }
 
-fn solution_and_wrong_answers(exercise: &Exercise) {
-    let (is_passed, text) = printed(exercise, &exercise.solution);
+fn check_answers(exercise: &Exercise) {
+    let (is_passed, text) = grade_and_print(exercise, &exercise.solution);
     assert!(is_passed, "the solution of {} does not pass:\n{text}", exercise.id);
     assert!(!exercise.starter_fails.is_empty(), "{} does not say how its starter fails", exercise.id);
-    let (is_passed, text) = printed(exercise, &text::starter(exercise));
+    let (is_passed, text) = grade_and_print(exercise, &text::starter(exercise));
     assert!(!is_passed, "the starter of {} passes", exercise.id);
-    for words in &exercise.starter_fails {
-        assert!(text.contains(words), "{}: the starter fails without `{words}`:\n{text}", exercise.id);
+    for phrase in &exercise.starter_fails {
+        assert!(text.contains(phrase), "{}: the starter fails without `{phrase}`:\n{text}", exercise.id);
     }
     for answer in &exercise.reasoned {
-        let (is_passed, text) = printed(exercise, answer);
+        let (is_passed, text) = grade_and_print(exercise, answer);
         assert!(is_passed, "{}: this reasoned answer does not pass:\n{answer}\n{text}", exercise.id);
     }
-    // Each Rust answer needs two compiler runs, so only `.ci/run` tests all wrong answers.
+    // Each Rust answer needs two compiler runs, so only `.ci/full` tests all wrong answers.
     let is_quick = exercise.rust.is_some() && !is_thorough();
     for wrong in exercise.wrong.iter().take(if is_quick { 1 } else { usize::MAX }) {
-        let (is_passed, text) = printed(exercise, &wrong.answer);
+        let (is_passed, text) = grade_and_print(exercise, &wrong.answer);
         assert!(!is_passed && text.contains(&wrong.says), "{}: {}\nis not `{}`:\n{text}", exercise.id, wrong.answer, wrong.says);
     }
 }
@@ -62,7 +62,7 @@ fn solution_and_wrong_answers(exercise: &Exercise) {
 const SESSION_OF_2300: &str = r#"set = { "consumer.c1.session.timeout.ms" = 2300, "consumer.c2.session.timeout.ms" = 2300 }"#;
 
 /// Answers that passed in course 3 without solving the task, each with its exercise and the reason why it fails now.
-const LAZY: [(&str, &str, &str); 4] = [
+const LAZY_ANSWERS: [(&str, &str, &str); 4] = [
     (
         "03-parcels",
         r#"set = { "consumer.c1.processing.commit" = "after", "consumer.c1.max.poll.records" = 6 }"#,
@@ -88,29 +88,31 @@ const LAZY: [(&str, &str, &str); 4] = [
 ];
 
 #[test]
-fn a_reasoned_answer_passes_unless_the_task_rules_it_out() {
-    let all = Exercise::all();
-    let find = |id| Exercise::find(&all, id).expect("there is this exercise");
+fn reasoned_answer_passes_unless_task_rules_it_out() {
+    let exercises = Exercise::all();
+    let find = |id| Exercise::find(&exercises, id).expect("there is this exercise");
     for (id, answer) in [
         ("01-how-long", r#"set = { "topic.orders.retention.ms" = 7500 }"#),
         ("04-linger", r#"set = { "producer.north.linger.ms" = 50, "producer.south.linger.ms" = 70 }"#),
         ("05-how-late", r#"set = { "replica.lag.time.max.ms" = 700 }"#),
     ] {
-        let (is_passed, text) = printed(find(id), answer);
+        let (is_passed, text) = grade_and_print(find(id), answer);
         assert!(is_passed, "{text}");
     }
     let back_soon = find("10-back-soon");
-    assert!(!printed(back_soon, SESSION_OF_2300).0 && back_soon.task.contains("needs up to 100 ms to find the coordinator"));
+    assert!(
+        !grade_and_print(back_soon, SESSION_OF_2300).0 && back_soon.task.contains("needs up to 100 ms to find the coordinator")
+    );
     // The starter crashes b2, which is the leader only because of a crash in the scenario.
     assert!(find("00-who-leads").task.contains("b1, crashes at 1.5 s and restarts as a follower at 3 s"));
 }
 
 #[test]
-fn a_lazy_answer_fails_and_the_report_says_why() {
-    let all = Exercise::all();
-    for (id, answer, words) in LAZY {
-        let (is_passed, text) = printed(Exercise::find(&all, id).expect("there is this exercise"), answer);
-        assert!(!is_passed && text.contains(words), "{text}");
+fn lazy_answer_fails_and_report_says_why() {
+    let exercises = Exercise::all();
+    for (id, answer, phrase) in LAZY_ANSWERS {
+        let (is_passed, text) = grade_and_print(Exercise::find(&exercises, id).expect("there is this exercise"), answer);
+        assert!(!is_passed && text.contains(phrase), "{text}");
     }
 }
 
@@ -123,44 +125,44 @@ fn is_thorough() -> bool {
 fn solutions_pass_with_other_seeds() {
     let has_seeds = |exercise: &&Exercise| exercise.goals.iter().any(|goal| goal.seeds > 0);
     for exercise in Exercise::all().iter().filter(has_seeds).step_by(if is_thorough() { 1 } else { 3 }) {
-        let report = graded_from(exercise, &exercise.solution, first_seed(Some("Zoë"))).expect("a solution can be read");
+        let report = grade_from_seed(exercise, &exercise.solution, first_seed(Some("Zoë"))).expect("a solution can be read");
         assert!(report.is_passed(), "{}:\n{}", exercise.id, text::report(exercise, &report));
     }
 }
 
 #[test]
-fn a_salt_gives_other_numbers_and_a_neighbour_s_answer_does_not_pass() {
-    let of = |salt| Exercise::all_for(salt).into_iter().filter(|exercise| !exercise.numbers.is_empty());
+fn salt_changes_numbers_so_copied_answer_fails() {
+    let exercises_for = |salt| Exercise::all_for(salt).into_iter().filter(|exercise| !exercise.numbers.is_empty());
     // These three salts select the first, second and third set of numeric parameters for each exercise.
     let (common, bob, carol): (Vec<_>, Vec<_>, Vec<_>) =
-        (of(None).collect(), of(Some("bob")).collect(), of(Some("carol")).collect());
+        (exercises_for(None).collect(), exercises_for(Some("bob")).collect(), exercises_for(Some("carol")).collect());
     assert!(common.len() >= 3, "some exercises have numbers");
     for ((common, bob), carol) in common.iter().zip(&bob).zip(&carol) {
         assert!(!common.task.contains('@') && common.task != bob.task && common.task != carol.task && bob.task != carol.task);
-        // Grading all of these exercises takes a minute in a debug build, so only `.ci/run` grades them.
+        // Grading all of these exercises takes a minute in a debug build, so only `.ci/full` grades them.
         if is_thorough() {
-            solution_and_wrong_answers(bob);
-            solution_and_wrong_answers(carol);
+            check_answers(bob);
+            check_answers(carol);
         }
         if is_thorough() || common.id == "08-patience" {
-            assert!(printed(bob, &bob.solution).0 && !printed(bob, &carol.solution).0, "{}", common.id);
+            assert!(grade_and_print(bob, &bob.solution).0 && !grade_and_print(bob, &carol.solution).0, "{}", common.id);
         }
     }
 }
 
 /// The network latency depends on the seed, and a student's personal seeds must not push a solution over a time limit.
 #[test]
-fn a_solution_passes_with_every_salt() {
-    let all = Exercise::all();
-    let exercise = Exercise::find(&all, "05-how-late").expect("there is this exercise");
+fn solution_passes_with_every_salt() {
+    let exercises = Exercise::all();
+    let exercise = Exercise::find(&exercises, "05-how-late").expect("there is this exercise");
     for name in ["student3", "student8"] {
-        let report = graded_from(exercise, &exercise.solution, first_seed(Some(name))).expect("a solution can be read");
+        let report = grade_from_seed(exercise, &exercise.solution, first_seed(Some(name))).expect("a solution can be read");
         assert!(report.is_passed(), "{name}:\n{}", text::report(exercise, &report));
     }
 }
 
 #[test]
-fn an_exercise_fits_its_name_and_the_terminal() {
+fn exercise_fits_its_name_and_terminal() {
     for exercise in Exercise::all() {
         let id = exercise.id;
         assert_eq!(id.get(..3), Some(format!("{:02}-", exercise.chapter).as_str()), "{id} begins with its chapter");
@@ -173,9 +175,9 @@ fn an_exercise_fits_its_name_and_the_terminal() {
 }
 
 #[test]
-fn a_mistake_has_its_place_and_a_suggestion() {
-    let all = Exercise::all();
-    let find = |id| Exercise::find(&all, id).expect("there is this exercise");
+fn error_has_location_and_suggestion() {
+    let exercises = Exercise::all();
+    let find = |id| Exercise::find(&exercises, id).expect("there is this exercise");
     let cases = [
         ("06-durable", "\nset = { \"producer.p1.akcs\" = \"all\" }", 2, "did you mean `producer.p1.acks`?"),
         ("06-durable", "set = { \"producer.p1.acks\" = \"most\" }", 1, "acks"),
@@ -191,18 +193,18 @@ fn a_mistake_has_its_place_and_a_suggestion() {
         ("07-old-rule", "seed = -1", 1, "non-negative integer"),
         ("07-old-rule", "# one\n# two\nsede = 4", 3, "this exercise accepts `seed`"),
     ];
-    for (id, answer, line, words) in cases {
-        let mistake = graded(find(id), answer).expect_err(answer);
-        assert_eq!(mistake.line, line, "{answer}: {mistake}");
-        assert!(mistake.to_string().contains(words), "{answer}: {mistake}");
+    for (id, answer, line, phrase) in cases {
+        let error = grade_answer(find(id), answer).expect_err(answer);
+        assert_eq!(error.line, line, "{answer}: {error}");
+        assert!(error.to_string().contains(phrase), "{answer}: {error}");
     }
 }
 
 /// An error in a Rust answer is reported at the correct line, with an explanation that is written for students.
 #[test]
-fn an_answer_in_rust_that_does_not_compile_says_where_and_why() {
-    let all = Exercise::all();
-    let exercise = Exercise::find(&all, "06-high-watermark").expect("there is this exercise");
+fn compile_error_has_location_and_explanation() {
+    let exercises = Exercise::all();
+    let exercise = Exercise::find(&exercises, "06-high-watermark").expect("there is this exercise");
     let head = "pub fn lowest_end(leader_end: Offset, followers: &[FollowerProgress], counting: BrokerSet) -> Offset {";
     let cases = [
         (format!("use kafka::*;\n{head}\n    leader_end.0\n}}"), 3, "mismatched types"),
@@ -221,9 +223,9 @@ fn an_answer_in_rust_that_does_not_compile_says_where_and_why() {
             "with its original parameters and return type",
         ),
     ];
-    for (answer, line, words) in cases {
-        let mistake = graded(exercise, &answer).expect_err(&answer);
-        assert!(mistake.line == line && mistake.to_string().contains(words), "{answer}: {mistake}");
+    for (answer, line, phrase) in cases {
+        let error = grade_answer(exercise, &answer).expect_err(&answer);
+        assert!(error.line == line && error.to_string().contains(phrase), "{answer}: {error}");
     }
 }
 
@@ -238,7 +240,7 @@ impl Directory {
 }
 
 #[test]
-fn a_student_begins_fails_asks_for_hints_and_passes() {
+fn student_begins_fails_asks_for_hints_and_passes() {
     let student = Directory::empty();
     let solution = Exercise::find(&Exercise::all(), "06-durable").expect("there is this exercise").solution.clone();
     assert_eq!(student.learn(&["check", "durable"]).0, 1, "the starter is written and fails");
@@ -255,7 +257,7 @@ fn a_student_begins_fails_asks_for_hints_and_passes() {
 }
 
 #[test]
-fn a_student_may_choose_an_exercise_and_has_seeds_of_their_own() {
+fn student_can_choose_exercise_and_has_personal_seeds() {
     let student = Directory::empty();
     assert!(student.learn(&["--salt", "alice", "next", "old-rule"]).1.contains("Your seeds start at "));
     assert!(student.learn(&[]).1.contains("next    07-old-rule"));
@@ -269,7 +271,7 @@ fn a_student_may_choose_an_exercise_and_has_seeds_of_their_own() {
 }
 
 #[test]
-fn no_file_of_a_student_is_lost() {
+fn no_file_of_student_is_lost() {
     let student = Directory::empty();
     student.write("06-durable.toml", "# mine\n");
     student.write("06-durable.toml.1", "# older\n");
@@ -282,12 +284,12 @@ fn no_file_of_a_student_is_lost() {
 }
 
 #[test]
-fn a_file_that_cannot_be_read_gets_a_sentence_and_the_progress_stays() {
+fn unreadable_file_is_reported_and_progress_kept() {
     let student = Directory::empty();
     student.write("tribunal-learn.txt", "passed 06-durable 2026-12-01\n");
-    let fails = |words: &str| {
+    let fails = |phrase: &str| {
         let (status, text) = student.learn(&["check", "6"]);
-        assert!(status == 2 && text.contains(words), "{status} {text}");
+        assert!(status == 2 && text.contains(phrase), "{status} {text}");
         assert_eq!(student.read("tribunal-learn.txt"), "passed 06-durable 2026-12-01\n");
     };
     student.write("06-durable.toml", b"set = \xff");
@@ -304,7 +306,7 @@ fn a_file_that_cannot_be_read_gets_a_sentence_and_the_progress_stays() {
 }
 
 #[test]
-fn a_progress_that_cannot_be_read_is_not_replaced() {
+fn unreadable_progress_file_is_not_replaced() {
     let student = Directory::empty();
     let noise = b"\xff\xfe\x00";
     student.write("tribunal-learn.txt", noise);
@@ -317,7 +319,7 @@ fn a_progress_that_cannot_be_read_is_not_replaced() {
 }
 
 #[test]
-fn a_function_in_rust_that_loses_a_record_leaves_its_run_for_the_screen() {
+fn failing_rust_answer_saves_trace_for_watch() {
     let student = Directory::empty();
     let (status, text) = student.learn(&["check", "high-watermark"]);
     assert!(status == 1 && text.contains("Not passed yet."), "{text}");
@@ -339,7 +341,7 @@ fn a_function_in_rust_that_loses_a_record_leaves_its_run_for_the_screen() {
 }
 
 #[test]
-fn without_a_compiler_one_sentence_says_so() {
+fn reports_missing_compiler() {
     let student = Directory::empty();
     let output = program(["learn", "check", "high-watermark"]).current_dir(&student.0).env("PATH", "").output();
     let output = output.expect("the binary was built");
@@ -348,7 +350,7 @@ fn without_a_compiler_one_sentence_says_so() {
 }
 
 #[test]
-fn a_teacher_grades_receipts_again() {
+fn teacher_regrades_receipts() {
     let student = Directory::empty();
     let solution = Exercise::find(&Exercise::all(), "06-durable").expect("there is this exercise").solution.clone();
     student.write("06-durable.toml", &solution);
@@ -374,20 +376,20 @@ fn a_teacher_grades_receipts_again() {
 }
 
 #[test]
-fn receipts_are_found_as_students_send_them() {
+fn finds_receipts_in_any_submitted_form() {
     let student = Directory::empty();
     assert_eq!(student.learn(&["receipt", "anna"]).0, 0);
     let text = student.read("anna.receipt.toml");
-    let folder = student.path("class/Berta_4711_file");
-    fs::create_dir_all(&folder).expect("it can be made");
+    let directory = student.path("class/Berta_4711_file");
+    fs::create_dir_all(&directory).expect("it can be made");
     for name in
         ["ben.receipt (1).toml", "carla.receipt.toml.txt", "DORA.RECEIPT.TOML", "Berta_4711_file/berta.receipt.toml", "fritz.toml"]
     {
         student.write(&format!("class/{name}"), &text);
     }
     let units = text.encode_utf16().flat_map(u16::to_le_bytes);
-    let wide: Vec<u8> = [0xFF, 0xFE].into_iter().chain(units).collect();
-    fs::write(student.path("class/georg.receipt.toml"), wide).expect("it can be written");
+    let utf16: Vec<u8> = [0xFF, 0xFE].into_iter().chain(units).collect();
+    fs::write(student.path("class/georg.receipt.toml"), utf16).expect("it can be written");
     student.write("class/notes.txt", "Berta was ill.");
     let (status, table) = student.learn(&["grade", "class"]);
     assert_eq!(status, 0, "{table}");
@@ -399,7 +401,7 @@ fn receipts_are_found_as_students_send_them() {
 
 /// If an answer changes after it has passed, it is graded again before its status is shown.
 #[test]
-fn a_spoiled_answer_is_no_longer_passed() {
+fn changed_answer_is_regraded() {
     let student = Directory::empty();
     let answer = |ms: &str| student.write("01-how-long.toml", format!("set = {{ \"topic.orders.retention.ms\" = {ms} }}"));
     answer("7000");
@@ -416,43 +418,43 @@ fn a_spoiled_answer_is_no_longer_passed() {
 /// Some exercises have changed since earlier releases. An answer that passed in an earlier release still counts, both in the
 /// student's directory and in a receipt.
 #[test]
-fn an_answer_that_passed_in_an_earlier_release_still_counts() {
+fn answer_that_passed_in_earlier_release_still_counts() {
     for (course, version) in [(1, "0.1.0"), (2, "0.1.0+course.2")] {
-        let all = Exercise::all();
-        let asked = all.iter().flat_map(Exercise::earlier).filter(|(last, _)| *last == course);
-        let mut earlier: Vec<_> = asked.map(|(_, exercise)| exercise).collect();
+        let exercises = Exercise::all();
+        let versions = exercises.iter().flat_map(Exercise::earlier_versions).filter(|(last, _)| *last == course);
+        let mut earlier: Vec<_> = versions.map(|(_, exercise)| exercise).collect();
         assert!(earlier.len() >= 3, "course {course} asked {} exercises in another way", earlier.len());
-        // The remaining exercises take several hundred runs, so only `.ci/run` tests them.
+        // The remaining exercises take several hundred runs, so only `.ci/full` tests them.
         earlier.retain(|exercise| is_thorough() || ["08-patience", "12-gone-home"].contains(&exercise.id));
         // The first solution of `08-patience` is within today's margin, so use a longer timeout that course 1 also accepted.
         for exercise in earlier.iter_mut().filter(|exercise| exercise.id == "08-patience") {
             r#"set = { "controller.quorum.fetch.timeout.ms" = 800 }"#.clone_into(&mut exercise.solution);
         }
-        passes_as_then(&earlier, course, version);
+        assert_still_passes(&earlier, course, version);
     }
 }
 
 /// Course 3 accepted some answers that fail now. Those answers still count, and so do all of its solutions.
 #[test]
-fn an_answer_that_passed_course_3_still_counts() {
-    let all = Exercise::all();
-    let of_course_3 = |id: &str| {
-        let earlier = Exercise::find(&all, id).expect("there is this exercise").earlier();
+fn answer_that_passed_course_3_still_counts() {
+    let exercises = Exercise::all();
+    let from_course_3 = |id: &str| {
+        let earlier = Exercise::find(&exercises, id).expect("there is this exercise").earlier_versions();
         earlier.into_iter().find_map(|(last, exercise)| (last == 3).then_some(exercise))
     };
-    let answered = |id, answer: &str| {
-        let mut exercise = of_course_3(id).expect("it has changed");
+    let with_answer = |id, answer: &str| {
+        let mut exercise = from_course_3(id).expect("it has changed");
         answer.clone_into(&mut exercise.solution);
         exercise
     };
-    let mut stricter = LAZY.map(|(id, answer, _)| answered(id, answer)).to_vec();
-    let shop = of_course_3("03-shop-faint").expect("it has changed").solution;
-    stricter.push(answered("03-shop-faint", &shop.replace("\"max.poll.records\" = 4", "\"max.poll.records\" = 7")));
-    // Grading all of these exercises takes several hundred runs, so only `.ci/run` does it.
+    let mut stricter = LAZY_ANSWERS.map(|(id, answer, _)| with_answer(id, answer)).to_vec();
+    let shop = from_course_3("03-shop-faint").expect("it has changed").solution;
+    stricter.push(with_answer("03-shop-faint", &shop.replace("\"max.poll.records\" = 4", "\"max.poll.records\" = 7")));
+    // Grading all of these exercises takes several hundred runs, so only `.ci/full` does it.
     stricter.retain(|exercise| is_thorough() || ["03-shop-faint", "20-old-password"].contains(&exercise.id));
-    passes_as_then(&stricter, 3, "0.1.0+course.3");
-    for earlier in all.iter().filter(|_| is_thorough()).filter_map(|exercise| of_course_3(exercise.id)) {
-        let (is_passed, text) = printed(&earlier, &earlier.solution);
+    assert_still_passes(&stricter, 3, "0.1.0+course.3");
+    for earlier in exercises.iter().filter(|_| is_thorough()).filter_map(|exercise| from_course_3(exercise.id)) {
+        let (is_passed, text) = grade_and_print(&earlier, &earlier.solution);
         assert!(is_passed, "{text}");
     }
 }
@@ -466,14 +468,14 @@ fn new_exercises_do_not_displace_existing_ones() {
     let head: Vec<_> = table.lines().next().expect("the table has a head").split(',').collect();
     let at = |id| head.iter().position(|title| *title == id);
     assert_eq!(["21-go-east", "18-shop-storm", "10-who-stops"].map(at), [Some(20), Some(37), Some(38)], "{head:?}");
-    let all = Exercise::all();
-    let first = |chapter| Exercise::find(&all, chapter).expect("the chapter has an exercise").id;
+    let exercises = Exercise::all();
+    let first = |chapter| Exercise::find(&exercises, chapter).expect("the chapter has an exercise").id;
     assert_eq!(["10", "11", "12"].map(first), ["10-back-soon", "11-whose-clock", "12-gone-home"]);
 }
 
 /// Checks that the solutions of `earlier` still count. `earlier` holds exercises from an earlier version of the course, whose
 /// solutions fail a current goal.
-fn passes_as_then(earlier: &[Exercise], course: u32, version: &str) {
+fn assert_still_passes(earlier: &[Exercise], course: u32, version: &str) {
     let count = earlier.len();
     let (student, newcomer) = (Directory::empty(), Directory::empty());
     let (mut progress, mut answers) = (String::new(), String::new());
@@ -502,26 +504,26 @@ fn passes_as_then(earlier: &[Exercise], course: u32, version: &str) {
 }
 
 #[test]
-fn a_shop_grows_and_keeps_what_its_owner_wrote() {
+fn extending_shop_project_keeps_student_edits() {
     let student = Directory::empty();
     assert!(student.learn(&["next", "shop"]).1.contains("01-shop-office"));
-    let mine = student.read("shop.toml").replace("\"latest\"", "\"earliest\"") + "\n# Mine.\n";
-    student.write("shop.toml", &mine);
+    let edited = student.read("shop.toml").replace("\"latest\"", "\"earliest\"") + "\n# Mine.\n";
+    student.write("shop.toml", &edited);
     let (status, text) = student.learn(&["check", "shop"]);
     assert!(status == 0 && text.contains("Next: 02-shop-packers"), "{text}");
     let (_, text) = student.learn(&["next", "shop"]);
     let text = text.replace('\n', " ");
     assert!(text.contains("With two crashes, your shop has ") && text.contains("packed twice"), "{text}");
-    let grown = student.read("shop.toml");
-    assert!(grown.starts_with(&mine) && grown.contains("id = \"packer\""), "{grown}");
+    let extended = student.read("shop.toml");
+    assert!(extended.starts_with(&edited) && extended.contains("id = \"packer\""), "{extended}");
     student.learn(&["next", "shop"]);
-    assert_eq!(student.read("shop.toml"), grown, "it grows once");
+    assert_eq!(student.read("shop.toml"), extended, "it grows once");
     // The grader supplies the workload, so lowering the shop's order rate does not make the exercise easier.
-    student.write("shop.toml", grown.replace("rate = 20", "rate = 0.1"));
+    student.write("shop.toml", extended.replace("rate = 20", "rate = 0.1"));
     let (status, text) = student.learn(&["check", "shop"]);
     assert!(status == 1 && text.contains("were packed more than 3 s late"), "{text}");
     // The grader's cluster has three brokers, and the error must point to the student's line instead of the grader's.
-    let wide = grown.replace("brokers = 3", "brokers = 5").replacen("replication-factor = 1", "replication-factor = 5", 1);
+    let wide = extended.replace("brokers = 3", "brokers = 5").replacen("replication-factor = 1", "replication-factor = 5", 1);
     student.write("shop.toml", &wide);
     let line = wide.lines().take_while(|line| *line != "replication-factor = 5").count() + 1;
     let (status, text) = student.learn(&["check", "shop"]);
@@ -531,17 +533,17 @@ fn a_shop_grows_and_keeps_what_its_owner_wrote() {
     assert!(status == 2 && text.contains("shop.toml"), "{text}");
     assert!(student.learn(&[]).1.contains("Your shop file has an error: shop.toml:"));
     assert!(student.learn(&[]).1.contains("failed  01-shop-office"));
-    student.write("shop.toml", &grown);
+    student.write("shop.toml", &extended);
     assert!(student.learn(&[]).1.contains("passed  01-shop-office"), "a slip that is mended spoils nothing");
 }
 
 /// The solutions of later chapters do not break the goals of earlier chapters.
 #[test]
-fn the_finished_shop_reaches_the_goals_of_all_its_pieces() {
-    let pieces: Vec<_> = Exercise::all().into_iter().filter(|exercise| exercise.shop.is_some()).collect();
-    let (last, pieces) = pieces.split_last().expect("the shop has pieces");
-    for piece in pieces.iter().step_by(if is_thorough() { 1 } else { 4 }) {
-        let (is_passed, text) = printed(piece, &last.solution);
-        assert!(is_passed, "{}:\n{text}", piece.id);
+fn finished_shop_project_meets_all_goals() {
+    let stages: Vec<_> = Exercise::all().into_iter().filter(|exercise| exercise.shop.is_some()).collect();
+    let (last, stages) = stages.split_last().expect("the shop has pieces");
+    for stage in stages.iter().step_by(if is_thorough() { 1 } else { 4 }) {
+        let (is_passed, text) = grade_and_print(stage, &last.solution);
+        assert!(is_passed, "{}:\n{text}", stage.id);
     }
 }

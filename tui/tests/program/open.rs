@@ -4,11 +4,11 @@ use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
 
 use crate::files::Directory;
-use crate::process::{Piped, program};
+use crate::process::{PipedProcess, program};
 
 struct Program {
     /// The pipe stays open, because the program exits when its standard output is closed.
-    _process: Piped,
+    _process: PipedProcess,
     /// The server's address, in the form `127.0.0.1:PORT`.
     host: String,
     fragment: String,
@@ -16,7 +16,7 @@ struct Program {
 
 impl Program {
     fn start(arguments: &[&str]) -> Self {
-        let mut process = Piped::start(program(["open"]).args(arguments).arg("--no-browser"));
+        let mut process = PipedProcess::start(program(["open"]).args(arguments).arg("--no-browser"));
         let address = process.line();
         let address = address.strip_prefix("http://").expect("an address");
         let (host, fragment) = address.split_once('/').expect("a path");
@@ -24,29 +24,29 @@ impl Program {
     }
 
     /// Sends a request and returns the response, including its status line and headers.
-    fn answer(&self, line: &str, headers: &[(&str, &str)], body: &str) -> String {
+    fn send_request(&self, line: &str, headers: &[(&str, &str)], body: &str) -> String {
         let mut stream = TcpStream::connect(&self.host).expect("it listens");
         let headers: String = headers.iter().map(|(name, value)| format!("{name}: {value}\r\n")).collect();
         let length = body.len();
         // The write can fail, because the server may reject a large body without reading it.
         let _ = write!(stream, "{line} HTTP/1.1\r\n{headers}Connection: close\r\nContent-Length: {length}\r\n\r\n{body}");
-        let mut answer = Vec::new();
-        let _ = stream.read_to_end(&mut answer);
-        String::from_utf8_lossy(&answer).into_owned()
+        let mut response = Vec::new();
+        let _ = stream.read_to_end(&mut response);
+        String::from_utf8_lossy(&response).into_owned()
     }
 
-    fn ask(&self, body: &str) -> String {
+    fn post(&self, body: &str) -> String {
         let origin = format!("http://{}", self.host);
-        self.answer("POST /ask/tab", &[("Host", &self.host), ("Origin", &origin)], body)
+        self.send_request("POST /ask/tab", &[("Host", &self.host), ("Origin", &origin)], body)
     }
 }
 
-fn has_status(answer: &str, status: u16) -> bool {
-    answer.starts_with(&format!("HTTP/1.1 {status} "))
+fn has_status(response: &str, status: u16) -> bool {
+    response.starts_with(&format!("HTTP/1.1 {status} "))
 }
 
 #[test]
-fn the_page_and_its_runs_are_served_to_the_page_alone() {
+fn serves_only_same_origin_requests() {
     let program = Program::start(&["06-lost-ack", "--seed", "7", "--at", "1.3s", "--view", "messages"]);
     assert_eq!(program.fragment, "#06-lost-ack?seed=0x7&at=1.3s&view=messages");
     let host = program.host.as_str();
@@ -56,32 +56,32 @@ fn the_page_and_its_runs_are_served_to_the_page_alone() {
         ("/course.js", "\"use strict\""),
         ("/page.css", "--leader"),
     ] {
-        let answer = program.answer(&format!("GET {path}"), &[("Host", host)], "");
-        assert!(has_status(&answer, 200) && answer.contains(part), "{path}: {answer}");
+        let response = program.send_request(&format!("GET {path}"), &[("Host", host)], "");
+        assert!(has_status(&response, 200) && response.contains(part), "{path}: {response}");
     }
     let open = format!("{{\"do\":\"open\",\"link\":\"{}\"}}", program.fragment);
-    let shown = program.ask(&open);
-    assert!(has_status(&shown, 200) && shown.contains("tribunal watch 06-lost-ack --seed 0x7 --at"), "{shown}");
+    let reply = program.post(&open);
+    assert!(has_status(&reply, 200) && reply.contains("tribunal watch 06-lost-ack --seed 0x7 --at"), "{reply}");
 
-    assert!(has_status(&program.answer("GET /", &[("Host", "example.com")], ""), 403), "another name for this address");
+    assert!(has_status(&program.send_request("GET /", &[("Host", "example.com")], ""), 403), "another name for this address");
     let other = [("Host", host), ("Origin", "http://example.com")];
-    assert!(has_status(&program.answer("POST /ask/tab", &other, &open), 403), "another page");
-    assert!(has_status(&program.answer("POST /ask/tab", &[("Host", host)], &open), 403), "no page");
-    assert!(has_status(&program.answer("GET /etc/passwd", &[("Host", host)], ""), 404));
-    assert!(has_status(&program.ask(&" ".repeat((2 << 20) + 1)), 413));
-    assert!(has_status(&program.ask("\u{0}"), 200), "it goes on after any request");
+    assert!(has_status(&program.send_request("POST /ask/tab", &other, &open), 403), "another page");
+    assert!(has_status(&program.send_request("POST /ask/tab", &[("Host", host)], &open), 403), "no page");
+    assert!(has_status(&program.send_request("GET /etc/passwd", &[("Host", host)], ""), 404));
+    assert!(has_status(&program.post(&" ".repeat((2 << 20) + 1)), 413));
+    assert!(has_status(&program.post("\u{0}"), 200), "it goes on after any request");
 }
 
 #[test]
-fn a_file_is_opened_and_a_mistake_is_reported_before_there_is_a_page() {
+fn opens_file_and_reports_errors_before_serving() {
     let directory = Directory::empty();
     let file = directory.path("calm.toml");
     std::fs::write(&file, "name = \"calm\"\nduration = \"1s\"\n[cluster]\nbrokers = 1\n").expect("a new file");
     let name = file.to_str().expect("a plain name");
     {
         let program = Program::start(&[name]);
-        let shown = program.ask(&format!("{{\"do\":\"open\",\"link\":\"{}\"}}", program.fragment));
-        assert!(shown.contains("calm.toml") && shown.contains("toml="), "{shown}");
+        let reply = program.post(&format!("{{\"do\":\"open\",\"link\":\"{}\"}}", program.fragment));
+        assert!(reply.contains("calm.toml") && reply.contains("toml="), "{reply}");
     }
     std::fs::write(&file, "name = \"calm\"\nduration = \"soon\"\n").expect("the same file");
     let output = program(["open", name, "--no-browser"]).output().expect("it runs");
@@ -90,30 +90,30 @@ fn a_file_is_opened_and_a_mistake_is_reported_before_there_is_a_page() {
 }
 
 #[test]
-fn the_moving_picture_has_an_address_and_runs_what_its_reader_chooses() {
+fn animation_has_url_and_runs_chosen_settings() {
     let program = Program::start(&["picture"]);
     assert_eq!(program.fragment.trim_start_matches('#'), "picture");
-    let ask = |is_all: bool| {
+    let post = |is_all: bool| {
         let acks = if is_all { "all" } else { "1" };
-        program.ask(&format!("{{\"do\":\"picture\",\"about\":{{\"address\":\"picture?acks={acks}\"}}}}"))
+        program.post(&format!("{{\"do\":\"picture\",\"about\":{{\"address\":\"picture?acks={acks}\"}}}}"))
     };
-    assert!(ask(false).contains("Bob’s order is lost"), "{}", ask(false));
-    assert!(ask(true).contains("Bob’s order is safe"), "{}", ask(true));
+    assert!(post(false).contains("Bob’s order is lost"), "{}", post(false));
+    assert!(post(true).contains("Bob’s order is safe"), "{}", post(true));
 }
 
 #[test]
-fn the_port_can_be_chosen() {
+fn port_can_be_chosen() {
     let first = Program::start(&[]);
     let (_, port) = first.host.split_once(':').expect("the address has a port");
     let port = port.to_owned();
-    let taken = program(["open", "--no-browser", "--port", &port]).output();
-    assert_eq!(taken.expect("the program starts").status.code(), Some(2));
+    let port_in_use = program(["open", "--no-browser", "--port", &port]).output();
+    assert_eq!(port_in_use.expect("the program starts").status.code(), Some(2));
     drop(first);
     assert_eq!(Program::start(&["--port", &port]).host, format!("127.0.0.1:{port}"));
 }
 
 #[test]
-fn unused_connections_do_not_delay_a_request() {
+fn unused_connections_do_not_delay_request() {
     // Only the first burst of connections could find a server with too few threads, so each attempt starts a new server.
     for _ in 0..5 {
         let program = Program::start(&[]);
@@ -134,7 +134,7 @@ fn invalid_requests_are_rejected() {
     let host = ("Host", program.host.as_str());
     let long = "x".repeat(70_000);
     for (line, header) in [("GET", host), ("GET /", ("Cookie", &long)), ("GET /", ("Content-Length", "-1"))] {
-        assert!(has_status(&program.answer(line, &[host, header], ""), 400), "{line} with {}", header.0);
+        assert!(has_status(&program.send_request(line, &[host, header], ""), 400), "{line} with {}", header.0);
     }
-    assert!(has_status(&program.answer("GET /", &[host], ""), 200));
+    assert!(has_status(&program.send_request("GET /", &[host], ""), 200));
 }

@@ -6,7 +6,7 @@ use serde_json::json;
 
 use crate::process::{finish, program};
 use crate::secured::file_contains;
-use crate::serve::{Served, order};
+use crate::serve::{ServeProcess, send_control};
 
 const SECRET: &str = "MARKER-4711";
 
@@ -56,19 +56,19 @@ name = "another password"
 set = { "ssl.key.password" = "MARKER-4711-c" }
 "#;
 
-/// Runs a command in `folder`, checks that its output does not contain the secret, and returns the output.
-fn run(folder: &Path, line: &str) -> String {
-    let (status, output) = finish(program(line.split(' ')).current_dir(folder));
+/// Runs a command in `directory`, checks that its output does not contain the secret, and returns the output.
+fn run(directory: &Path, line: &str) -> String {
+    let (status, output) = finish(program(line.split(' ')).current_dir(directory));
     assert!(matches!(status, Some(0 | 1)) && !output.contains(SECRET), "{line}: {output}");
     output
 }
 
 #[test]
-fn no_output_contains_the_value_of_a_password_setting() {
+fn no_output_contains_value_of_password_setting() {
     let root = tempfile::tempdir().expect("there is room");
-    let (scenario, folder) = (root.path().join("s.toml"), root.path().join("out"));
+    let (scenario, directory) = (root.path().join("s.toml"), root.path().join("out"));
     std::fs::write(&scenario, SCENARIO).expect("the directory is writable");
-    std::fs::create_dir(&folder).expect("the directory is writable");
+    std::fs::create_dir(&directory).expect("the directory is writable");
     for line in [
         "run ../s.toml --trace run.trace --set producer.p1.ssl.key.password=MARKER-4711",
         "run ../s.toml --json --set producer.p1.ssl.key.password=MARKER-4711",
@@ -77,28 +77,29 @@ fn no_output_contains_the_value_of_a_password_setting() {
         "check run.trace",
         "test ../s.toml --record test.trace --session test.session -- true",
     ] {
-        run(&folder, line);
+        run(&directory, line);
     }
 
-    let [session, trace] = ["serve.session", "serve.trace"].map(|name| folder.join(name).display().to_string());
+    let [session, trace] = ["serve.session", "serve.trace"].map(|name| directory.join(name).display().to_string());
     let cluster = root.path().join("cluster.toml");
     std::fs::write(&cluster, SCENARIO.split("[[producers]]").next().expect("it has a cluster")).expect("the directory is writable");
-    let (mut served, control) = Served::with_control(&[&cluster.display().to_string(), "--session", &session]);
+    let (mut served, control) = ServeProcess::with_control(&[&cluster.display().to_string(), "--session", &session]);
     for request in [
         json!({ "command": format!("kafka-configs.sh --alter --broker 1 --add-config 'sasl.jaas.config=Module required {SECRET}'") }),
         json!({ "fault": format!("pause = \"b1\" # ssl.key.password={SECRET}\nresume-after = \"1ms\"") }),
         json!({ "command": format!("save {trace}") }),
     ] {
-        let response = order(&control, &request.to_string());
+        let response = send_control(&control, &request.to_string());
         assert!(response.get("ok") == Some(&true.into()) && !response.to_string().contains(SECRET), "{response}");
     }
     served.stop();
 
     for session in ["test.session", "serve.session"] {
-        let output = run(&folder, &format!("replay {session} --trace {session}.trace"));
+        let output = run(&directory, &format!("replay {session} --trace {session}.trace"));
         assert!(output.contains("the replay produced the same"), "{output}");
     }
-    let files: Vec<_> = std::fs::read_dir(&folder).expect("it exists").map(|entry| entry.expect("it is readable").path()).collect();
+    let files: Vec<_> =
+        std::fs::read_dir(&directory).expect("it exists").map(|entry| entry.expect("it is readable").path()).collect();
     assert_eq!(files.len(), 9, "{files:?}");
     for file in files {
         // A shrunk scenario keeps only the settings that its failure needs.
@@ -107,7 +108,7 @@ fn no_output_contains_the_value_of_a_password_setting() {
 }
 
 #[test]
-fn hiding_a_password_keeps_the_line_numbers() {
+fn hiding_password_keeps_line_numbers() {
     let scenario = tribunal::Scenario::read(SCENARIO, "s.toml").expect("it is valid");
     let line_of_faults = |text: &str| text.lines().position(|line| line == "[[faults]]");
     assert!(!scenario.text.contains(SECRET));
@@ -115,11 +116,11 @@ fn hiding_a_password_keeps_the_line_numbers() {
 }
 
 #[test]
-fn a_session_that_contains_a_password_still_replays() {
+fn session_that_contains_password_still_replays() {
     let session = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data/password-bcc4cc59.session");
-    let folder = tempfile::tempdir().expect("there is room");
-    std::fs::copy(&session, folder.path().join("old.session")).expect("the directory is writable");
-    let output = run(folder.path(), "replay old.session --trace new.trace");
+    let directory = tempfile::tempdir().expect("there is room");
+    std::fs::copy(&session, directory.path().join("old.session")).expect("the directory is writable");
+    let output = run(directory.path(), "replay old.session --trace new.trace");
     assert!(output.contains("the replay produced the same"), "{output}");
-    assert!(file_contains(session, SECRET) && !file_contains(folder.path().join("new.trace"), SECRET));
+    assert!(file_contains(session, SECRET) && !file_contains(directory.path().join("new.trace"), SECRET));
 }

@@ -18,22 +18,22 @@ fn start(directory: &Directory, arguments: &[&str]) -> Terminal {
     Terminal::start(command)
 }
 
-fn press_and_see(terminal: &mut Terminal, keys: &str, text: &str) -> String {
+fn press_and_wait(terminal: &mut Terminal, keys: &str, text: &str) -> String {
     terminal.press(keys);
     terminal.wait_for(text, |screen| screen.contains(text))
 }
 
 #[test]
-fn a_session_that_loses_a_record_is_saved_on_quitting_and_can_be_explained_and_shrunk() {
+fn saved_session_can_be_explained_and_shrunk() {
     let directory = Directory::empty();
     let mut terminal = start(&directory, &["play"]);
-    press_and_see(&mut terminal, ">>", "1 acknowledged");
-    press_and_see(&mut terminal, "e12b13p1", "2 acknowledged");
-    press_and_see(&mut terminal, "b11", "1 lost");
-    press_and_see(&mut terminal, "q", "Save this session?");
+    press_and_wait(&mut terminal, ">>", "1 acknowledged");
+    press_and_wait(&mut terminal, "e12b13p1", "2 acknowledged");
+    press_and_wait(&mut terminal, "b11", "1 lost");
+    press_and_wait(&mut terminal, "q", "Save this session?");
     terminal.press("\r");
-    assert_eq!(terminal.wait_for_end(), 0);
-    terminal.wait("the message", |terminal| terminal.is_restored() && terminal.seen.contains("Saved as playground.toml"));
+    assert_eq!(terminal.wait_for_exit(), 0);
+    terminal.wait("the message", |terminal| terminal.is_restored() && terminal.raw_output.contains("Saved as playground.toml"));
 
     let command = |arguments: &[&str]| finish(program(arguments).current_dir(directory.path("")));
     let (_, report) = command(&["run", "playground.toml"]);
@@ -45,42 +45,42 @@ fn a_session_that_loses_a_record_is_saved_on_quitting_and_can_be_explained_and_s
 }
 
 #[test]
-fn watch_continues_in_the_playground_and_gets_its_screen_back() {
+fn watch_opens_playground_and_returns() {
     let directory = Directory::empty();
     let mut terminal = start(&directory, &["watch", "06-lost-ack", "--at", "1.204s"]);
-    press_and_see(&mut terminal, "", "[0 Flow]");
-    assert!(press_and_see(&mut terminal, "p", "Playground: lost-ack  paused").contains("1.204s"));
-    assert!(!press_and_see(&mut terminal, "q", "you have left the playground").contains("Producers  t Topic"));
+    press_and_wait(&mut terminal, "", "[0 Flow]");
+    assert!(press_and_wait(&mut terminal, "p", "Playground: lost-ack  paused").contains("1.204s"));
+    assert!(!press_and_wait(&mut terminal, "q", "you have left the playground").contains("Producers  t Topic"));
     terminal.press("q");
-    assert_eq!(terminal.wait_for_end(), 0);
+    assert_eq!(terminal.wait_for_exit(), 0);
 }
 
 #[test]
-fn serve_shows_a_real_client_and_injects_the_faults_of_the_menu() {
+fn serve_shows_real_client_and_injects_faults_of_menu() {
     let directory = Directory::empty();
     let mut terminal = start(&directory, &["serve", "--watch", "--port", "0"]);
-    let screen = press_and_see(&mut terminal, "", "b3 up");
+    let screen = press_and_wait(&mut terminal, "", "b3 up");
     let address = screen.split_whitespace().next().expect("the title is the address").to_owned();
-    let (topic, leader) = Client::connect(&address).named("shop").leader("orders");
+    let (topic, leader) = Client::connect(&address).with_client_id("shop").leader("orders");
     let metadata: MetadataResponse =
-        Client::connect(&address).ask(3, 12, 9, &MetadataRequest::default()).expect("the broker responds");
+        Client::connect(&address).call(3, 12, 9, &MetadataRequest::default()).expect("the broker responds");
     let port = metadata.brokers.iter().find(|it| usize::try_from(it.node_id) == Ok(leader + 1)).expect("the leader is listed").port;
-    let mut client = Client::connect(&format!("127.0.0.1:{port}")).named("shop");
+    let mut client = Client::connect(&format!("127.0.0.1:{port}")).with_client_id("shop");
     // The broker rejects the record until it has learned that it is the leader.
     while client.produce(topic, b"pan").expect("the broker responds").responses[0].partition_responses[0].error_code != 0 {}
-    let screen = press_and_see(&mut terminal, "", "1 acknowledged");
+    let screen = press_and_wait(&mut terminal, "", "1 acknowledged");
     assert!(screen.contains("shop") && !screen.contains("ahea"), "clocks that show the real time are correct:\n{screen}");
     let (keys, broker) = (format!("b{}1", leader + 1), format!("b{}", leader + 1));
-    press_and_see(&mut terminal, &keys, &format!("{broker} down"));
+    press_and_wait(&mut terminal, &keys, &format!("{broker} down"));
     assert!(client.produce(topic, b"lid").is_none(), "the crash closes the connection");
-    press_and_see(&mut terminal, &keys, &format!("{broker} up"));
+    press_and_wait(&mut terminal, &keys, &format!("{broker} up"));
     terminal.press("q");
-    assert_eq!(terminal.wait_for_end(), 0);
+    assert_eq!(terminal.wait_for_exit(), 0);
     terminal.wait("the restored terminal", |terminal| terminal.is_restored());
 }
 
 #[test]
-fn without_a_terminal_or_with_an_unsuitable_scenario_the_commands_say_what_to_do() {
+fn advises_on_missing_terminal_or_unsuitable_scenario() {
     for (arguments, advice) in [
         ("play", "tribunal open play"),
         ("play storm --snapshot 80x24", "cannot run [chaos]"),

@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 use portable_pty::{CommandBuilder, MasterPty, PtySize, native_pty_system};
 
 /// The timeout for each wait. Even on a slow, busy machine, this timeout expires only if the program hangs.
-const PATIENCE: Duration = Duration::from_secs(180);
+const TIMEOUT: Duration = Duration::from_secs(180);
 
 pub(super) fn program(arguments: impl IntoIterator<Item: AsRef<OsStr>>) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_tribunal"));
@@ -20,7 +20,7 @@ pub(super) fn program(arguments: impl IntoIterator<Item: AsRef<OsStr>>) -> Comma
 }
 
 /// Runs a command to its end, with `input` on its standard input.
-pub(super) fn feed(command: &mut Command, input: impl AsRef<[u8]>) -> Output {
+pub(super) fn run_with_stdin(command: &mut Command, input: impl AsRef<[u8]>) -> Output {
     let mut child =
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().expect("the program starts");
     // The write can fail, because the program may exit before it has read all of its input.
@@ -33,14 +33,14 @@ pub(super) fn stdout(output: &Output) -> String {
 }
 
 /// Returns standard output followed by standard error.
-pub(super) fn printed(output: &Output) -> String {
+pub(super) fn combined_output(output: &Output) -> String {
     stdout(output) + str::from_utf8(&output.stderr).expect("the errors are UTF-8")
 }
 
 /// Runs a command without input. Returns the exit status and everything that the command printed.
 pub(super) fn finish(command: &mut Command) -> (Option<i32>, String) {
     let output = command.output().expect("the program starts");
-    (output.status.code(), printed(&output))
+    (output.status.code(), combined_output(&output))
 }
 
 pub(super) fn next_line(output: &mut impl BufRead) -> String {
@@ -50,12 +50,12 @@ pub(super) fn next_line(output: &mut impl BufRead) -> String {
 }
 
 /// A process whose standard input and output are pipes. The process is killed on drop.
-pub(super) struct Piped {
+pub(super) struct PipedProcess {
     pub child: Child,
     pub output: BufReader<ChildStdout>,
 }
 
-impl Piped {
+impl PipedProcess {
     pub fn start(command: &mut Command) -> Self {
         let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().expect("the program starts");
         Self { output: BufReader::new(child.stdout.take().expect("the output is a pipe")), child }
@@ -78,7 +78,7 @@ impl Piped {
     }
 }
 
-impl Drop for Piped {
+impl Drop for PipedProcess {
     fn drop(&mut self) {
         // Ignore errors, because the process may have exited already.
         drop(self.child.kill());
@@ -91,7 +91,7 @@ pub(super) struct Terminal {
     pub child: Box<dyn portable_pty::Child + Send + Sync>,
     pub parser: vt100::Parser,
     /// The output so far, including its escape sequences.
-    pub seen: String,
+    pub raw_output: String,
     master: Box<dyn MasterPty + Send>,
     keys: Box<dyn Write + Send>,
     output: Receiver<Vec<u8>>,
@@ -105,14 +105,14 @@ impl Terminal {
         let keys = pair.master.take_writer().expect("the terminal is writable");
         let (sender, output) = channel();
         std::thread::spawn(move || {
-            let mut part = [0_u8; 4_096];
-            while let Ok(count @ 1..) = reader.read(&mut part) {
-                if sender.send(part.iter().take(count).copied().collect()).is_err() {
+            let mut chunk = [0_u8; 4_096];
+            while let Ok(count @ 1..) = reader.read(&mut chunk) {
+                if sender.send(chunk.iter().take(count).copied().collect()).is_err() {
                     break;
                 }
             }
         });
-        Self { child, parser: vt100::Parser::new(24, 80, 0), seen: String::new(), master: pair.master, keys, output }
+        Self { child, parser: vt100::Parser::new(24, 80, 0), raw_output: String::new(), master: pair.master, keys, output }
     }
 
     pub fn press(&mut self, keys: &str) {
@@ -133,29 +133,29 @@ impl Terminal {
     fn read_until_silent(&mut self, silence: Duration) {
         while let Ok(bytes) = self.output.recv_timeout(silence) {
             self.parser.process(&bytes);
-            self.seen += &String::from_utf8_lossy(&bytes);
+            self.raw_output += &String::from_utf8_lossy(&bytes);
         }
     }
 
     /// Reads output until `is_done` returns true, and returns the screen. A fixed delay would be too short on a busy machine.
-    pub fn wait(&mut self, what: &str, mut is_done: impl FnMut(&mut Self) -> bool) -> String {
-        let begun = Instant::now();
+    pub fn wait(&mut self, description: &str, mut is_done: impl FnMut(&mut Self) -> bool) -> String {
+        let started = Instant::now();
         loop {
             self.read();
             let screen = self.parser.screen().contents();
             if is_done(self) {
                 return screen;
             }
-            assert!(begun.elapsed() < PATIENCE, "waited for {what}, saw:\n{screen}");
+            assert!(started.elapsed() < TIMEOUT, "waited for {description}, saw:\n{screen}");
         }
     }
 
-    pub fn wait_for(&mut self, what: &str, is_shown: impl Fn(&str) -> bool) -> String {
-        self.wait(what, |terminal| is_shown(&terminal.parser.screen().contents()))
+    pub fn wait_for(&mut self, description: &str, is_shown: impl Fn(&str) -> bool) -> String {
+        self.wait(description, |terminal| is_shown(&terminal.parser.screen().contents()))
     }
 
     /// Waits until the process exits, and returns its exit status.
-    pub fn wait_for_end(&mut self) -> u32 {
+    pub fn wait_for_exit(&mut self) -> u32 {
         self.wait("the program to exit", |terminal| terminal.child.try_wait().expect("the process has a status").is_some());
         // On a busy machine, the last output can arrive well after the exit. The wait ends as soon as the terminal is closed.
         self.read_until_silent(Duration::from_secs(5));

@@ -7,14 +7,14 @@ use serde_json::Value;
 use crate::process::program;
 
 fn tribunal(arguments: &[&str]) -> String {
-    let done = program(arguments).env("LANG", "C.UTF-8").output().expect("it runs");
-    assert!(done.stderr.is_empty(), "{}", String::from_utf8_lossy(&done.stderr));
-    String::from_utf8(done.stdout).expect("it prints UTF-8")
+    let output = program(arguments).env("LANG", "C.UTF-8").output().expect("it runs");
+    assert!(output.stderr.is_empty(), "{}", String::from_utf8_lossy(&output.stderr));
+    String::from_utf8(output.stdout).expect("it prints UTF-8")
 }
 
 fn distances(arguments: &[&str]) -> Value {
-    let told: Value = serde_json::from_str(&tribunal(&[&["run", "--json"], arguments].concat())).expect("it is JSON");
-    told["distances"].clone()
+    let json: Value = serde_json::from_str(&tribunal(&[&["run", "--json"], arguments].concat())).expect("it is JSON");
+    json["distances"].clone()
 }
 
 /// Median produce latencies measured on Apache Kafka 4.3.0. Three brokers ran on separate machines whose links delayed every
@@ -29,7 +29,7 @@ const MEASURED: [(&str, u64, u64, u64); 5] = [
 ];
 
 #[test]
-fn a_write_over_regions_takes_as_long_as_on_apache_kafka() {
+fn cross_region_write_latency_matches_kafka() {
     let file = std::env::temp_dir().join(format!("tribunal-regions-{}.toml", std::process::id()));
     for (replicas, gap, count, measured) in MEASURED {
         let sends: Vec<String> =
@@ -60,7 +60,7 @@ fn a_write_over_regions_takes_as_long_as_on_apache_kafka() {
 }
 
 #[test]
-fn a_reader_fetches_in_its_own_region_only_if_the_brokers_let_it() {
+fn consumer_fetches_locally_only_if_brokers_allow() {
     let from_west = |arguments: &[&str]| distances(arguments)["reads"][0]["batches_from"]["west"].as_u64();
     assert_eq!(from_west(&["21-three-regions"]), None);
     assert!(from_west(&["21-three-regions", "--set", "replica.selector.class=LeaderSelector"]) > Some(20));
@@ -68,19 +68,19 @@ fn a_reader_fetches_in_its_own_region_only_if_the_brokers_let_it() {
 }
 
 #[test]
-fn the_screen_has_each_machine_in_its_region_at_every_size() {
+fn ui_groups_servers_by_region_at_every_size() {
     let frame = |at, size| tribunal(&["watch", "21-fail-over", "--view", "cluster", "--at", at, "--snapshot", size]);
     for size in ["60x16", "80x24", "140x40"] {
-        let shown = frame("10s", size);
-        assert!(shown.contains("west ╌╳╌ east") && shown.contains("north"), "{shown}");
+        let screen = frame("10s", size);
+        assert!(screen.contains("west ╌╳╌ east") && screen.contains("north"), "{screen}");
     }
-    let shown = frame("20s", "100x30");
-    assert!(shown.contains("┌ west ✖ down") && shown.contains("west ─70ms─ east"), "{shown}");
-    assert!(shown.lines().any(|line| line.contains("│ b1 ✖ down") && line.contains("│ b3 ") && line.contains("│ k3")), "{shown}");
+    let screen = frame("20s", "100x30");
+    assert!(screen.contains("┌ west ✖ down") && screen.contains("west ─70ms─ east"), "{screen}");
+    assert!(screen.lines().any(|line| line.contains("│ b1 ✖ down") && line.contains("│ b3 ") && line.contains("│ k3")), "{screen}");
 }
 
 #[test]
-fn a_client_that_a_region_names_goes_when_a_run_is_made_small() {
+fn shrinking_removes_client_listed_in_region() {
     let file = std::env::temp_dir().join(format!("tribunal-regions-small-{}.toml", std::process::id()));
     let text = r#"name = "far"
         duration = "6s"
@@ -95,14 +95,14 @@ fn a_client_that_a_region_names_goes_when_a_run_is_made_small() {
         consumers = [{ id = "idler", assign = ["orders-0"] }]
         faults = [{ at = "2s", cut = ["west", "east"], heal-after = "1s" }, { at = "2.5s", power-off = "west" }]"#;
     std::fs::write(&file, text).expect("it can be written");
-    let done = program(["shrink"]).arg(&file).arg("--lost").output().expect("it runs");
+    let output = program(["shrink"]).arg(&file).arg("--lost").output().expect("it runs");
     drop(std::fs::remove_file(&file));
-    let small = String::from_utf8_lossy(&done.stdout);
-    assert!(small.contains("machines") && small.contains("shop") && !small.contains("idler"), "{done:?}");
+    let shrunk = String::from_utf8_lossy(&output.stdout);
+    assert!(shrunk.contains("machines") && shrunk.contains("shop") && !shrunk.contains("idler"), "{output:?}");
 }
 
 #[test]
-fn a_broker_far_from_the_controller_leads_what_it_is_assigned() {
+fn remote_broker_leads_its_assigned_partitions() {
     let file = std::env::temp_dir().join(format!("tribunal-regions-far-{}.toml", std::process::id()));
     let text = r#"name = "far"
         duration = "3s"

@@ -24,7 +24,7 @@ fn runs(seeds: &str) -> String {
     format!(r#"{{"seeds":{seeds},"events":1,"turns":1}}"#)
 }
 
-fn merged(files: &[String]) -> (i32, Value) {
+fn run_merge(files: &[String]) -> (i32, Value) {
     let directory = Directory::new();
     let names: Vec<String> = (0..files.len()).map(|number| number.to_string()).collect();
     names.iter().zip(files).for_each(|(name, text)| directory.write(name, text));
@@ -33,7 +33,7 @@ fn merged(files: &[String]) -> (i32, Value) {
 }
 
 #[test]
-fn missing_shards_are_named_however_the_search_ends() {
+fn missing_shards_are_named_however_search_ends() {
     for limit in ["--time 10m", "--until-failure", "--jobs 1"] {
         let directory = Directory::new();
         let explore =
@@ -47,7 +47,7 @@ fn missing_shards_are_named_however_the_search_ends() {
 }
 
 #[test]
-fn a_shard_is_missing_only_if_no_other_shards_cover_it() {
+fn shard_is_missing_only_if_no_other_shards_cover_it() {
     let timed = |shard: &str, seeds: &str| file("null", shard, &[&runs(seeds)]);
     for (files, missing) in [
         (vec![timed("[0,2]", "[0]"), timed("[1,4]", "[1]"), timed("[3,4]", "[3]")], json!([])),
@@ -55,19 +55,19 @@ fn a_shard_is_missing_only_if_no_other_shards_cover_it() {
         (vec![timed("[0,2]", "[0]"), file("null", "[1,2]", &[])], json!([[1, 2]])),
         (vec![file("[0,1]", "[0,18446744073709551615]", &[&runs("[0]")])], json!([])),
     ] {
-        let (status, result) = merged(&files);
+        let (status, result) = run_merge(&files);
         assert_eq!((&result["missing_shards"], status), (&missing, i32::from(missing != json!([]))), "{files:?}");
     }
 }
 
 #[test]
 fn runs_that_are_recorded_twice_count_once() {
-    let (status, result) = merged(&[file("[0,2]", "[0,1]", &[&runs("[0,1]"), "", " ", &runs("[0,1]")])]);
+    let (status, result) = run_merge(&[file("[0,2]", "[0,1]", &[&runs("[0,1]"), "", " ", &runs("[0,1]")])]);
     assert_eq!((status, &result["seeds"], &result["events"]), (0, &json!(2), &json!(1)), "{result}");
 
     let failing = |seeds: &str| format!(r#"{{"seeds":{seeds},"events":1,"turns":1,"failures":[[1,"converges","stuck",1]]}}"#);
     let overlapping = [runs("[0,1]"), failing("[1,2]"), failing("[1,3]")].map(|line| file("[0,4]", "[0,1]", &[&line]));
-    let (status, result) = merged(&overlapping);
+    let (status, result) = run_merge(&overlapping);
     assert_eq!((status, &result["seeds"], &result["failed"], &result["missing"]), (1, &json!(4), &json!(1), &json!(0)));
     assert_eq!(result["failures"].as_array().map(Vec::len), Some(1));
     assert!(result["notes"].to_string().contains("omit 2 runs"), "{result}");
@@ -82,13 +82,13 @@ fn counts_that_overflow_are_reported_as_damage() {
         r#""events":1,"turns":1,"spared":[MAX,1,0]"#,
     ] {
         let line = |seed: u64| format!(r#"{{"seeds":[{seed}],{}}}"#, part.replace("MAX", &u64::MAX.to_string()));
-        let (status, message) = merged(&[file("[0,2]", "[0,1]", &[&line(0), &line(1)])]);
+        let (status, message) = run_merge(&[file("[0,2]", "[0,1]", &[&line(0), &line(1)])]);
         assert!(status == 2 && message.to_string().contains("line 3 of 0 is damaged"), "{part}: {message}");
     }
 }
 
 #[test]
-fn a_search_resumes_from_a_file_that_an_editor_has_saved() {
+fn search_resumes_from_file_that_editor_has_saved() {
     let directory = Directory::new();
     assert_eq!(directory.run("explore tiny.toml --seeds 0..2 --results runs").0, 0);
     let text = format!("\u{feff}\r\n{}", directory.read("runs").trim_end().replace('\n', " \r\n\r\n"));
@@ -102,7 +102,7 @@ fn a_search_resumes_from_a_file_that_an_editor_has_saved() {
 }
 
 #[test]
-fn a_second_writer_is_rejected() {
+fn second_writer_is_rejected() {
     let directory = Directory::new();
     let first = std::fs::File::create(directory.path("runs")).expect("a new file");
     first.lock().expect("the file can be locked");
@@ -112,13 +112,13 @@ fn a_second_writer_is_rejected() {
 
 #[cfg(unix)]
 #[test]
-fn results_can_be_written_to_a_pipe() {
+fn results_can_be_written_to_pipe() {
     let (status, printed) = Directory::new().run("explore tiny.toml --seeds 0..1 --results /dev/stdout");
     assert!(status == 0 && printed.starts_with("{\"explore\":\"tiny\"") && printed.contains("\"seeds\":[0]"), "{printed}");
 }
 
 #[test]
-fn a_search_and_its_merged_results_report_how_many_runs_had_a_tail() {
+fn search_and_its_merged_results_report_how_many_runs_had_tail() {
     let directory = Directory::new();
     directory.write("short.toml", SHORT_TAIL);
     let (status, printed) = directory.run("explore short.toml --seeds 0..10 --results all");

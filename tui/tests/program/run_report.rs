@@ -11,7 +11,7 @@ use serde_json::Value;
 use crate::process::program;
 
 /// Runs a `tribunal …` command line with its output in a pipe, checks that it succeeds and returns the output.
-fn piped(command: &str) -> String {
+fn run_piped(command: &str) -> String {
     let arguments = command.strip_prefix("tribunal ").expect("the command starts with the program's name").split(' ');
     let output = program(arguments).env("NO_COLOR", "1").stdin(Stdio::null()).output();
     let output = output.expect("the program starts");
@@ -21,7 +21,7 @@ fn piped(command: &str) -> String {
 
 /// Runs `tribunal run 06-lost-ack` on a terminal of the given size and returns the output without its colors.
 #[cfg(unix)]
-fn on_terminal(rows: u16, cols: u16) -> String {
+fn run_on_terminal(rows: u16, cols: u16) -> String {
     let pair = native_pty_system().openpty(PtySize { rows, cols, ..PtySize::default() }).expect("a pseudo-terminal opens");
     let mut command = CommandBuilder::new(env!("CARGO_BIN_EXE_tribunal"));
     command.args(["run", "06-lost-ack"]);
@@ -44,8 +44,8 @@ fn words(text: &str) -> Vec<&str> {
 }
 
 #[test]
-fn the_report_has_the_timeline_cause_fix_check_counts_and_result() {
-    let report = piped("tribunal run 06-lost-ack");
+fn report_has_timeline_cause_fix_check_counts_and_result() {
+    let report = run_piped("tribunal run 06-lost-ack");
     let mut rest = report.as_str();
     for part in [
         "  1.180s  network  leader b3 is partitioned from its followers b1 and b2\n",
@@ -67,12 +67,12 @@ fn the_report_has_the_timeline_cause_fix_check_counts_and_result() {
 }
 
 #[test]
-fn the_table_of_checks_is_printed_only_on_request() {
-    let json: Value = serde_json::from_str(&piped("tribunal run 06-lost-ack --json")).expect("the output is JSON");
+fn table_of_checks_is_printed_only_on_request() {
+    let json: Value = serde_json::from_str(&run_piped("tribunal run 06-lost-ack --json")).expect("the output is JSON");
     let checks = json.get("checks").and_then(Value::as_array).expect("the output lists the checks");
     let names: Vec<&str> = checks.iter().filter_map(|check| check.get("name")?.as_str()).collect();
     let named_by = |command| {
-        let report = piped(command);
+        let report = run_piped(command);
         names
             .iter()
             .copied()
@@ -85,14 +85,14 @@ fn the_table_of_checks_is_printed_only_on_request() {
 }
 
 #[test]
-fn the_printed_fix_loses_nothing() {
-    let report = piped("tribunal run 06-lost-ack");
+fn printed_fix_prevents_loss() {
+    let report = run_piped("tribunal run 06-lost-ack");
     let mut after_fix = report.lines().skip_while(|line| !line.starts_with("  Fix ")).skip(1);
     let fix = after_fix.next().expect("a command follows the fix").trim();
-    let fixed = piped(fix);
+    let fixed = run_piped(fix);
     assert!(fixed.contains("seed 0x2a17") && fixed.contains("crashes"), "the seed and the faults are unchanged:\n{fixed}");
     assert!(fixed.contains("no record was lost") && !fixed.contains("Data loss"), "{fixed}");
-    let json: Value = serde_json::from_str(&piped(&format!("{fix} --json"))).expect("the output is JSON");
+    let json: Value = serde_json::from_str(&run_piped(&format!("{fix} --json"))).expect("the output is JSON");
     let checks = json.get("checks").and_then(Value::as_array).expect("the output lists the checks");
     for name in ["any-ack-durable", "acks-all-durable"] {
         let check = checks.iter().find(|check| check.get("name").is_some_and(|found| found == name));
@@ -102,10 +102,10 @@ fn the_printed_fix_loses_nothing() {
 
 #[cfg(unix)]
 #[test]
-fn a_terminal_shows_the_same_words_as_a_pipe() {
-    let report = piped("tribunal run 06-lost-ack");
+fn terminal_and_pipe_show_same_text() {
+    let report = run_piped("tribunal run 06-lost-ack");
     for (rows, cols) in [(24, 80), (8, 50), (60, 160)] {
-        let shown = on_terminal(rows, cols);
+        let shown = run_on_terminal(rows, cols);
         assert_eq!(words(&shown), words(&report), "{cols}x{rows}");
         // A command stays on one line so that it can be copied.
         let mut wrapped = shown.lines().filter(|line| !line.trim_start().starts_with("tribunal "));

@@ -19,7 +19,7 @@ use tribunal_wire::messages::incremental_alter_configs::{
 use tribunal_wire::messages::list_offsets::{ListOffsetsPartition, ListOffsetsRequest, ListOffsetsResponse, ListOffsetsTopic};
 use tribunal_wire::messages::produce::{PartitionProduceData, ProduceRequest, ProduceResponse, TopicProduceData};
 
-use crate::serve::{Client, Served, batch, log_in, order};
+use crate::serve::{Client, ServeProcess, authenticate, batch, send_control};
 
 const TOPIC_AUTHORIZATION_FAILED: i16 = 29;
 const CLUSTER_AUTHORIZATION_FAILED: i16 = 31;
@@ -38,23 +38,25 @@ users = [
 ]
 "#;
 
-struct Secured {
-    served: Served,
-    folder: TempDir,
+struct SecuredCluster {
+    served: ServeProcess,
+    directory: TempDir,
 }
 
-impl Secured {
+impl SecuredCluster {
     fn start() -> Self {
-        let folder = tempfile::tempdir().expect("there is room");
-        let [scenario, files, session] = ["s.toml", "files", "session"].map(|name| folder.path().join(name).display().to_string());
+        let directory = tempfile::tempdir().expect("there is room");
+        let [scenario, files, session] =
+            ["s.toml", "files", "session"].map(|name| directory.path().join(name).display().to_string());
         std::fs::write(&scenario, SCENARIO).expect("the directory is writable");
-        Self { served: Served::start_with(&[&scenario, "--passwords", &files, "--session", &session]), folder }
+        Self { served: ServeProcess::start_with(&[&scenario, "--passwords", &files, "--session", &session]), directory }
     }
 
     fn client(&self, user: &str) -> Client {
-        let password = std::fs::read_to_string(self.folder.path().join(format!("files/{user}.password"))).expect("the file exists");
+        let password =
+            std::fs::read_to_string(self.directory.path().join(format!("files/{user}.password"))).expect("the file exists");
         let mut client = self.served.connect(0);
-        assert_eq!(log_in(&mut client, user, &password), 0);
+        assert_eq!(authenticate(&mut client, user, &password), 0);
         client
     }
 }
@@ -63,7 +65,7 @@ fn produce(client: &mut Client, topic: &str, records: bytes::Bytes, request: Pro
     let partition_data = vec![PartitionProduceData { records: Some(records), ..Default::default() }];
     let topic_data = vec![TopicProduceData { name: topic.to_owned(), partition_data, ..Default::default() }];
     let response: ProduceResponse =
-        client.ask(0, 9, 9, &ProduceRequest { topic_data, timeout_ms: 10_000, ..request }).expect("it responds");
+        client.call(0, 9, 9, &ProduceRequest { topic_data, timeout_ms: 10_000, ..request }).expect("it responds");
     response.responses[0].partition_responses[0].error_code
 }
 
@@ -72,8 +74,8 @@ fn with_acks(acks: i16) -> ProduceRequest {
 }
 
 #[test]
-fn an_invalid_request_does_not_reveal_whether_a_topic_exists() {
-    let cluster = Secured::start();
+fn invalid_request_does_not_reveal_whether_topic_exists() {
+    let cluster = SecuredCluster::start();
     let mut shop = cluster.client("shop");
     for topic in ["salaries", "absent"] {
         assert_eq!(produce(&mut shop, topic, bytes::Bytes::new(), with_acks(-1)), TOPIC_AUTHORIZATION_FAILED, "{topic}");
@@ -82,7 +84,7 @@ fn an_invalid_request_does_not_reveal_whether_a_topic_exists() {
             let partitions = vec![ListOffsetsPartition { timestamp, ..Default::default() }];
             let topics = vec![ListOffsetsTopic { name: topic.to_owned(), partitions, ..Default::default() }];
             let listed: ListOffsetsResponse =
-                shop.ask(2, 9, 6, &ListOffsetsRequest { topics, ..Default::default() }).expect("it responds");
+                shop.call(2, 9, 6, &ListOffsetsRequest { topics, ..Default::default() }).expect("it responds");
             assert_eq!(listed.topics[0].partitions[0].error_code, TOPIC_AUTHORIZATION_FAILED, "{topic} at {timestamp}");
         }
     }
@@ -90,8 +92,8 @@ fn an_invalid_request_does_not_reveal_whether_a_topic_exists() {
 }
 
 #[test]
-fn only_a_transactional_batch_needs_a_transactional_id() {
-    let cluster = Secured::start();
+fn only_transactional_batch_needs_transactional_id() {
+    let cluster = SecuredCluster::start();
     let mut shop = cluster.client("shop");
     shop.leader("orders");
     let producer = ProducerFacts { id: ProducerId(77), epoch: ProducerEpoch(0), base_sequence: Sequence(0) };
@@ -100,51 +102,51 @@ fn only_a_transactional_batch_needs_a_transactional_id() {
     let foreign = ProduceRequest { transactional_id: Some("secret".to_owned()), ..with_acks(-1) };
     assert_eq!(produce(&mut shop, "orders", batch(b"value"), foreign), 0);
     // A sequence number of -1 means that the batch has none.
-    let unnumbered = stamp_producer(&batch(b"value"), ProducerFacts { base_sequence: Sequence(u32::MAX), ..producer }, false);
-    assert_eq!(produce(&mut shop, "orders", unnumbered, with_acks(-1)), INVALID_RECORD);
+    let no_sequence = stamp_producer(&batch(b"value"), ProducerFacts { base_sequence: Sequence(u32::MAX), ..producer }, false);
+    assert_eq!(produce(&mut shop, "orders", no_sequence, with_acks(-1)), INVALID_RECORD);
 }
 
 #[test]
-fn a_client_cannot_send_the_requests_of_a_broker() {
-    let cluster = Secured::start();
+fn client_cannot_send_requests_of_broker() {
+    let cluster = SecuredCluster::start();
     let mut shop = cluster.client("shop");
     shop.leader("orders");
     let mut fetch = |replica_id| {
         let partitions = vec![FetchPartition { partition_max_bytes: 99, ..Default::default() }];
         let topics = vec![FetchTopic { topic: "orders".to_owned(), partitions, ..Default::default() }];
         let fetched: FetchResponse =
-            shop.ask(1, 12, 12, &FetchRequest { replica_id, topics, ..Default::default() }).expect("it responds");
+            shop.call(1, 12, 12, &FetchRequest { replica_id, topics, ..Default::default() }).expect("it responds");
         fetched.responses[0].partitions[0].error_code
     };
     assert_eq!([fetch(-1), fetch(2)], [0, TOPIC_AUTHORIZATION_FAILED]);
-    let added: AddPartitionsToTxnResponse = shop.ask(24, 4, 3, &AddPartitionsToTxnRequest::default()).expect("it responds");
+    let added: AddPartitionsToTxnResponse = shop.call(24, 4, 3, &AddPartitionsToTxnRequest::default()).expect("it responds");
     assert_eq!(added.error_code, CLUSTER_AUTHORIZATION_FAILED);
-    let quorum: DescribeQuorumResponse = shop.ask(55, 2, 0, &DescribeQuorumRequest::default()).expect("it responds");
+    let quorum: DescribeQuorumResponse = shop.call(55, 2, 0, &DescribeQuorumRequest::default()).expect("it responds");
     assert_eq!((quorum.error_code, quorum.topics.len()), (CLUSTER_AUTHORIZATION_FAILED, 0));
 }
 
 #[test]
-fn the_value_of_a_password_setting_appears_nowhere() {
+fn value_of_password_setting_appears_nowhere() {
     const SECRET: &str = "MARKER-4711";
     const KEYS: [&str; 3] = ["sasl.jaas.config", "listener.name.internal.ssl.key.password", "my.plugin.password"];
-    let mut cluster = Secured::start();
+    let mut cluster = SecuredCluster::start();
     let mut ops = cluster.client("ops");
     let mut set = |name: &str| {
         let configs = vec![AlterableConfig { name: name.to_owned(), value: Some(SECRET.to_owned()), ..Default::default() }];
         let resources =
             vec![AlterConfigsResource { resource_type: 4, resource_name: "1".to_owned(), configs, ..Default::default() }];
         let request = IncrementalAlterConfigsRequest { resources, ..Default::default() };
-        ops.ask::<IncrementalAlterConfigsResponse>(44, 1, 1, &request).expect("it responds").responses[0].error_code
+        ops.call::<IncrementalAlterConfigsResponse>(44, 1, 1, &request).expect("it responds").responses[0].error_code
     };
     assert_eq!(KEYS.map(&mut set), [0; 3]);
     assert_eq!(set("ssl.keystore.password"), INVALID_REQUEST, "this key needs a listener prefix");
-    let typed = format!("kafka-configs.sh --alter --broker 1 --add-config ssl.key.password={SECRET}");
-    assert_eq!(cluster.served.command(&typed), "note: ssl.key.password has no effect in the simulator");
+    let command_line = format!("kafka-configs.sh --alter --broker 1 --add-config ssl.key.password={SECRET}");
+    assert_eq!(cluster.served.command(&command_line), "note: ssl.key.password has no effect in the simulator");
 
     let resource =
         DescribeConfigsResource { resource_type: 4, resource_name: "1".to_owned(), configuration_keys: None, ..Default::default() };
     let request = DescribeConfigsRequest { resources: vec![resource], include_synonyms: true, ..Default::default() };
-    let described: DescribeConfigsResponse = ops.ask(32, 4, 4, &request).expect("it responds");
+    let described: DescribeConfigsResponse = ops.call(32, 4, 4, &request).expect("it responds");
     for key in KEYS {
         let config = described.results[0].configs.iter().find(|config| config.name == key).expect("the key is listed");
         let synonyms: Vec<_> = config.synonyms.iter().map(|synonym| synonym.value.as_deref()).collect();
@@ -153,31 +155,31 @@ fn the_value_of_a_password_setting_appears_nowhere() {
     assert!(!format!("{described:?}").contains(SECRET));
 
     cluster.served.stop();
-    let session = std::fs::read(cluster.folder.path().join("session")).expect("the session was saved");
+    let session = std::fs::read(cluster.directory.path().join("session")).expect("the session was saved");
     let contains = |text: &str| session.windows(text.len()).any(|bytes| bytes == text.as_bytes());
     assert!(contains("my.plugin.password") && contains(" ssl.key.password=") && !contains(SECRET));
 }
 
 #[test]
-fn a_change_to_the_authorizer_is_accepted_and_ignored() {
-    let cluster = Secured::start();
+fn change_to_authorizer_is_accepted_and_ignored() {
+    let cluster = SecuredCluster::start();
     let mut ops = cluster.client("ops");
     for (name, value) in [("super.users", "User:ops"), ("allow.everyone.if.no.acl.found", "true")] {
         let configs = vec![AlterableConfig { name: name.to_owned(), value: Some(value.to_owned()), ..Default::default() }];
         let resources = vec![AlterConfigsResource { resource_type: 4, configs, ..Default::default() }];
         let request = IncrementalAlterConfigsRequest { resources, ..Default::default() };
-        let response: IncrementalAlterConfigsResponse = ops.ask(44, 1, 1, &request).expect("it responds");
+        let response: IncrementalAlterConfigsResponse = ops.call(44, 1, 1, &request).expect("it responds");
         assert_eq!(response.responses[0].error_code, 0, "{name}");
     }
     assert_eq!(produce(&mut ops, "salaries", batch(b"value"), with_acks(-1)), TOPIC_AUTHORIZATION_FAILED);
 }
 
 #[test]
-fn every_request_during_a_sasl_exchange_gets_the_error_response_of_kafka() {
+fn every_request_during_sasl_exchange_gets_error_response_of_kafka() {
     let decode = |hex: &str| -> Vec<u8> {
         (0..hex.len()).step_by(2).map(|at| u8::from_str_radix(&hex[at..at + 2], 16).expect("it is hexadecimal")).collect()
     };
-    let cluster = Secured::start();
+    let cluster = SecuredCluster::start();
     let rows: Vec<Vec<&str>> =
         include_str!("../data/illegal-sasl-state.tsv").lines().map(|row| row.split('\t').collect()).collect();
     let differs = |row: &&Vec<&str>| {
@@ -195,12 +197,12 @@ pub(super) fn file_contains(file: impl AsRef<Path>, text: &str) -> bool {
 }
 
 #[test]
-fn the_control_port_of_a_secured_cluster_requires_its_token() {
-    let folder = tempfile::tempdir().expect("there is room");
-    let [files, session, trace] = ["files", "session", "trace"].map(|name| folder.path().join(name).display().to_string());
-    let (mut served, control) = Served::with_control(&["--passwords", &files, "--user", "shop", "--session", &session]);
+fn control_port_of_secured_cluster_requires_its_token() {
+    let directory = tempfile::tempdir().expect("there is room");
+    let [files, session, trace] = ["files", "session", "trace"].map(|name| directory.path().join(name).display().to_string());
+    let (mut served, control) = ServeProcess::with_control(&["--passwords", &files, "--user", "shop", "--session", &session]);
     let token = std::fs::read_to_string(format!("{files}/control.token")).expect("the token was saved");
-    let send = |request: serde_json::Value| order(&control, &request.to_string());
+    let send = |request: serde_json::Value| send_control(&control, &request.to_string());
     for request in [
         json!({ "command": "crash b1" }),
         json!({ "fault": "crash = \"b1\"" }),

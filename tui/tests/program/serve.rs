@@ -19,15 +19,15 @@ use tribunal_wire::messages::sasl_handshake::{SaslHandshakeRequest, SaslHandshak
 use tribunal_wire::{Reader, Uuid, Version, Wire};
 
 use crate::files::Directory;
-use crate::process::{Piped, finish, next_line, program};
+use crate::process::{PipedProcess, finish, next_line, program};
 
 /// A running `tribunal serve` process, which is killed on drop.
-pub(super) struct Served {
-    process: Piped,
+pub(super) struct ServeProcess {
+    process: PipedProcess,
     addresses: Vec<String>,
 }
 
-impl Served {
+impl ServeProcess {
     /// Starts a cluster with a control port, and also returns that port's address.
     pub(super) fn with_control(arguments: &[&str]) -> (Self, String) {
         let (served, control) = Self::spawn(program(["serve", "--port", "0", "--control", "0"]).args(arguments));
@@ -43,7 +43,7 @@ impl Served {
     }
 
     fn spawn(command: &mut Command) -> (Self, Option<String>) {
-        let mut process = Piped::start(command);
+        let mut process = PipedProcess::start(command);
         let mut ready = process.line();
         let control = ready.strip_prefix("control: ").map(str::to_owned);
         if control.is_some() {
@@ -84,12 +84,12 @@ impl Client {
     }
 
     /// Sets the `client.id`.
-    pub(super) fn named(self, id: &'static str) -> Self {
+    pub(super) fn with_client_id(self, id: &'static str) -> Self {
         Self { id, ..self }
     }
 
     pub(super) fn cluster_id(&mut self) -> Option<String> {
-        self.ask::<MetadataResponse>(3, 12, 9, &MetadataRequest::default())?.cluster_id
+        self.call::<MetadataResponse>(3, 12, 9, &MetadataRequest::default())?.cluster_id
     }
 
     /// Writes a record with `acks=all` to the first partition of a topic. Returns `None` if the broker closes the connection
@@ -97,21 +97,21 @@ impl Client {
     pub(super) fn produce(&mut self, topic_id: Uuid, value: &[u8]) -> Option<ProduceResponse> {
         let partition_data = vec![PartitionProduceData { records: Some(batch(value)), ..Default::default() }];
         let topic_data = vec![TopicProduceData { topic_id, partition_data, ..Default::default() }];
-        self.ask(0, 13, 9, &ProduceRequest { acks: -1, timeout_ms: 10_000, topic_data, ..Default::default() })
+        self.call(0, 13, 9, &ProduceRequest { acks: -1, timeout_ms: 10_000, topic_data, ..Default::default() })
     }
 
-    fn send(&mut self, key: i16, at: Version, body: &impl Wire) {
+    fn send(&mut self, key: i16, version: Version, body: &impl Wire) {
         self.correlation += 1;
         let plain = Version { number: 0, is_flexible: false };
         let mut frame = Vec::new();
         key.write(&mut frame, plain);
-        at.number.write(&mut frame, plain);
+        version.number.write(&mut frame, plain);
         self.correlation.write(&mut frame, plain);
         self.id.to_owned().write(&mut frame, plain);
-        if at.is_flexible {
+        if version.is_flexible {
             frame.push(0);
         }
-        body.write(&mut frame, at);
+        body.write(&mut frame, version);
         let length = i32::try_from(frame.len()).expect("it is short");
         self.socket.write_all(&[&length.to_be_bytes()[..], &frame].concat()).expect("the broker reads");
     }
@@ -128,32 +128,33 @@ impl Client {
     /// Selects a SASL mechanism and returns the error code.
     pub(super) fn select_mechanism(&mut self, mechanism: &str) -> i16 {
         let request = SaslHandshakeRequest { mechanism: mechanism.to_owned(), ..Default::default() };
-        self.ask::<SaslHandshakeResponse>(17, 1, i16::MAX, &request).expect("it responds").error_code
+        self.call::<SaslHandshakeResponse>(17, 1, i16::MAX, &request).expect("it responds").error_code
     }
 
     /// Reads the next response. Returns `None` if the connection is closed.
-    fn receive<T: Wire>(&mut self, at: Version, has_tags: bool) -> Option<T> {
+    fn receive<T: Wire>(&mut self, version: Version, has_tags: bool) -> Option<T> {
         let mut length = [0; 4];
         self.socket.read_exact(&mut length).ok()?;
         let mut frame = vec![0; usize::try_from(i32::from_be_bytes(length)).expect("it is a length")];
         self.socket.read_exact(&mut frame).ok()?;
         assert_eq!(frame[..4], self.correlation.to_be_bytes(), "answers come in the order of the requests");
         let body = frame.split_off(if has_tags { 5 } else { 4 });
-        Some(T::read(&mut Reader::new(body.into()), at).expect("it is an answer"))
+        Some(T::read(&mut Reader::new(body.into()), version).expect("it is an answer"))
     }
 
-    pub(super) fn ask<T: Wire>(&mut self, key: i16, number: i16, flexible: i16, body: &impl Wire) -> Option<T> {
-        let at = Version { number, is_flexible: number >= flexible };
-        self.send(key, at, body);
-        self.receive(at, at.is_flexible)
+    pub(super) fn call<T: Wire>(&mut self, key: i16, number: i16, flexible: i16, body: &impl Wire) -> Option<T> {
+        let version = Version { number, is_flexible: number >= flexible };
+        self.send(key, version, body);
+        self.receive(version, version.is_flexible)
     }
 
     /// Returns the topic's ID and the zero-based index of the broker that leads the topic's first partition.
     pub(super) fn leader(&mut self, name: &str) -> (Uuid, usize) {
         loop {
             let topics = Some(vec![MetadataRequestTopic { name: Some(name.to_owned()), ..Default::default() }]);
-            let told: MetadataResponse = self.ask(3, 12, 9, &MetadataRequest { topics, ..Default::default() }).expect("it answers");
-            let topic = told.topics.first().expect("the answer has the topic");
+            let response: MetadataResponse =
+                self.call(3, 12, 9, &MetadataRequest { topics, ..Default::default() }).expect("it answers");
+            let topic = response.topics.first().expect("the answer has the topic");
             if let Some(partition) = topic.partitions.first().filter(|partition| partition.leader_id > 0) {
                 return (topic.topic_id, usize::try_from(partition.leader_id).expect("ids are positive") - 1);
             }
@@ -171,12 +172,12 @@ pub(super) fn batch(value: &[u8]) -> bytes::Bytes {
 }
 
 #[test]
-fn a_client_writes_and_reads_and_the_trace_judges_it() {
-    let mut served = Served::start();
+fn client_produces_and_fetches_and_trace_is_checked() {
+    let mut served = ServeProcess::start();
     let mut client = served.connect(0);
     let topics = vec![CreatableTopic { name: "orders".to_owned(), num_partitions: 1, replication_factor: 3, ..Default::default() }];
     let created: CreateTopicsResponse =
-        client.ask(19, 5, 5, &CreateTopicsRequest { topics, timeout_ms: 10_000, ..Default::default() }).expect("it answers");
+        client.call(19, 5, 5, &CreateTopicsRequest { topics, timeout_ms: 10_000, ..Default::default() }).expect("it answers");
     assert_eq!(created.topics[0].error_code, 0);
     let (topic_id, leader) = client.leader("orders");
 
@@ -188,7 +189,7 @@ fn a_client_writes_and_reads_and_the_trace_judges_it() {
     let partitions = vec![FetchPartition { partition_max_bytes: 1_000, ..Default::default() }];
     let topics = vec![FetchTopic { topic_id, partitions, ..Default::default() }];
     let fetched: FetchResponse = client
-        .ask(1, 17, 12, &FetchRequest { max_wait_ms: 1_000, min_bytes: 1, topics, ..Default::default() })
+        .call(1, 17, 12, &FetchRequest { max_wait_ms: 1_000, min_bytes: 1, topics, ..Default::default() })
         .expect("it answers");
     let records = fetched.responses[0].partitions[0].records.clone().expect("it has records");
     assert!(records.windows(5).any(|part| part == b"hello"));
@@ -213,11 +214,11 @@ fn a_client_writes_and_reads_and_the_trace_judges_it() {
 }
 
 #[test]
-fn a_session_runs_again_without_its_clients() {
+fn session_replays_without_clients() {
     let directory = Directory::empty();
-    let [session, saved, again] =
+    let [session, saved, replayed] =
         ["a.session", "saved.trace", "again.trace"].map(|name| directory.path(name).display().to_string());
-    let mut served = Served::start_with(&["--session", &session]);
+    let mut served = ServeProcess::start_with(&["--session", &session]);
     served.command("kafka-topics.sh --create --topic orders --replication-factor 3");
     let (topic_id, leader) = served.connect(0).leader("orders");
     let mut client = served.connect(leader);
@@ -238,40 +239,40 @@ fn a_session_runs_again_without_its_clients() {
     assert!(ended.contains("Replay it with `tribunal replay`"), "{ended}");
 
     let run = |arguments: &[&str]| finish(&mut program(arguments));
-    let (status, said) = run(&["replay", &session, "--trace", &again]);
-    assert!(status == Some(0) && said.starts_with("PASSED: the replay produced the same "), "{said}");
+    let (status, output_text) = run(&["replay", &session, "--trace", &replayed]);
+    assert!(status == Some(0) && output_text.starts_with("PASSED: the replay produced the same "), "{output_text}");
     // The trace was saved before the session ended, so it is a prefix of the replayed trace.
-    let [saved, again] = [&saved, &again].map(|file| Trace::read(file.as_ref()).expect("it is a trace"));
+    let [saved, replayed] = [&saved, &replayed].map(|file| Trace::read(file.as_ref()).expect("it is a trace"));
     let common = saved.events.len() - 1;
-    assert_eq!(saved.events[1..common], again.events[1..common]);
-    assert_eq!(again.names().process(ProcessId::Client(2)), "tests");
+    assert_eq!(saved.events[1..common], replayed.events[1..common]);
+    assert_eq!(replayed.names().process(ProcessId::Client(2)), "tests");
 
-    let (status, said) = run(&["check", &session]);
+    let (status, output_text) = run(&["check", &session]);
     assert!(
-        status == Some(0) && said.lines().any(|line| line.starts_with("passed ") && line.contains("acks-all-durable")),
-        "{said}"
+        status == Some(0) && output_text.lines().any(|line| line.starts_with("passed ") && line.contains("acks-all-durable")),
+        "{output_text}"
     );
-    let (status, said) = run(&["run", &session]);
-    assert!(status == Some(2) && said.contains("use `tribunal replay` to rerun a session"), "{said}");
+    let (status, output_text) = run(&["run", &session]);
+    assert!(status == Some(2) && output_text.contains("use `tribunal replay` to rerun a session"), "{output_text}");
 }
 
 #[test]
-fn a_version_that_is_not_served_has_an_answer_or_ends_the_connection() {
-    let served = Served::start();
+fn unsupported_version_gets_error_or_disconnect() {
+    let served = ServeProcess::start();
     let mut client = served.connect(1);
     let (future, oldest) = (Version { number: 77, is_flexible: false }, Version { number: 0, is_flexible: false });
     client.send(18, future, &ApiVersionsRequest::default());
-    let told: ApiVersionsResponse = client.receive(oldest, false).expect("it answers");
-    assert_eq!((told.error_code, told.api_keys[0].api_key), (35, 18));
-    let versions: ApiVersionsResponse = client.ask(18, 0, 3, &ApiVersionsRequest::default()).expect("it answers");
+    let response: ApiVersionsResponse = client.receive(oldest, false).expect("it answers");
+    assert_eq!((response.error_code, response.api_keys[0].api_key), (35, 18));
+    let versions: ApiVersionsResponse = client.call(18, 0, 3, &ApiVersionsRequest::default()).expect("it answers");
     assert!(versions.api_keys.iter().any(|api| (api.api_key, api.min_version) == (0, 0)), "or librdkafka stops to compress");
     client.send(3, future, &MetadataRequest::default());
     assert!(client.receive::<MetadataResponse>(oldest, false).is_none());
 }
 
 #[test]
-fn what_is_not_kafka_is_closed_and_named() {
-    let mut served = Served::spawn(program(["serve", "--port", "0"]).stderr(Stdio::piped())).0;
+fn rejects_non_kafka_bytes() {
+    let mut served = ServeProcess::spawn(program(["serve", "--port", "0"]).stderr(Stdio::piped())).0;
     let mut socket = TcpStream::connect(&served.addresses[0]).expect("the broker listens");
     socket.write_all(b"GET / HTTP/1.1\r\n\r\n").expect("the broker reads");
     assert_eq!(socket.read(&mut [0; 10]).unwrap_or(0), 0);
@@ -281,43 +282,43 @@ fn what_is_not_kafka_is_closed_and_named() {
     let port = served.addresses[0].rsplit(':').next().expect("it has a port").to_owned();
     for arguments in [vec!["--port", &port], vec!["--host", "localhost", "--port", &port]] {
         let second = program(["serve", "--no-prompt"]).args(arguments).output().expect("it runs");
-        let said = String::from_utf8_lossy(&second.stderr).into_owned();
-        assert!(second.status.code() == Some(2) && said.contains("cannot be opened"), "{said}");
+        let output_text = String::from_utf8_lossy(&second.stderr).into_owned();
+        assert!(second.status.code() == Some(2) && output_text.contains("cannot be opened"), "{output_text}");
     }
 }
 
 /// Sends a control command over a new connection and returns the response.
-pub(super) fn order(control: &str, order: &str) -> serde_json::Value {
+pub(super) fn send_control(control: &str, request: &str) -> serde_json::Value {
     let mut stream = TcpStream::connect(control).expect("it listens");
-    writeln!(stream, "{order}").expect("it reads");
+    writeln!(stream, "{request}").expect("it reads");
     serde_json::from_str(&next_line(&mut BufReader::new(stream))).expect("it answers with JSON")
 }
 
 #[test]
-fn programs_give_orders_as_json() {
-    let (_served, control) = Served::with_control(&["--no-prompt"]);
-    assert_eq!(order(&control, r#"{"command": "crash b1"}"#)["ok"], true);
-    let status = order(&control, r#"{"command": "status"}"#);
+fn control_port_accepts_json_commands() {
+    let (_served, control) = ServeProcess::with_control(&["--no-prompt"]);
+    assert_eq!(send_control(&control, r#"{"command": "crash b1"}"#)["ok"], true);
+    let status = send_control(&control, r#"{"command": "status"}"#);
     assert!(status["text"].as_str().is_some_and(|text| text.contains("b1") && text.contains("down")), "{status}");
-    assert_eq!(order(&control, r#"{"fault": "pause = \"b2\"\nresume-after = \"1s\""}"#)["ok"], true);
-    for mistake in [r#"{"command": "crash b9"}"#, r#"{"fault": "crash = \"b9\""}"#, r#"{"command": "watch"}"#, "GET / HTTP/1.1"] {
-        assert_eq!(order(&control, mistake)["ok"], false, "{mistake}");
+    assert_eq!(send_control(&control, r#"{"fault": "pause = \"b2\"\nresume-after = \"1s\""}"#)["ok"], true);
+    for invalid in [r#"{"command": "crash b9"}"#, r#"{"fault": "crash = \"b9\""}"#, r#"{"command": "watch"}"#, "GET / HTTP/1.1"] {
+        assert_eq!(send_control(&control, invalid)["ok"], false, "{invalid}");
     }
     // The server stops reading after a line that is not JSON. Otherwise, a web page could send control commands in an HTTP request.
     let mut stream = TcpStream::connect(&control).expect("it listens");
     write!(stream, "POST / HTTP/1.1\n{{\"command\": \"crash b3\"}}\n").expect("it reads");
-    let mut answers = String::new();
+    let mut responses = String::new();
     // The connection may be reset, because the server closes it with unread data.
-    drop(stream.read_to_string(&mut answers));
-    assert!(answers.lines().count() <= 1, "{answers}");
-    let status = order(&control, r#"{"command": "status"}"#);
+    drop(stream.read_to_string(&mut responses));
+    assert!(responses.lines().count() <= 1, "{responses}");
+    let status = send_control(&control, r#"{"command": "status"}"#);
     assert!(status["text"].as_str().is_some_and(|text| text.contains("b3  in service")), "{status}");
 }
 
 /// If the commands after an invalid line were silently ignored, a user's test could pass without its faults being injected.
 #[test]
-fn a_line_that_is_no_text_is_refused_and_the_next_one_works() {
-    let mut served = Served::start();
+fn rejects_non_utf8_line_and_continues() {
+    let mut served = ServeProcess::start();
     served.process.child.stdin.as_mut().expect("its input is a pipe").write_all(b"produce t M\xfcller\n").expect("it reads");
     assert!(served.process.line().contains("not UTF-8"));
     let crashed = served.command("crash b1");
@@ -326,29 +327,29 @@ fn a_line_that_is_no_text_is_refused_and_the_next_one_works() {
 
 /// A control command responds only after it completes, so that a script can perform a rolling restart.
 #[test]
-fn an_order_is_answered_when_it_is_done() {
-    let (_served, control) = Served::with_control(&["--no-prompt"]);
+fn control_command_responds_after_completion() {
+    let (_served, control) = ServeProcess::with_control(&["--no-prompt"]);
     let state = |server: &str| {
-        let status = order(&control, r#"{"command": "status"}"#)["text"].as_str().expect("it has a text").to_owned();
+        let status = send_control(&control, r#"{"command": "status"}"#)["text"].as_str().expect("it has a text").to_owned();
         status.lines().find_map(|line| line.strip_prefix(server)).map(|state| state.trim().to_owned()).expect("it is listed")
     };
     for (stop, server) in [(r#"{"command": "stop b1"}"#, "b1"), (r#"{"fault": "shutdown = \"b2\""}"#, "b2")] {
-        assert_eq!(order(&control, stop)["ok"], true);
+        assert_eq!(send_control(&control, stop)["ok"], true);
         assert_eq!(state(server), "down");
-        assert_eq!(order(&control, &format!("{{\"command\": \"restart {server}\"}}"))["ok"], true);
+        assert_eq!(send_control(&control, &format!("{{\"command\": \"restart {server}\"}}"))["ok"], true);
         assert_eq!(state(server), "in service");
     }
-    let two = order(&control, r#"{"fault": "crash = \"b1\"\n[[faults]]\ncrash = \"b2\""}"#);
-    assert_eq!((&two["ok"], state("b1").as_str()), (&false.into(), "in service"), "it is not half done");
+    let two_faults = send_control(&control, r#"{"fault": "crash = \"b1\"\n[[faults]]\ncrash = \"b2\""}"#);
+    assert_eq!((&two_faults["ok"], state("b1").as_str()), (&false.into(), "in service"), "it is not half done");
     // A client can be partitioned by its client ID before it connects.
-    let cut = order(&control, r#"{"command": "cut my.shop b1"}"#);
-    assert!(cut["ok"] == true && cut["text"].as_str().is_some_and(|text| text.contains("my.shop")), "{cut}");
+    let link_fault = send_control(&control, r#"{"command": "cut my.shop b1"}"#);
+    assert!(link_fault["ok"] == true && link_fault["text"].as_str().is_some_and(|text| text.contains("my.shop")), "{link_fault}");
 }
 
 /// The server reports unsupported requests, because a client's error message rarely shows that the broker is at fault.
 #[test]
-fn a_request_that_is_not_served_is_named_with_its_client() {
-    let mut served = Piped::start(program(["serve", "--port", "0", "--no-prompt"]).stderr(Stdio::piped()));
+fn reports_unsupported_request_with_client_id() {
+    let mut served = PipedProcess::start(program(["serve", "--port", "0", "--no-prompt"]).stderr(Stdio::piped()));
     let ready = served.line();
     let mut errors = served.errors();
     let address = ready.split(['=', ',']).nth(1).expect("it says where it listens").to_owned();
@@ -361,18 +362,18 @@ fn a_request_that_is_not_served_is_named_with_its_client() {
         }
     }
     // The body of this DescribeDelegationToken request is an empty list, and the response starts with the error code.
-    assert_eq!(Client::connect(&address).ask::<i16>(41, 1, 2, &0_i32), Some(64));
+    assert_eq!(Client::connect(&address).call::<i16>(41, 1, 2, &0_i32), Some(64));
     assert_eq!(next_line(&mut errors), "tests requested DescribeDelegationToken, which is not supported");
 }
 
 #[test]
-fn clients_are_told_the_advertised_addresses() {
-    let served = Served::start_with(&["--advertise", "proxy.test:7000"]);
+fn metadata_returns_advertised_addresses() {
+    let served = ServeProcess::start_with(&["--advertise", "proxy.test:7000"]);
     assert_eq!(served.addresses, ["proxy.test:7000", "proxy.test:7001", "proxy.test:7002"]);
 }
 
 #[test]
-fn a_test_in_rust_has_its_own_cluster() {
+fn rust_test_starts_dedicated_cluster() {
     let cluster = tribunal_serve::Served::start(None, 1).expect("there are free ports");
     let addresses: Vec<&str> = cluster.bootstrap().split(',').collect();
     assert_eq!(addresses.len(), 3);
@@ -380,8 +381,8 @@ fn a_test_in_rust_has_its_own_cluster() {
     cluster.inject("crash = \"b1\"").expect("it is up");
     client.send(3, Version { number: 12, is_flexible: true }, &MetadataRequest::default());
     assert!(client.receive::<MetadataResponse>(Version { number: 12, is_flexible: true }, true).is_none());
-    let mistake = cluster.strike("crash = \"b7\"").expect_err("there is no such broker");
-    assert!(mistake.contains("b7"), "{mistake}");
+    let error = cluster.strike("crash = \"b7\"").expect_err("there is no such broker");
+    assert!(error.contains("b7"), "{error}");
     let left = addresses[1].to_owned();
     drop(cluster);
     assert!(TcpStream::connect(left).is_err(), "its ports are closed");
@@ -390,14 +391,14 @@ fn a_test_in_rust_has_its_own_cluster() {
 /// Like `tribunal run`, `serve` warns about ignored settings. Listener settings do take effect in `serve`, and the settings of the
 /// scenario's clients are not reported because those clients do not run.
 #[test]
-fn keys_of_a_scenario_without_an_effect_are_named() {
+fn warns_about_ignored_scenario_keys() {
     let scenario = "name = \"keys\"\nduration = \"10s\"\n[cluster]\nbrokers = 1\n\
          config = { \"num.io.threads\" = 3, \"max.connections.per.ip\" = 9, \"log.retention.ms\" = 60000 }\n\
          [[topics]]\nname = \"orders\"\n[[producers]]\nid = \"p1\"\ntopic = \"orders\"\nconfig = { \"compression.type\" = \"gzip\" }\n";
     let directory = Directory::empty();
     directory.write("keys.toml", scenario);
     let mut command = program(["serve", "keys.toml", "--port", "0"]);
-    let mut process = Piped::start(command.current_dir(&directory.0).stderr(Stdio::piped()));
+    let mut process = PipedProcess::start(command.current_dir(&directory.0).stderr(Stdio::piped()));
     assert!(process.line().starts_with("ready: "));
     writeln!(process.child.stdin.as_mut().expect("its input is a pipe"), "quit").expect("it reads");
     let errors = std::io::read_to_string(process.errors()).expect("the errors are UTF-8");
@@ -406,25 +407,25 @@ fn keys_of_a_scenario_without_an_effect_are_named() {
 }
 
 /// Authenticates with SASL/PLAIN and returns the error code.
-pub(super) fn log_in(client: &mut Client, user: &str, password: &str) -> i16 {
+pub(super) fn authenticate(client: &mut Client, user: &str, password: &str) -> i16 {
     use tribunal_wire::messages::sasl_authenticate::{SaslAuthenticateRequest, SaslAuthenticateResponse};
     assert_eq!(client.select_mechanism("PLAIN"), 0);
-    let login = SaslAuthenticateRequest { auth_bytes: format!("\0{user}\0{password}").into(), ..Default::default() };
-    client.ask::<SaslAuthenticateResponse>(36, 2, 2, &login).expect("it answers").error_code
+    let request = SaslAuthenticateRequest { auth_bytes: format!("\0{user}\0{password}").into(), ..Default::default() };
+    client.call::<SaslAuthenticateResponse>(36, 2, 2, &request).expect("it answers").error_code
 }
 
 #[test]
-fn only_a_user_with_its_password_is_served_and_the_session_has_no_password() {
-    let folder = tempfile::tempdir().expect("there is room");
-    let [files, session] = ["files", "session"].map(|name| folder.path().join(name).to_string_lossy().into_owned());
-    let mut served = Served::start_with(&["--passwords", &files, "--user", "shop", "--session", &session]);
+fn requires_password_and_omits_it_from_session() {
+    let directory = tempfile::tempdir().expect("there is room");
+    let [files, session] = ["files", "session"].map(|name| directory.path().join(name).to_string_lossy().into_owned());
+    let mut served = ServeProcess::start_with(&["--passwords", &files, "--user", "shop", "--session", &session]);
     let password = std::fs::read_to_string(format!("{files}/shop.password")).expect("it has made one");
-    assert!(served.connect(0).ask::<MetadataResponse>(3, 12, 9, &MetadataRequest::default()).is_none(), "nobody has logged in");
+    assert!(served.connect(0).call::<MetadataResponse>(3, 12, 9, &MetadataRequest::default()).is_none(), "nobody has logged in");
     for (user, password) in [("shop", "wrong"), ("shop", ""), ("admin", &password)] {
-        assert_eq!(log_in(&mut served.connect(0), user, password), 58, "SASL_AUTHENTICATION_FAILED");
+        assert_eq!(authenticate(&mut served.connect(0), user, password), 58, "SASL_AUTHENTICATION_FAILED");
     }
     let mut client = served.connect(0);
-    assert_eq!(log_in(&mut client, "shop", &password), 0);
+    assert_eq!(authenticate(&mut client, "shop", &password), 0);
     client.leader("orders");
     served.stop();
     let saved = std::fs::read(&session).expect("it has saved the session");
@@ -434,12 +435,12 @@ fn only_a_user_with_its_password_is_served_and_the_session_has_no_password() {
 }
 
 #[test]
-fn a_fault_may_strike_at_the_moment_at_which_an_application_connects() {
-    let mut served = Served::start();
+fn fault_can_fire_while_application_connects() {
+    let mut served = ServeProcess::start();
     for number in 0..30 {
-        let mut client = served.connect(0).named(format!("application-{number}").leak());
-        let asking = std::thread::spawn(move || client.cluster_id());
+        let mut client = served.connect(0).with_client_id(format!("application-{number}").leak());
+        let requester = std::thread::spawn(move || client.cluster_id());
         assert!(served.command("skew b2 +1ms").contains("jumps"));
-        assert!(asking.join().expect("it asks").is_some());
+        assert!(requester.join().expect("it asks").is_some());
     }
 }

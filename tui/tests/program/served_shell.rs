@@ -11,17 +11,17 @@ use tribunal_wire::messages::metadata::{MetadataRequest, MetadataResponse};
 
 use crate::files::Directory;
 use crate::process::{finish, program};
-use crate::serve::{Served, order};
+use crate::serve::{ServeProcess, send_control};
 
 fn command(control: &str, line: &str) -> String {
-    let reply = order(control, &serde_json::json!({ "command": line }).to_string());
+    let reply = send_control(control, &serde_json::json!({ "command": line }).to_string());
     assert_eq!(reply["ok"], true, "{line}: {reply}");
     reply["text"].as_str().expect("the reply has a text").to_owned()
 }
 
 #[test]
-fn durations_are_measured_with_the_wall_clock_of_the_served_cluster() {
-    let (_served, control) = Served::with_control(&["--no-prompt"]);
+fn durations_are_measured_with_wall_clock_of_served_cluster() {
+    let (_served, control) = ServeProcess::with_control(&["--no-prompt"]);
     command(&control, "produce t --transactional-id tx1 v");
     command(&control, "consume t --group g");
     let described = command(&control, "transactions describe tx1");
@@ -39,21 +39,21 @@ fn durations_are_measured_with_the_wall_clock_of_the_served_cluster() {
 }
 
 #[test]
-fn a_cluster_with_a_broker_0_is_served_saved_and_replayed() {
+fn cluster_with_broker_0_is_served_saved_and_replayed() {
     let directory = Directory::empty();
     let [scenario, session, trace] = ["zero.toml", "a.session", "a.trace"].map(|name| directory.path(name).display().to_string());
     let text = "name = \"zero\"\nduration = \"1min\"\ncluster = { brokers = 3, first-broker-id = 0 }";
     std::fs::write(&scenario, text).expect("the directory is writable");
-    let (mut served, control) = Served::with_control(&[&scenario, "--session", &session]);
+    let (mut served, control) = ServeProcess::with_control(&[&scenario, "--session", &session]);
     let mut client = served.connect(0);
-    let metadata: MetadataResponse = client.ask(3, 12, 9, &MetadataRequest::default()).expect("b0 responds");
+    let metadata: MetadataResponse = client.call(3, 12, 9, &MetadataRequest::default()).expect("b0 responds");
     assert_eq!(metadata.brokers.iter().map(|broker| broker.node_id).collect::<Vec<_>>(), [0, 1, 2]);
     let mut create = |name: &str, broker_ids: Vec<i32>| {
         let assignments = vec![CreatableReplicaAssignment { broker_ids, ..Default::default() }];
         let topic =
             CreatableTopic { name: name.to_owned(), num_partitions: -1, replication_factor: -1, assignments, ..Default::default() };
         let request = CreateTopicsRequest { topics: vec![topic], timeout_ms: 10_000, ..Default::default() };
-        client.ask::<CreateTopicsResponse>(19, 7, 5, &request).expect("b0 responds").topics[0].error_code
+        client.call::<CreateTopicsResponse>(19, 7, 5, &request).expect("b0 responds").topics[0].error_code
     };
     assert_eq!((create("orders", vec![0, 1, 2]), create("negative", vec![-1])), (0, 39), "-1 must not become broker 0");
     command(&control, "produce orders --acks all v");

@@ -1,10 +1,10 @@
 //! Tests `tribunal shell` with commands from a pipe, including its output and its recovery from errors.
 
-use crate::process::{feed, finish, program, stdout};
+use crate::process::{finish, program, run_with_stdin, stdout};
 
 /// Runs `lines` in the shell, checks the exit status and returns the output.
 fn shell(arguments: &[&str], lines: &str) -> String {
-    let output = feed(program(["shell"]).args(arguments), lines);
+    let output = run_with_stdin(program(["shell"]).args(arguments), lines);
     let printed = stdout(&output);
     let has_failed = printed.contains("ERROR ") || printed.contains("\terror: ");
     assert_eq!(output.status.code(), Some(i32::from(has_failed)), "its status says whether all lines succeeded: {printed}");
@@ -16,18 +16,18 @@ const PAYMENTS: &str = "topics create payments --partitions 3 --replication-fact
     produce payments --key Bob 'said \"thanks\"'\n";
 
 #[test]
-fn a_record_is_produced_and_consumed_in_two_lines() {
+fn record_is_produced_and_consumed_in_two_lines() {
     let lines = "produce payments --key Alice \"Made a payment of $200 to Bob\"\nconsume payments --from-beginning\n";
     for seed in ["1", "2", "3"] {
         let printed = shell(&["--seed", seed], lines);
-        let wanted = "note: topic payments did not exist, so the brokers created it with 1 partition and 1 replica (auto.create.topics.enable)\n\
+        let expected = "note: topic payments did not exist, so the brokers created it with 1 partition and 1 replica (auto.create.topics.enable)\n\
             payments-0 at offset 0\npayments-0 @0  Alice: Made a payment of $200 to Bob\nc1 read 1 record and reached the end\n";
-        assert_eq!(printed, wanted, "seed {seed}");
+        assert_eq!(printed, expected, "seed {seed}");
     }
 }
 
 #[test]
-fn a_console_producer_needs_no_topic_either() {
+fn console_producer_auto_creates_topic() {
     let printed = shell(
         &[],
         "kafka-console-producer.sh --topic events --bootstrap-server localhost:9092\none\ntwo\n\n\
@@ -43,7 +43,7 @@ fn a_console_producer_needs_no_topic_either() {
 }
 
 #[test]
-fn a_record_is_produced_and_consumed_in_three_lines() {
+fn record_is_produced_and_consumed_in_three_lines() {
     let printed = shell(&[], &format!("{PAYMENTS}consume payments --from-beginning\n"));
     assert!(printed.contains("Alice: Made a payment of $200 to Bob\n"), "{printed}");
     assert!(printed.contains("Bob: said \"thanks\"\n"), "{printed}");
@@ -52,7 +52,7 @@ fn a_record_is_produced_and_consumed_in_three_lines() {
 }
 
 #[test]
-fn the_same_lines_with_the_same_seed_print_the_same() {
+fn output_is_deterministic_for_seed() {
     let lines =
         format!("{PAYMENTS}crash b1\nproduce payments more\nwait 1s\nstatus\nconsume payments --from-beginning --group g\n");
     assert_eq!(shell(&["--seed", "7"], &lines), shell(&["--seed", "7"], &lines));
@@ -60,7 +60,7 @@ fn the_same_lines_with_the_same_seed_print_the_same() {
 }
 
 #[test]
-fn kafkas_own_quickstart_works_as_it_is_pasted() {
+fn kafka_quickstart_works_verbatim() {
     let printed = shell(
         &[],
         "$ bin/kafka-topics.sh --create --topic quickstart-events --bootstrap-server localhost:9092\n\
@@ -81,17 +81,17 @@ fn blocks(page: &str) -> Vec<&str> {
 }
 
 #[test]
-fn the_session_of_the_quickstart_page_prints_what_the_page_shows() {
+fn session_of_quickstart_page_prints_what_page_shows() {
     let page = include_str!("../../../book/src/quickstart.md");
-    let [first, typed, shown] = blocks(page)[..] else { panic!("two sessions are typed, and one is shown") };
+    let [first, input, shown] = blocks(page)[..] else { panic!("two sessions are typed, and one is shown") };
     assert!(shell(&[], first).contains("Alice: Made a payment of $200 to Bob\nc1 read 1 record and reached the end"));
-    let printed = shell(&[], typed).replace('\t', "    ");
+    let printed = shell(&[], input).replace('\t', "    ");
     let lines = |text: &str| text.lines().map(|line| line.trim_end().to_owned()).collect::<Vec<_>>();
     assert_eq!(lines(&printed), lines(shown));
 }
 
 #[test]
-fn a_group_is_described_in_kafkas_columns_and_its_reset_is_clamped() {
+fn group_is_described_in_kafkas_columns_and_its_reset_is_clamped() {
     let lines = format!(
         "{PAYMENTS}consume payments --from-beginning --group g\nconsume payments --from-beginning --group g\n\
          kafka-consumer-groups.sh --describe --group g\noffsets reset g payments --to-offset 99\n\
@@ -100,9 +100,9 @@ fn a_group_is_described_in_kafkas_columns_and_its_reset_is_clamped() {
     );
     let printed = shell(&[], &lines);
     let counts: Vec<&str> = printed.lines().filter(|line| line.contains(" read ")).collect();
-    let wanted = ["read 2 records", "read 0 records", "read 0 records", "read 2 records"];
-    assert_eq!(counts.len(), wanted.len(), "{printed}");
-    assert!(counts.iter().zip(wanted).all(|(line, wanted)| line.contains(wanted)), "{printed}");
+    let expected = ["read 2 records", "read 0 records", "read 0 records", "read 2 records"];
+    assert_eq!(counts.len(), expected.len(), "{printed}");
+    assert!(counts.iter().zip(expected).all(|(line, expected)| line.contains(expected)), "{printed}");
     assert!(printed.contains("CURRENT-OFFSET  LOG-END-OFFSET  LAG"), "{printed}");
     assert!(printed.contains("WARN offset 99 is higher than the latest offset of payments-"), "{printed}");
     assert!(
@@ -112,7 +112,7 @@ fn a_group_is_described_in_kafkas_columns_and_its_reset_is_clamped() {
 }
 
 #[test]
-fn a_group_that_is_shown_two_records_has_read_two() {
+fn group_commits_only_printed_records() {
     let produced = "topics create t\nproduce t a\nproduce t b\nproduce t c\nproduce t d\n";
     for read in ["consume t --from-beginning --group g", "kafka-console-consumer.sh --topic t --group g --from-beginning"] {
         let printed = shell(&[], &format!("{produced}{read} --max-messages 2\ngroups describe g\nconsume t --group g\n"));
@@ -123,17 +123,17 @@ fn a_group_that_is_shown_two_records_has_read_two() {
 }
 
 #[test]
-fn a_reset_beyond_either_end_is_clamped_with_a_warning() {
+fn reset_beyond_either_end_is_clamped_with_warning() {
     let lines = "topics create t\nproduce t a\nproduce t b\nconsume t --from-beginning --group g\n\
                  offsets reset g t --shift-by -50\noffsets reset g t --to-offset -5\noffsets reset g t --shift-by 50\n";
     let printed = shell(&[], lines);
-    for warned in ["-48 is lower", "-5 is lower", "50 is higher"] {
-        assert!(printed.contains(&format!("WARN offset {warned} than the ")), "{warned}: {printed}");
+    for warning in ["-48 is lower", "-5 is lower", "50 is higher"] {
+        assert!(printed.contains(&format!("WARN offset {warning} than the ")), "{warning}: {printed}");
     }
 }
 
 #[test]
-fn a_group_is_reset_to_a_time() {
+fn group_is_reset_to_time() {
     let reset = "kafka-consumer-groups.sh --reset-offsets --group g --topic t --execute";
     let lines = format!(
         "topics create t\nproduce t old\nwait 10s\nproduce t young\nconsume t --from-beginning --group g\n\
@@ -147,15 +147,15 @@ fn a_group_is_reset_to_a_time() {
     assert_eq!(reached, ["1", "1", "0", "2", "0"], "{printed}");
     let listed: Vec<&str> = printed.lines().filter(|line| line.starts_with("t:")).collect();
     assert_eq!(listed, ["t:0:1"], "no record is as young as that: {printed}");
-    for said in
+    for phrase in
         ["Error parsing timestamp. It does not contain a 'T'", "invalid or out-of-range duration `1h`", "specify exactly one of"]
     {
-        assert!(printed.contains(&format!("ERROR INVALID_REQUEST: {said}")), "{said}: {printed}");
+        assert!(printed.contains(&format!("ERROR INVALID_REQUEST: {phrase}")), "{phrase}: {printed}");
     }
 }
 
 #[test]
-fn an_error_has_its_name_in_kafka_and_the_session_continues() {
+fn prints_kafka_error_name_and_continues() {
     for (line, name) in [
         ("produce nowhere --partition 1 x", "UNKNOWN_TOPIC_OR_PARTITION"),
         ("produce payments-7 x", "UNKNOWN_TOPIC_OR_PARTITION"),
@@ -184,7 +184,7 @@ fn an_error_has_its_name_in_kafka_and_the_session_continues() {
 }
 
 #[test]
-fn a_saved_session_runs_as_a_scenario_and_shows_its_story() {
+fn saved_session_runs_as_scenario() {
     let file = std::path::PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join("shell-session.toml");
     let name = file.display().to_string();
     let lines = format!(
@@ -200,7 +200,7 @@ fn a_saved_session_runs_as_a_scenario_and_shows_its_story() {
 }
 
 #[test]
-fn save_notes_the_checks_that_a_session_violates() {
+fn save_notes_checks_that_session_violates() {
     let file = std::path::PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join("shell-lost.toml");
     let name = file.display().to_string();
     let lines = format!(
@@ -220,7 +220,7 @@ fn save_notes_the_checks_that_a_session_violates() {
 }
 
 #[test]
-fn acknowledgements_stop_when_too_few_replicas_are_in_sync() {
+fn acks_stop_below_min_isr() {
     let printed = shell(
         &[],
         "topics create t --replication-factor 3 --config min.insync.replicas=2\nproduce t a\ncrash b2 b3\nwait 10s\nproduce t b\n\
@@ -233,15 +233,15 @@ fn acknowledgements_stop_when_too_few_replicas_are_in_sync() {
 /// The order matches Apache Kafka 4.3.0. Removing a replica from the ISR preserves the order of the remaining replicas, whereas
 /// adding a replica sorts the ISR by broker ID.
 #[test]
-fn the_isr_is_listed_as_the_controller_has_it() {
+fn lists_isr_in_controller_order() {
     let describe = "kafka-topics.sh --describe --topic t\n";
     let lines = format!(
         "topics create t --partitions 3 --replication-factor 3\n{describe}crash b2\nwait 12s\n{describe}restart b2\nwait 10s\n{describe}"
     );
     let printed = shell(&[], &lines);
     let listed = printed.lines().filter_map(|line| line.split_once("Isr: ")?.1.split('\t').next());
-    let wanted = ["1,2,3", "2,3,1", "3,1,2", "1,3", "3,1", "3,1", "1,2,3", "1,2,3", "1,2,3"];
-    assert_eq!(listed.collect::<Vec<_>>(), wanted, "{printed}");
+    let expected = ["1,2,3", "2,3,1", "3,1,2", "1,3", "3,1", "3,1", "1,2,3", "1,2,3", "1,2,3"];
+    assert_eq!(listed.collect::<Vec<_>>(), expected, "{printed}");
 }
 
 #[test]
@@ -275,7 +275,7 @@ fn commands_from_guides_for_groups_topics_and_partitions_work() {
 }
 
 #[test]
-fn every_property_of_a_console_tool_has_an_effect_or_a_note() {
+fn every_property_of_console_tool_has_effect_or_note() {
     let printed = shell(
         &[],
         "kafka-console-producer.sh --topic t --property parse.key=true --property key.separator=: --property null.marker=NIL\n\
@@ -298,7 +298,7 @@ fn every_property_of_a_console_tool_has_an_effect_or_a_note() {
 }
 
 #[test]
-fn headers_are_read_from_a_line_and_sent() {
+fn headers_are_read_from_line_and_sent() {
     let file = std::path::PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join("shell-headers.toml");
     let name = file.display().to_string();
     let lines = format!(
@@ -312,9 +312,9 @@ fn headers_are_read_from_a_line_and_sent() {
 }
 
 #[test]
-fn records_are_deleted_by_an_offset_file() {
-    let folder = std::path::PathBuf::from(env!("CARGO_TARGET_TMPDIR"));
-    let (file, wrong) = (folder.join("shell-offsets.json"), folder.join("shell-no-offsets.json"));
+fn records_are_deleted_by_offset_file() {
+    let directory = std::path::PathBuf::from(env!("CARGO_TARGET_TMPDIR"));
+    let (file, wrong) = (directory.join("shell-offsets.json"), directory.join("shell-no-offsets.json"));
     let partition = |topic: &str, offset: i64| format!(r#"{{"topic": "{topic}", "partition": 0, "offset": {offset}}}"#);
     let all = [partition("t", 2), partition("u", -1), partition("t", 9), partition("v", 1)].join(", ");
     std::fs::write(&file, format!(r#"{{"partitions": [{all}], "version": 1}}"#)).expect("the folder is there");
@@ -368,7 +368,7 @@ fn commands_from_guides_for_topics_and_brokers_work() {
 }
 
 #[test]
-fn status_tells_a_paused_broker_and_one_without_registration_from_those_in_service() {
+fn status_shows_paused_and_unregistered_brokers() {
     let printed = shell(&[], "crash k1\ncrash b1\nrestart b1\npause b2\nwait 30s\nstatus\nwait 35s\nstatus\n");
     assert!(printed.contains("b1  up, not registered\nb2  paused\nb3  in service\nk1  down\n"), "{printed}");
     let halt = "note: b1 halted at 60.103s: the broker could not register with the controller quorum in time";
@@ -377,37 +377,37 @@ fn status_tells_a_paused_broker_and_one_without_registration_from_those_in_servi
 }
 
 #[test]
-fn a_fault_of_a_role_names_the_process() {
+fn role_fault_prints_resolved_process() {
     let printed = shell(
         &[],
         "topics create t --replication-factor 3\npause leader(t-0)\nresume b1\ncut leader(t-0) b1\ncut leader(t-0) b2\nheal b2 b1\n\
          crash leader(t-0)\n",
     );
-    for said in [
+    for phrase in [
         "pause leader(t-0) [b1], until `resume`\n",
         "ended: pause leader(t-0) [b1]\n",
         "`b1` is on both sides of the fault\n",
         "ended: cut leader(t-0) [b1] | b2\n",
         "leader(t-0) is b1: down (killed; files are intact)\n",
     ] {
-        assert!(printed.contains(said), "{said}: {printed}");
+        assert!(printed.contains(phrase), "{phrase}: {printed}");
     }
 }
 
 #[test]
-fn heal_ends_a_fault_between_two_of_its_servers() {
+fn heal_ends_fault_between_two_of_its_servers() {
     let printed = shell(&[], "cut b1,b2 b3 --one-way\nheal b1 b3\n");
     assert!(printed.contains("ended: cut b1,b2 -> b3\n"), "{printed}");
 }
 
 #[test]
-fn an_answer_is_harmed_once_or_until_heal() {
+fn response_fault_fires_once_or_until_healed() {
     let printed = shell(
         &[],
         "produce t a\nresponse Produce=INVALID_RECORD\nproduce t b\nproduce t c\nresponse Fetch=drop,times=always\nstatus\nheal\n\
          response Produce=dorp\nresponse Heartbeat=drop,group=g\n",
     );
-    for said in [
+    for phrase in [
         "  response Produce=INVALID_RECORD\nERROR INVALID_RECORD",
         "t-0 at offset 1\n",
         "  response Fetch=drop,times=always, until `heal`\n",
@@ -416,18 +416,18 @@ fn an_answer_is_harmed_once_or_until_heal() {
         "did you mean `Produce=drop`?",
         "unknown consumer group `g`",
     ] {
-        assert!(printed.contains(said), "{said}: {printed}");
+        assert!(printed.contains(phrase), "{phrase}: {printed}");
     }
 }
 
 #[test]
-fn a_client_has_no_files_and_no_log() {
+fn client_has_no_files_and_no_log() {
     let printed = shell(&[], "produce t a\ncrash p1\nrestart p1\n");
     assert!(printed.contains("  p1: down (killed)\n") && printed.ends_with("  p1: restarted\n"), "{printed}");
 }
 
 #[test]
-fn a_tool_of_kafka_that_is_missing_here_is_not_taken_for_a_typing_error() {
+fn unsupported_kafka_tool_is_not_treated_as_typo() {
     let printed =
         shell(&[], "kafka-acls.sh --list\nbin/kafka-run-class.sh kafka.Kafka\nkafka-topic.sh --list\nkafka-topics.sh --help\n");
     assert_eq!(printed.matches("is not supported; the available tools are kafka-topics.sh, ").count(), 2, "{printed}");
@@ -436,7 +436,7 @@ fn a_tool_of_kafka_that_is_missing_here_is_not_taken_for_a_typing_error() {
 }
 
 #[test]
-fn the_records_of_a_deleted_topic_are_not_called_lost() {
+fn deleted_topic_is_not_reported_as_loss() {
     let file = std::path::PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join("shell-deleted.toml");
     let name = file.display().to_string();
     shell(&[], &format!("topics create t\nproduce t a\nproduce t b\ntopics delete t\nwait 1s\nsave {name}\n"));
@@ -454,7 +454,7 @@ const TRANSACTIONS: &str = "topics create t\n\
     produce t --transactional-id shop --key c three\n";
 
 #[test]
-fn a_reader_of_committed_records_stops_at_an_open_transaction() {
+fn read_committed_stops_at_open_transaction() {
     let read = "consume t --from-beginning";
     let printed = shell(&[], &format!("{TRANSACTIONS}{read}\n{read} --isolation-level read_committed\n"));
     let all = "t-0 @0  a: one\nt-0 @2  b: two\nt-0 @4  c: three\nc1 read 3 records and reached the end\n";
@@ -467,7 +467,7 @@ fn a_reader_of_committed_records_stops_at_an_open_transaction() {
 }
 
 #[test]
-fn calls_that_are_not_valid_for_a_transaction_are_refused() {
+fn rejects_invalid_transaction_calls() {
     for (line, phrase) in [
         ("transactions commit nobody", "ERROR TRANSACTIONAL_ID_NOT_FOUND: "),
         ("transactions abort shop\ntransactions abort shop", "ERROR INVALID_TXN_STATE: cannot call abortTransaction now"),
@@ -488,7 +488,7 @@ fn calls_that_are_not_valid_for_a_transaction_are_refused() {
 }
 
 #[test]
-fn the_log_of_a_transaction_is_dumped_as_kafkas_tool_does() {
+fn transaction_log_dump_matches_kafka_tool() {
     // The transactional ID `shop` hashes to partition 12 of the 50 partitions of `__transaction_state`.
     let state = "kafka-dump-log.sh --files /tmp/kraft-combined-logs/__transaction_state-12/00000000000000000000.log";
     let lines = format!(
@@ -511,7 +511,7 @@ fn the_log_of_a_transaction_is_dumped_as_kafkas_tool_does() {
 }
 
 #[test]
-fn a_saved_session_repeats_its_transactions() {
+fn saved_session_replays_transactions() {
     let file = std::path::PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join("shell-transactions.toml");
     let printed = shell(&[], &format!("{TRANSACTIONS}save {}\n", file.display()));
     assert!(printed.contains("Saved the session"), "{printed}");

@@ -1,16 +1,16 @@
 //! Tests `tribunal shell` with unusual input: text that is not a command, invalid UTF-8, and slightly wrong names and numbers.
 
-use crate::process::{feed, printed, program};
+use crate::process::{combined_output, program, run_with_stdin};
 
 /// Runs the shell with `input` on its standard input. Returns the output and the exit status.
 fn shell(input: &[u8]) -> (String, Option<i32>) {
-    let output = feed(&mut program(["shell"]), input);
-    (printed(&output), output.status.code())
+    let output = run_with_stdin(&mut program(["shell"]), input);
+    (combined_output(&output), output.status.code())
 }
 
 #[test]
-fn the_input_of_a_rejected_producer_never_runs_as_commands() {
-    for refused in [
+fn input_of_rejected_producer_never_runs_as_commands() {
+    for rejected in [
         "kafka-console-producer.sh --topik t\ncrash b1\ntopics delete keep\n\n",
         "kafka-console-producer.sh --topic t --request-required-acks 7\ncrash b1\n\n",
         "kafka-console-producer.sh --topic 'my topic'\ncrash b1\n\n",
@@ -18,27 +18,27 @@ fn the_input_of_a_rejected_producer_never_runs_as_commands() {
         "cat > file <<'EOF'\ncrash b1\nEOF\n",
         "produce no/topic\ncrash b1\n\n",
     ] {
-        let (printed, status) = shell(format!("topics create keep\n{refused}status\ntopics list\n").as_bytes());
+        let (printed, status) = shell(format!("topics create keep\n{rejected}status\ntopics list\n").as_bytes());
         assert_eq!(status, Some(1), "{printed}");
-        assert!(printed.contains("ERROR ") && printed.contains(" not sent\n"), "{refused}: {printed}");
-        assert!(printed.contains("b1  in service") && printed.ends_with("\nkeep\n"), "{refused}: {printed}");
+        assert!(printed.contains("ERROR ") && printed.contains(" not sent\n"), "{rejected}: {printed}");
+        assert!(printed.contains("b1  in service") && printed.ends_with("\nkeep\n"), "{rejected}: {printed}");
     }
 }
 
 #[test]
-fn a_here_document_is_sent_as_it_stands() {
+fn here_document_is_sent_verbatim() {
     let (printed, status) = shell(b"kafka-console-producer.sh --topic t <<EOF\n> one\n\nstatus\nEOF\nconsume t --from-beginning\n");
     assert_eq!(status, Some(0), "{printed}");
     assert!(printed.contains("3 records sent to t\nt-0 @0  > one\nt-0 @1  \nt-0 @2  status\n"), "{printed}");
 }
 
 #[test]
-fn acks_is_passed_to_the_producer() {
-    let few = "topics create t --replication-factor 3 --config min.insync.replicas=3\ncrash b3\nwait 12s\n";
-    let (printed, status) = shell(format!("{few}produce t --acks 1 a\n").as_bytes());
+fn acks_is_passed_to_producer() {
+    let setup = "topics create t --replication-factor 3 --config min.insync.replicas=3\ncrash b3\nwait 12s\n";
+    let (printed, status) = shell(format!("{setup}produce t --acks 1 a\n").as_bytes());
     assert!(status == Some(0) && printed.ends_with("t-0 at offset 0\n"), "{printed}");
     let tool = "kafka-console-producer.sh --topic t --producer-property acks";
-    let (printed, status) = shell(format!("{few}{tool}=1\na\n\n{tool}=all\nb\n\n").as_bytes());
+    let (printed, status) = shell(format!("{setup}{tool}=1\na\n\n{tool}=all\nb\n\n").as_bytes());
     assert!(
         status == Some(1) && printed.contains("1 record sent to t\n") && printed.contains("ERROR NOT_ENOUGH_REPLICAS"),
         "{printed}"
@@ -46,14 +46,14 @@ fn acks_is_passed_to_the_producer() {
 }
 
 #[test]
-fn a_byte_order_mark_and_windows_line_ends_are_removed() {
+fn byte_order_mark_and_windows_line_ends_are_removed() {
     let (printed, status) = shell(b"\xef\xbb\xbftopics create t\r\nproduce t one\r\nconsume t --from-beginning\r\n");
     assert_eq!((printed.lines().next(), status), (Some("Created topic t."), Some(0)), "{printed}");
     assert!(printed.contains("t-0 @0  one\n"), "{printed}");
 }
 
 #[test]
-fn a_line_that_is_not_utf8_is_rejected_and_the_next_line_runs() {
+fn line_that_is_not_utf8_is_rejected_and_next_line_runs() {
     let (printed, status) = shell(b"produce t a\xffb\ntopics create t\n");
     assert_eq!(status, Some(1));
     assert!(
@@ -67,7 +67,7 @@ fn a_line_that_is_not_utf8_is_rejected_and_the_next_line_runs() {
 }
 
 #[test]
-fn control_characters_in_records_do_not_reach_the_terminal() {
+fn control_characters_in_records_do_not_reach_terminal() {
     let (printed, _) = shell(
         b"produce t --key \x1b[2J 'a\x07b\tc'\nconsume t --from-beginning\nkafka-console-consumer.sh --topic t --from-beginning\n",
     );
@@ -77,10 +77,10 @@ fn control_characters_in_records_do_not_reach_the_terminal() {
 }
 
 #[test]
-fn almost_valid_lines_are_accepted_or_rejected_with_the_reason() {
+fn almost_valid_lines_are_accepted_or_rejected_with_reason() {
     let (printed, status) = shell(b"crash B1\nrestart B1\nwait 1m30s\nconfigs describe broker B1\n");
     assert!(status == Some(0) && printed.contains("b1: down") && printed.contains("broker b1 are"), "{printed}");
-    for (line, why) in [
+    for (line, reason) in [
         ("topics create t --partitions 70000", "the simulator accepts values from 1 to 10000"),
         ("produce t --partition 5000000000 x", "the value is out of range"),
         ("wait 999999999999999999999h", "is too long; the maximum is one day"),
@@ -89,12 +89,12 @@ fn almost_valid_lines_are_accepted_or_rejected_with_the_reason() {
         ("kafka-consumer-groups.sh --delete --group g --topic t", "does not support topic-specific offset deletion"),
     ] {
         let (printed, status) = shell(format!("{line}\n").as_bytes());
-        assert!(status == Some(1) && printed.contains(why), "{line}: {printed}");
+        assert!(status == Some(1) && printed.contains(reason), "{line}: {printed}");
     }
 }
 
 #[test]
-fn an_option_without_effect_on_a_command_is_rejected() {
+fn option_without_effect_on_command_is_rejected() {
     for line in [
         "produce t --key k",
         "groups list --members",
@@ -116,25 +116,25 @@ fn an_option_without_effect_on_a_command_is_rejected() {
 }
 
 #[test]
-fn a_key_without_effect_has_a_note_and_is_described_as_it_was_set() {
+fn ignored_key_gets_note_and_is_still_described() {
     let (printed, status) = shell(
         b"topics create t --config compression.type=gzip\nkafka-configs.sh --alter --broker 1 --add-config num.io.threads=9\n\
           kafka-configs.sh --describe --topic t\nkafka-configs.sh --describe --broker 1\nkafka-consumer-groups.sh --list --execute\n",
     );
     assert_eq!(status, Some(0), "{printed}");
-    for said in [
+    for phrase in [
         "note: compression.type has no effect in the simulator\n",
         "note: num.io.threads has no effect in the simulator\n",
         "topic t are:\n  compression.type=gzip ",
         "broker 1 are:\n  num.io.threads=9 ",
         "note: --execute has no effect with --list\n",
     ] {
-        assert!(printed.contains(said), "{said}: {printed}");
+        assert!(printed.contains(phrase), "{phrase}: {printed}");
     }
 }
 
 #[test]
-fn deleting_a_topic_notes_that_its_producer_creates_it_again() {
+fn deleting_topic_notes_that_its_producer_creates_it_again() {
     let (printed, status) =
         shell(b"topics create t\ntopics create u\nproduce t a\ntopics delete u\ntopics delete t\nwait 10m\ntopics list\n");
     assert_eq!(status, Some(0), "{printed}");
@@ -143,7 +143,7 @@ fn deleting_a_topic_notes_that_its_producer_creates_it_again() {
 }
 
 #[test]
-fn a_large_record_is_stored_and_saved_or_rejected_for_its_size() {
+fn large_record_is_stored_and_saved_or_rejected_for_its_size() {
     let file = std::path::PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join("shell-large.toml");
     let name = file.display().to_string();
     let (key, value, larger) = ("k".repeat(70_000), "v".repeat(65_536), "w".repeat(1 << 20));
@@ -156,7 +156,7 @@ fn a_large_record_is_stored_and_saved_or_rejected_for_its_size() {
 }
 
 #[test]
-fn a_topic_may_have_the_name_of_a_partition_of_another() {
+fn topic_name_may_look_like_partition_name() {
     let (printed, status) = shell(
         b"topics create orders --partitions 2\ntopics create orders-0\nproduce orders --partition 0 a\nproduce orders-0 b\n\
           consume orders-0 --from-beginning\nconsume orders --from-beginning --group g\nkafka-get-offsets.sh --topic orders-0\n\
@@ -164,13 +164,16 @@ fn a_topic_may_have_the_name_of_a_partition_of_another() {
     );
     assert_eq!(status, Some(0), "{printed}");
     let printed: String = printed.lines().filter(|line| !line.starts_with("note: ")).map(|line| format!("{line}\n")).collect();
-    let wanted =
+    let expected =
         "orders-0 at offset 0\norders-0-0 at offset 0\norders-0-0 @0  b\nc1 read 1 record and reached the end\norders-0 @0  a\n";
-    assert!(printed.contains(wanted) && printed.contains("\norders-0:0:1\nDeleted topic orders-0.\norders-0 @0  a\n"), "{printed}");
+    assert!(
+        printed.contains(expected) && printed.contains("\norders-0:0:1\nDeleted topic orders-0.\norders-0 @0  a\n"),
+        "{printed}"
+    );
 }
 
 #[test]
-fn a_broker_that_is_still_shutting_down_restarts_after_its_shutdown() {
+fn broker_that_is_still_shutting_down_restarts_after_its_shutdown() {
     // Without a controller, the broker cannot hand over its partitions, so its shutdown does not complete.
     let script = "topics create o --partitions 3\nwait 2s\ncrash k1\nstop b1\nrestart k1 b1\nwait 10s\nrestart b1\n";
     let (_, printed) = super::files::Directory::new().run_with_input("shell", script);

@@ -14,65 +14,69 @@ impl Terminal {
         Self::start(command)
     }
 
-    /// Waits for a prompt, types `keys`, and waits until the output contains `wanted`.
-    fn type_and_see(&mut self, keys: &str, wanted: &str) {
-        self.wait("a prompt", |terminal| terminal.seen.contains("s> "));
-        self.seen.clear();
+    /// Waits for a prompt, types `keys`, and waits until the output contains `expected`.
+    fn type_and_wait(&mut self, keys: &str, expected: &str) {
+        self.wait("a prompt", |terminal| terminal.raw_output.contains("s> "));
+        self.raw_output.clear();
         self.press(keys);
-        self.wait(wanted, |terminal| terminal.seen.contains(wanted));
+        self.wait(expected, |terminal| terminal.raw_output.contains(expected));
     }
 
-    fn leave(mut self) {
-        self.type_and_see("quit\r", "quit");
-        assert_eq!(self.wait_for_end(), 0);
+    fn quit(mut self) {
+        self.type_and_wait("quit\r", "quit");
+        assert_eq!(self.wait_for_exit(), 0);
     }
 }
 
 #[test]
-fn the_history_of_the_last_session_is_available() {
+fn history_of_last_session_is_available() {
     let state = Directory::empty();
     let mut first = Terminal::shell(&state);
-    first.type_and_see("status\r", "in service");
-    first.leave();
+    first.type_and_wait("status\r", "in service");
+    first.quit();
     let mut second = Terminal::shell(&state);
-    second.type_and_see("\x1b[A\x1b[A\r", "in service"); // `status` precedes `quit` in the history
-    second.leave();
+    second.type_and_wait("\x1b[A\x1b[A\r", "in service"); // `status` precedes `quit` in the history
+    second.quit();
 }
 
 #[test]
-fn ctrl_c_ends_the_command_and_not_the_session() {
+fn ctrl_c_ends_command_and_not_session() {
     let state = Directory::empty();
     let mut terminal = Terminal::shell(&state);
-    terminal.type_and_see("topics create t\r", "Created topic t.");
+    terminal.type_and_wait("topics create t\r", "Created topic t.");
     // Each of these commands takes several seconds.
     for command in ["wait 24h\r", "kafka-console-consumer.sh --topic t --timeout-ms 86400000\r"] {
-        terminal.type_and_see(command, "\n");
+        terminal.type_and_wait(command, "\n");
         // The line editor may consume the Ctrl-C, so press it again if nothing happens for ten seconds.
         for waited in 0.. {
-            if terminal.seen.contains("interrupted at ") {
+            if terminal.raw_output.contains("interrupted at ") {
                 break;
             }
-            assert!(waited < 9_000, "the command goes on: {}", terminal.seen);
+            assert!(waited < 9_000, "the command goes on: {}", terminal.raw_output);
             if waited % 500 == 0 {
                 terminal.press("\x03");
             }
             terminal.read();
         }
-        terminal.type_and_see("status\r", "in service");
+        terminal.type_and_wait("status\r", "in service");
     }
-    terminal.leave();
+    terminal.quit();
 }
 
 #[test]
 fn pasted_lines_are_several_commands() {
     let state = Directory::empty();
     let mut terminal = Terminal::shell(&state);
-    terminal.type_and_see(
+    terminal.type_and_wait(
         "\x1b[200~topics create t\nproduce t one\nkafka-console-producer.sh --topik t\ncrash b1\x1b[201~\r",
         "not sent",
     );
-    assert!(terminal.seen.contains("Created topic t.") && terminal.seen.contains("t-0 at offset 0"), "{}", terminal.seen);
-    assert!(!terminal.seen.contains("down (killed"), "the text of a refused producer is no command: {}", terminal.seen);
-    terminal.type_and_see("produce t two\r", "t-0 at offset 1");
-    terminal.leave();
+    assert!(
+        terminal.raw_output.contains("Created topic t.") && terminal.raw_output.contains("t-0 at offset 0"),
+        "{}",
+        terminal.raw_output
+    );
+    assert!(!terminal.raw_output.contains("down (killed"), "the text of a refused producer is no command: {}", terminal.raw_output);
+    terminal.type_and_wait("produce t two\r", "t-0 at offset 1");
+    terminal.quit();
 }

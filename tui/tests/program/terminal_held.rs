@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use portable_pty::CommandBuilder;
 use tribunal_tests::traces;
-use tribunal_tui::screen::{Look, Model, Recording, run, terminal};
+use tribunal_tui::screen::{Appearance, Model, Recording, run, terminal};
 
 use crate::process::Terminal;
 
@@ -17,9 +17,9 @@ fn the_screen_itself() {
     match std::env::var(ROLE).as_deref() {
         Ok("run") => {
             let recording = Recording::new(traces::LOST_RECORD.clone(), &[], Vec::new());
-            run(Model::new(Arc::new(recording)), Look::default(), true).expect("this is a terminal");
+            run(Model::new(Arc::new(recording)), Appearance::default(), true).expect("this is a terminal");
         }
-        Ok("panic") => terminal::hold(true, || panic!("as asked")).expect("it panics before"),
+        Ok("panic") => terminal::with_raw_terminal(true, || panic!("as asked")).expect("it panics before"),
         _ => {}
     }
 }
@@ -31,38 +31,38 @@ fn start(role: &str) -> Terminal {
     Terminal::start(command)
 }
 
-fn see(terminal: &mut Terminal, text: &str) {
+fn wait_for_text(terminal: &mut Terminal, text: &str) {
     terminal.wait_for(text, |screen| screen.contains(text));
 }
 
 fn wait_until_restored(mut terminal: Terminal) {
-    terminal.wait_for_end();
-    terminal.wait("the restored terminal", |terminal| terminal.seen.contains("\x1b[?1049h") && terminal.is_restored());
+    terminal.wait_for_exit();
+    terminal.wait("the restored terminal", |terminal| terminal.raw_output.contains("\x1b[?1049h") && terminal.is_restored());
 }
 
 #[test]
-fn keys_mouse_and_resizing_work_and_the_terminal_is_restored() {
+fn keys_mouse_and_resizing_work_and_terminal_is_restored() {
     let mut terminal = start("run");
-    see(&mut terminal, "--at 0 ");
+    wait_for_text(&mut terminal, "--at 0 ");
     assert!(terminal.parser.screen().alternate_screen());
     terminal.press("G");
-    see(&mut terminal, "no replica has it");
+    wait_for_text(&mut terminal, "no replica has it");
     terminal.press("g:1.284s\r");
-    see(&mut terminal, "ProcessCrashed");
+    wait_for_text(&mut terminal, "ProcessCrashed");
     terminal.press("?");
-    see(&mut terminal, "(press ? again for symbols)");
+    wait_for_text(&mut terminal, "(press ? again for symbols)");
     terminal.press("\u{1b}");
     terminal.wait_for("the help closed", |screen| !screen.contains("(press ? again for symbols)"));
     // Click the middle of the timeline. SGR mouse coordinates start at 1.
     terminal.press("\u{1b}[<0;40;22M\u{1b}[<0;40;22m");
     terminal.wait_for("half of the run", |screen| screen.contains("▲ 1.9"));
     terminal.resize(40, 140);
-    see(&mut terminal, "─ Events");
+    wait_for_text(&mut terminal, "─ Events");
     terminal.press("q");
     wait_until_restored(terminal);
 }
 
 #[test]
-fn after_a_panic_the_terminal_is_restored() {
+fn after_panic_terminal_is_restored() {
     wait_until_restored(start("panic"));
 }

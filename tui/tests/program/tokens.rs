@@ -10,30 +10,30 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 use tribunal_wire::messages::sasl_authenticate::{SaslAuthenticateRequest, SaslAuthenticateResponse};
 
-use crate::process::{Piped, program};
+use crate::process::{PipedProcess, program};
 use crate::secured::file_contains;
-use crate::serve::{Client, Served};
+use crate::serve::{Client, ServeProcess};
 
 const INVALID_TOKEN: &str = r#"{"status":"invalid_token"}"#;
 const UNSUPPORTED_SASL_MECHANISM: i16 = 33;
 const SASL_AUTHENTICATION_FAILED: i16 = 58;
 
 /// Writes a scenario whose user `shop` has the given keys. Returns the directory and the scenario's path.
-fn scenario(config: &str, user: &str, more: &str) -> (TempDir, String) {
-    let folder = tempfile::tempdir().expect("there is room");
-    let file = folder.path().join("s.toml").display().to_string();
+fn scenario(config: &str, user: &str, extra: &str) -> (TempDir, String) {
+    let directory = tempfile::tempdir().expect("there is room");
+    let file = directory.path().join("s.toml").display().to_string();
     let text = format!(
         "name = \"tokens\"\nduration = \"1min\"\ncluster = {{ brokers = 1, config = {{ {config} }} }}\ntopics = [{{ name = \"orders\" }}]\n\
-         users = [{{ name = \"shop\", super = true, {user} }}]\n{more}"
+         users = [{{ name = \"shop\", super = true, {user} }}]\n{extra}"
     );
     std::fs::write(&file, text).expect("the directory is writable");
-    (folder, file)
+    (directory, file)
 }
 
-fn serve(config: &str, user: &str) -> (TempDir, Served) {
-    let (folder, file) = scenario(config, user, "");
-    let [files, session] = ["files", "session"].map(|name| folder.path().join(name).display().to_string());
-    (folder, Served::start_with(&[&file, "--passwords", &files, "--session", &session]))
+fn serve(config: &str, user: &str) -> (TempDir, ServeProcess) {
+    let (directory, file) = scenario(config, user, "");
+    let [files, session] = ["files", "session"].map(|name| directory.path().join(name).display().to_string());
+    (directory, ServeProcess::start_with(&[&file, "--passwords", &files, "--session", &session]))
 }
 
 fn in_seconds(seconds: i64) -> i64 {
@@ -44,13 +44,13 @@ fn token(claims: &Value) -> String {
     format!("{}.{}.", BASE64.encode(r#"{"alg":"none"}"#), BASE64.encode(claims.to_string()))
 }
 
-fn token_of(user: &str, seconds: i64) -> String {
+fn token_for(user: &str, seconds: i64) -> String {
     token(&json!({ "sub": user, "exp": in_seconds(seconds) }))
 }
 
 fn send(client: &mut Client, message: &str) -> SaslAuthenticateResponse {
     let request = SaslAuthenticateRequest { auth_bytes: message.to_owned().into(), ..Default::default() };
-    client.ask(36, 2, 2, &request).expect("it responds")
+    client.call(36, 2, 2, &request).expect("it responds")
 }
 
 /// Runs a whole exchange. Returns the session's lifetime in milliseconds, or the error message.
@@ -65,23 +65,23 @@ fn exchange(client: &mut Client, message: &str) -> Result<i64, String> {
     if response.error_code == 0 { Ok(response.session_lifetime_ms) } else { Err(response.error_message.unwrap_or_default()) }
 }
 
-fn present(client: &mut Client, token: &str) -> Result<i64, String> {
+fn authenticate(client: &mut Client, token: &str) -> Result<i64, String> {
     exchange(client, &format!("n,,\u{1}auth=Bearer {token}\u{1}\u{1}"))
 }
 
 #[test]
-fn unsigned_tokens_are_not_accepted_unless_the_scenario_enables_them() {
-    let (_folder, served) = serve("", "");
+fn unsigned_tokens_are_not_accepted_unless_scenario_enables_them() {
+    let (_directory, served) = serve("", "");
     assert_eq!(served.connect(0).select_mechanism("OAUTHBEARER"), UNSUPPORTED_SASL_MECHANISM);
 }
 
 #[test]
 fn tokens_are_validated_as_in_kafka() {
-    let (folder, mut served) = serve("", r#"token-lifetime = "1h""#);
-    let (exp, valid) = (in_seconds(600), token_of("shop", 600));
+    let (directory, mut served) = serve("", r#"token-lifetime = "1h""#);
+    let (exp, valid) = (in_seconds(600), token_for("shop", 600));
     for token in [
-        token_of("shop", -5),
-        token_of(" ", 600),
+        token_for("shop", -5),
+        token_for(" ", 600),
         token(&json!({ "sub": "shop" })),
         token(&json!({ "exp": exp })),
         token(&json!({ "sub": "shop", "exp": exp.to_string() })),
@@ -91,7 +91,7 @@ fn tokens_are_validated_as_in_kafka() {
         valid.replace(&BASE64.encode(r#"{"alg":"none"}"#), &BASE64.encode(r#"{"alg":"HS256"}"#)),
         "opaque".to_owned(),
     ] {
-        assert_eq!(present(&mut served.connect(0), &token), Err(INVALID_TOKEN.to_owned()), "{token}");
+        assert_eq!(authenticate(&mut served.connect(0), &token), Err(INVALID_TOKEN.to_owned()), "{token}");
     }
     let generic = "Authentication failed during authentication due to invalid credentials with SASL mechanism OAUTHBEARER";
     assert_eq!(exchange(&mut served.connect(0), "hello"), Err(generic.to_owned()));
@@ -101,49 +101,49 @@ fn tokens_are_validated_as_in_kafka() {
     assert_eq!(as_user("ops"), Err(other.to_owned()));
     assert!(as_user("shop").is_ok_and(|lifetime| (500_000..=600_000).contains(&lifetime)));
 
-    let issued = std::fs::read_to_string(folder.path().join("files/shop.jwt")).expect("the token was saved");
+    let issued = std::fs::read_to_string(directory.path().join("files/shop.jwt")).expect("the token was saved");
     let mut client = served.connect(0);
-    assert!(present(&mut client, &issued).is_ok_and(|lifetime| (3_500_000..=3_600_000).contains(&lifetime)));
+    assert!(authenticate(&mut client, &issued).is_ok_and(|lifetime| (3_500_000..=3_600_000).contains(&lifetime)));
     client.leader("orders");
     served.stop();
-    let session = folder.path().join("session");
+    let session = directory.path().join("session");
     assert!(!file_contains(&session, &issued) && !file_contains(&session, &valid));
     let replayed = program(["replay"]).arg(&session).output().expect("it runs");
     assert!(replayed.status.success() && String::from_utf8_lossy(&replayed.stdout).contains("the same"), "{replayed:?}");
 }
 
 #[test]
-fn a_session_ends_with_its_token_unless_the_client_reauthenticates() {
-    let (_folder, served) = serve(r#""connections.max.reauth.ms" = 60000"#, r#"token-lifetime = "1h""#);
+fn session_ends_with_its_token_unless_client_reauthenticates() {
+    let (_directory, served) = serve(r#""connections.max.reauth.ms" = 60000"#, r#"token-lifetime = "1h""#);
     let mut clients = [(); 4].map(|()| served.connect(0));
-    let lifetimes = clients.each_mut().map(|client| present(client, &token_of("shop", 3)).expect("the token is valid"));
+    let lifetimes = clients.each_mut().map(|client| authenticate(client, &token_for("shop", 3)).expect("the token is valid"));
     assert!(lifetimes.iter().all(|lifetime| *lifetime <= 3_000));
     std::thread::sleep(Duration::from_millis(3_100));
     let [idle, refreshed, other_user, other_mechanism] = &mut clients;
     assert_eq!(idle.cluster_id(), None);
-    assert_eq!(present(refreshed, &token_of("shop", 600)), Ok(60_000));
+    assert_eq!(authenticate(refreshed, &token_for("shop", 600)), Ok(60_000));
     assert!(refreshed.cluster_id().is_some());
     let changed = "Cannot change principals during re-authentication from User.shop: User.ops";
-    assert_eq!(present(other_user, &token_of("ops", 600)), Err(changed.to_owned()));
+    assert_eq!(authenticate(other_user, &token_for("ops", 600)), Err(changed.to_owned()));
     assert_eq!(other_mechanism.select_mechanism("PLAIN"), 0);
-    assert!(other_mechanism.ask::<SaslAuthenticateResponse>(36, 2, 2, &SaslAuthenticateRequest::default()).is_none());
+    assert!(other_mechanism.call::<SaslAuthenticateResponse>(36, 2, 2, &SaslAuthenticateRequest::default()).is_none());
 }
 
 #[test]
-fn a_broker_whose_clock_is_ahead_rejects_a_valid_token() {
-    let (_folder, mut served) = serve("", r#"token-lifetime = "1h""#);
+fn broker_whose_clock_is_ahead_rejects_valid_token() {
+    let (_directory, mut served) = serve("", r#"token-lifetime = "1h""#);
     assert!(served.command("skew b1 +1h").contains("jumps"));
-    assert_eq!(present(&mut served.connect(0), &token_of("shop", 600)), Err(INVALID_TOKEN.to_owned()));
-    assert!(present(&mut served.connect(0), &token_of("shop", 4_200)).is_ok());
+    assert_eq!(authenticate(&mut served.connect(0), &token_for("shop", 600)), Err(INVALID_TOKEN.to_owned()));
+    assert!(authenticate(&mut served.connect(0), &token_for("shop", 4_200)).is_ok());
 }
 
 /// Runs `tribunal test` with an outage that starts at the first record. `application` receives the broker's address and the path
 /// of the token file. Returns the last line of the report.
 fn test_with_outage(application: impl FnOnce(&str, &str)) -> String {
     let outage = r#"faults = [{ after = "1 records in orders", token-outage = "shop", heal = "never" }]"#;
-    let (_folder, file) = scenario("", r#"token-lifetime = "3s""#, outage);
+    let (_directory, file) = scenario("", r#"token-lifetime = "3s""#, outage);
     let mut command = program(["test", &file, "--user", "shop", "--count", "orders=2", "--", "sh", "-c"]);
-    let mut test = Piped::start(command.arg("echo $KAFKA_SASL_MECHANISM $KAFKA_BOOTSTRAP_SERVERS $KAFKA_TOKEN_FILE; cat"));
+    let mut test = PipedProcess::start(command.arg("echo $KAFKA_SASL_MECHANISM $KAFKA_BOOTSTRAP_SERVERS $KAFKA_TOKEN_FILE; cat"));
     let text = test.line();
     let variables: Vec<&str> = text.splitn(3, ' ').collect();
     assert_eq!(variables[0], "OAUTHBEARER");
@@ -154,13 +154,13 @@ fn test_with_outage(application: impl FnOnce(&str, &str)) -> String {
 }
 
 fn produce_one(client: &mut Client, token: &str) {
-    present(client, token).expect("the token is valid");
+    authenticate(client, token).expect("the token is valid");
     let (topic, _) = client.leader("orders");
     assert_eq!(client.produce(topic, b"order").expect("it responds").responses[0].partition_responses[0].error_code, 0);
 }
 
 #[test]
-fn the_verdict_of_a_test_names_an_expired_token() {
+fn verdict_of_test_names_expired_token() {
     let verdict = test_with_outage(|address, file| {
         let current = || std::fs::read_to_string(file).expect("the token was saved");
         let first = current();
@@ -168,7 +168,7 @@ fn the_verdict_of_a_test_names_an_expired_token() {
             std::thread::sleep(Duration::from_millis(10));
         }
         produce_one(&mut Client::connect(address), &current());
-        while present(&mut Client::connect(address), &current()).is_ok() {
+        while authenticate(&mut Client::connect(address), &current()).is_ok() {
             std::thread::sleep(Duration::from_millis(100));
         }
     });
@@ -177,9 +177,9 @@ fn the_verdict_of_a_test_names_an_expired_token() {
 }
 
 #[test]
-fn an_outage_does_not_test_a_client_that_creates_its_own_tokens() {
+fn outage_does_not_test_client_that_creates_its_own_tokens() {
     let verdict = test_with_outage(|address, _| {
-        produce_one(&mut Client::connect(address), &token_of("shop", 600));
+        produce_one(&mut Client::connect(address), &token_for("shop", 600));
         std::thread::sleep(Duration::from_secs(3));
     });
     assert!(verdict.contains("no client used the token file") && !verdict.contains("expired"), "{verdict}");

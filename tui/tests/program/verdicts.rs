@@ -16,15 +16,15 @@ use tribunal_tui::learn::{Exercise, StudentAnswer, grade};
 
 use crate::process::{next_line, program, stdout};
 
-fn tribunal(folder: &Path, arguments: &[&str]) -> Output {
-    program(arguments).current_dir(folder).output().expect("the binary was built")
+fn tribunal(directory: &Path, arguments: &[&str]) -> Output {
+    program(arguments).current_dir(directory).output().expect("the binary was built")
 }
 
 /// Creates a directory that contains the scenario as `test.toml`.
-fn folder_with(scenario: &str) -> tempfile::TempDir {
-    let folder = tempfile::tempdir().expect("a temporary directory");
-    std::fs::write(folder.path().join("test.toml"), scenario).expect("the directory is writable");
-    folder
+fn directory_with(scenario: &str) -> tempfile::TempDir {
+    let directory = tempfile::tempdir().expect("a temporary directory");
+    std::fs::write(directory.path().join("test.toml"), scenario).expect("the directory is writable");
+    directory
 }
 
 fn kinds(verdict: &Verdict) -> Vec<&str> {
@@ -42,15 +42,15 @@ fn assert_command(rule: &Rule, front_end: &str, output: &Output) {
 }
 
 #[test]
-fn the_commands_and_the_library_apply_every_rule_to_simulated_clients() {
+fn commands_and_library_apply_every_rule_to_simulated_clients() {
     for rule in rules_for(Clients::Simulated) {
         let text = rule.scenario(Clients::Simulated);
-        let (scenario, folder) = (Scenario::read(&text, "test.toml").expect("the scenario is valid"), folder_with(&text));
-        let (outcome, folder) = (tribunal::run(&scenario, 1), folder.path());
+        let (scenario, directory) = (Scenario::read(&text, "test.toml").expect("the scenario is valid"), directory_with(&text));
+        let (outcome, directory) = (tribunal::run(&scenario, 1), directory.path());
         rule.assert_kinds("tribunal::run", &kinds(&outcome.verdict));
-        rule.assert_kinds("tribunal::run_seeds", &kinds(&Verdict::of_batch(&tribunal::run_seeds(&scenario, 1..3))));
+        rule.assert_kinds("tribunal::run_seeds", &kinds(&Verdict::from_batch(&tribunal::run_seeds(&scenario, 1..3))));
 
-        let run = tribunal(folder, &["run", "test.toml", "--seed", "1", "--json"]);
+        let run = tribunal(directory, &["run", "test.toml", "--seed", "1", "--json"]);
         match rule.failure {
             Some("fault-missed") => assert_eq!(run.status.code(), Some(2), "a missing target is an error in the scenario"),
             _ => assert_command(rule, "run", &run),
@@ -58,19 +58,19 @@ fn the_commands_and_the_library_apply_every_rule_to_simulated_clients() {
         assert_command(
             rule,
             "explore",
-            &tribunal(folder, &["explore", "test.toml", "--seeds", "1..3", "--results", "r", "--json"]),
+            &tribunal(directory, &["explore", "test.toml", "--seeds", "1..3", "--results", "r", "--json"]),
         );
-        assert_command(rule, "merge", &tribunal(folder, &["merge", "r", "--json"]));
+        assert_command(rule, "merge", &tribunal(directory, &["merge", "r", "--json"]));
 
-        outcome.trace.expect("the trace was kept").write(&folder.join("t.trace")).expect("the directory is writable");
+        outcome.trace.expect("the trace was kept").write(&directory.join("t.trace")).expect("the directory is writable");
         // A trace does not show whether a service had a function, but it shows that the service did nothing.
         let failure = rule.failure.map(|kind| if kind == "service-without-function" { "nothing-tested" } else { kind });
-        assert_command(&Rule { failure, ..*rule }, "check", &tribunal(folder, &["check", "t.trace", "--json"]));
+        assert_command(&Rule { failure, ..*rule }, "check", &tribunal(directory, &["check", "t.trace", "--json"]));
     }
 }
 
 #[test]
-fn the_grader_applies_every_rule() {
+fn grader_applies_every_rule() {
     let exercise = "story = \"06-lost-ack\"\nchapter = 1\ntitle = \"\"\nminutes = 1\ntask = \"\"\nstarter-fails = []\nhints = [\"\", \"\", \"\"]\nnote = \"\"\n\
         [[goals]]\ntext = \"\"\nwhy = \"\"\nseeds = 1\nholds = [\"acks-all-durable\"]\n";
     let exercise = Exercise::read("01-test", exercise).expect("the exercise is valid");
@@ -87,17 +87,17 @@ fn the_grader_applies_every_rule() {
             rule.failure.is_none(),
             "{}: {:?}",
             rule.name,
-            report.first_miss().map(|(_, miss)| &miss.found)
+            report.first_failure().map(|(_, miss)| &miss.found)
         );
     }
 }
 
 /// Runs `tribunal test` with an application that implements the row's workload.
-fn test_application(folder: &Path, rule: &Rule) -> Output {
+fn test_application(directory: &Path, rule: &Rule) -> Output {
     // The command prints the bootstrap addresses and exits when its input is closed.
     let arguments = ["test", "test.toml", "--json", "--session", "s", "--", "sh", "-c", "echo $KAFKA_BOOTSTRAP_SERVERS; cat"];
     let mut child = program(arguments);
-    child.current_dir(folder);
+    child.current_dir(directory);
     let mut child =
         child.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().expect("the binary was built");
     let addresses = next_line(&mut BufReader::new(child.stderr.as_mut().expect("standard error is a pipe")));
@@ -107,12 +107,12 @@ fn test_application(folder: &Path, rule: &Rule) -> Output {
 }
 
 #[test]
-fn test_replay_and_served_apply_every_rule_to_an_external_application() {
+fn every_rule_applies_to_external_application() {
     let through_commands = |rule: &Rule| {
-        let folder = folder_with(&rule.scenario(Clients::External));
-        assert_command(rule, "test", &test_application(folder.path(), rule));
+        let directory = directory_with(&rule.scenario(Clients::External));
+        assert_command(rule, "test", &test_application(directory.path(), rule));
         // A session does not store `[expect]`, and a replay that reproduces its session keeps the exit status 0.
-        let replay = tribunal(folder.path(), &["replay", "s"]);
+        let replay = tribunal(directory.path(), &["replay", "s"]);
         if rule.expect.is_empty() && rule.failure != Some("nothing-tested") {
             let text = stdout(&replay);
             assert!(text.starts_with("Problem: ") && text.contains("\nNO VERDICT: "), "{} through replay: {text}", rule.name);
@@ -135,7 +135,7 @@ fn test_replay_and_served_apply_every_rule_to_an_external_application() {
 }
 
 #[test]
-fn a_fault_that_served_rejected_fails_the_verdict() {
+fn rejected_fault_fails_served_verdict() {
     let cluster = tribunal_serve::Served::start(None, 1).expect("there are free ports");
     cluster.inject("crash = \"controller\"").expect("the controller is up");
     cluster.inject("crash = \"coordinator(packers)\"").expect_err("no group has a coordinator yet");
@@ -144,23 +144,25 @@ fn a_fault_that_served_rejected_fails_the_verdict() {
 }
 
 #[test]
-fn a_fault_after_the_last_message_of_an_application_fails_the_verdict_of_served() {
-    let control = rules_for(Clients::External).next().expect("the first row is the control");
-    let scenario = Scenario::read(&control.scenario(Clients::External), "test.toml").expect("the scenario is valid");
+fn fault_after_last_message_fails_served_verdict() {
+    let baseline_rule = rules_for(Clients::External).next().expect("the first row is the control");
+    let scenario = Scenario::read(&baseline_rule.scenario(Clients::External), "test.toml").expect("the scenario is valid");
     let cluster = tribunal_serve::Served::start(Some(&scenario), 1).expect("there are free ports");
-    application::run(control, cluster.bootstrap());
+    application::run(baseline_rule, cluster.bootstrap());
     cluster.inject("crash = \"b2\"").expect("the broker is up");
     let verdict = cluster.verdict();
     assert_eq!(kinds(&verdict), ["fault-not-fired"], "{verdict}");
 }
 
 #[test]
-fn without_expectations_run_keeps_status_0_and_puts_the_problem_first() {
+fn without_expectations_run_keeps_status_0_and_puts_problem_first() {
     let rule = rules_for(Clients::Simulated).find(|rule| rule.name == "retention").expect("the table has this row");
-    let stated = rule.scenario(Clients::Simulated);
-    for (scenario, settings) in [(stated.replace("[expect]\n", ""), &[][..]), (stated, &["--set", "producer.shop.linger.ms=1"])] {
-        let folder = folder_with(&scenario);
-        let run = |more: &[&str]| tribunal(folder.path(), &[&["run", "test.toml"], settings, more].concat());
+    let with_expectations = rule.scenario(Clients::Simulated);
+    for (scenario, settings) in
+        [(with_expectations.replace("[expect]\n", ""), &[][..]), (with_expectations, &["--set", "producer.shop.linger.ms=1"])]
+    {
+        let directory = directory_with(&scenario);
+        let run = |extra: &[&str]| tribunal(directory.path(), &[&["run", "test.toml"], settings, extra].concat());
         let text = stdout(&run(&[]));
         assert!(text.starts_with("Problem: group packers never received 2 records in orders-0 (offsets 1 to 2)"), "{text}");
         assert!(text.contains("\nNO VERDICT: group packers skipped 2 acknowledged records"), "{text}");
@@ -171,7 +173,7 @@ fn without_expectations_run_keeps_status_0_and_puts_the_problem_first() {
 /// The session was recorded with `tribunal test` of the release 503e6174. Its application writes three records and reads them in a
 /// group. Coordinators have changed since that release, so the replay diverges when the group forms.
 #[test]
-fn a_session_whose_replay_diverges_does_not_pass() {
+fn session_whose_replay_diverges_does_not_pass() {
     let data = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data");
     for command in ["check", "replay"] {
         let output = tribunal(&data, &[command, "group-503e6174.session"]);

@@ -22,7 +22,7 @@ fn literal(value: &Value) -> Result<Literal, ControlError> {
     let invalid = || ControlErrorKind::InvalidFault.error(format!("`{value}` is not a valid value in a fault"));
     Ok(match value {
         Value::Null => return Err(invalid()),
-        Value::Bool(truth) => (*truth).into(),
+        Value::Bool(boolean) => (*boolean).into(),
         Value::Number(number) => Literal::parse(&number.to_string(), "fault").map_err(|_| invalid())?,
         Value::String(text) => text.into(),
         Value::Array(items) => {

@@ -101,9 +101,9 @@ impl ApiRequest {
 
 fn hello(api: Option<u32>, control: &ClusterControl, live: &Live) -> ApiResult {
     let version = env!("CARGO_PKG_VERSION");
-    if let Some(wanted) = api.filter(|wanted| *wanted != API_VERSION) {
+    if let Some(requested) = api.filter(|requested| *requested != API_VERSION) {
         return Err(ControlErrorKind::UnsupportedApi.error(format!(
-            "the client needs version {wanted} of the control API, but tribunal {version} supports version {API_VERSION}; use the \
+            "the client needs version {requested} of the control API, but tribunal {version} supports version {API_VERSION}; use the \
              program and the test kit of the same release"
         )));
     }

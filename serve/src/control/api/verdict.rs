@@ -45,8 +45,8 @@ impl VerdictRequest {
         let is_passed = verdict.status() != VerdictStatus::Failed;
         // A full disk must not hide the verdict.
         let saved = self.trace.filter(|_| self.keep_trace || !is_passed).map(|file| save_trace(live, &file));
-        let trace = saved.transpose().unwrap_or_else(|why| {
-            verdict.warnings.push(format!("the trace was not saved: {why}"));
+        let trace = saved.transpose().unwrap_or_else(|reason| {
+            verdict.warnings.push(format!("the trace was not saved: {reason}"));
             None
         });
         let watch = trace.as_deref().map(|file| watch_command(file, &verdict));
@@ -61,7 +61,7 @@ impl VerdictRequest {
     }
 
     fn requirements(&self) -> Result<Requirements, ControlError> {
-        let invalid = |why: String| ControlErrorKind::InvalidRequest.error(why);
+        let invalid = |reason: String| ControlErrorKind::InvalidRequest.error(reason);
         let mut all = Requirements::default();
         for name in &self.allow {
             let unknown = || invalid(format!("cannot allow `{name}`: expected one of {}", Allowance::NAMES.join(", ")));
@@ -80,7 +80,7 @@ impl VerdictRequest {
 
 /// Saves the trace and returns its absolute path.
 fn save_trace(live: &mut Live, file: &Path) -> Result<String, String> {
-    let failed = |why: std::io::Error| format!("{}: {why}", file.display());
+    let failed = |reason: std::io::Error| format!("{}: {reason}", file.display());
     let file = std::path::absolute(file).map_err(failed)?;
     if file.exists() && file.extension().is_none_or(|extension| extension != "trace") {
         return Err(format!("{} exists, and only a file whose name ends with .trace is replaced", file.display()));
@@ -102,16 +102,17 @@ fn watch_command(trace: &str, verdict: &Verdict) -> String {
 fn acknowledgment_after(trace: &str, sent: Step) -> Option<Step> {
     let trace = Trace::read(Path::new(trace)).ok()?;
     let mut events = trace.events.iter().skip_while(|event| event.step < sent);
-    let Fact::Client(ClientFact::SendInvoked { send: wanted, .. }) = &events.next()?.fact else { return None };
-    let is_acknowledgment = |fact: &Fact| matches!(fact, Fact::Client(ClientFact::SendAcknowledged { send, .. }) if send == wanted);
+    let Fact::Client(ClientFact::SendInvoked { send: send_id, .. }) = &events.next()?.fact else { return None };
+    let is_acknowledgment =
+        |fact: &Fact| matches!(fact, Fact::Client(ClientFact::SendAcknowledged { send, .. }) if send == send_id);
     events.find(|event| is_acknowledgment(&event.fact)).map(|event| event.step)
 }
 
 /// Returns `tribunal` if that command starts this program, and otherwise the program's path. A test kit contains its own copy.
 fn program_name() -> String {
     let name = format!("tribunal{}", std::env::consts::EXE_SUFFIX);
-    let Ok(own) = std::env::current_exe().and_then(std::fs::canonicalize) else { return name };
+    let Ok(executable) = std::env::current_exe().and_then(std::fs::canonicalize) else { return name };
     let directories = std::env::var_os("PATH").unwrap_or_default();
     let on_path = std::env::split_paths(&directories).find_map(|directory| std::fs::canonicalize(directory.join(&name)).ok());
-    if on_path.as_ref() == Some(&own) { "tribunal".to_owned() } else { own.to_string_lossy().into_owned() }
+    if on_path.as_ref() == Some(&executable) { "tribunal".to_owned() } else { executable.to_string_lossy().into_owned() }
 }

@@ -8,7 +8,7 @@
 //!
 //! * A send, an offset commit, a transactional call or a read fails.
 //! * A consumer loses its group membership.
-//! * A record is not acknowledged within [`PATIENCE`].
+//! * A record is not acknowledged within [`MAX_ACK_WAIT`].
 //! * A group reads a record twice although its members only joined and left cleanly. A member is expected to commit its position
 //!   before it revokes a partition.
 //!
@@ -16,22 +16,22 @@
 
 use tribunal_model::sorted::{SortedMap, SortedSet};
 
-use crate::check::finding::{CheckContext, ClaimPromise, Finding};
+use crate::check::finding::{CheckContext, CheckGuarantee, Finding};
 use crate::check::list::{Check, RunEnd, Shared};
-use crate::check::{CheckResult, Claim, Place, ViolationKind};
+use crate::check::{CheckInfo, CheckResult, LogPosition, ViolationKind};
 use tribunal_model::event::{ClientFact, Fact, FaultFact, GroupId, PollFacts, PositionReason, TransactionCall};
 use tribunal_model::ids::{Offset, ProcessId, SendId, TopicPartition};
 use tribunal_model::time::{Duration, Instant};
 
 /// The longest acceptable wait for an acknowledgment. This limit is not based on measurements of Apache Kafka. The value was chosen
 /// to be far below the 55 s that a stalled transaction takes to time out.
-const PATIENCE: Duration = Duration::from_secs(5);
+const MAX_ACK_WAIT: Duration = Duration::from_secs(5);
 
 #[derive(Clone, Debug, Default)]
 pub(in crate::check) struct Healthy {
     finding: Finding,
     /// The unacknowledged sends, each with its partition and start time.
-    open: SortedMap<(ProcessId, SendId), (TopicPartition, Instant)>,
+    pending_sends: SortedMap<(ProcessId, SendId), (TopicPartition, Instant)>,
     /// The producers that are aborting a transaction. An aborting producer drops its unsent records and reports each of them as
     /// failed.
     aborting: SortedSet<ProcessId>,
@@ -40,19 +40,19 @@ pub(in crate::check) struct Healthy {
     /// The groups that commit offsets. In a group that does not commit, each new member may start from the beginning.
     committing: SortedSet<GroupId>,
     /// The highest position that each group has reached in each partition.
-    read: SortedMap<(GroupId, TopicPartition), Offset>,
+    positions: SortedMap<(GroupId, TopicPartition), Offset>,
     /// The time of the latest client event.
-    latest: Instant,
+    last_event_at: Instant,
     /// Whether the check has stopped, which happens at the first fault or violation.
-    is_over: bool,
+    is_stopped: bool,
 }
 
 impl Healthy {
     fn end_send(&mut self, ctx: CheckContext<'_>, send: SendId) {
-        let Some((partition, since)) = self.open.remove(&(ctx.event.process, send)) else { return };
-        self.finding.judge();
+        let Some((partition, since)) = self.pending_sends.remove(&(ctx.event.process, send)) else { return };
+        self.finding.count_case();
         let waited = ctx.event.at.since(since);
-        if waited > PATIENCE {
+        if waited > MAX_ACK_WAIT {
             self.fail(
                 ctx,
                 ViolationKind("slow-acknowledgment"),
@@ -65,25 +65,25 @@ impl Healthy {
     fn poll(&mut self, ctx: CheckContext<'_>, poll: &PollFacts) {
         let Some(group) = self.groups.get(&ctx.event.process).cloned() else { return };
         let is_committing = self.committing.contains(&group);
-        let end = self.read.entry((group, poll.partition)).or_default();
+        let end = self.positions.entry((group, poll.partition)).or_default();
         let (first, before) = (poll.records.first().map(|record| record.offset), *end);
         *end = poll.position.max(before);
         if let Some(first) = first.filter(|first| *first < before && is_committing) {
-            let what = format!("read again from offset {first}, although its group had already reached offset {before}");
-            self.fail(ctx, ViolationKind("reread"), Some(poll.partition), &what);
+            let description = format!("read again from offset {first}, although its group had already reached offset {before}");
+            self.fail(ctx, ViolationKind("reread"), Some(poll.partition), &description);
         }
     }
 
-    fn fail(&mut self, ctx: CheckContext<'_>, kind: ViolationKind, partition: Option<TopicPartition>, what: &str) {
-        let place = partition.map(|partition| Place::new(partition, Offset::ZERO));
+    fn fail(&mut self, ctx: CheckContext<'_>, kind: ViolationKind, partition: Option<TopicPartition>, description: &str) {
+        let location = partition.map(|partition| LogPosition::new(partition, Offset::ZERO));
         let client = ctx.names.process(ctx.event.process);
-        self.finding.violate(ctx, kind, place, format!("before any fault was injected, {client} {what}"));
-        self.is_over = true;
+        self.finding.violate(ctx, kind, location, format!("before any fault was injected, {client} {description}"));
+        self.is_stopped = true;
     }
 }
 
 impl Check for Healthy {
-    const CLAIM: Claim = Claim {
+    const INFO: CheckInfo = CheckInfo {
         name: "healthy",
         sentence: "Before the first fault, no client call fails or stalls (advisory: a bad configuration can cause failures).",
         needs: "client calls",
@@ -96,13 +96,13 @@ impl Check for Healthy {
     }
 
     fn observe(&mut self, ctx: CheckContext<'_>, _shared: Shared<'_>) {
-        if self.is_over {
+        if self.is_stopped {
             return;
         }
-        self.latest = ctx.event.at;
+        self.last_event_at = ctx.event.at;
         let Fact::Client(fact) = &ctx.event.fact else {
             // Sends that are still pending at the first fault are evaluated by how long they have waited so far.
-            let late = self.open.values().find(|(_, since)| ctx.event.at.since(*since) > PATIENCE).copied();
+            let late = self.pending_sends.values().find(|(_, since)| ctx.event.at.since(*since) > MAX_ACK_WAIT).copied();
             if let Some((partition, since)) = late {
                 self.fail(
                     ctx,
@@ -111,19 +111,19 @@ impl Check for Healthy {
                     &format!("found a record that had been unacknowledged since {since}"),
                 );
             }
-            (self.is_over, self.open) = (true, SortedMap::new());
+            (self.is_stopped, self.pending_sends) = (true, SortedMap::new());
             return;
         };
         match fact {
             ClientFact::SendInvoked { partition, send, .. } => {
-                self.open.insert((ctx.event.process, *send), (*partition, ctx.event.at));
+                self.pending_sends.insert((ctx.event.process, *send), (*partition, ctx.event.at));
             }
             ClientFact::SendAcknowledged { send, .. } => self.end_send(ctx, *send),
             ClientFact::TransactionCalled { call: TransactionCall::Abort, .. } => {
                 self.aborting.insert(ctx.event.process);
             }
             ClientFact::SendFailed { send, .. } if self.aborting.contains(&ctx.event.process) => {
-                self.open.remove(&(ctx.event.process, *send));
+                self.pending_sends.remove(&(ctx.event.process, *send));
             }
             ClientFact::SendUnknown { partition, code, .. } | ClientFact::SendFailed { partition, code, .. } => {
                 self.fail(ctx, ViolationKind("send-failed"), Some(*partition), &format!("failed to send a record ({code})"));
@@ -154,14 +154,14 @@ impl Check for Healthy {
                 ..
             } => {
                 if let Some(group) = self.groups.get(&ctx.event.process) {
-                    self.read.insert((group.clone(), *partition), *offset);
+                    self.positions.insert((group.clone(), *partition), *offset);
                 }
             }
             ClientFact::CommitInvoked { commit } => {
                 self.committing.insert(commit.group.clone());
             }
             ClientFact::CommitAnswered { code, .. } | ClientFact::TransactionReturned { code, .. } => {
-                self.finding.judge();
+                self.finding.count_case();
                 self.aborting.remove(&ctx.event.process);
                 if let Some(code) = code {
                     self.fail(
@@ -180,15 +180,15 @@ impl Check for Healthy {
     }
 
     fn finish(mut self, end: &RunEnd<'_>) -> CheckResult {
-        let at_end = self.latest;
-        if let Some((partition, since)) = self.open.values().find(|(_, since)| at_end.since(*since) > PATIENCE) {
-            let place = Place::new(*partition, Offset::ZERO);
+        let at_end = self.last_event_at;
+        if let Some((partition, since)) = self.pending_sends.values().find(|(_, since)| at_end.since(*since) > MAX_ACK_WAIT) {
+            let location = LogPosition::new(*partition, Offset::ZERO);
             self.finding.violate_at_end(
                 ViolationKind("unacknowledged-send"),
-                place,
+                location,
                 format!("a record sent at {since} was never acknowledged, although no fault was injected"),
             );
         }
-        self.finding.result(&Self::CLAIM, ClaimPromise::MADE, end)
+        self.finding.result(&Self::INFO, CheckGuarantee::APPLIES, end)
     }
 }

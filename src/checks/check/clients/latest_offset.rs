@@ -17,7 +17,7 @@ use tribunal_model::sorted::SortedMap;
 
 use crate::check::finding::{CheckContext, Finding};
 use crate::check::list::{Check, RunEnd, Shared};
-use crate::check::{CheckResult, Claim, Place, Promises, ViolationKind};
+use crate::check::{CheckInfo, CheckResult, Guarantees, LogPosition, ViolationKind};
 use tribunal_model::event::{ApiKey, ClientFact, Fact, NetworkFact, PositionReason, ReplicaFact};
 use tribunal_model::ids::{LeaderEpoch, Offset, ProcessId, Step, TopicPartition};
 
@@ -34,46 +34,46 @@ pub(in crate::check) struct LatestOffset {
 }
 
 impl LatestOffset {
-    fn judge_end(&mut self, ctx: CheckContext<'_>, partition: TopicPartition, end: Offset) {
-        let reader = ctx.event.process;
-        let Some((asked_at, answered_by)) = self.requests.get(&reader).copied() else { return };
+    fn evaluate_end(&mut self, ctx: CheckContext<'_>, partition: TopicPartition, end: Offset) {
+        let consumer = ctx.event.process;
+        let Some((requested_at, responder)) = self.requests.get(&consumer).copied() else { return };
         let leader = self.leaders.get(&partition).map(|(_, leader)| *leader);
-        if leader.is_none() || answered_by != leader {
+        if leader.is_none() || responder != leader {
             return;
         }
-        let is_committed = self.read_committed.contains(&reader);
+        let is_committed = self.read_committed.contains(&consumer);
         // The last stable offset never exceeds the high watermark, so it is also a lower bound for `read_uncommitted` consumers.
         let kinds = if is_committed { &[true][..] } else { &[true, false] };
-        let known = kinds
+        let known_end = kinds
             .iter()
             .filter_map(|kind| self.known_ends.get(&(partition, *kind)))
-            .filter(|(_, known_since)| *known_since < asked_at);
-        if let Some(before) = known.map(|(before, _)| *before).max() {
-            self.finding.judge();
+            .filter(|(_, known_since)| *known_since < requested_at);
+        if let Some(before) = known_end.map(|(before, _)| *before).max() {
+            self.finding.count_case();
             if end < before {
-                let (name, partition_name) = (ctx.names.process(reader), ctx.names.partition(partition));
+                let (name, partition_name) = (ctx.names.process(consumer), ctx.names.partition(partition));
                 let detail = format!(
                     "{name} received end offset {end} for {partition_name}, although a consumer had already seen end offset \
                      {before}"
                 );
-                self.finding.violate(ctx, ViolationKind("end-offset-decreased"), Some(Place::new(partition, end)), detail);
+                self.finding.violate(ctx, ViolationKind("end-offset-decreased"), Some(LogPosition::new(partition, end)), detail);
             }
         }
-        self.note(ctx, partition, end);
+        self.note_end_offset(ctx, partition, end);
     }
 
     /// Notes that a consumer has seen an end offset of at least `end` for the partition.
-    fn note(&mut self, ctx: CheckContext<'_>, partition: TopicPartition, end: Offset) {
+    fn note_end_offset(&mut self, ctx: CheckContext<'_>, partition: TopicPartition, end: Offset) {
         let key = (partition, self.read_committed.contains(&ctx.event.process));
-        let known = self.known_ends.entry(key).or_insert((end, ctx.event.step));
-        if known.0 < end {
-            *known = (end, ctx.event.step);
+        let known_end = self.known_ends.entry(key).or_insert((end, ctx.event.step));
+        if known_end.0 < end {
+            *known_end = (end, ctx.event.step);
         }
     }
 }
 
 impl Check for LatestOffset {
-    const CLAIM: Claim = Claim {
+    const INFO: CheckInfo = CheckInfo {
         name: "latest-offset",
         sentence: "The end offset that brokers report to consumers never decreases.",
         needs: "repeated end offset lookups",
@@ -81,12 +81,12 @@ impl Check for LatestOffset {
         advisory: false,
     };
 
-    fn new(promises: &Promises) -> Self {
-        Self { read_committed: promises.read_committed.clone(), ..Self::default() }
+    fn new(guarantees: &Guarantees) -> Self {
+        Self { read_committed: guarantees.read_committed.clone(), ..Self::default() }
     }
 
-    fn adopt(&mut self, promises: &Promises) {
-        self.read_committed.clone_from(&promises.read_committed);
+    fn reconfigure(&mut self, guarantees: &Guarantees) {
+        self.read_committed.clone_from(&guarantees.read_committed);
     }
 
     fn observes(fact: &Fact) -> bool {
@@ -101,8 +101,8 @@ impl Check for LatestOffset {
     fn observe(&mut self, ctx: CheckContext<'_>, _shared: Shared<'_>) {
         match &ctx.event.fact {
             Fact::Network(NetworkFact::MessageSent { to, message }) if message.is_response => {
-                if let Some((_, answered_by)) = self.requests.get_mut(to) {
-                    *answered_by = Some(ctx.event.process);
+                if let Some((_, responder)) = self.requests.get_mut(to) {
+                    *responder = Some(ctx.event.process);
                 }
             }
             Fact::Network(_) => {
@@ -112,13 +112,13 @@ impl Check for LatestOffset {
                 let newest = self.leaders.entry(*partition).or_insert((*epoch, ctx.event.process));
                 *newest = (*newest).max((*epoch, ctx.event.process));
             }
-            Fact::Client(ClientFact::PositionSet { partition, offset, .. }) => self.judge_end(ctx, *partition, *offset),
-            Fact::Client(ClientFact::PollReturned { poll }) => self.note(ctx, poll.partition, poll.position),
+            Fact::Client(ClientFact::PositionSet { partition, offset, .. }) => self.evaluate_end(ctx, *partition, *offset),
+            Fact::Client(ClientFact::PollReturned { poll }) => self.note_end_offset(ctx, poll.partition, poll.position),
             _ => {}
         }
     }
 
     fn finish(self, end: &RunEnd<'_>) -> CheckResult {
-        self.finding.result(&Self::CLAIM, end.promises.copies_are_kept(), end)
+        self.finding.result(&Self::INFO, end.guarantees.isr_durability(), end)
     }
 }

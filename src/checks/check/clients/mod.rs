@@ -9,4 +9,4 @@ pub(super) mod offset_order;
 pub(super) mod poll_order;
 pub(super) mod producer_sequences;
 pub(super) mod sends;
-pub(super) mod standstill;
+pub(super) mod stall;

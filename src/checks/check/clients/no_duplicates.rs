@@ -18,23 +18,23 @@
 //! The guarantee does not apply if every committed record was resent. The check is not exercised if no record was committed.
 
 use crate::check::change::ObservedChange;
-use crate::check::clients::sends::ExtraCopy;
-use crate::check::finding::{CheckContext, ClaimPromise, Finding};
+use crate::check::clients::sends::Duplicate;
+use crate::check::finding::{CheckContext, CheckGuarantee, Finding};
 use crate::check::list::{Check, RunEnd, Shared};
-use crate::check::{CheckResult, Claim, KafkaFault, Place, ViolationKind};
+use crate::check::{CheckInfo, CheckResult, KnownKafkaBug, LogPosition, ViolationKind};
 use tribunal_model::event::counted;
 
 #[derive(Clone, Debug, Default)]
 pub(in crate::check) struct NoDuplicates {
     finding: Finding,
-    promised: u64,
-    unpromised: u64,
+    guaranteed: u64,
+    unguaranteed: u64,
     /// The number of duplicates, including those that the configuration allows.
-    pub(in crate::check) copies: u64,
+    pub(in crate::check) duplicates: u64,
 }
 
 impl Check for NoDuplicates {
-    const CLAIM: Claim = Claim {
+    const INFO: CheckInfo = CheckInfo {
         name: "no-duplicates",
         sentence: "A record that is sent once is stored once, unless it is retried without idempotence.",
         needs: "committed records covered by the guarantee",
@@ -43,41 +43,47 @@ impl Check for NoDuplicates {
     };
 
     #[inline(always)]
-    fn follow(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>, change: ObservedChange<'_>) {
+    fn on_change(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>, change: ObservedChange<'_>) {
         let ObservedChange::Committed { partition, stored: Some(stored), .. } = change else { return };
-        self.promised += stored.promised;
-        self.unpromised += stored.repeated;
-        self.copies += stored.copies;
-        self.finding.judge_cases(stored.promised);
+        self.guaranteed += stored.guaranteed;
+        self.unguaranteed += stored.retried;
+        self.duplicates += stored.duplicates;
+        self.finding.count_cases(stored.guaranteed);
         let kind = ViolationKind("duplicate");
-        let place = |offset| Place::new(partition, offset);
-        let detail = |copy: ExtraCopy| {
-            let what = ctx.names.place(partition, copy.offset);
+        let location = |offset| LogPosition::new(partition, offset);
+        let detail = |duplicate: Duplicate| {
+            let location_text = ctx.names.location(partition, duplicate.offset);
             format!(
-                "a duplicate was stored at {what}: the record was stored {} but sent {}",
-                counted(copy.stored, "time"),
-                counted(copy.sent, "time")
+                "a duplicate was stored at {location_text}: the record was stored {} but sent {}",
+                counted(duplicate.stored, "time"),
+                counted(duplicate.sent, "time")
             )
         };
-        match stored.allowed {
-            Some(copy) if shared.sends.has_restarted(partition) => {
-                let fault = Some(KafkaFault::StoredTwice);
-                self.finding.violate_unless(ctx, fault, kind, Some(place(copy.offset)), detail(copy));
+        match stored.first_allowed {
+            Some(duplicate) if shared.sends.has_restarted(partition) => {
+                let fault = Some(KnownKafkaBug::StoredTwice);
+                self.finding.violate_unless_known_bug(ctx, fault, kind, Some(location(duplicate.offset)), detail(duplicate));
             }
-            Some(copy) if shared.sends.has_renumbered(partition) => {
-                self.finding.violate_unless(ctx, Some(KafkaFault::ReusedSequence), kind, Some(place(copy.offset)), detail(copy));
+            Some(duplicate) if shared.sends.has_renumbered(partition) => {
+                self.finding.violate_unless_known_bug(
+                    ctx,
+                    Some(KnownKafkaBug::ReusedSequence),
+                    kind,
+                    Some(location(duplicate.offset)),
+                    detail(duplicate),
+                );
             }
-            Some(copy) => self.finding.note_unpromised(ctx, kind, place(copy.offset), detail(copy)),
+            Some(duplicate) => self.finding.note_allowed(ctx, kind, location(duplicate.offset), detail(duplicate)),
             None => {}
         }
-        if let Some(copy) = stored.wrong {
-            self.finding.violate(ctx, kind, Some(place(copy.offset)), detail(copy));
+        if let Some(duplicate) = stored.first_violation {
+            self.finding.violate(ctx, kind, Some(location(duplicate.offset)), detail(duplicate));
         }
     }
 
     fn finish(self, end: &RunEnd<'_>) -> CheckResult {
-        let made = self.promised > 0 || self.unpromised == 0;
-        let promise = ClaimPromise::when(made, "every committed record was retried by a producer without idempotence");
-        self.finding.result(&Self::CLAIM, promise, end)
+        let applies = self.guaranteed > 0 || self.unguaranteed == 0;
+        let guarantee = CheckGuarantee::when(applies, "every committed record was retried by a producer without idempotence");
+        self.finding.result(&Self::INFO, guarantee, end)
     }
 }

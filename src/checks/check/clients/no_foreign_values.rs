@@ -10,16 +10,16 @@
 //! The check is not exercised if no record was read.
 
 use crate::check::change::ObservedChange;
-use crate::check::finding::{CheckContext, ClaimPromise, Finding};
+use crate::check::finding::{CheckContext, CheckGuarantee, Finding};
 use crate::check::list::{Check, RunEnd, Shared};
-use crate::check::{CheckResult, Claim, Place, ViolationKind};
+use crate::check::{CheckInfo, CheckResult, LogPosition, ViolationKind};
 use tribunal_model::event::{ClientFact, Fact, counted};
 
 #[derive(Clone, Debug, Default)]
 pub(in crate::check) struct NoForeignValues(Finding);
 
 impl Check for NoForeignValues {
-    const CLAIM: Claim = Claim {
+    const INFO: CheckInfo = CheckInfo {
         name: "no-foreign-values",
         sentence: "Consumers read only records that a producer sent to that partition.",
         needs: "records read",
@@ -28,25 +28,30 @@ impl Check for NoForeignValues {
     };
 
     #[inline(always)]
-    fn follow(&mut self, ctx: CheckContext<'_>, _shared: Shared<'_>, change: ObservedChange<'_>) {
+    fn on_change(&mut self, ctx: CheckContext<'_>, _shared: Shared<'_>, change: ObservedChange<'_>) {
         let (ObservedChange::Read { foreign }, Fact::Client(ClientFact::PollReturned { poll })) = (change, &ctx.event.fact) else {
             return;
         };
-        self.0.judge_cases(poll.records.len() as u64);
+        self.0.count_cases(poll.records.len() as u64);
         if let Some(foreign) = foreign {
-            let (kind, what) = match foreign.sent_and_read {
+            let (kind, description) = match foreign.sent_and_read {
                 None => (ViolationKind("never-sent"), "no producer sent that key and value to the partition".to_owned()),
                 Some((sent, read)) => (
                     ViolationKind("more-than-sent"),
                     format!("the same record appears at {read} offsets but was sent only {}", counted(sent, "time")),
                 ),
             };
-            let (name, place) = (ctx.names.process(ctx.event.process), ctx.names.place(poll.partition, foreign.offset));
-            self.0.violate(ctx, kind, Some(Place::new(poll.partition, foreign.offset)), format!("{name} read {place}, but {what}"));
+            let (name, location) = (ctx.names.process(ctx.event.process), ctx.names.location(poll.partition, foreign.offset));
+            self.0.violate(
+                ctx,
+                kind,
+                Some(LogPosition::new(poll.partition, foreign.offset)),
+                format!("{name} read {location}, but {description}"),
+            );
         }
     }
 
     fn finish(self, end: &RunEnd<'_>) -> CheckResult {
-        self.0.result(&Self::CLAIM, ClaimPromise::MADE, end)
+        self.0.result(&Self::INFO, CheckGuarantee::APPLIES, end)
     }
 }

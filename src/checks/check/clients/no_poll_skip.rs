@@ -15,9 +15,9 @@
 use tribunal_model::sorted::SortedMap;
 
 use crate::check::change::ObservedChange;
-use crate::check::finding::{CheckContext, ClaimPromise, Finding};
+use crate::check::finding::{CheckContext, CheckGuarantee, Finding};
 use crate::check::list::{Check, RunEnd, Shared};
-use crate::check::{CheckResult, Claim, Place, ViolationKind};
+use crate::check::{CheckInfo, CheckResult, LogPosition, ViolationKind};
 use tribunal_model::event::{ClientFact, Fact, PollFacts, PositionReason};
 use tribunal_model::ids::{LeaderEpoch, Offset, ProcessId, TopicPartition};
 
@@ -27,12 +27,12 @@ struct PollPosition {
     /// The next offset to read.
     next: Offset,
     /// The offset at which the log diverged from the records that the consumer read, and the epoch of the leader that truncated it.
-    other_from: Option<(Offset, LeaderEpoch)>,
+    diverged_at: Option<(Offset, LeaderEpoch)>,
 }
 
 #[derive(Clone, Debug, Default)]
 pub(in crate::check) struct NoPollSkip {
-    readers: SortedMap<(ProcessId, TopicPartition), PollPosition>,
+    consumers: SortedMap<(ProcessId, TopicPartition), PollPosition>,
     finding: Finding,
 }
 
@@ -43,41 +43,41 @@ impl NoPollSkip {
     fn set_position(
         &mut self,
         ctx: CheckContext<'_>,
-        Place { partition, offset: position }: Place,
-        why: PositionReason,
+        LogPosition { partition, offset: position }: LogPosition,
+        reason: PositionReason,
         is_readable: IsReadable<'_>,
     ) {
-        let new = PollPosition { next: position, other_from: None };
-        let Some(old) = self.readers.insert((ctx.event.process, partition), new) else { return };
+        let new = PollPosition { next: position, diverged_at: None };
+        let Some(old) = self.consumers.insert((ctx.event.process, partition), new) else { return };
         // A reset replaces an out-of-range position, so every record between the old and the new position must have been deleted.
-        if why == PositionReason::Reset {
-            self.judge_gap(ctx, partition, old.next, position, is_readable);
+        if reason == PositionReason::Reset {
+            self.evaluate_gap(ctx, partition, old.next, position, is_readable);
         }
     }
 
-    fn judge(&mut self, ctx: CheckContext<'_>, poll: &PollFacts, is_readable: IsReadable<'_>) {
+    fn evaluate(&mut self, ctx: CheckContext<'_>, poll: &PollFacts, is_readable: IsReadable<'_>) {
         let Some(first) = poll.records.first() else { return };
-        self.finding.judge();
+        self.finding.count_case();
         let key = (ctx.event.process, poll.partition);
-        let old = self.readers.get(&key).copied();
-        let known = old.and_then(|old| old.other_from);
+        let old = self.consumers.get(&key).copied();
+        let existing = old.and_then(|old| old.diverged_at);
         // These records were fetched before the truncation. The next poll shows whether the consumer has detected the truncation.
-        let other_from = known.filter(|(_, epoch)| first.leader_epoch < *epoch);
-        self.readers.insert(key, PollPosition { next: poll.position, other_from });
+        let diverged_at = existing.filter(|(_, epoch)| first.leader_epoch < *epoch);
+        self.consumers.insert(key, PollPosition { next: poll.position, diverged_at });
         let Some(old) = old else { return };
-        if let Some((from, _)) = known.filter(|(from, _)| *from < first.offset && other_from.is_none()) {
-            let (name, what) = (ctx.names.process(ctx.event.process), ctx.names.place(poll.partition, from));
+        if let Some((from, _)) = existing.filter(|(from, _)| *from < first.offset && diverged_at.is_none()) {
+            let (name, location_text) = (ctx.names.process(ctx.event.process), ctx.names.location(poll.partition, from));
             let detail = format!(
                 "{name} continued at offset {} after a log truncation, so it missed the replacement records that start at \
-                 {what}",
+                 {location_text}",
                 first.offset
             );
-            self.finding.violate(ctx, ViolationKind("missed-truncation"), Some(Place::new(poll.partition, from)), detail);
+            self.finding.violate(ctx, ViolationKind("missed-truncation"), Some(LogPosition::new(poll.partition, from)), detail);
         }
-        self.judge_gap(ctx, poll.partition, old.next, first.offset, is_readable);
+        self.evaluate_gap(ctx, poll.partition, old.next, first.offset, is_readable);
     }
 
-    fn judge_gap(
+    fn evaluate_gap(
         &mut self,
         ctx: CheckContext<'_>,
         partition: TopicPartition,
@@ -89,23 +89,26 @@ impl NoPollSkip {
             return;
         }
         if let Some(missed) = (from.0..to.0).map(Offset).find(|offset| is_readable(*offset)) {
-            let (name, what) = (ctx.names.process(ctx.event.process), ctx.names.place(partition, missed));
-            let detail = format!("{name} skipped {what} because it continued at offset {to} instead of offset {from}");
-            self.finding.violate(ctx, ViolationKind("skipped-record"), Some(Place::new(partition, missed)), detail);
+            let (name, location_text) = (ctx.names.process(ctx.event.process), ctx.names.location(partition, missed));
+            let detail = format!("{name} skipped {location_text} because it continued at offset {to} instead of offset {from}");
+            self.finding.violate(ctx, ViolationKind("skipped-record"), Some(LogPosition::new(partition, missed)), detail);
         }
     }
 
     /// Notes that the leader of `epoch` truncated the partition's committed log at `from`.
     fn diverge(&mut self, partition: TopicPartition, from: Offset, epoch: LeaderEpoch) {
-        let readers = self.readers.iter_mut().filter(|((_, of), reader)| *of == partition && reader.next > from);
-        for (_, reader) in readers {
-            reader.other_from = Some((reader.other_from.map_or(from, |(known, _)| known.min(from)), epoch));
+        let consumers = self
+            .consumers
+            .iter_mut()
+            .filter(|((_, entry_partition), consumer)| *entry_partition == partition && consumer.next > from);
+        for (_, consumer) in consumers {
+            consumer.diverged_at = Some((consumer.diverged_at.map_or(from, |(existing, _)| existing.min(from)), epoch));
         }
     }
 }
 
 impl Check for NoPollSkip {
-    const CLAIM: Claim = Claim {
+    const INFO: CheckInfo = CheckInfo {
         name: "no-poll-skip",
         sentence: "A consumer never skips a readable record.",
         needs: "polls that returned records",
@@ -120,12 +123,12 @@ impl Check for NoPollSkip {
     fn observe(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>) {
         let consumer = ctx.event.process;
         match &ctx.event.fact {
-            Fact::Client(ClientFact::PositionSet { partition, offset, why, .. }) => {
+            Fact::Client(ClientFact::PositionSet { partition, offset, why: reason, .. }) => {
                 let is_readable = |offset| shared.ledger.is_readable(*partition, offset);
-                self.set_position(ctx, Place::new(*partition, *offset), *why, &is_readable);
+                self.set_position(ctx, LogPosition::new(*partition, *offset), *reason, &is_readable);
             }
             Fact::Client(ClientFact::PollReturned { poll }) => {
-                self.judge(ctx, poll, &|offset| shared.ledger.is_readable(poll.partition, offset));
+                self.evaluate(ctx, poll, &|offset| shared.ledger.is_readable(poll.partition, offset));
             }
             // When a partition is assigned to the consumer again, the consumer starts at the committed offset instead of its old
             // position.
@@ -135,22 +138,22 @@ impl Check for NoPollSkip {
                 | ClientFact::PartitionsLost { partitions, .. },
             ) => {
                 for partition in partitions.iter() {
-                    self.readers.remove(&(consumer, *partition));
+                    self.consumers.remove(&(consumer, *partition));
                 }
             }
-            Fact::World(fact) if fact.is_end_of_process() => self.readers.retain(|(of, _), _| *of != consumer),
+            Fact::World(fact) if fact.is_end_of_process() => self.consumers.retain(|(process, _), _| *process != consumer),
             _ => {}
         }
     }
 
     #[inline(always)]
-    fn follow(&mut self, _ctx: CheckContext<'_>, _shared: Shared<'_>, change: ObservedChange<'_>) {
-        if let ObservedChange::GaveUp { partition, epoch, from, lost: [_, ..] } = change {
+    fn on_change(&mut self, _ctx: CheckContext<'_>, _shared: Shared<'_>, change: ObservedChange<'_>) {
+        if let ObservedChange::CommittedLogTruncated { partition, epoch, from, lost: [_, ..] } = change {
             self.diverge(partition, from, epoch);
         }
     }
 
     fn finish(self, end: &RunEnd<'_>) -> CheckResult {
-        self.finding.result(&Self::CLAIM, ClaimPromise::MADE, end)
+        self.finding.result(&Self::INFO, CheckGuarantee::APPLIES, end)
     }
 }

@@ -12,32 +12,32 @@
 //! exercised if no pair of sends could be compared.
 
 use crate::check::change::ObservedChange;
-use crate::check::clients::sends::{Disorder, stands};
-use crate::check::finding::{CheckContext, ClaimPromise, Finding};
+use crate::check::clients::sends::{Reordering, is_stored};
+use crate::check::finding::{CheckContext, CheckGuarantee, Finding};
 use crate::check::list::{Check, RunEnd, Shared};
 use crate::check::shared::ledger::PartitionLedger;
-use crate::check::shared::log_copy::LogCopy;
-use crate::check::{CheckResult, Claim, KafkaFault, ViolationKind};
+use crate::check::shared::replica_log::ReplicaLog;
+use crate::check::{CheckInfo, CheckResult, KnownKafkaBug, ViolationKind};
 
 #[derive(Clone, Debug, Default)]
 pub(in crate::check) struct OffsetOrder {
     finding: Finding,
-    promised: u64,
-    unpromised: u64,
+    guaranteed: u64,
+    unguaranteed: u64,
 }
 
 impl OffsetOrder {
     /// Reports two sends that were acknowledged out of order, if any replica's log contains both records.
-    fn judge(
+    fn evaluate(
         &mut self,
         ctx: CheckContext<'_>,
         ledger: &PartitionLedger,
-        Disorder { first, second }: Disorder,
-        is_promised: bool,
-        fault: Option<KafkaFault>,
+        Reordering { first, second }: Reordering,
+        is_guaranteed: bool,
+        fault: Option<KnownKafkaBug>,
     ) {
-        let holds_both = |copy: &LogCopy| stands(ledger, copy, first) && stands(ledger, copy, second);
-        if !ledger.copies().iter().any(holds_both) {
+        let holds_both = |replica: &ReplicaLog| is_stored(ledger, replica, first) && is_stored(ledger, replica, second);
+        if !ledger.replicas().iter().any(holds_both) {
             return;
         }
         let detail = format!(
@@ -47,19 +47,19 @@ impl OffsetOrder {
             first.offset,
             second.offset,
         );
-        let (kind, place) = (ViolationKind("reordered"), ledger.place(second.offset));
-        if is_promised {
-            self.promised += 1;
-            self.finding.violate_unless(ctx, fault, kind, Some(place), detail);
+        let (kind, location) = (ViolationKind("reordered"), ledger.position(second.offset));
+        if is_guaranteed {
+            self.guaranteed += 1;
+            self.finding.violate_unless_known_bug(ctx, fault, kind, Some(location), detail);
         } else {
-            self.unpromised += 1;
-            self.finding.note_unpromised(ctx, kind, place, detail);
+            self.unguaranteed += 1;
+            self.finding.note_allowed(ctx, kind, location, detail);
         }
     }
 }
 
 impl Check for OffsetOrder {
-    const CLAIM: Claim = Claim {
+    const INFO: CheckInfo = CheckInfo {
         name: "offset-order",
         sentence: "A producer's records stay in order within a partition, unless its configuration lets retries reorder them.",
         needs: "pairs of sends covered by the guarantee",
@@ -68,31 +68,32 @@ impl Check for OffsetOrder {
     };
 
     #[inline(always)]
-    fn follow(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>, change: ObservedChange<'_>) {
+    fn on_change(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>, change: ObservedChange<'_>) {
         let ObservedChange::Acknowledged { partition, order, record } = change else { return };
         let producer = ctx.event.process;
         // A broker processes the requests on a connection sequentially, so only a retry can reorder them.
-        let is_promised = shared.promises.keeps_order(producer) || !shared.sends.repeaters.contains(&producer);
+        let is_guaranteed = shared.guarantees.preserves_order(producer) || !shared.sends.retrying_producers.contains(&producer);
         match (order, shared.ledger.partition(partition)) {
             (Ok(0), _) | (Err(_), None) => {}
-            (Ok(_), _) if is_promised => {
-                self.promised += 1;
-                self.finding.judge();
+            (Ok(_), _) if is_guaranteed => {
+                self.guaranteed += 1;
+                self.finding.count_case();
             }
-            (Ok(_), _) => self.unpromised += 1,
-            (Err(disorder), Some(ledger)) => {
-                let is_promised = is_promised && !shared.sends.has_moved(producer, disorder);
-                let fault = shared.sends.has_restarted(partition).then_some(KafkaFault::StoredTwice);
-                let overtaken = shared.sends.has_resent_after_later(producer, partition).then_some(KafkaFault::AnyFirstSequence);
-                let fault = shared.reused_sequence(partition, record).or(overtaken).or(fault);
-                self.judge(ctx, ledger, disorder, is_promised, fault);
+            (Ok(_), _) => self.unguaranteed += 1,
+            (Err(reordering), Some(ledger)) => {
+                let is_guaranteed = is_guaranteed && !shared.sends.has_moved(producer, reordering);
+                let fault = shared.sends.has_restarted(partition).then_some(KnownKafkaBug::StoredTwice);
+                let resend_bug =
+                    shared.sends.has_resent_after_later(producer, partition).then_some(KnownKafkaBug::AnyFirstSequence);
+                let fault = shared.reused_sequence_bug(partition, record).or(resend_bug).or(fault);
+                self.evaluate(ctx, ledger, reordering, is_guaranteed, fault);
             }
         }
     }
 
     fn finish(self, end: &RunEnd<'_>) -> CheckResult {
-        let made = self.promised > 0 || self.unpromised == 0;
-        let promise = ClaimPromise::when(made, "every producer retried with several requests in flight");
-        self.finding.result(&Self::CLAIM, promise, end)
+        let applies = self.guaranteed > 0 || self.unguaranteed == 0;
+        let guarantee = CheckGuarantee::when(applies, "every producer retried with several requests in flight");
+        self.finding.result(&Self::INFO, guarantee, end)
     }
 }

@@ -8,9 +8,9 @@
 
 use tribunal_model::sorted::SortedMap;
 
-use crate::check::finding::{CheckContext, ClaimPromise, Finding};
+use crate::check::finding::{CheckContext, CheckGuarantee, Finding};
 use crate::check::list::{Check, RunEnd, Shared};
-use crate::check::{CheckResult, Claim, Place, ViolationKind};
+use crate::check::{CheckInfo, CheckResult, LogPosition, ViolationKind};
 use tribunal_model::event::{ClientFact, Fact, PollFacts};
 use tribunal_model::ids::{Offset, ProcessId, TopicPartition};
 
@@ -21,21 +21,21 @@ pub(in crate::check) struct PollOrder {
 }
 
 impl PollOrder {
-    fn judge(&mut self, ctx: CheckContext<'_>, poll: &PollFacts) {
+    fn evaluate(&mut self, ctx: CheckContext<'_>, poll: &PollFacts) {
         let position = self.positions.entry((ctx.event.process, poll.partition)).or_default();
         if !poll.records.is_empty() {
-            self.finding.judge();
+            self.finding.count_case();
         }
         let mut expected = *position;
         for record in &poll.records {
             if record.offset < expected {
                 let name = ctx.names.process(ctx.event.process);
-                let place = ctx.names.place(poll.partition, record.offset);
-                let detail = format!("{name} read {place}, although its position was already at offset {expected}");
+                let location = ctx.names.location(poll.partition, record.offset);
+                let detail = format!("{name} read {location}, although its position was already at offset {expected}");
                 self.finding.violate(
                     ctx,
                     ViolationKind("read-before-position"),
-                    Some(Place::new(poll.partition, record.offset)),
+                    Some(LogPosition::new(poll.partition, record.offset)),
                     detail,
                 );
             }
@@ -47,7 +47,7 @@ impl PollOrder {
 }
 
 impl Check for PollOrder {
-    const CLAIM: Claim = Claim {
+    const INFO: CheckInfo = CheckInfo {
         name: "poll-order",
         sentence: "A consumer reads each partition in offset order.",
         needs: "polls that returned records",
@@ -65,16 +65,16 @@ impl Check for PollOrder {
             Fact::Client(ClientFact::PositionSet { partition, offset, .. }) => {
                 self.positions.insert((consumer, *partition), *offset);
             }
-            Fact::Client(ClientFact::PollReturned { poll }) => self.judge(ctx, poll),
+            Fact::Client(ClientFact::PollReturned { poll }) => self.evaluate(ctx, poll),
             // A restarted consumer starts with new positions.
             Fact::World(fact) if fact.is_end_of_process() => {
-                self.positions.retain(|(of, _), _| *of != consumer);
+                self.positions.retain(|(process, _), _| *process != consumer);
             }
             _ => {}
         }
     }
 
     fn finish(self, end: &RunEnd<'_>) -> CheckResult {
-        self.finding.result(&Self::CLAIM, ClaimPromise::MADE, end)
+        self.finding.result(&Self::INFO, CheckGuarantee::APPLIES, end)
     }
 }

@@ -11,15 +11,15 @@
 
 use tribunal_model::sorted::{SortedMap, SortedSet};
 
-use crate::check::finding::{CheckContext, ClaimPromise, Finding};
+use crate::check::finding::{CheckContext, CheckGuarantee, Finding};
 use crate::check::list::{Check, RunEnd, Shared};
-use crate::check::{CheckResult, Claim, KafkaFault, Place, Promises, ViolationKind};
+use crate::check::{CheckInfo, CheckResult, Guarantees, KnownKafkaBug, LogPosition, ViolationKind};
 use tribunal_model::event::{Acks, ApiKey, BatchFacts, ClientFact, ControllerFact, Fact, LogFact, ReplicaFact};
 use tribunal_model::ids::{LeaderEpoch, Offset, ProcessId, ProducerEpoch, ProducerId, Sequence, TopicPartition};
 
 /// The producer batches in one replica's log.
 #[derive(Clone, Debug, Default)]
-struct Copy {
+struct ReplicaBatches {
     /// The producer epoch and next sequence number of each batch, keyed by producer ID and base offset.
     batches: SortedMap<(ProducerId, Offset), (ProducerEpoch, Sequence)>,
     start: Offset,
@@ -28,78 +28,78 @@ struct Copy {
 
 #[derive(Clone, Debug, Default)]
 pub(in crate::check) struct ProducerSequences {
-    copies: SortedMap<(ProcessId, TopicPartition), Copy>,
+    replicas: SortedMap<(ProcessId, TopicPartition), ReplicaBatches>,
     /// The partitions in which a replica may be missing batches. In these partitions, a producer's first batch may have any
     /// sequence number.
     incomplete: SortedSet<TopicPartition>,
     /// The partitions in which a leader rejected a batch. The producer's next batch is already in flight, and another leader may
     /// accept it.
-    refused: SortedSet<TopicPartition>,
+    rejected: SortedSet<TopicPartition>,
     /// Whether a topic was deleted. If the topic is recreated, producers continue with their existing sequence numbers.
     is_topic_deleted: bool,
     /// Whether a new leader may be missing acknowledged records.
-    may_lose: bool,
+    may_lose_records: bool,
     finding: Finding,
 }
 
 impl ProducerSequences {
     /// Tracks a batch from a non-idempotent producer. Only the log end offset is updated, and only if the log is already tracked.
-    fn note_other(&mut self, process: ProcessId, partition: TopicPartition, batch: &BatchFacts) {
-        if let Some(copy) = self.copies.get_mut(&(process, partition)) {
-            copy.end = batch.last.next();
+    fn note_non_idempotent(&mut self, process: ProcessId, partition: TopicPartition, batch: &BatchFacts) {
+        if let Some(replica) = self.replicas.get_mut(&(process, partition)) {
+            replica.end = batch.last.next();
         }
     }
 
-    fn append(&mut self, ctx: CheckContext<'_>, promises: &Promises, partition: TopicPartition, batch: &BatchFacts) {
-        let Some(new) = batch.producer else { return self.note_other(ctx.event.process, partition, batch) };
-        let copy = self.copies.entry((ctx.event.process, partition)).or_default();
-        let before = copy.batches.range((new.id, Offset::ZERO)..(new.id, batch.base)).next_back();
+    fn append(&mut self, ctx: CheckContext<'_>, guarantees: &Guarantees, partition: TopicPartition, batch: &BatchFacts) {
+        let Some(new) = batch.producer else { return self.note_non_idempotent(ctx.event.process, partition, batch) };
+        let replica = self.replicas.entry((ctx.event.process, partition)).or_default();
+        let before = replica.batches.range((new.id, Offset::ZERO)..(new.id, batch.base)).next_back();
         let may_begin_later = self.is_topic_deleted || self.incomplete.contains(&partition);
         // The producer's earlier batches may still be on their way to a former leader.
-        let is_overtaking = batch.leader_epoch > LeaderEpoch(0) || self.refused.contains(&partition);
-        let is_first = new.base_sequence == Sequence::FIRST || promises.first_sequences.contains(&new.base_sequence);
+        let may_be_reordered = batch.leader_epoch > LeaderEpoch(0) || self.rejected.contains(&partition);
+        let is_first = new.base_sequence == Sequence::FIRST || guarantees.first_sequences.contains(&new.base_sequence);
         if before.is_none() && !is_first && !may_begin_later {
-            let place = ctx.names.place(partition, batch.base);
+            let location = ctx.names.location(partition, batch.base);
             let detail = format!(
-                "{place} has sequence number {}, but the log has no earlier batch from producer {}",
+                "{location} has sequence number {}, but the log has no earlier batch from producer {}",
                 new.base_sequence, new.id
             );
-            let fault = is_overtaking.then_some(KafkaFault::AnyFirstSequence);
-            self.finding.violate_unless(
+            let fault = may_be_reordered.then_some(KnownKafkaBug::AnyFirstSequence);
+            self.finding.violate_unless_known_bug(
                 ctx,
                 fault,
                 ViolationKind("wrong-first-sequence"),
-                Some(Place::new(partition, batch.base)),
+                Some(LogPosition::new(partition, batch.base)),
                 detail,
             );
         }
         if let Some((_, (epoch, next))) = before {
             let expected = if *epoch == new.epoch { *next } else { Sequence::FIRST };
-            self.finding.judge();
+            self.finding.count_case();
             if new.epoch < *epoch || new.base_sequence != expected {
-                let place = ctx.names.place(partition, batch.base);
+                let location = ctx.names.location(partition, batch.base);
                 let detail = format!(
-                    "{place} has sequence number {} from producer {} in epoch {}, but the expected sequence number was {next} in \
+                    "{location} has sequence number {} from producer {} in epoch {}, but the expected sequence number was {next} in \
                      epoch {epoch}",
                     new.base_sequence, new.id, new.epoch,
                 );
-                self.finding.violate(ctx, ViolationKind("out-of-sequence"), Some(Place::new(partition, batch.base)), detail);
+                self.finding.violate(ctx, ViolationKind("out-of-sequence"), Some(LogPosition::new(partition, batch.base)), detail);
             }
         }
-        note(copy, batch);
+        note_batch(replica, batch);
     }
 }
 
-fn note(copy: &mut Copy, batch: &BatchFacts) {
-    copy.end = batch.last.next();
+fn note_batch(replica: &mut ReplicaBatches, batch: &BatchFacts) {
+    replica.end = batch.last.next();
     if let Some(producer) = batch.producer {
         let records = u32::try_from(batch.last.since(batch.base)).unwrap_or(u32::MAX).saturating_add(1);
-        copy.batches.insert((producer.id, batch.base), (producer.epoch, producer.base_sequence.plus(records)));
+        replica.batches.insert((producer.id, batch.base), (producer.epoch, producer.base_sequence.plus(records)));
     }
 }
 
 impl Check for ProducerSequences {
-    const CLAIM: Claim = Claim {
+    const INFO: CheckInfo = CheckInfo {
         name: "producer-sequences",
         sentence: "An idempotent producer's sequence numbers have no gaps in a leader's log.",
         needs: "batches from idempotent producers",
@@ -107,26 +107,27 @@ impl Check for ProducerSequences {
         advisory: false,
     };
 
-    fn new(promises: &Promises) -> Self {
-        let may_lose =
-            promises.unclean_leader_election || promises.copies_unbounded || promises.acks.iter().any(|acks| *acks != Acks::All);
-        Self { may_lose, ..Self::default() }
+    fn new(guarantees: &Guarantees) -> Self {
+        let may_lose_records = guarantees.unclean_leader_election
+            || guarantees.copies_unbounded
+            || guarantees.acks.iter().any(|acks| *acks != Acks::All);
+        Self { may_lose_records, ..Self::default() }
     }
 
-    fn adopt(&mut self, promises: &Promises) {
-        self.may_lose |= Self::new(promises).may_lose;
+    fn reconfigure(&mut self, guarantees: &Guarantees) {
+        self.may_lose_records |= Self::new(guarantees).may_lose_records;
     }
 
     fn observes(fact: &Fact) -> bool {
-        let is_given_up = matches!(fact, Fact::Client(ClientFact::SendUnknown { .. } | ClientFact::SendFailed { .. }));
-        is_given_up
+        let is_abandoned = matches!(fact, Fact::Client(ClientFact::SendUnknown { .. } | ClientFact::SendFailed { .. }));
+        is_abandoned
             || matches!(fact, Fact::Controller(ControllerFact::TopicDeleted { .. }))
             || matches!(fact, Fact::Log(_) | Fact::Replica(ReplicaFact::BecameLeader { .. } | ReplicaFact::RequestRefused { .. }))
     }
 
     fn observe(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>) {
         if let Fact::Replica(ReplicaFact::BecameLeader { partition, epoch, .. }) = &ctx.event.fact {
-            if self.may_lose && *epoch > LeaderEpoch(0) {
+            if self.may_lose_records && *epoch > LeaderEpoch(0) {
                 self.incomplete.insert(*partition);
             }
             return;
@@ -138,7 +139,7 @@ impl Check for ProducerSequences {
         // When a batch is rejected, the producer's next batch is already in flight. A broker that has no state for the producer
         // accepts that batch, and the rejected batch is then permanently out of order (KAFKA-14359).
         if let Fact::Replica(ReplicaFact::RequestRefused { api: ApiKey::Produce, partition, .. }) = &ctx.event.fact {
-            self.refused.insert(*partition);
+            self.rejected.insert(*partition);
             return;
         }
         // The producer continues with the sequence number that follows the failed records.
@@ -157,47 +158,47 @@ impl Check for ProducerSequences {
             self.incomplete.insert(*partition);
         }
         match fact {
-            LogFact::RecordsAppended { partition, batch } => self.append(ctx, &shared.promises, *partition, batch),
+            LogFact::RecordsAppended { partition, batch } => self.append(ctx, &shared.guarantees, *partition, batch),
             LogFact::RecordsReplicated { partition, batch, .. } if batch.producer.is_none() => {
-                self.note_other(process, *partition, batch);
+                self.note_non_idempotent(process, *partition, batch);
             }
             LogFact::RecordsReplicated { partition, batch, .. } => {
-                note(self.copies.entry((process, *partition)).or_default(), batch);
+                note_batch(self.replicas.entry((process, *partition)).or_default(), batch);
             }
             // A truncation rebuilds the producer state, and Kafka ignores the snapshots up to the log start offset.
             LogFact::LogTruncated { partition, to, .. } => {
-                if let Some(copy) = self.copies.get_mut(&(process, *partition)) {
-                    copy.batches.retain(|(_, base), _| (copy.start..*to).contains(base));
-                    copy.end = copy.end.min(*to);
+                if let Some(replica) = self.replicas.get_mut(&(process, *partition)) {
+                    replica.batches.retain(|(_, base), _| (replica.start..*to).contains(base));
+                    replica.end = replica.end.min(*to);
                 }
             }
             // If a follower's log ends before the leader's log start offset, the follower resets its log to that offset and
             // discards its producer state.
             LogFact::LogStartAdvanced { partition, new, .. } => {
-                if let Some(copy) = self.copies.get_mut(&(process, *partition)) {
-                    if *new > copy.end {
-                        *copy = Copy { end: *new, ..Copy::default() };
+                if let Some(replica) = self.replicas.get_mut(&(process, *partition)) {
+                    if *new > replica.end {
+                        *replica = ReplicaBatches { end: *new, ..ReplicaBatches::default() };
                     }
-                    copy.start = *new;
+                    replica.start = *new;
                 }
             }
             LogFact::LogRecovered { recovery } => {
-                let mut copy = Copy { end: recovery.end, ..Copy::default() };
-                recovery.batches.iter().for_each(|batch| note(&mut copy, batch));
-                self.copies.insert((process, recovery.partition), copy);
+                let mut replica = ReplicaBatches { end: recovery.end, ..ReplicaBatches::default() };
+                recovery.batches.iter().for_each(|batch| note_batch(&mut replica, batch));
+                self.replicas.insert((process, recovery.partition), replica);
             }
             // A broker expires the state of an idle producer and then accepts any sequence number from that producer.
             LogFact::LogDeleted { partition }
             // When a disk is replaced, a newly created log takes the place of the old log.
             | LogFact::LogCreated { partition }
             | LogFact::ProducersForgotten { partition, .. } => {
-                self.copies.remove(&(process, *partition));
+                self.replicas.remove(&(process, *partition));
             }
             _ => {}
         }
     }
 
     fn finish(self, end: &RunEnd<'_>) -> CheckResult {
-        self.finding.result(&Self::CLAIM, ClaimPromise::MADE, end)
+        self.finding.result(&Self::INFO, CheckGuarantee::APPLIES, end)
     }
 }

@@ -17,17 +17,17 @@
 
 use tribunal_model::sorted::SortedMap;
 
-use crate::check::finding::{CheckContext, ClaimPromise, Finding};
+use crate::check::finding::{CheckContext, CheckGuarantee, Finding};
 use crate::check::list::{Check, RunEnd, Shared};
 use crate::check::shared::ledger::PartitionLedger;
-use crate::check::shared::log_copy::LogCopy;
-use crate::check::{CheckResult, Claim, Place, ViolationKind};
+use crate::check::shared::replica_log::ReplicaLog;
+use crate::check::{CheckInfo, CheckResult, LogPosition, ViolationKind};
 use tribunal_model::event::{Acks, ClientFact, Fact, ReplicaFact, counted};
 use tribunal_model::ids::{BrokerSet, Offset, ProcessId, TopicPartition};
 
 /// A leader's response to an acks=all request.
 #[derive(Clone, Copy, Debug)]
-struct ProduceAnswer {
+struct ProduceResponse {
     /// The offset of the last record that the response acknowledges.
     last: Offset,
     /// The leader's ISR.
@@ -38,63 +38,73 @@ struct ProduceAnswer {
 
 #[derive(Clone, Debug, Default)]
 pub(in crate::check) struct AckOnMinIsr {
-    answered: SortedMap<TopicPartition, Offset>,
+    acked_offsets: SortedMap<TopicPartition, Offset>,
     finding: Finding,
 }
 
 impl AckOnMinIsr {
-    fn judge(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger, answer: ProduceAnswer) {
-        let end = self.answered.entry(ledger.partition).or_default();
-        *end = answer.last.next().max(*end);
+    fn evaluate(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger, response: ProduceResponse) {
+        let end = self.acked_offsets.entry(ledger.partition).or_default();
+        *end = response.last.next().max(*end);
         // After a topic is deleted, the followers may delete their logs before the leader learns of the deletion.
         if self.finding.is_violated() || ledger.is_deleted {
             return;
         }
-        self.finding.judge();
+        self.finding.count_case();
         // A partition with fewer replicas than `min.insync.replicas` needs all of them, as in `Partition.effectiveMinIsr`.
-        let wanted = usize::try_from(answer.min_insync).unwrap_or(usize::MAX).min(ledger.least_replicas);
-        let Some(leader) = ledger.copy(ctx.event.process) else { return };
-        let record = ledger.entry(leader, answer.last);
-        let holds = |copy: &LogCopy| ledger.entry(copy, answer.last) == record;
-        let is_named = |copy: &LogCopy| matches!(copy.process, ProcessId::Broker(broker) if answer.isr.contains(broker));
+        let required = usize::try_from(response.min_insync).unwrap_or(usize::MAX).min(ledger.min_replicas);
+        let Some(leader) = ledger.replica(ctx.event.process) else { return };
+        let record = ledger.entry(leader, response.last);
+        let has_record = |replica: &ReplicaLog| ledger.entry(replica, response.last) == record;
+        let is_in_isr =
+            |replica: &ReplicaLog| matches!(replica.process, ProcessId::Broker(broker) if response.isr.contains(broker));
         // The leader considers what the followers have fetched, not what they currently store. After fetching
         // the record, a follower may have lost it or deleted it through retention.
-        let held = |copy: &LogCopy| is_named(copy) && ledger.entry_before_loss(copy, answer.last) == record;
-        let is_committed = record.is_some() && ledger.committed(answer.last) == record;
-        let outlived = |copy: &LogCopy| is_named(copy) && is_committed && answer.last < copy.start && answer.last < copy.agreed();
+        let had_before_loss =
+            |replica: &ReplicaLog| is_in_isr(replica) && ledger.entry_before_loss(replica, response.last) == record;
+        let is_committed = record.is_some() && ledger.committed(response.last) == record;
+        let deleted_by_retention = |replica: &ReplicaLog| {
+            is_in_isr(replica) && is_committed && response.last < replica.start && response.last < replica.matched_end()
+        };
         // An idempotent producer retried a batch whose records have since been removed by compaction or retention. The leader still
         // recognizes the retry as a duplicate.
-        let was_cleaned = record.is_none() && answer.last < leader.end();
-        let had = |copy: &LogCopy| is_named(copy) && answer.last < copy.agreed().max(copy.agreed_before_loss());
-        let counts = |copy: &&LogCopy| {
-            if was_cleaned { had(copy) } else { record.is_some() && (holds(copy) || held(copy) || outlived(copy)) }
+        let was_cleaned = record.is_none() && response.last < leader.end();
+        let had_offset = |replica: &ReplicaLog| {
+            is_in_isr(replica) && response.last < replica.matched_end().max(replica.matched_end_before_loss())
         };
-        let copies = ledger.copies().iter().filter(counts).count();
-        if answer.isr.len() < wanted || copies < wanted {
+        let qualifies = |replica: &&ReplicaLog| {
+            if was_cleaned {
+                had_offset(replica)
+            } else {
+                record.is_some() && (has_record(replica) || had_before_loss(replica) || deleted_by_retention(replica))
+            }
+        };
+        let replica_count = ledger.replicas().iter().filter(qualifies).count();
+        if response.isr.len() < required || replica_count < required {
             let detail = format!(
-                "{} was acknowledged while stored on {} (ISR {}), but min.insync.replicas is {wanted}",
-                ctx.names.place(ledger.partition, answer.last),
-                counted(copies, "replica"),
-                answer.isr,
+                "{} was acknowledged while stored on {} (ISR {}), but min.insync.replicas is {required}",
+                ctx.names.location(ledger.partition, response.last),
+                counted(replica_count, "replica"),
+                response.isr,
             );
-            self.finding.violate(ctx, ViolationKind("below-min-isr"), Some(ledger.place(answer.last)), detail);
+            self.finding.violate(ctx, ViolationKind("below-min-isr"), Some(ledger.position(response.last)), detail);
         }
     }
 
     fn acknowledge(&mut self, ctx: CheckContext<'_>, partition: TopicPartition, acks: Acks, offset: Offset) {
         // A leader's response identifies the last record of a batch and covers all earlier offsets.
-        let covered = self.answered.get(&partition).is_some_and(|end| offset < *end);
+        let covered = self.acked_offsets.get(&partition).is_some_and(|end| offset < *end);
         if acks == Acks::All && !covered && !self.finding.is_violated() {
             let name = ctx.names.process(ctx.event.process);
-            let place = ctx.names.place(partition, offset);
-            let detail = format!("{place} was acknowledged to {name} with acks=all, but no leader reported it as committed");
-            self.finding.violate(ctx, ViolationKind("not-committed"), Some(Place::new(partition, offset)), detail);
+            let location = ctx.names.location(partition, offset);
+            let detail = format!("{location} was acknowledged to {name} with acks=all, but no leader reported it as committed");
+            self.finding.violate(ctx, ViolationKind("not-committed"), Some(LogPosition::new(partition, offset)), detail);
         }
     }
 }
 
 impl Check for AckOnMinIsr {
-    const CLAIM: Claim = Claim {
+    const INFO: CheckInfo = CheckInfo {
         name: "ack-on-min-isr",
         sentence: "A record acknowledged with acks=all is stored on at least min.insync.replicas replicas.",
         needs: "responses to acks=all requests",
@@ -102,7 +112,7 @@ impl Check for AckOnMinIsr {
         advisory: false,
     };
 
-    fn precedes(fact: &Fact) -> bool {
+    fn observes_before(fact: &Fact) -> bool {
         matches!(fact, Fact::Replica(ReplicaFact::ProduceCommitted { .. }) | Fact::Client(ClientFact::SendAcknowledged { .. }))
     }
 
@@ -111,7 +121,7 @@ impl Check for AckOnMinIsr {
         match &ctx.event.fact {
             Fact::Replica(ReplicaFact::ProduceCommitted { partition, last, isr, min_insync, .. }) => {
                 if let Some(ledger) = shared.ledger.partition(*partition) {
-                    self.judge(ctx, ledger, ProduceAnswer { last: *last, isr: *isr, min_insync: *min_insync });
+                    self.evaluate(ctx, ledger, ProduceResponse { last: *last, isr: *isr, min_insync: *min_insync });
                 }
             }
             Fact::Client(ClientFact::SendAcknowledged { partition, acks, offset: Some(offset), .. }) => {
@@ -122,7 +132,7 @@ impl Check for AckOnMinIsr {
     }
 
     fn finish(self, end: &RunEnd<'_>) -> CheckResult {
-        let promise = ClaimPromise::when(end.promises.acks.contains(&Acks::All), "no producer uses acks=all");
-        self.finding.result(&Self::CLAIM, promise, end)
+        let guarantee = CheckGuarantee::when(end.guarantees.acks.contains(&Acks::All), "no producer uses acks=all");
+        self.finding.result(&Self::INFO, guarantee, end)
     }
 }

@@ -20,16 +20,16 @@
 
 use crate::check::change::ObservedChange;
 use crate::check::durability::acked::{AckedRecords, never_stored};
-use crate::check::finding::{CheckContext, ClaimPromise};
+use crate::check::finding::{CheckContext, CheckGuarantee};
 use crate::check::list::{Check, RunEnd, Shared};
-use crate::check::{CheckResult, Claim};
+use crate::check::{CheckInfo, CheckResult};
 use tribunal_model::event::Acks;
 
 #[derive(Clone, Debug, Default)]
 pub(in crate::check) struct AcksAllDurable(pub(in crate::check) AckedRecords);
 
 impl Check for AcksAllDurable {
-    const CLAIM: Claim = Claim {
+    const INFO: CheckInfo = CheckInfo {
         name: "acks-all-durable",
         sentence: "No record acknowledged with acks=all is lost.",
         needs: "records acknowledged with acks=all",
@@ -38,26 +38,26 @@ impl Check for AcksAllDurable {
     };
 
     #[inline(always)]
-    fn follow(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>, change: ObservedChange<'_>) {
+    fn on_change(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>, change: ObservedChange<'_>) {
         match change {
             ObservedChange::Acknowledged { partition, record, .. } if record.acks == Acks::All => {
-                let ledger = shared.ledger.of(partition);
-                match shared.reused_sequence(partition, record) {
+                let ledger = shared.ledger.expect_partition(partition);
+                match shared.reused_sequence_bug(partition, record) {
                     None => self.0.acknowledge(ctx, ledger, record),
-                    fault => self.0.finding.add_unless(fault, never_stored(ctx, ledger, record)),
+                    fault => self.0.finding.add_unless_known_bug(fault, never_stored(ctx, ledger, record)),
                 }
             }
-            _ => self.0.follow(ctx, &shared.ledger, change),
+            _ => self.0.on_change(ctx, &shared.ledger, change),
         }
     }
 
     fn finish(mut self, end: &RunEnd<'_>) -> CheckResult {
-        self.0.judge_end(end.ledger, end.live, end.names);
-        let promise = if end.promises.acks.contains(&Acks::All) {
-            self.0.finding.unless_beyond(end.promises.copies_are_kept())
+        self.0.evaluate_end(end.ledger, end.liveness, end.names);
+        let guarantee = if end.guarantees.acks.contains(&Acks::All) {
+            self.0.finding.effective_guarantee(end.guarantees.isr_durability())
         } else {
-            ClaimPromise::when(false, "no producer uses acks=all")
+            CheckGuarantee::when(false, "no producer uses acks=all")
         };
-        self.0.finding.result(&Self::CLAIM, promise, end)
+        self.0.finding.result(&Self::INFO, guarantee, end)
     }
 }

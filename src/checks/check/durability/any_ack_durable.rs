@@ -11,16 +11,16 @@
 
 use crate::check::change::ObservedChange;
 use crate::check::durability::acked::AckedRecords;
-use crate::check::finding::{CheckContext, ClaimPromise};
+use crate::check::finding::{CheckContext, CheckGuarantee};
 use crate::check::list::{Check, RunEnd, Shared};
-use crate::check::{CheckResult, Claim};
+use crate::check::{CheckInfo, CheckResult};
 use tribunal_model::event::Acks;
 
 #[derive(Clone, Debug, Default)]
 pub(in crate::check) struct AnyAckDurable(pub(in crate::check) AckedRecords);
 
 impl Check for AnyAckDurable {
-    const CLAIM: Claim = Claim {
+    const INFO: CheckInfo = CheckInfo {
         name: "any-ack-durable",
         sentence: "No acknowledged record is lost (advisory: acks=1 does not guarantee this).",
         needs: "acknowledged records",
@@ -29,19 +29,19 @@ impl Check for AnyAckDurable {
     };
 
     #[inline(always)]
-    fn follow(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>, change: ObservedChange<'_>) {
+    fn on_change(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>, change: ObservedChange<'_>) {
         match change {
             ObservedChange::Acknowledged { partition, record, .. } if record.acks != Acks::None => {
-                self.0.acknowledge(ctx, shared.ledger.of(partition), record);
+                self.0.acknowledge(ctx, shared.ledger.expect_partition(partition), record);
             }
-            ObservedChange::DiskReplaced => self.0.judge_new_disk(ctx, &shared.ledger, &shared.live),
-            _ => self.0.follow(ctx, &shared.ledger, change),
+            ObservedChange::DiskReplaced => self.0.evaluate_new_disk(ctx, &shared.ledger, &shared.liveness),
+            _ => self.0.on_change(ctx, &shared.ledger, change),
         }
     }
 
     fn finish(mut self, end: &RunEnd<'_>) -> CheckResult {
-        self.0.judge_end(end.ledger, end.live, end.names);
-        let promise = self.0.finding.unless_beyond(ClaimPromise::MADE);
-        self.0.finding.result(&Self::CLAIM, promise, end)
+        self.0.evaluate_end(end.ledger, end.liveness, end.names);
+        let guarantee = self.0.finding.effective_guarantee(CheckGuarantee::APPLIES);
+        self.0.finding.result(&Self::INFO, guarantee, end)
     }
 }

@@ -24,8 +24,8 @@ use crate::check::change::ObservedChange;
 use crate::check::finding::{CheckContext, Finding};
 use crate::check::list::{Check, RunEnd, Shared};
 use crate::check::shared::ledger::PartitionLedger;
-use crate::check::shared::log_copy::LogCopy;
-use crate::check::{CheckResult, Claim, ViolationKind};
+use crate::check::shared::replica_log::ReplicaLog;
+use crate::check::{CheckInfo, CheckResult, ViolationKind};
 use tribunal_model::event::{PartitionFacts, TruncationReason};
 use tribunal_model::ids::{BrokerSet, LeaderEpoch, Offset, ProcessId, TopicPartition};
 
@@ -36,94 +36,94 @@ pub(in crate::check) struct CommittedKept {
 }
 
 impl CommittedKept {
-    fn judge_replica(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger, process: ProcessId) {
+    fn evaluate_replica(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger, process: ProcessId) {
         if ledger.is_candidate(process) {
             let role = if ledger.is_in_sync(process) { "is in the ISR" } else { "is an eligible leader replica" };
-            self.require(ctx, ledger, process, role);
+            self.require_committed(ctx, ledger, process, role);
         }
     }
 
     /// Checks a truncation of the metadata log before the truncation is applied.
-    fn judge_metadata_cut(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger, to: Offset) {
-        let Some(copy) = ledger.copy(ctx.event.process).filter(|copy| !copy.is_suspect) else { return };
-        self.metadata.judge();
+    fn evaluate_metadata_truncation(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger, to: Offset) {
+        let Some(replica) = ledger.replica(ctx.event.process).filter(|replica| !replica.is_suspect) else { return };
+        self.metadata.count_case();
         // A node may truncate uncommitted records and records that diverge from the committed log.
-        let kept = copy.agreed().min(ledger.committed_end());
-        if to < kept {
+        let required_end = replica.matched_end().min(ledger.committed_end());
+        if to < required_end {
             let name = ctx.names.process(ctx.event.process);
-            let place = ctx.names.place(ledger.partition, to);
+            let location = ctx.names.location(ledger.partition, to);
             let detail = format!(
-                "{name} truncated the committed record at {place} (the committed log ends at offset {})",
+                "{name} truncated the committed record at {location} (the committed log ends at offset {})",
                 ledger.committed_end()
             );
-            self.metadata.violate(ctx, ViolationKind("truncated"), Some(ledger.place(to)), detail);
+            self.metadata.violate(ctx, ViolationKind("truncated"), Some(ledger.position(to)), detail);
         }
     }
 
     /// Checks a `PartitionChanged` event. `before` holds the previous partition state.
-    fn judge_change(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger, before: Option<&PartitionFacts>) {
+    fn evaluate_change(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger, before: Option<&PartitionFacts>) {
         let Some(now) = &ledger.facts else { return };
         let old_isr = before.map_or(BrokerSet::EMPTY, |before| before.isr);
         let old_elr = before.map_or(BrokerSet::EMPTY, |before| before.elr);
         if let Some(leader) = now.leader.filter(|leader| before.is_none_or(|before| before.leader != Some(*leader))) {
-            self.require(ctx, ledger, ProcessId::Broker(leader), "was elected leader");
+            self.require_committed(ctx, ledger, ProcessId::Broker(leader), "was elected leader");
         }
         for broker in now.isr.iter().filter(|broker| !old_isr.contains(*broker)) {
-            self.require(ctx, ledger, ProcessId::Broker(broker), "joined the ISR");
+            self.require_committed(ctx, ledger, ProcessId::Broker(broker), "joined the ISR");
         }
         // Like an ISR member, an eligible leader replica must be safe to elect without data loss (KIP-966).
         for broker in now.elr.iter().filter(|broker| !old_elr.contains(*broker)) {
-            self.require(ctx, ledger, ProcessId::Broker(broker), "became an eligible leader replica");
+            self.require_committed(ctx, ledger, ProcessId::Broker(broker), "became an eligible leader replica");
         }
     }
 
     /// Reports that a leader committed a different record at an offset that was already committed.
-    fn judge_conflict(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger, offset: Offset, epoch: LeaderEpoch) {
+    fn evaluate_conflict(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger, offset: Offset, epoch: LeaderEpoch) {
         let name = ctx.names.process(ctx.event.process);
         let detail = format!(
             "{name} committed a different record at {}, although a record was already committed at that offset",
-            ctx.names.place(ledger.partition, offset)
+            ctx.names.location(ledger.partition, offset)
         );
         let kind = ViolationKind("overwritten");
-        if ledger.is_given_up(epoch) {
-            return self.data.note_unpromised(ctx, kind, ledger.place(offset), detail);
+        if ledger.is_loss_allowed_in(epoch) {
+            return self.data.note_allowed(ctx, kind, ledger.position(offset), detail);
         }
         let finding = if ledger.is_data() { &mut self.data } else { &mut self.metadata };
-        finding.violate(ctx, kind, Some(ledger.place(offset)), detail);
+        finding.violate(ctx, kind, Some(ledger.position(offset)), detail);
     }
 
-    fn require(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger, process: ProcessId, role: &str) {
+    fn require_committed(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger, process: ProcessId, role: &str) {
         if self.data.is_violated() || ledger.committed_end() == Offset::ZERO {
             return;
         }
-        self.data.judge();
-        let copy = ledger.copy(process);
+        self.data.count_case();
+        let replica = ledger.replica(process);
         // The controller cannot know that a disk has lost data. The affected replica is checked again after it has left the ISR and
         // the eligible leader replicas.
-        if copy.is_some_and(|copy| copy.is_suspect || ledger.holds_all_committed(copy)) {
+        if replica.is_some_and(|replica| replica.is_suspect || ledger.has_all_committed(replica)) {
             return;
         }
-        let offset = copy.map_or(Offset::ZERO, LogCopy::agreed);
-        let end = copy.map_or(Offset::ZERO, LogCopy::end);
+        let offset = replica.map_or(Offset::ZERO, ReplicaLog::matched_end);
+        let end = replica.map_or(Offset::ZERO, ReplicaLog::end);
         let detail = format!(
             "the committed record at {} is missing from a replica (the committed log ends at offset {}): {} {role}, but \
              its log {}",
-            ctx.names.place(ledger.partition, offset),
+            ctx.names.location(ledger.partition, offset),
             ledger.committed_end(),
             ctx.names.process(process),
             if offset < end { "has a different record at that offset".to_owned() } else { format!("ends at offset {end}") },
         );
         let kind = ViolationKind("missing-from-replica");
         // Every eligible replica shut down uncleanly. Kafka still elects one of them, even though its log may be missing records.
-        if ledger.is_beyond_promise {
-            return self.data.note_unpromised(ctx, kind, ledger.place(offset), detail);
+        if ledger.is_loss_allowed {
+            return self.data.note_allowed(ctx, kind, ledger.position(offset), detail);
         }
-        self.data.violate(ctx, kind, Some(ledger.place(offset)), detail);
+        self.data.violate(ctx, kind, Some(ledger.position(offset)), detail);
     }
 }
 
 impl Check for CommittedKept {
-    const CLAIM: Claim = Claim {
+    const INFO: CheckInfo = CheckInfo {
         name: "committed-kept",
         sentence: "No committed record is lost.",
         needs: "ISR or log changes after a record was committed",
@@ -132,43 +132,47 @@ impl Check for CommittedKept {
     };
 
     #[inline(always)]
-    fn follow(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>, change: ObservedChange<'_>) {
+    fn on_change(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>, change: ObservedChange<'_>) {
         let process = ctx.event.process;
         match change {
             // A log that ends before the leader's log start offset is replaced by a snapshot, which contains the committed state
             // (KIP-630).
-            ObservedChange::Truncating { partition: TopicPartition::METADATA, to, why }
-                if why != TruncationReason::BehindLogStart =>
+            ObservedChange::Truncating { partition: TopicPartition::METADATA, to, reason }
+                if reason != TruncationReason::BehindLogStart =>
             {
-                self.judge_metadata_cut(ctx, shared.ledger.of(TopicPartition::METADATA), to);
+                self.evaluate_metadata_truncation(ctx, shared.ledger.expect_partition(TopicPartition::METADATA), to);
             }
             ObservedChange::Truncated { partition, .. } | ObservedChange::LogDeleted { partition } => {
-                self.judge_replica(ctx, shared.ledger.of(partition), process);
+                self.evaluate_replica(ctx, shared.ledger.expect_partition(partition), process);
             }
-            ObservedChange::Recovered { recovery, .. } => self.judge_replica(ctx, shared.ledger.of(recovery.partition), process),
-            ObservedChange::PartitionChanged { partition, before } => self.judge_change(ctx, shared.ledger.of(partition), before),
+            ObservedChange::Recovered { recovery, .. } => {
+                self.evaluate_replica(ctx, shared.ledger.expect_partition(recovery.partition), process)
+            }
+            ObservedChange::PartitionChanged { partition, before } => {
+                self.evaluate_change(ctx, shared.ledger.expect_partition(partition), before)
+            }
             ObservedChange::Committed { partition, epoch, commit, .. } => {
                 // The first commit of a new quorum leader shows whether that leader has the metadata that earlier leaders
                 // committed.
                 if partition == TopicPartition::METADATA
                     && (Offset(1)..commit.to).contains(&commit.from)
-                    && shared.ledger.of(partition).committed_before(epoch) == commit.from
+                    && shared.ledger.expect_partition(partition).committed_before(epoch) == commit.from
                 {
-                    self.metadata.judge();
+                    self.metadata.count_case();
                 }
                 if let Some(offset) = commit.differs_at {
-                    self.judge_conflict(ctx, shared.ledger.of(partition), offset, epoch);
+                    self.evaluate_conflict(ctx, shared.ledger.expect_partition(partition), offset, epoch);
                 }
             }
-            ObservedChange::DiskLied { partition } => {
-                self.data.forgive(ctx.event, partition);
-                self.metadata.forgive(ctx.event, partition);
+            ObservedChange::DiskReadCorrupted { partition } => {
+                self.data.retract(ctx.event, partition);
+                self.metadata.retract(ctx.event, partition);
             }
             _ => {}
         }
     }
 
     fn finish(self, end: &RunEnd<'_>) -> CheckResult {
-        self.data.result_with_metadata(self.metadata, &Self::CLAIM, end)
+        self.data.result_with_metadata(self.metadata, &Self::INFO, end)
     }
 }

@@ -16,7 +16,7 @@ use crate::check::change::ObservedChange;
 use crate::check::finding::{CheckContext, Finding};
 use crate::check::list::{Check, RunEnd, Shared};
 use crate::check::shared::ledger::PartitionLedger;
-use crate::check::{CheckResult, Claim, ViolationKind};
+use crate::check::{CheckInfo, CheckResult, ViolationKind};
 use tribunal_model::ids::{LeaderEpoch, Offset, ProcessId};
 
 #[derive(Clone, Debug, Default)]
@@ -26,19 +26,19 @@ pub(in crate::check) struct LeaderCompleteness {
 }
 
 impl LeaderCompleteness {
-    fn judge(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger, leader: ProcessId, epoch: LeaderEpoch) {
+    fn evaluate(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger, leader: ProcessId, epoch: LeaderEpoch) {
         // The first leader has no predecessor.
         if epoch == LeaderEpoch::ZERO || (!ledger.is_data() && ledger.committed_end() == Offset::ZERO) {
             return;
         }
-        self.finding(ledger).judge();
-        self.require(ctx, ledger, leader, epoch, ledger.committed_before(epoch));
+        self.finding(ledger).count_case();
+        self.require_committed(ctx, ledger, leader, epoch, ledger.committed_before(epoch));
     }
 
     /// Verifies that any newer leader has the records that the leader of `epoch` committed below `end`.
-    fn judge_commit(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger, epoch: LeaderEpoch, end: Offset) {
+    fn evaluate_commit(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger, epoch: LeaderEpoch, end: Offset) {
         if let Some((leader, _)) = ledger.newest_leader.filter(|(_, newest)| *newest > epoch) {
-            self.require(ctx, ledger, leader, epoch, end);
+            self.require_committed(ctx, ledger, leader, epoch, end);
         }
     }
 
@@ -46,29 +46,36 @@ impl LeaderCompleteness {
         if ledger.is_data() { &mut self.data } else { &mut self.metadata }
     }
 
-    fn require(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger, leader: ProcessId, epoch: LeaderEpoch, end: Offset) {
-        let Some(copy) = ledger.copy(leader) else { return };
-        if copy.agreed() >= end || self.finding(ledger).is_violated() {
+    fn require_committed(
+        &mut self,
+        ctx: CheckContext<'_>,
+        ledger: &PartitionLedger,
+        leader: ProcessId,
+        epoch: LeaderEpoch,
+        end: Offset,
+    ) {
+        let Some(replica) = ledger.replica(leader) else { return };
+        if replica.matched_end() >= end || self.finding(ledger).is_violated() {
             return;
         }
-        let offset = copy.agreed();
+        let offset = replica.matched_end();
         let detail = format!(
             "a new leader lacks the committed record at {}: an earlier leader committed up to offset {end}, but the log \
              of {} {}",
-            ctx.names.place(ledger.partition, offset),
+            ctx.names.location(ledger.partition, offset),
             ctx.names.process(leader),
-            if offset < copy.end() { "has a different record there".to_owned() } else { format!("ends at offset {offset}") },
+            if offset < replica.end() { "has a different record there".to_owned() } else { format!("ends at offset {offset}") },
         );
         let kind = ViolationKind("missing-from-leader");
-        if ledger.is_given_up(epoch) {
-            return self.data.note_unpromised(ctx, kind, ledger.place(offset), detail);
+        if ledger.is_loss_allowed_in(epoch) {
+            return self.data.note_allowed(ctx, kind, ledger.position(offset), detail);
         }
-        self.finding(ledger).violate(ctx, kind, Some(ledger.place(offset)), detail);
+        self.finding(ledger).violate(ctx, kind, Some(ledger.position(offset)), detail);
     }
 }
 
 impl Check for LeaderCompleteness {
-    const CLAIM: Claim = Claim {
+    const INFO: CheckInfo = CheckInfo {
         name: "leader-completeness",
         sentence: "A new leader has every record that earlier leaders committed.",
         needs: "leader changes",
@@ -77,19 +84,19 @@ impl Check for LeaderCompleteness {
     };
 
     #[inline(always)]
-    fn follow(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>, change: ObservedChange<'_>) {
+    fn on_change(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>, change: ObservedChange<'_>) {
         match change {
             ObservedChange::BecameLeader { partition, epoch } => {
-                self.judge(ctx, shared.ledger.of(partition), ctx.event.process, epoch);
+                self.evaluate(ctx, shared.ledger.expect_partition(partition), ctx.event.process, epoch);
             }
             ObservedChange::Committed { partition, epoch, end, .. } => {
-                self.judge_commit(ctx, shared.ledger.of(partition), epoch, end);
+                self.evaluate_commit(ctx, shared.ledger.expect_partition(partition), epoch, end);
             }
             _ => {}
         }
     }
 
     fn finish(self, end: &RunEnd<'_>) -> CheckResult {
-        self.data.result_with_metadata(self.metadata, &Self::CLAIM, end)
+        self.data.result_with_metadata(self.metadata, &Self::INFO, end)
     }
 }

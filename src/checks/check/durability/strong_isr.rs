@@ -16,8 +16,8 @@ use crate::check::change::ObservedChange;
 use crate::check::finding::{CheckContext, Finding};
 use crate::check::list::{Check, RunEnd, Shared};
 use crate::check::shared::ledger::PartitionLedger;
-use crate::check::shared::log_copy::LogCopy;
-use crate::check::{CheckResult, Claim, ViolationKind};
+use crate::check::shared::replica_log::ReplicaLog;
+use crate::check::{CheckInfo, CheckResult, ViolationKind};
 use tribunal_model::ids::Offset;
 
 #[derive(Clone, Debug, Default)]
@@ -27,14 +27,14 @@ pub(in crate::check) struct StrongIsr(Finding);
 pub(in crate::check) fn describe(
     ctx: CheckContext<'_>,
     ledger: &PartitionLedger,
-    leader: &LogCopy,
-    member: &LogCopy,
+    leader: &ReplicaLog,
+    member: &ReplicaLog,
     offset: Offset,
     set: &str,
 ) -> String {
     format!(
         "{} is below the high watermark ({}) of leader {}, but {}, a member of {set}, has {}",
-        ctx.names.place(ledger.partition, offset),
+        ctx.names.location(ledger.partition, offset),
         leader.high_watermark,
         ctx.names.process(leader.process),
         ctx.names.process(member.process),
@@ -43,7 +43,7 @@ pub(in crate::check) fn describe(
 }
 
 impl Check for StrongIsr {
-    const CLAIM: Claim = Claim {
+    const INFO: CheckInfo = CheckInfo {
         name: "strong-isr",
         sentence: "All members of the controller's ISR have identical logs below the leader's high watermark.",
         needs: "comparisons of a leader with its ISR",
@@ -52,29 +52,31 @@ impl Check for StrongIsr {
     };
 
     #[inline(always)]
-    fn follow(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>, change: ObservedChange<'_>) {
+    fn on_change(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>, change: ObservedChange<'_>) {
         match change {
             ObservedChange::IsrCompared { partition, comparison } if !self.0.is_violated() => {
-                self.0.judge_cases(comparison.pairs);
-                let ledger = shared.ledger.of(partition);
-                let copies = comparison.first.map(|found| (ledger.copy(found.leader), ledger.copy(found.member), found.offset));
-                if let Some((Some(leader), Some(member), offset)) = copies {
-                    let detail = describe(ctx, ledger, leader, member, offset, &format!("the {}", standing(ledger, member)));
-                    self.0.violate(ctx, ViolationKind("logs-differ"), Some(ledger.place(offset)), detail);
+                self.0.count_cases(comparison.pairs);
+                let ledger = shared.ledger.expect_partition(partition);
+                let replicas =
+                    comparison.first.map(|found| (ledger.replica(found.leader), ledger.replica(found.member), found.offset));
+                if let Some((Some(leader), Some(member), offset)) = replicas {
+                    let detail =
+                        describe(ctx, ledger, leader, member, offset, &format!("the {}", describe_membership(ledger, member)));
+                    self.0.violate(ctx, ViolationKind("logs-differ"), Some(ledger.position(offset)), detail);
                 }
             }
-            ObservedChange::DiskLied { partition } => self.0.forgive(ctx.event, partition),
+            ObservedChange::DiskReadCorrupted { partition } => self.0.retract(ctx.event, partition),
             _ => {}
         }
     }
 
     fn finish(self, end: &RunEnd<'_>) -> CheckResult {
-        self.0.result(&Self::CLAIM, end.promises.copies_are_kept(), end)
+        self.0.result(&Self::INFO, end.guarantees.isr_durability(), end)
     }
 }
 
 /// Describes the set that contains `member`, which is either the ISR or the eligible leader replicas.
-fn standing(ledger: &PartitionLedger, member: &LogCopy) -> String {
+fn describe_membership(ledger: &PartitionLedger, member: &ReplicaLog) -> String {
     if ledger.is_in_sync(member.process) {
         return format!("ISR {}", ledger.isr());
     }

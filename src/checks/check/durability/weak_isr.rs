@@ -19,8 +19,8 @@ use crate::check::durability::strong_isr::describe;
 use crate::check::finding::{CheckContext, Finding};
 use crate::check::list::{Check, RunEnd, Shared};
 use crate::check::shared::ledger::PartitionLedger;
-use crate::check::shared::log_copy::LogCopy;
-use crate::check::{CheckResult, Claim, ViolationKind};
+use crate::check::shared::replica_log::ReplicaLog;
+use crate::check::{CheckInfo, CheckResult, ViolationKind};
 use tribunal_model::event::{Fact, ReplicaFact};
 use tribunal_model::ids::ProcessId;
 
@@ -30,37 +30,37 @@ pub(in crate::check) struct WeakIsr(Finding);
 impl WeakIsr {
     /// Compares each leader's log with the logs of the replicas in its local ISR. If `is_compared` is true, the members of the
     /// committed ISR have already passed this comparison and are skipped.
-    fn judge(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger, is_compared: bool) {
+    fn evaluate(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger, is_compared: bool) {
         if self.0.is_violated() || !ledger.is_data() {
             return;
         }
-        for leader in ledger.standing_leaders() {
+        for leader in ledger.intact_leaders() {
             if leader.high_watermark <= leader.start {
                 continue;
             }
-            self.0.judge();
-            if is_compared && ledger.candidates().covers(leader.quorum.isr) {
+            self.0.count_case();
+            if is_compared && ledger.candidates().is_superset(leader.isr_state.isr) {
                 continue;
             }
-            for member in ledger.copies().iter().filter(|member| member.process != leader.process) {
+            for member in ledger.replicas().iter().filter(|member| member.process != leader.process) {
                 let ProcessId::Broker(broker) = member.process else { continue };
-                if leader.quorum.isr.contains(broker) && !leader.quorum.excused.contains(broker) && !member.is_suspect {
+                if leader.isr_state.isr.contains(broker) && !leader.isr_state.exempt.contains(broker) && !member.is_suspect {
                     self.compare(ctx, ledger, leader, member);
                 }
             }
         }
     }
 
-    fn compare(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger, leader: &LogCopy, member: &LogCopy) {
+    fn compare(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger, leader: &ReplicaLog, member: &ReplicaLog) {
         if let Some(offset) = ledger.first_difference(leader, member, leader.high_watermark) {
-            let detail = describe(ctx, ledger, leader, member, offset, &format!("the leader's local ISR {}", leader.quorum.isr));
-            self.0.violate(ctx, ViolationKind("logs-differ"), Some(ledger.place(offset)), detail);
+            let detail = describe(ctx, ledger, leader, member, offset, &format!("the leader's local ISR {}", leader.isr_state.isr));
+            self.0.violate(ctx, ViolationKind("logs-differ"), Some(ledger.position(offset)), detail);
         }
     }
 }
 
 impl Check for WeakIsr {
-    const CLAIM: Claim = Claim {
+    const INFO: CheckInfo = CheckInfo {
         name: "weak-isr",
         sentence: "All members of the leader's local ISR have identical logs below the leader's high watermark.",
         needs: "comparisons of a leader with its local ISR",
@@ -74,22 +74,22 @@ impl Check for WeakIsr {
 
     fn observe(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>) {
         if let Fact::Replica(ReplicaFact::IsrAdopted { partition, .. }) = &ctx.event.fact {
-            self.judge(ctx, shared.ledger.of(*partition), false);
+            self.evaluate(ctx, shared.ledger.expect_partition(*partition), false);
         }
     }
 
     #[inline(always)]
-    fn follow(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>, change: ObservedChange<'_>) {
+    fn on_change(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>, change: ObservedChange<'_>) {
         match change {
             ObservedChange::IsrCompared { partition, comparison } => {
-                self.judge(ctx, shared.ledger.of(partition), comparison.first.is_none());
+                self.evaluate(ctx, shared.ledger.expect_partition(partition), comparison.first.is_none());
             }
-            ObservedChange::DiskLied { partition } => self.0.forgive(ctx.event, partition),
+            ObservedChange::DiskReadCorrupted { partition } => self.0.retract(ctx.event, partition),
             _ => {}
         }
     }
 
     fn finish(self, end: &RunEnd<'_>) -> CheckResult {
-        self.0.result(&Self::CLAIM, end.promises.copies_are_kept(), end)
+        self.0.result(&Self::INFO, end.guarantees.isr_durability(), end)
     }
 }

@@ -18,9 +18,9 @@
 
 use tribunal_model::sorted::{SortedMap, SortedSet};
 
-use super::super::finding::{CheckContext, ClaimPromise, Finding};
+use super::super::finding::{CheckContext, CheckGuarantee, Finding};
 use super::super::list::{Check, RunEnd, Shared};
-use super::super::{CheckResult, Claim, Place, ViolationKind};
+use super::super::{CheckInfo, CheckResult, LogPosition, ViolationKind};
 use tribunal_model::event::{
     ApiKey, ClientFact, CommitFacts, ControllerFact, Event, Fact, GroupFact, GroupId, LogFact, NetworkFact, OFFSETS_TOPIC,
     PositionReason, offsets_partition,
@@ -33,26 +33,26 @@ struct LatestOffsetFetch {
     /// The lowest committed offset of each partition since the request was sent. Partitions with an unchanged offset are omitted.
     /// `None` means that the partition had no committed offset at some point.
     lowest: SortedMap<TopicPartition, Option<Offset>>,
-    answered_by: Option<ProcessId>,
+    responder: Option<ProcessId>,
 }
 
 #[derive(Clone, Debug, Default)]
 pub(in super::super) struct FetchedOffset {
     stored: SortedMap<GroupId, SortedMap<TopicPartition, Offset>>,
-    group_of: SortedMap<ProcessId, GroupId>,
+    group_by_consumer: SortedMap<ProcessId, GroupId>,
     requests: SortedMap<ProcessId, LatestOffsetFetch>,
     /// The number of unacknowledged commit requests for each offset.
-    open: SortedMap<(GroupId, TopicPartition, Offset), u32>,
+    pending: SortedMap<(GroupId, TopicPartition, Offset), u32>,
     /// The consumers that have called commit. An OffsetCommit request from any other client is an operator's offset reset.
     committers: SortedSet<ProcessId>,
     /// The steps at which the offset resets were sent that no coordinator has appended yet.
     sent_resets: SortedSet<Step>,
     /// The partitions of `__consumer_offsets` that contain an offset reset whose commit has not been reported.
-    open_resets: SortedSet<PartitionIndex>,
+    pending_resets: SortedSet<PartitionIndex>,
     /// The number of partitions of `__consumer_offsets`.
     partitions: u32,
     /// Whether `__consumer_offsets` has a replication factor of 1.
-    has_one_copy: bool,
+    is_unreplicated: bool,
     /// The latest leader epoch and leader of each `__consumer_offsets` partition.
     coordinators: SortedMap<PartitionIndex, (LeaderEpoch, ProcessId)>,
     finding: Finding,
@@ -66,7 +66,7 @@ impl FetchedOffset {
                 // leader does.
                 let newest = self.coordinators.entry(partition.partition).or_insert((*epoch, event.process));
                 *newest = (*newest).max((*epoch, event.process));
-                if self.open_resets.remove(&partition.partition) {
+                if self.pending_resets.remove(&partition.partition) {
                     let is_hosted = |group: &&GroupId| offsets_partition(group, self.partitions) == partition.partition;
                     for group in self.stored.keys().filter(is_hosted).cloned().collect::<Vec<_>>() {
                         self.forget(&group);
@@ -76,7 +76,7 @@ impl FetchedOffset {
             GroupFact::OffsetCommitted { group, partition, offset, epoch, .. } => {
                 // An operator's commit has no member epoch.
                 if *epoch < 0 {
-                    self.open_resets.remove(&offsets_partition(group, self.partitions));
+                    self.pending_resets.remove(&offsets_partition(group, self.partitions));
                 }
                 self.store(group, *partition, Some(*offset));
             }
@@ -101,7 +101,7 @@ impl FetchedOffset {
             Some(offset) => stored.insert(partition, offset),
             None => stored.remove(&partition),
         };
-        let waiting = self.requests.iter_mut().filter(|(consumer, _)| self.group_of.get(consumer) == Some(group));
+        let waiting = self.requests.iter_mut().filter(|(consumer, _)| self.group_by_consumer.get(consumer) == Some(group));
         for (_, request) in waiting {
             // `None`, which means no committed offset, sorts below every offset.
             let lowest = request.lowest.entry(partition).or_insert(before);
@@ -110,13 +110,13 @@ impl FetchedOffset {
     }
 
     /// Increments the pending count when a commit is sent, and decrements the count when the commit succeeds.
-    fn count_open(&mut self, commit: &CommitFacts, is_sent: bool) {
+    fn count_pending(&mut self, commit: &CommitFacts, is_sent: bool) {
         for (partition, offset) in &commit.offsets {
             let key = (commit.group.clone(), *partition, *offset);
-            let open = self.open.entry(key.clone()).or_default();
-            *open = if is_sent { *open + 1 } else { open.saturating_sub(1) };
-            if *open == 0 {
-                self.open.remove(&key);
+            let pending = self.pending.entry(key.clone()).or_default();
+            *pending = if is_sent { *pending + 1 } else { pending.saturating_sub(1) };
+            if *pending == 0 {
+                self.pending.remove(&key);
             }
         }
     }
@@ -133,38 +133,43 @@ impl FetchedOffset {
             // The response must reflect every commit that preceded the request, so only later changes are tracked.
             self.requests.insert(event.process, LatestOffsetFetch::default());
         } else if let Some(request) = self.requests.get_mut(to) {
-            request.answered_by = Some(event.process);
+            request.responder = Some(event.process);
         }
     }
 
-    fn take(&mut self, ctx: CheckContext<'_>, partition: TopicPartition, answer: Option<Offset>) {
+    fn evaluate_response(&mut self, ctx: CheckContext<'_>, partition: TopicPartition, response: Option<Offset>) {
         let consumer = ctx.event.process;
-        let Some(group) = self.group_of.get(&consumer) else { return };
+        let Some(group) = self.group_by_consumer.get(&consumer) else { return };
         let Some(request) = self.requests.get(&consumer) else { return };
         let coordinator = self.coordinators.get(&offsets_partition(group, self.partitions)).map(|(_, broker)| *broker);
         // A former coordinator responds from its local state until it learns that it was replaced.
-        if coordinator.is_none() || request.answered_by != coordinator {
+        if coordinator.is_none() || request.responder != coordinator {
             return;
         }
-        self.finding.judge();
+        self.finding.count_case();
         let newest = self.stored.get(group).and_then(|stored| stored.get(&partition)).copied();
         let lowest = request.lowest.get(&partition).copied().unwrap_or(newest);
-        let is_open = |offset| self.open.contains_key(&(group.clone(), partition, offset));
-        if answer < lowest && !answer.is_some_and(is_open) {
-            let answer = answer.map_or_else(|| "no offset".to_owned(), |offset| format!("offset {offset}"));
+        let is_pending = |offset| self.pending.contains_key(&(group.clone(), partition, offset));
+        if response < lowest && !response.is_some_and(is_pending) {
+            let response = response.map_or_else(|| "no offset".to_owned(), |offset| format!("offset {offset}"));
             let detail = format!(
-                "{} received {answer} from the coordinator for {}, but group {group} had committed offset {}",
+                "{} received {response} from the coordinator for {}, but group {group} had committed offset {}",
                 ctx.names.process(consumer),
                 ctx.names.partition(partition),
                 lowest.unwrap_or_default(),
             );
-            self.finding.violate(ctx, ViolationKind("stale-offset"), lowest.map(|offset| Place { partition, offset }), detail);
+            self.finding.violate(
+                ctx,
+                ViolationKind("stale-offset"),
+                lowest.map(|offset| LogPosition { partition, offset }),
+                detail,
+            );
         }
     }
 }
 
 impl Check for FetchedOffset {
-    const CLAIM: Claim = Claim {
+    const INFO: CheckInfo = CheckInfo {
         name: "fetched-offset",
         sentence: "An OffsetFetch response never returns an offset below the group's latest committed offset.",
         needs: "committed offsets fetched",
@@ -183,35 +188,35 @@ impl Check for FetchedOffset {
             Fact::Group(fact) => self.observe_group(ctx.event, fact),
             Fact::Network(fact) => self.observe_message(ctx.event, fact),
             Fact::Log(LogFact::RecordsAppended { partition, .. }) if self.sent_resets.remove(&ctx.event.trail.origin) => {
-                self.open_resets.insert(partition.partition);
+                self.pending_resets.insert(partition.partition);
             }
             Fact::Controller(ControllerFact::TopicCreated { topic }) if topic.name == OFFSETS_TOPIC => {
-                (self.partitions, self.has_one_copy) = (topic.partitions, topic.replication_factor == 1);
+                (self.partitions, self.is_unreplicated) = (topic.partitions, topic.replication_factor == 1);
             }
             Fact::Client(ClientFact::CommitInvoked { commit }) => {
                 self.committers.insert(ctx.event.process);
-                self.count_open(commit, true);
+                self.count_pending(commit, true);
             }
-            Fact::Client(ClientFact::CommitAnswered { commit, code: None }) => self.count_open(commit, false),
+            Fact::Client(ClientFact::CommitAnswered { commit, code: None }) => self.count_pending(commit, false),
             Fact::Client(ClientFact::Subscribed { group, .. }) => {
-                self.group_of.insert(ctx.event.process, group.clone());
+                self.group_by_consumer.insert(ctx.event.process, group.clone());
             }
             Fact::Client(ClientFact::PositionSet { partition, offset, why: PositionReason::Committed, .. }) => {
-                self.take(ctx, *partition, Some(*offset));
+                self.evaluate_response(ctx, *partition, Some(*offset));
             }
             Fact::Client(ClientFact::PositionSet { partition, why: PositionReason::NoCommit, .. }) => {
-                self.take(ctx, *partition, None);
+                self.evaluate_response(ctx, *partition, None);
             }
             _ => {}
         }
     }
 
     fn finish(self, end: &RunEnd<'_>) -> CheckResult {
-        let promise = if self.has_one_copy {
-            ClaimPromise::when(false, "offsets.topic.replication.factor=1, so committed offsets are stored on only one disk")
+        let guarantee = if self.is_unreplicated {
+            CheckGuarantee::when(false, "offsets.topic.replication.factor=1, so committed offsets are stored on only one disk")
         } else {
-            end.promises.copies_are_kept()
+            end.guarantees.isr_durability()
         };
-        self.finding.result(&Self::CLAIM, promise, end)
+        self.finding.result(&Self::INFO, guarantee, end)
     }
 }

@@ -23,7 +23,7 @@ use tribunal_model::time::{Duration, Instant};
 
 /// The type of rebalancing that a group uses.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Rebalancing {
+pub enum RebalanceProtocol {
     /// The classic protocol, in which every member revokes all of its partitions before a rebalance.
     Eager,
     /// The classic protocol with cooperative rebalancing, in which members revoke only the partitions that move (KIP-429).
@@ -32,10 +32,10 @@ pub enum Rebalancing {
     Consumer,
 }
 
-impl Rebalancing {
+impl RebalanceProtocol {
     /// Returns the name used in text and `--json` output.
     #[must_use]
-    pub fn word(self) -> &'static str {
+    pub fn as_str(self) -> &'static str {
         match self {
             Self::Eager => "eager",
             Self::Cooperative => "cooperative",
@@ -48,7 +48,7 @@ impl Rebalancing {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct IdleTime {
     pub group: GroupId,
-    pub rebalancing: Rebalancing,
+    pub rebalancing: RebalanceProtocol,
     /// The number of idle periods.
     pub gaps: u64,
     /// The idle time summed over all partitions.
@@ -60,14 +60,14 @@ pub struct IdleTime {
 /// The currently idle partitions and the totals of completed idle periods.
 #[derive(Clone, Debug, Default)]
 pub(in super::super) struct IdleTimes {
-    open: SortedMap<(GroupId, TopicPartition), Instant>,
-    over: SortedMap<(GroupId, Rebalancing), (u64, Duration, Duration)>,
+    idle_since: SortedMap<(GroupId, TopicPartition), Instant>,
+    totals: SortedMap<(GroupId, RebalanceProtocol), (u64, Duration, Duration)>,
     /// The groups whose latest assignment came from the cooperative assignor.
     cooperative: SortedSet<GroupId>,
 }
 
 impl IdleTimes {
-    pub(in super::super) fn plan(&mut self, group: &GroupId, assignment: &AssignmentFacts) {
+    pub(in super::super) fn note_assignment(&mut self, group: &GroupId, assignment: &AssignmentFacts) {
         if assignment.assignor == Strategy::CooperativeSticky.text() {
             self.cooperative.insert(group.clone());
         } else {
@@ -80,7 +80,7 @@ impl IdleTimes {
         for partition in partitions {
             let mut others = groups.consumers_of(group);
             if !others.any(|(_, consumer)| consumer.owned.contains(partition)) {
-                self.open.entry((group.clone(), *partition)).or_insert(at);
+                self.idle_since.entry((group.clone(), *partition)).or_insert(at);
             }
         }
     }
@@ -94,45 +94,45 @@ impl IdleTimes {
         partition: TopicPartition,
         counts: &mut Counts,
     ) {
-        if self.open.is_empty() {
+        if self.idle_since.is_empty() {
             return;
         }
         let Some(consumer) = groups.consumer(process).filter(|consumer| consumer.owned.contains(&partition)) else { return };
-        if let Some(since) = self.open.remove(&(consumer.group.clone(), partition)) {
+        if let Some(since) = self.idle_since.remove(&(consumer.group.clone(), partition)) {
             self.count(groups, &consumer.group, at.since(since), counts);
         }
     }
 
     /// Closes the idle periods of all assigned partitions at the end of the run.
     pub(in super::super) fn finish(&mut self, at: Instant, groups: &ObservedGroups, counts: &mut Counts) {
-        for ((group, partition), since) in std::mem::take(&mut self.open) {
-            if groups.group(&group).is_some_and(|known| known.plans(partition)) {
+        for ((group, partition), since) in std::mem::take(&mut self.idle_since) {
+            if groups.group(&group).is_some_and(|observed| observed.is_assigned(partition)) {
                 self.count(groups, &group, at.since(since), counts);
             }
         }
     }
 
     /// Returns the idle times of every group that had an idle partition, ordered by group ID.
-    pub(in super::super) fn of_groups(&self) -> Vec<IdleTime> {
-        let line = |((group, rebalancing), (gaps, total, longest)): (&(GroupId, Rebalancing), &(u64, Duration, Duration))| {
-            IdleTime { group: group.clone(), rebalancing: *rebalancing, gaps: *gaps, total: *total, longest: *longest }
+    pub(in super::super) fn by_group(&self) -> Vec<IdleTime> {
+        let line = |((group, protocol), (gaps, total, longest)): (&(GroupId, RebalanceProtocol), &(u64, Duration, Duration))| {
+            IdleTime { group: group.clone(), rebalancing: *protocol, gaps: *gaps, total: *total, longest: *longest }
         };
-        self.over.iter().map(line).collect()
+        self.totals.iter().map(line).collect()
     }
 
     fn count(&mut self, groups: &ObservedGroups, group: &GroupId, span: Duration, counts: &mut Counts) {
-        let rebalancing = match groups.group(group).map(super::ObservedGroup::kind) {
-            Some(GroupKind::Consumer | GroupKind::Share) => Rebalancing::Consumer,
-            Some(GroupKind::Classic) | None if self.cooperative.contains(group) => Rebalancing::Cooperative,
-            Some(GroupKind::Classic) | None => Rebalancing::Eager,
+        let protocol = match groups.group(group).map(super::ObservedGroup::kind) {
+            Some(GroupKind::Consumer | GroupKind::Share) => RebalanceProtocol::Consumer,
+            Some(GroupKind::Classic) | None if self.cooperative.contains(group) => RebalanceProtocol::Cooperative,
+            Some(GroupKind::Classic) | None => RebalanceProtocol::Eager,
         };
         counts.partition_idle_us += span.0;
-        *match rebalancing {
-            Rebalancing::Eager => &mut counts.partition_idle_eager_us,
-            Rebalancing::Cooperative => &mut counts.partition_idle_cooperative_us,
-            Rebalancing::Consumer => &mut counts.partition_idle_consumer_us,
+        *match protocol {
+            RebalanceProtocol::Eager => &mut counts.partition_idle_eager_us,
+            RebalanceProtocol::Cooperative => &mut counts.partition_idle_cooperative_us,
+            RebalanceProtocol::Consumer => &mut counts.partition_idle_consumer_us,
         } += span.0;
-        let (gaps, total, longest) = self.over.entry((group.clone(), rebalancing)).or_default();
+        let (gaps, total, longest) = self.totals.entry((group.clone(), protocol)).or_default();
         *gaps += 1;
         *total = total.plus(span);
         *longest = (*longest).max(span);

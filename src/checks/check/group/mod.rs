@@ -8,23 +8,23 @@
 //! * [`one_owner_per_partition`] checks that two live members never process the same partition at the same time.
 //! * [`no_stale_commit`] checks that only a partition's current owner commits offsets for that partition.
 //! * [`processed`] checks at-least-once and at-most-once processing.
-//! * [`settled`] checks that groups converge, and [`rest`] checks that they then remain stable.
+//! * [`convergence`] checks that groups converge, and [`assignment_stability`] checks that they then remain stable.
 //! * [`idle_time`] measures how long partitions had no owner and is not a check.
 //!
 //! Invariant: the cost of processing an event is proportional to the number of partitions in that event.
 
+pub(super) mod assignment_stability;
+pub(super) mod convergence;
 pub(super) mod fetched_offset;
 pub(super) mod idle_time;
 pub(super) mod no_stale_commit;
 pub(super) mod one_owner_per_partition;
 pub(super) mod processed;
-pub(super) mod rest;
-pub(super) mod settled;
 
 use std::sync::Arc;
 use tribunal_model::sorted::{SortedMap, SortedSet};
 
-use super::KafkaFault;
+use super::KnownKafkaBug;
 use tribunal_model::event::{Event, GroupFact, GroupId, GroupKind, GroupState, MemberId, offsets_partition};
 use tribunal_model::ids::{LeaderEpoch, PartitionIndex, ProcessId, Step, TopicPartition};
 use tribunal_trace::Names;
@@ -39,7 +39,7 @@ pub(super) struct ObservedGroups {
     /// and its events are ignored.
     coordinators: SortedMap<PartitionIndex, (LeaderEpoch, ProcessId)>,
     /// The members that have ever had a `group.instance.id`.
-    statics: SortedSet<MemberId>,
+    static_members: SortedSet<MemberId>,
     /// The groups that have had no new assignment since their downgrade to the classic protocol. The value is whether a coordinator
     /// has loaded the group since then.
     downgraded: SortedMap<GroupId, bool>,
@@ -52,15 +52,15 @@ pub(super) struct ObservedGroups {
 pub(super) struct ObservedGroup {
     view: GroupView,
     /// The generation or epoch of the latest assignment.
-    planned: i32,
+    assignment_epoch: i32,
     /// The owner of each partition in the latest assignment.
-    plan: SortedMap<TopicPartition, MemberId>,
+    target_owners: SortedMap<TopicPartition, MemberId>,
     /// The member that owns each partition according to the reconciled assignments (KIP-848).
-    reached: SortedMap<TopicPartition, MemberId>,
-    /// Whether `plan` comes from loading a KIP-848 group, which reports the current assignments instead of the target assignment.
-    is_plan_loaded: bool,
+    reconciled_owners: SortedMap<TopicPartition, MemberId>,
+    /// Whether `target_owners` comes from loading a KIP-848 group, which reports the current assignments instead of the target assignment.
+    is_assignment_loaded: bool,
     /// Whether a static member has rejoined since the latest assignment while the group remained Stable.
-    is_static_back: bool,
+    has_static_rejoined: bool,
     /// The step at which the group's membership or assignment last changed.
     pub(super) changed_at: Step,
     /// The step of the coordinator's latest decision about the group, including changes of state.
@@ -77,7 +77,7 @@ pub(super) struct ObservedConsumer {
     /// The consumer's generation or member epoch.
     epoch: i32,
     /// Whether the application has stopped polling.
-    is_silent: bool,
+    has_stopped_polling: bool,
     pub(super) topics: Arc<Vec<String>>,
     /// The partitions that the consumer was assigned and has not revoked.
     pub(super) owned: SortedSet<TopicPartition>,
@@ -87,14 +87,14 @@ pub(super) struct ObservedConsumer {
 
 impl ObservedGroup {
     fn new(group: &GroupId) -> Self {
-        let (plan, reached) = (SortedMap::new(), SortedMap::new());
+        let (target_owners, reconciled_owners) = (SortedMap::new(), SortedMap::new());
         Self {
             view: GroupView::new(group.clone()),
-            planned: 0,
-            plan,
-            reached,
-            is_plan_loaded: false,
-            is_static_back: false,
+            assignment_epoch: 0,
+            target_owners,
+            reconciled_owners,
+            is_assignment_loaded: false,
+            has_static_rejoined: false,
             changed_at: Step(0),
             decided_at: Step(0),
         }
@@ -114,25 +114,25 @@ impl ObservedGroup {
 
     /// Returns whether a classic group has an assignment from a generation after `generation`. Under KIP-848, each member has its
     /// own epoch instead.
-    pub(super) fn is_former_generation(&self, generation: i32) -> bool {
-        self.kind() == GroupKind::Classic && (0..self.planned).contains(&generation)
+    pub(super) fn is_stale_generation(&self, generation: i32) -> bool {
+        self.kind() == GroupKind::Classic && (0..self.assignment_epoch).contains(&generation)
     }
 
     /// Returns whether `epoch` is the current epoch of a member of a KIP-848 group.
     pub(super) fn is_member_epoch(&self, member: &MemberId, epoch: i32) -> bool {
-        let reconciled = self.view.member(member).and_then(|known| known.reconciled.as_ref());
+        let reconciled = self.view.member(member).and_then(|observed| observed.reconciled.as_ref());
         self.kind() == GroupKind::Consumer && reconciled.is_some_and(|(current, _)| *current == epoch)
     }
 
     /// Returns whether the latest assignment gives the partition an owner.
-    pub(super) fn plans(&self, partition: TopicPartition) -> bool {
-        self.plan.contains_key(&partition)
+    pub(super) fn is_assigned(&self, partition: TopicPartition) -> bool {
+        self.target_owners.contains_key(&partition)
     }
 
     /// Returns whether the first cooperative rebalance revoked the partition and the second rebalance never happened. This occurs
     /// when a static member rejoins a Stable group, because the member receives its previous assignment without a rebalance.
-    fn is_half_assigned(&self, partition: TopicPartition) -> bool {
-        self.kind() == GroupKind::Classic && self.is_static_back && !self.plans(partition)
+    fn awaits_second_rebalance(&self, partition: TopicPartition) -> bool {
+        self.kind() == GroupKind::Classic && self.has_static_rejoined && !self.is_assigned(partition)
     }
 
     /// Returns the partition's owner in the coordinator's view. Classic groups use the latest assignment, and KIP-848 groups use
@@ -141,8 +141,8 @@ impl ObservedGroup {
         match self.kind() {
             // A classic assignment takes effect all at once. Under KIP-848, the assignment is a target, and a partition moves only
             // after its old owner has revoked it.
-            GroupKind::Classic => self.plan.get(&partition),
-            GroupKind::Consumer => self.reached.get(&partition),
+            GroupKind::Classic => self.target_owners.get(&partition),
+            GroupKind::Consumer => self.reconciled_owners.get(&partition),
             GroupKind::Share => None,
         }
     }
@@ -153,28 +153,29 @@ impl ObservedGroup {
         match fact {
             // A new target assignment does not move any partition yet, so the reconciled owners stay the same.
             GroupFact::AssignmentDecided { assignment, .. } => {
-                (self.planned, self.is_static_back, self.is_plan_loaded) = (assignment.epoch, false, false);
-                self.index_plan(|_| true);
+                (self.assignment_epoch, self.has_static_rejoined, self.is_assignment_loaded) = (assignment.epoch, false, false);
+                self.index_target_owners(|_| true);
             }
             GroupFact::GroupLoaded { members: assignment, kind, .. } => {
-                (self.planned, self.is_static_back, self.is_plan_loaded) = (assignment.epoch, false, *kind == GroupKind::Consumer);
-                self.index_plan(|_| true);
-                self.index_reached(|_| true);
+                (self.assignment_epoch, self.has_static_rejoined, self.is_assignment_loaded) =
+                    (assignment.epoch, false, *kind == GroupKind::Consumer);
+                self.index_target_owners(|_| true);
+                self.index_reconciled_owners(|_| true);
             }
             GroupFact::MemberLeft { member, .. } | GroupFact::MemberReconciled { member, .. } => {
-                self.index_plan(|other| other == member);
-                self.index_reached(|other| other == member);
+                self.index_target_owners(|other| other == member);
+                self.index_reconciled_owners(|other| other == member);
             }
             GroupFact::GroupProtocolChanged { .. } => {
                 // A downgraded group uses the target assignment. If that target is unknown, the latest owners are closer to it
                 // than the owners at the time of the load.
-                if std::mem::take(&mut self.is_plan_loaded) {
-                    self.plan = self.reached.clone();
+                if std::mem::take(&mut self.is_assignment_loaded) {
+                    self.target_owners = self.reconciled_owners.clone();
                 }
-                self.index_reached(|_| true);
+                self.index_reconciled_owners(|_| true);
             }
             GroupFact::MemberJoined { member, .. } => {
-                self.is_static_back |= member.instance.is_some() && self.state() == GroupState::Stable;
+                self.has_static_rejoined |= member.instance.is_some() && self.state() == GroupState::Stable;
                 return;
             }
             _ => return,
@@ -183,19 +184,19 @@ impl ObservedGroup {
     }
 
     /// Rebuilds the planned owners for the members that have changed.
-    fn index_plan(&mut self, has_changed: impl Fn(&MemberId) -> bool) {
-        self.plan.retain(|_, owner| !has_changed(owner));
-        for known in self.view.members.iter().filter(|known| has_changed(&known.member)) {
-            self.plan.extend(known.target.iter().map(|partition| (*partition, known.member.clone())));
+    fn index_target_owners(&mut self, has_changed: impl Fn(&MemberId) -> bool) {
+        self.target_owners.retain(|_, owner| !has_changed(owner));
+        for observed in self.view.members.iter().filter(|observed| has_changed(&observed.member)) {
+            self.target_owners.extend(observed.target.iter().map(|partition| (*partition, observed.member.clone())));
         }
     }
 
     /// Rebuilds the reconciled owners for the members that have changed.
-    fn index_reached(&mut self, has_changed: impl Fn(&MemberId) -> bool) {
-        self.reached.retain(|_, owner| !has_changed(owner));
-        for known in self.view.members.iter().filter(|known| has_changed(&known.member)) {
-            let owned = known.reconciled.iter().flat_map(|(_, partitions)| partitions.iter());
-            self.reached.extend(owned.map(|partition| (*partition, known.member.clone())));
+    fn index_reconciled_owners(&mut self, has_changed: impl Fn(&MemberId) -> bool) {
+        self.reconciled_owners.retain(|_, owner| !has_changed(owner));
+        for observed in self.view.members.iter().filter(|observed| has_changed(&observed.member)) {
+            let owned = observed.reconciled.iter().flat_map(|(_, partitions)| partitions.iter());
+            self.reconciled_owners.extend(owned.map(|partition| (*partition, observed.member.clone())));
         }
     }
 }
@@ -232,10 +233,12 @@ impl ObservedGroups {
     }
 
     /// Returns the known bug that leaves a partition without an owner in a Stable group, if one applies.
-    pub(super) fn why_unassigned(&self, partition: TopicPartition) -> Option<KafkaFault> {
+    pub(super) fn unassigned_bug(&self, partition: TopicPartition) -> Option<KnownKafkaBug> {
         self.groups.iter().find_map(|(id, group)| match () {
-            () if group.is_half_assigned(partition) => Some(KafkaFault::HalfAssigned),
-            () if self.downgraded.get(id) == Some(&true) && !group.plans(partition) => Some(KafkaFault::LostDowngradeRebalance),
+            () if group.awaits_second_rebalance(partition) => Some(KnownKafkaBug::HalfAssigned),
+            () if self.downgraded.get(id) == Some(&true) && !group.is_assigned(partition) => {
+                Some(KnownKafkaBug::LostDowngradeRebalance)
+            }
             () => None,
         })
     }
@@ -261,7 +264,7 @@ impl ObservedGroups {
                 return;
             }
             GroupFact::MemberJoined { member, .. } if member.instance.is_some() => {
-                self.statics.insert(member.member.clone());
+                self.static_members.insert(member.member.clone());
             }
             GroupFact::GroupStateChanged { .. }
             | GroupFact::MemberJoined { .. }
@@ -286,7 +289,7 @@ impl ObservedGroups {
     pub(super) fn join(&mut self, process: ProcessId, group: &GroupId, member: &MemberId, epoch: i32) {
         let consumer = self.consumers.entry(process).or_default();
         (consumer.group, consumer.member, consumer.epoch) = (group.clone(), member.clone(), epoch);
-        consumer.is_silent = false;
+        consumer.has_stopped_polling = false;
     }
 
     pub(super) fn assign(&mut self, process: ProcessId, group: &GroupId, partitions: &[TopicPartition]) {
@@ -297,9 +300,9 @@ impl ObservedGroups {
 
     /// Removes partitions that a consumer revoked or lost. A consumer identifies topics by name, so it may revoke a partition of a
     /// recreated topic under a different topic ID than the one that it was assigned.
-    pub(super) fn give_back(&mut self, event: &Event, partitions: &[TopicPartition], names: &Names) {
-        let is_same = |one: &TopicPartition, other: &TopicPartition| {
-            one.partition == other.partition && (one.topic == other.topic || names.topic(one.topic) == names.topic(other.topic))
+    pub(super) fn revoke(&mut self, event: &Event, partitions: &[TopicPartition], names: &Names) {
+        let is_same = |left: &TopicPartition, right: &TopicPartition| {
+            left.partition == right.partition && (left.topic == right.topic || names.topic(left.topic) == names.topic(right.topic))
         };
         if let Some(consumer) = self.consumers.get_mut(&event.process) {
             consumer.revoked_at = Some(event.step);
@@ -316,10 +319,10 @@ impl ObservedGroups {
     }
 
     /// Notes that a consumer left because its application stopped polling. The consumer has no member ID until it rejoins.
-    pub(super) fn go_silent(&mut self, process: ProcessId) {
+    pub(super) fn stop_polling(&mut self, process: ProcessId) {
         if let Some(consumer) = self.consumers.get_mut(&process) {
             consumer.member = MemberId::default();
-            consumer.is_silent = true;
+            consumer.has_stopped_polling = true;
         }
     }
 
@@ -331,7 +334,7 @@ impl ObservedGroups {
     /// Returns whether the coordinator lists the consumer's current member ID in this group.
     pub(super) fn is_member(&self, process: ProcessId, group: &GroupId) -> bool {
         let consumer = self.consumers.get(&process).filter(|consumer| consumer.group == *group);
-        consumer.zip(self.groups.get(group)).is_some_and(|(consumer, known)| known.has_member(&consumer.member))
+        consumer.zip(self.groups.get(group)).is_some_and(|(consumer, observed)| observed.has_member(&consumer.member))
     }
 
     /// Returns whether a member has revoked partitions or terminated since `step`.
@@ -346,29 +349,36 @@ impl ObservedGroups {
     }
 
     /// Returns a subscribed consumer that is polling but is missing from the coordinator's member list.
-    pub(super) fn outsider(&self, group: &GroupId) -> Option<ProcessId> {
-        let known = self.groups.get(group)?;
-        let is_out =
-            |consumer: &ObservedConsumer| !consumer.topics.is_empty() && !consumer.is_silent && !known.has_member(&consumer.member);
-        self.consumers_of(group).find(|(_, consumer)| is_out(consumer)).map(|(process, _)| process)
+    pub(super) fn missing_member(&self, group: &GroupId) -> Option<ProcessId> {
+        let observed = self.groups.get(group)?;
+        let is_missing = |consumer: &ObservedConsumer| {
+            !consumer.topics.is_empty() && !consumer.has_stopped_polling && !observed.has_member(&consumer.member)
+        };
+        self.consumers_of(group).find(|(_, consumer)| is_missing(consumer)).map(|(process, _)| process)
     }
 
     /// Returns whether a consumer is a static member whose latest assignment is older than that of its group.
     pub(super) fn is_outdated(&self, process: ProcessId, group: &GroupId) -> bool {
-        self.groups.get(group).zip(self.consumers.get(&process)).is_some_and(|(known, own)| self.has_missed_a_round(known, own))
+        self.groups
+            .get(group)
+            .zip(self.consumers.get(&process))
+            .is_some_and(|(observed, consumer)| self.has_missed_rebalance(observed, consumer))
     }
 
     /// Returns another live consumer that owns this partition and is still on the coordinator's member list.
-    pub(super) fn rival(&self, process: ProcessId, group: &GroupId, partition: TopicPartition) -> Option<ProcessId> {
-        let known = self.groups.get(group)?;
-        let is_member = |other: &ObservedConsumer| known.has_member(&other.member) && !self.has_missed_a_round(known, other);
+    pub(super) fn other_owner(&self, process: ProcessId, group: &GroupId, partition: TopicPartition) -> Option<ProcessId> {
+        let observed = self.groups.get(group)?;
+        let is_member =
+            |other: &ObservedConsumer| observed.has_member(&other.member) && !self.has_missed_rebalance(observed, other);
         let mut others = self.consumers_of(group).filter(|(other, _)| *other != process);
         others.find(|(_, other)| other.owned.contains(&partition) && is_member(other)).map(|(other, _)| other)
     }
 
     /// Returns whether a static member of a classic group kept its membership although it missed the last rebalance (KIP-345). The
     /// member's previous partitions may now have other owners.
-    fn has_missed_a_round(&self, group: &ObservedGroup, consumer: &ObservedConsumer) -> bool {
-        group.kind() == GroupKind::Classic && consumer.epoch < group.planned && self.statics.contains(&consumer.member)
+    fn has_missed_rebalance(&self, group: &ObservedGroup, consumer: &ObservedConsumer) -> bool {
+        group.kind() == GroupKind::Classic
+            && consumer.epoch < group.assignment_epoch
+            && self.static_members.contains(&consumer.member)
     }
 }

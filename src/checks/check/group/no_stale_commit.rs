@@ -9,13 +9,13 @@
 //!
 //! Under KIP-848, a member keeps its epoch while it has partitions to revoke. A commit that the member sent before it revoked a
 //! partition is therefore still valid after the handover. The check reports such a commit as a known pitfall
-//! ([`KafkaFault::CommitAfterHandover`]).
+//! ([`KnownKafkaBug::CommitAfterHandover`]).
 //!
 //! The check fails at an `OffsetCommitted` event that breaks these rules. The check is not exercised if no offset was committed.
 
-use super::super::finding::{CheckContext, ClaimPromise, Finding};
+use super::super::finding::{CheckContext, CheckGuarantee, Finding};
 use super::super::list::{Check, RunEnd, Shared};
-use super::super::{CheckResult, Claim, KafkaFault, Place, ViolationKind};
+use super::super::{CheckInfo, CheckResult, KnownKafkaBug, LogPosition, ViolationKind};
 use tribunal_model::event::{Fact, GroupFact};
 use tribunal_model::ids::Step;
 
@@ -25,47 +25,50 @@ pub(in super::super) struct NoStaleCommit {
 }
 
 impl NoStaleCommit {
-    fn judge(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>, fact: &GroupFact) {
+    fn evaluate(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>, fact: &GroupFact) {
         let GroupFact::OffsetCommitted { group, partition, offset, member, epoch, decided } = fact else { return };
         // A previous coordinator accepted this commit as part of a transaction.
         if *decided == Step::NONE {
             return;
         }
-        self.finding.judge();
+        self.finding.count_case();
         // The coordinator validates the member when it accepts the commit, but this event is emitted after replication. If the
         // group has changed since then, skip the commit, because it cannot be checked against the current assignment.
-        let Some(known) = shared.groups.group(group).filter(|known| known.changed_at <= *decided) else { return };
-        let what = ctx.names.partition(*partition);
-        let (kind, detail) = match known.owner(*partition) {
+        let Some(observed) = shared.groups.group(group).filter(|observed| observed.changed_at <= *decided) else { return };
+        let partition_name = ctx.names.partition(*partition);
+        let (kind, detail) = match observed.owner(*partition) {
             Some(owner) if owner != member => {
                 let name = if member.is_empty() { "a non-member consumer" } else { member.as_str() };
                 (
                     ViolationKind("not-the-owner"),
-                    format!("{name} committed offset {offset} of {what} for group {group}, but {owner} owns the partition"),
+                    format!(
+                        "{name} committed offset {offset} of {partition_name} for group {group}, but {owner} owns the partition"
+                    ),
                 )
             }
-            Some(_) | None if !member.is_empty() && !known.has_member(member) => (
+            Some(_) | None if !member.is_empty() && !observed.has_member(member) => (
                 ViolationKind("not-a-member"),
-                format!("{member} committed offset {offset} of {what} for group {group}, although it is not a member"),
+                format!("{member} committed offset {offset} of {partition_name} for group {group}, although it is not a member"),
             ),
             // Another member may have owned the partition in the meantime and committed a higher offset.
-            Some(_) | None if !member.is_empty() && known.is_former_generation(*epoch) => (
+            Some(_) | None if !member.is_empty() && observed.is_stale_generation(*epoch) => (
                 ViolationKind("stale-generation"),
-                format!("{member} committed offset {offset} of {what} for group {group} with stale generation {epoch}"),
+                format!("{member} committed offset {offset} of {partition_name} for group {group} with stale generation {epoch}"),
             ),
             // A commit without a member ID comes from a tool or from a consumer with manual assignment. Such clients may commit
             // while no member owns the partition.
             Some(_) | None => return,
         };
         let is_late =
-            known.is_member_epoch(member, *epoch) && shared.groups.has_revoked_since(group, member, ctx.event.trail.origin);
-        let fault = shared.owners_by_name(ctx.event.at, group, *partition).or(is_late.then_some(KafkaFault::CommitAfterHandover));
-        self.finding.violate_unless(ctx, fault, kind, Some(Place::new(*partition, *offset)), detail);
+            observed.is_member_epoch(member, *epoch) && shared.groups.has_revoked_since(group, member, ctx.event.trail.origin);
+        let fault =
+            shared.recreated_topic_bug(ctx.event.at, group, *partition).or(is_late.then_some(KnownKafkaBug::CommitAfterHandover));
+        self.finding.violate_unless_known_bug(ctx, fault, kind, Some(LogPosition::new(*partition, *offset)), detail);
     }
 }
 
 impl Check for NoStaleCommit {
-    const CLAIM: Claim = Claim {
+    const INFO: CheckInfo = CheckInfo {
         name: "no-stale-commit",
         sentence: "Only the consumer that owns a partition changes the group's committed offset for that partition (rewinding \
          is allowed).",
@@ -80,11 +83,11 @@ impl Check for NoStaleCommit {
 
     fn observe(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>) {
         if let Fact::Group(fact) = &ctx.event.fact {
-            self.judge(ctx, shared, fact);
+            self.evaluate(ctx, shared, fact);
         }
     }
 
     fn finish(self, end: &RunEnd<'_>) -> CheckResult {
-        self.finding.result(&Self::CLAIM, ClaimPromise::MADE, end)
+        self.finding.result(&Self::INFO, CheckGuarantee::APPLIES, end)
     }
 }

@@ -17,13 +17,13 @@
 //!   rejected until its next heartbeat reveals the rebalance.
 //!
 //! A JoinGroup request contains no generation, so the coordinator cannot recognize a request from an earlier rebalance. An overlap
-//! that such a request causes is reported as a known pitfall ([`KafkaFault::LateJoin`]).
+//! that such a request causes is reported as a known pitfall ([`KnownKafkaBug::LateJoin`]).
 //!
 //! The check is not exercised if no partition was assigned.
 
-use super::super::finding::{CheckContext, ClaimPromise, Finding};
+use super::super::finding::{CheckContext, CheckGuarantee, Finding};
 use super::super::list::{Check, RunEnd, Shared};
-use super::super::{CheckResult, Claim, KafkaFault, Place, ViolationKind};
+use super::super::{CheckInfo, CheckResult, KnownKafkaBug, LogPosition, ViolationKind};
 use tribunal_model::event::{ApiKey, ClientFact, Fact, GroupId, NetworkFact};
 use tribunal_model::ids::{Offset, ProcessId, Step, TopicPartition};
 use tribunal_model::sorted::{SortedMap, SortedSet};
@@ -38,50 +38,52 @@ pub(in super::super) struct OneOwnerPerPartition {
 }
 
 impl OneOwnerPerPartition {
-    fn judge_assigned(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>, group: &GroupId, partitions: &[TopicPartition]) {
+    fn evaluate_assigned(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>, group: &GroupId, partitions: &[TopicPartition]) {
         let groups = &shared.groups;
         // The coordinator has removed this consumer or rebalanced without it, but cannot stop it from applying an earlier assignment.
         if !groups.is_member(ctx.event.process, group) || groups.is_outdated(ctx.event.process, group) {
             return;
         }
         for partition in partitions {
-            self.finding.judge();
-            if let Some(rival) = groups.rival(ctx.event.process, group, *partition) {
-                let (name, other) = (ctx.names.process(ctx.event.process), ctx.names.process(rival));
-                let what = ctx.names.partition(*partition);
-                let detail = format!("{name} was assigned {what} in group {group} while member {other} still owned that partition");
-                let late_join = self.joined_late.contains(&rival).then_some(KafkaFault::LateJoin);
-                let fault = shared.owners_by_name(ctx.event.at, group, *partition).or(late_join);
-                self.finding.violate_unless(
+            self.finding.count_case();
+            if let Some(other_owner) = groups.other_owner(ctx.event.process, group, *partition) {
+                let (name, other) = (ctx.names.process(ctx.event.process), ctx.names.process(other_owner));
+                let partition_name = ctx.names.partition(*partition);
+                let detail = format!(
+                    "{name} was assigned {partition_name} in group {group} while member {other} still owned that partition"
+                );
+                let late_join = self.joined_late.contains(&other_owner).then_some(KnownKafkaBug::LateJoin);
+                let fault = shared.recreated_topic_bug(ctx.event.at, group, *partition).or(late_join);
+                self.finding.violate_unless_known_bug(
                     ctx,
                     fault,
                     ViolationKind("two-owners"),
-                    Some(Place::new(*partition, Offset::ZERO)),
+                    Some(LogPosition::new(*partition, Offset::ZERO)),
                     detail,
                 );
             }
         }
     }
 
-    fn judge_processed(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>, place: Place) {
+    fn evaluate_processed(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>, location: LogPosition) {
         let groups = &shared.groups;
-        let Place { partition, offset } = place;
+        let LogPosition { partition, offset } = location;
         let Some(consumer) = groups.consumer(ctx.event.process) else { return };
         if consumer.owned.contains(&partition) || !groups.is_member(ctx.event.process, &consumer.group) {
             return;
         }
-        if let Some(rival) = groups.rival(ctx.event.process, &consumer.group, partition) {
-            let (name, other) = (ctx.names.process(ctx.event.process), ctx.names.process(rival));
-            let what = ctx.names.place(partition, offset);
-            let detail = format!("{name} processed {what} after giving up the partition, which {other} now owns");
-            let fault = shared.owners_by_name(ctx.event.at, &consumer.group, partition);
-            self.finding.violate_unless(ctx, fault, ViolationKind("processed-after-revocation"), Some(place), detail);
+        if let Some(other_owner) = groups.other_owner(ctx.event.process, &consumer.group, partition) {
+            let (name, other) = (ctx.names.process(ctx.event.process), ctx.names.process(other_owner));
+            let location_text = ctx.names.location(partition, offset);
+            let detail = format!("{name} processed {location_text} after giving up the partition, which {other} now owns");
+            let fault = shared.recreated_topic_bug(ctx.event.at, &consumer.group, partition);
+            self.finding.violate_unless_known_bug(ctx, fault, ViolationKind("processed-after-revocation"), Some(location), detail);
         }
     }
 }
 
 impl Check for OneOwnerPerPartition {
-    const CLAIM: Claim = Claim {
+    const INFO: CheckInfo = CheckInfo {
         name: "one-owner-per-partition",
         sentence: "Two live members of a group never process the same partition at the same time.",
         needs: "partitions assigned to members",
@@ -89,7 +91,7 @@ impl Check for OneOwnerPerPartition {
         advisory: false,
     };
 
-    fn precedes(fact: &Fact) -> bool {
+    fn observes_before(fact: &Fact) -> bool {
         match fact {
             Fact::Client(fact) => matches!(
                 fact,
@@ -106,10 +108,10 @@ impl Check for OneOwnerPerPartition {
     fn before(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>) {
         match &ctx.event.fact {
             Fact::Client(ClientFact::PartitionsAssigned { group, partitions, .. }) => {
-                self.judge_assigned(ctx, shared, group, partitions);
+                self.evaluate_assigned(ctx, shared, group, partitions);
             }
             Fact::Client(ClientFact::RecordProcessed { partition, offset, .. }) => {
-                self.judge_processed(ctx, shared, Place::new(*partition, *offset));
+                self.evaluate_processed(ctx, shared, LogPosition::new(*partition, *offset));
             }
             Fact::Client(ClientFact::GroupJoined { .. }) => {
                 self.joined_at.insert(ctx.event.process, ctx.event.step);
@@ -126,6 +128,6 @@ impl Check for OneOwnerPerPartition {
     }
 
     fn finish(self, end: &RunEnd<'_>) -> CheckResult {
-        self.finding.result(&Self::CLAIM, ClaimPromise::MADE, end)
+        self.finding.result(&Self::INFO, CheckGuarantee::APPLIES, end)
     }
 }

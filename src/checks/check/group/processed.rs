@@ -21,10 +21,10 @@
 
 use tribunal_model::sorted::SortedMap;
 
-use super::super::finding::{CheckContext, ClaimPromise, Finding};
+use super::super::finding::{CheckContext, CheckGuarantee, Finding};
+use super::super::guarantees::ProcessingGuarantees;
 use super::super::list::{Check, RunEnd, Shared};
-use super::super::promises::Processing;
-use super::super::{CheckResult, Claim, KafkaFault, Place, ViolationKind};
+use super::super::{CheckInfo, CheckResult, KnownKafkaBug, LogPosition, ViolationKind};
 use crate::check::change::ObservedChange;
 use crate::check::shared::ranges::Ranges;
 use tribunal_model::event::{ClientFact, Fact, GroupFact, GroupId, NetworkFact, PollFacts, PositionReason};
@@ -37,12 +37,12 @@ struct GroupProgress {
     /// The offsets that were polled but not yet processed, each with its consumer. The consumer is `None` if it has crashed.
     unprocessed: SortedMap<Offset, Option<ProcessId>>,
     /// The offsets that a live consumer polled and then abandoned.
-    given_up: SortedMap<Offset, ProcessId>,
+    abandoned: SortedMap<Offset, ProcessId>,
     /// The committed offset.
     committed: Option<Offset>,
     /// The highest position that any member has reached. Every offset between the group's first position and this position was
     /// polled or skipped.
-    frontier: Option<Offset>,
+    max_position: Option<Offset>,
 }
 
 /// Checks that no record is skipped.
@@ -69,98 +69,106 @@ type IsReadable<'a> = &'a dyn Fn(Offset) -> bool;
 
 impl ProcessedAtLeastOnce {
     /// Handles a seek. An application that seeks forward skips records deliberately.
-    fn seek(&mut self, reader: ProcessId, processing: &Processing, place: Place) {
-        let Place { partition, offset: position } = place;
+    fn seek(&mut self, consumer: ProcessId, processing: &ProcessingGuarantees, location: LogPosition) {
+        let LogPosition { partition, offset: position } = location;
         let progress = self.progress.entry((processing.group, partition)).or_default();
         // A seek deliberately skips any records before the new position that have not been polled yet. Records at or after the
         // new position will be polled again.
-        let is_left =
-            |offset: &Offset, holder: Option<ProcessId>| if *offset < position { holder.is_some() } else { holder != Some(reader) };
-        progress.unprocessed.retain(|offset, holder| is_left(offset, *holder));
-        progress.given_up = progress.given_up.split_off(&position);
-        progress.frontier = progress.frontier.max(Some(position));
+        let is_discarded = |offset: &Offset, holder: Option<ProcessId>| {
+            if *offset < position { holder.is_some() } else { holder != Some(consumer) }
+        };
+        progress.unprocessed.retain(|offset, holder| is_discarded(offset, *holder));
+        progress.abandoned = progress.abandoned.split_off(&position);
+        progress.max_position = progress.max_position.max(Some(position));
     }
 
-    /// Checks that a consumer skips no record when its position moves to `place` for any reason other than a seek. If
+    /// Checks that a consumer skips no record when its position moves to `location` for any reason other than a seek. If
     /// the position may be left over from a deleted topic, `old_end` is the end offset of the deleted topic's partition.
-    fn go_on(
+    fn advance_position(
         &mut self,
         ctx: CheckContext<'_>,
-        processing: &Processing,
-        place: Place,
+        processing: &ProcessingGuarantees,
+        location: LogPosition,
         is_readable: IsReadable<'_>,
         old_end: Option<Offset>,
     ) {
-        let Place { partition, offset: position } = place;
-        let reader = Some(ctx.event.process);
+        let LogPosition { partition, offset: position } = location;
+        let consumer = Some(ctx.event.process);
         let progress = self.progress.entry((processing.group, partition)).or_default();
         // Polled records at or after this position will be polled again.
-        let again = progress.unprocessed.range(position..).filter(|(_, holder)| **holder == reader).map(|(offset, _)| *offset);
-        for offset in again.collect::<Vec<_>>() {
+        let reread = progress.unprocessed.range(position..).filter(|(_, holder)| **holder == consumer).map(|(offset, _)| *offset);
+        for offset in reread.collect::<Vec<_>>() {
             progress.unprocessed.remove(&offset);
         }
-        let known = progress.frontier.replace(progress.frontier.map_or(position, |known| known.max(position)));
+        let previous_max =
+            progress.max_position.replace(progress.max_position.map_or(position, |previous_max| previous_max.max(position)));
         // A group may normally start at any offset. In a recreated topic, however, the starting offset is left over from the
         // deleted topic, so the check starts at offset 0.
-        let Some(frontier) = known.or(old_end.map(|_| Offset::ZERO)) else { return };
+        let Some(max_position) = previous_max.or(old_end.map(|_| Offset::ZERO)) else { return };
         if !processing.at_least_once || self.finding.is_violated() {
             return;
         }
-        let passed = (frontier.0..position.0).map(Offset).find(|offset| is_readable(*offset));
+        let skipped = (max_position.0..position.0).map(Offset).find(|offset| is_readable(*offset));
         // Look for a record that was polled by a consumer that has since terminated. A live consumer will still process its polled
         // records.
         let dropped = progress.unprocessed.range(..position).find(|(offset, holder)| holder.is_none() && is_readable(**offset));
-        let given_up =
+        let abandoned =
             // Records that this consumer abandoned may still be processed after a restart, so they count as skipped only once the
             // group commits past them.
-            progress.given_up.range(..position).find(|(offset, holder)| Some(**holder) != reader && is_readable(**offset));
-        if let Some(offset) = passed.or(dropped.map(|(offset, _)| *offset)).or(given_up.map(|(offset, _)| *offset)) {
-            let (name, what) = (ctx.names.process(ctx.event.process), ctx.names.place(partition, offset));
-            let detail = format!("{name} read past {what}, which its group never processed");
-            let fault = old_end.filter(|end| position <= *end).map(|_| KafkaFault::SkippedAtFirst);
-            self.finding.violate_unless(ctx, fault, ViolationKind("read-past"), Some(Place { partition, offset }), detail);
+            progress.abandoned.range(..position).find(|(offset, holder)| Some(**holder) != consumer && is_readable(**offset));
+        if let Some(offset) = skipped.or(dropped.map(|(offset, _)| *offset)).or(abandoned.map(|(offset, _)| *offset)) {
+            let (name, location_text) = (ctx.names.process(ctx.event.process), ctx.names.location(partition, offset));
+            let detail = format!("{name} read past {location_text}, which its group never processed");
+            let fault = old_end.filter(|end| position <= *end).map(|_| KnownKafkaBug::SkippedAtFirst);
+            self.finding.violate_unless_known_bug(
+                ctx,
+                fault,
+                ViolationKind("read-past"),
+                Some(LogPosition { partition, offset }),
+                detail,
+            );
             if fault.is_some() {
                 // The known bug explains these records, so the member's next poll must not report them again.
                 progress.unprocessed.retain(|offset, holder| *offset >= position || holder.is_some());
-                progress.given_up.retain(|offset, _| *offset >= position);
+                progress.abandoned.retain(|offset, _| *offset >= position);
             }
         }
     }
 
     /// Handles a `PollReturned` event.
-    fn poll(&mut self, ctx: CheckContext<'_>, processing: &Processing, poll: &PollFacts, is_readable: IsReadable<'_>) {
+    fn poll(&mut self, ctx: CheckContext<'_>, processing: &ProcessingGuarantees, poll: &PollFacts, is_readable: IsReadable<'_>) {
         let Some(first) = poll.records.first() else { return };
-        self.go_on(ctx, processing, Place::new(poll.partition, first.offset), is_readable, None);
+        self.advance_position(ctx, processing, LogPosition::new(poll.partition, first.offset), is_readable, None);
         let progress = self.progress.entry((processing.group, poll.partition)).or_default();
         for record in &poll.records {
             // After a rebalance, a group resumes from its committed offset. Records that were already processed do not have to be
             // processed again.
             if !progress.processed.contains(record.offset) {
-                progress.given_up.remove(&record.offset);
+                progress.abandoned.remove(&record.offset);
                 progress.unprocessed.insert(record.offset, Some(ctx.event.process));
             }
         }
-        progress.frontier = progress.frontier.max(Some(poll.position));
+        progress.max_position = progress.max_position.max(Some(poll.position));
     }
 
     /// Handles a `RecordProcessed` event.
-    fn process(&mut self, processing: &Processing, place: Place) {
-        let Place { partition, offset } = place;
+    fn process(&mut self, processing: &ProcessingGuarantees, location: LogPosition) {
+        let LogPosition { partition, offset } = location;
         let progress = self.progress.entry((processing.group, partition)).or_default();
         progress.unprocessed.remove(&offset);
-        progress.given_up.remove(&offset);
+        progress.abandoned.remove(&offset);
         if processing.at_least_once {
-            self.finding.judge();
+            self.finding.count_case();
         }
         progress.processed.insert(offset);
     }
 
     /// Handles a `RecordGivenUp` event.
-    fn give_up(
+    fn abandon(
         &mut self,
         ctx: CheckContext<'_>,
-        processing: &Processing,
-        Place { partition, offset }: Place,
+        processing: &ProcessingGuarantees,
+        LogPosition { partition, offset }: LogPosition,
         is_readable: IsReadable<'_>,
     ) {
         let progress = self.progress.entry((processing.group, partition)).or_default();
@@ -168,22 +176,22 @@ impl ProcessedAtLeastOnce {
         let held = progress.unprocessed.get(&offset).copied().flatten();
         if held == Some(ctx.event.process) && !progress.processed.contains(offset) {
             progress.unprocessed.remove(&offset);
-            progress.given_up.insert(offset, ctx.event.process);
+            progress.abandoned.insert(offset, ctx.event.process);
         }
-        self.judge_given_up(ctx, processing, partition, is_readable);
+        self.evaluate_abandoned(ctx, processing, partition, is_readable);
     }
 
     /// Handles a successful `CommitAnswered` event. The group will not return to records below the committed offset.
-    fn commit(&mut self, ctx: CheckContext<'_>, processing: &Processing, next: Place, is_readable: IsReadable<'_>) {
+    fn commit(&mut self, ctx: CheckContext<'_>, processing: &ProcessingGuarantees, next: LogPosition, is_readable: IsReadable<'_>) {
         let progress = self.progress.entry((processing.group, next.partition)).or_default();
         progress.committed = Some(next.offset);
-        self.judge_given_up(ctx, processing, next.partition, is_readable);
+        self.evaluate_abandoned(ctx, processing, next.partition, is_readable);
     }
 
-    fn judge_given_up(
+    fn evaluate_abandoned(
         &mut self,
         ctx: CheckContext<'_>,
-        processing: &Processing,
+        processing: &ProcessingGuarantees,
         partition: TopicPartition,
         is_readable: IsReadable<'_>,
     ) {
@@ -191,20 +199,20 @@ impl ProcessedAtLeastOnce {
         let Some(committed) = progress.committed.filter(|_| processing.at_least_once && !self.finding.is_violated()) else {
             return;
         };
-        if let Some((offset, holder)) = progress.given_up.range(..committed).find(|(offset, _)| is_readable(**offset)) {
-            let (name, what) = (ctx.names.process(*holder), ctx.names.place(partition, *offset));
-            let detail = format!("{name} skipped {what}, and its group committed offset {committed}");
-            self.finding.violate(ctx, ViolationKind("committed-past"), Some(Place::new(partition, *offset)), detail);
+        if let Some((offset, holder)) = progress.abandoned.range(..committed).find(|(offset, _)| is_readable(**offset)) {
+            let (name, location_text) = (ctx.names.process(*holder), ctx.names.location(partition, *offset));
+            let detail = format!("{name} skipped {location_text}, and its group committed offset {committed}");
+            self.finding.violate(ctx, ViolationKind("committed-past"), Some(LogPosition::new(partition, *offset)), detail);
         }
     }
 
     /// Handles the termination of a consumer. The records that the consumer had polled or abandoned no longer belong to any member.
     fn end(&mut self, process: ProcessId) {
-        for progress in self.progress.values_mut().filter(|progress| !progress.given_up.is_empty()) {
-            let given_up = std::mem::take(&mut progress.given_up).into_iter();
-            let (of_it, of_others): (SortedMap<_, _>, SortedMap<_, _>) = given_up.partition(|(_, holder)| *holder == process);
-            progress.unprocessed.extend(of_it.into_keys().map(|offset| (offset, None)));
-            progress.given_up = of_others;
+        for progress in self.progress.values_mut().filter(|progress| !progress.abandoned.is_empty()) {
+            let abandoned = std::mem::take(&mut progress.abandoned).into_iter();
+            let (by_process, by_others): (SortedMap<_, _>, SortedMap<_, _>) = abandoned.partition(|(_, holder)| *holder == process);
+            progress.unprocessed.extend(by_process.into_keys().map(|offset| (offset, None)));
+            progress.abandoned = by_others;
         }
         let unprocessed = self.progress.values_mut().flat_map(|progress| progress.unprocessed.values_mut());
         unprocessed.filter(|holder| **holder == Some(process)).for_each(|holder| *holder = None);
@@ -213,19 +221,19 @@ impl ProcessedAtLeastOnce {
     /// Discards each group's progress from offset `from` onward, because the partition's committed log was truncated to that
     /// offset.
     fn truncate(&mut self, partition: TopicPartition, from: Offset) {
-        let of_partition = self.progress.iter_mut().filter(|((_, other), _)| *other == partition);
-        for (_, progress) in of_partition {
-            progress.processed.cut(from);
+        let in_partition = self.progress.iter_mut().filter(|((_, other), _)| *other == partition);
+        for (_, progress) in in_partition {
+            progress.processed.truncate(from);
             progress.unprocessed.split_off(&from);
-            progress.given_up.split_off(&from);
+            progress.abandoned.split_off(&from);
             progress.committed = progress.committed.map(|committed| committed.min(from));
-            progress.frontier = progress.frontier.map(|frontier| frontier.min(from));
+            progress.max_position = progress.max_position.map(|max_position| max_position.min(from));
         }
     }
 }
 
 impl Check for ProcessedAtLeastOnce {
-    const CLAIM: Claim = Claim {
+    const INFO: CheckInfo = CheckInfo {
         name: "processed-at-least-once",
         sentence: "If a consumer group commits offsets only after processing, every record is processed at least once.",
         needs: "records processed by at-least-once consumers",
@@ -244,36 +252,38 @@ impl Check for ProcessedAtLeastOnce {
             Fact::World(fact) if fact.is_end_of_process() => return self.end(process),
             _ => return,
         };
-        let Some(processing) = shared.promises.processing_of(process) else { return };
+        let Some(processing) = shared.guarantees.processing_of(process) else { return };
         match fact {
-            ClientFact::PositionSet { partition, offset, why, .. } => {
-                let place = Place::new(*partition, *offset);
-                match why {
+            ClientFact::PositionSet { partition, offset, why: reason, .. } => {
+                let location = LogPosition::new(*partition, *offset);
+                match reason {
                     // The application requested this position, so any records are skipped intentionally.
                     PositionReason::Seek | PositionReason::Beginning | PositionReason::End | PositionReason::Timestamp => {
-                        self.seek(process, processing, place);
+                        self.seek(process, processing, location);
                     }
                     PositionReason::Committed | PositionReason::NoCommit | PositionReason::Reset | PositionReason::Truncation => {
                         let is_readable = |offset| shared.ledger.is_readable(*partition, offset);
                         // A position from the deleted topic that is past the end of the new log looks like a truncation.
-                        let is_inherited = matches!(why, PositionReason::Committed | PositionReason::Truncation);
-                        let old_end = is_inherited.then(|| shared.old_end(*partition)).flatten();
-                        self.go_on(ctx, processing, place, &is_readable, old_end);
+                        let is_inherited = matches!(reason, PositionReason::Committed | PositionReason::Truncation);
+                        let old_end = is_inherited.then(|| shared.end_before_recreation(*partition)).flatten();
+                        self.advance_position(ctx, processing, location, &is_readable, old_end);
                     }
                 }
             }
             ClientFact::PollReturned { poll } => {
                 self.poll(ctx, processing, poll, &|offset| shared.ledger.is_readable(poll.partition, offset));
             }
-            ClientFact::RecordProcessed { partition, offset, .. } => self.process(processing, Place::new(*partition, *offset)),
+            ClientFact::RecordProcessed { partition, offset, .. } => {
+                self.process(processing, LogPosition::new(*partition, *offset))
+            }
             ClientFact::RecordGivenUp { partition, offset, .. } => {
                 let is_readable = |offset| shared.ledger.is_readable(*partition, offset);
-                self.give_up(ctx, processing, Place::new(*partition, *offset), &is_readable);
+                self.abandon(ctx, processing, LogPosition::new(*partition, *offset), &is_readable);
             }
             ClientFact::CommitAnswered { commit, code: None } => {
                 for (partition, next) in &commit.offsets {
                     let is_readable = |offset| shared.ledger.is_readable(*partition, offset);
-                    self.commit(ctx, processing, Place::new(*partition, *next), &is_readable);
+                    self.commit(ctx, processing, LogPosition::new(*partition, *next), &is_readable);
                 }
             }
             _ => {}
@@ -281,27 +291,27 @@ impl Check for ProcessedAtLeastOnce {
     }
 
     #[inline(always)]
-    fn follow(&mut self, _ctx: CheckContext<'_>, _shared: Shared<'_>, change: ObservedChange<'_>) {
-        if let ObservedChange::GaveUp { partition, from, lost: [_, ..], .. } = change {
+    fn on_change(&mut self, _ctx: CheckContext<'_>, _shared: Shared<'_>, change: ObservedChange<'_>) {
+        if let ObservedChange::CommittedLogTruncated { partition, from, lost: [_, ..], .. } = change {
             self.truncate(partition, from);
         }
     }
 
     fn finish(self, end: &RunEnd<'_>) -> CheckResult {
-        self.finding.result(&Self::CLAIM, promise(end, |processing| processing.at_least_once), end)
+        self.finding.result(&Self::INFO, guarantee(end, |processing| processing.at_least_once), end)
     }
 }
 
 impl ProcessedAtMostOnce {
     /// Allows the records at or after `from` to be processed again.
     fn forget(&mut self, partition: TopicPartition, from: Offset) {
-        let of_partition = self.processed.iter_mut().filter(|((_, other), _)| *other == partition);
-        of_partition.for_each(|(_, processed)| processed.cut(from));
+        let in_partition = self.processed.iter_mut().filter(|((_, other), _)| *other == partition);
+        in_partition.for_each(|(_, processed)| processed.truncate(from));
     }
 }
 
 impl Check for ProcessedAtMostOnce {
-    const CLAIM: Claim = Claim {
+    const INFO: CheckInfo = CheckInfo {
         name: "processed-at-most-once",
         sentence: "A group with at-most-once semantics never processes a record twice.",
         needs: "records processed by at-most-once consumers",
@@ -332,31 +342,36 @@ impl Check for ProcessedAtMostOnce {
             _ => {}
         }
         let Fact::Client(ClientFact::RecordProcessed { partition, offset, .. }) = &ctx.event.fact else { return };
-        let processing = shared.promises.processing_of(ctx.event.process);
+        let processing = shared.guarantees.processing_of(ctx.event.process);
         let Some(processing) = processing.filter(|processing| processing.at_most_once) else { return };
-        self.finding.judge();
+        self.finding.count_case();
         if !self.processed.entry((processing.group, *partition)).or_default().insert(*offset) {
-            let what = ctx.names.place(*partition, *offset);
-            let detail =
-                format!("{} processed {what}, which its group had already processed", ctx.names.process(ctx.event.process));
-            self.finding.violate(ctx, ViolationKind("reprocessed"), Some(Place::new(*partition, *offset)), detail);
+            let location_text = ctx.names.location(*partition, *offset);
+            let detail = format!(
+                "{} processed {location_text}, which its group had already processed",
+                ctx.names.process(ctx.event.process)
+            );
+            self.finding.violate(ctx, ViolationKind("reprocessed"), Some(LogPosition::new(*partition, *offset)), detail);
         }
     }
 
     #[inline(always)]
-    fn follow(&mut self, _ctx: CheckContext<'_>, _shared: Shared<'_>, change: ObservedChange<'_>) {
-        if let ObservedChange::GaveUp { partition, from, lost: [_, ..], .. } = change {
+    fn on_change(&mut self, _ctx: CheckContext<'_>, _shared: Shared<'_>, change: ObservedChange<'_>) {
+        if let ObservedChange::CommittedLogTruncated { partition, from, lost: [_, ..], .. } = change {
             self.forget(partition, from);
         }
     }
 
     fn finish(self, end: &RunEnd<'_>) -> CheckResult {
-        self.finding.result(&Self::CLAIM, promise(end, |processing| processing.at_most_once), end)
+        self.finding.result(&Self::INFO, guarantee(end, |processing| processing.at_most_once), end)
     }
 }
 
 /// Returns whether any application provides the guarantee. In a run without groups, both guarantees apply trivially.
-fn promise(end: &RunEnd<'_>, is_promised: fn(&Processing) -> bool) -> ClaimPromise {
-    let all = &end.promises.processing;
-    ClaimPromise::when(all.is_empty() || all.values().any(is_promised), "no application's commit strategy provides this guarantee")
+fn guarantee(end: &RunEnd<'_>, is_guaranteed: fn(&ProcessingGuarantees) -> bool) -> CheckGuarantee {
+    let applications = &end.guarantees.processing;
+    CheckGuarantee::when(
+        applications.is_empty() || applications.values().any(is_guaranteed),
+        "no application's commit strategy provides this guarantee",
+    )
 }

@@ -17,7 +17,7 @@ fn advice_with(verb: &str, settings: &[String]) -> String {
     for setting in settings {
         match setting.split_once('=').filter(|(name, _)| Variants::default().word(name).is_some()) {
             None => keys.push(setting.as_str()),
-            Some((name, word)) => clauses.push(match Release::advice_for_variant(name, word) {
+            Some((name, value)) => clauses.push(match Release::advice_for_variant(name, value) {
                 Some(action) => format!("{action}, which Tribunal simulates as {setting}"),
                 None => format!("select Tribunal's variant {setting}"),
             }),
@@ -42,17 +42,17 @@ pub(super) fn capitalized_advice(verb: &str, settings: &[String]) -> String {
 pub fn without_setting(command: &str, key: &str) -> String {
     const OPTION: &str = " --set ";
     let mut parts = command.split(OPTION);
-    let mut kept = parts.next().unwrap_or_default().to_owned();
+    let mut result = parts.next().unwrap_or_default().to_owned();
     for part in parts {
         let quote = part.chars().next().filter(|first| matches!(first, '\'' | '"'));
         let setting = quote.and_then(|quote| part.strip_prefix(quote)).unwrap_or(part);
         match (setting.strip_prefix(key).and_then(|rest| rest.strip_prefix('=')), quote) {
-            (None, _) => kept.extend([OPTION, part]),
-            (Some(value), Some(quote)) => kept.extend(value.split_once(quote).map(|(_, rest)| rest)),
-            (Some(value), None) => kept.extend(value.find(" --").and_then(|end| value.get(end..))),
+            (None, _) => result.extend([OPTION, part]),
+            (Some(value), Some(quote)) => result.extend(value.split_once(quote).map(|(_, rest)| rest)),
+            (Some(value), None) => result.extend(value.find(" --").and_then(|end| value.get(end..))),
         }
     }
-    kept
+    result
 }
 
 #[cfg(test)]
@@ -60,7 +60,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_variant_is_never_presented_as_a_kafka_setting() {
+    fn variants_are_not_shown_as_kafka_settings() {
         for variant in Variants::ALL {
             let text = advice(&[format!("{}={}", variant.name, variant.default)]);
             assert!(!text.starts_with("set") && text.contains("which Tribunal simulates as"), "{text}");
@@ -72,7 +72,7 @@ mod tests {
     }
 
     #[test]
-    fn only_the_options_for_the_given_key_are_removed() {
+    fn removes_only_options_for_given_key() {
         let command = "run a --set elr=off --set elrs=1 --set 'elr=o n' --seed 1 --set elr=on --choose 'x' --set elr=off";
         assert_eq!(without_setting(command, "elr"), "run a --set elrs=1 --seed 1 --choose 'x'");
     }

@@ -1,24 +1,24 @@
 //! Reconstructs the history of a lost metadata record. The history shows which servers had the record when it was committed, how
 //! they lost it, and which quorum rule would have prevented the loss.
 
-use super::super::{CheckResult, Place};
+use super::super::{CheckResult, LogPosition};
+use super::history::LossTracker;
 use super::removal::Removal;
-use super::story::Fold;
 use tribunal_model::event::{Event, Fact, LogFact, RaftFact, WorldFact};
 use tribunal_model::ids::{Digest, LeaderEpoch, ProcessId, Step, TopicPartition};
 
 /// The history of a committed metadata record that was lost.
-pub(super) struct MetadataStory {
-    pub(super) place: Place,
+pub(super) struct MetadataLossHistory {
+    pub(super) location: LogPosition,
     pub(super) committed_at: Step,
     pub(super) committed_by: ProcessId,
     pub(super) epoch: LeaderEpoch,
     /// The servers that had the record when it was committed.
-    pub(super) holders: Vec<ProcessId>,
+    pub(super) replicas_with_record: Vec<ProcessId>,
     pub(super) removals: Vec<Removal>,
     /// The last quorum leader and its epoch.
     pub(super) now: Option<(ProcessId, LeaderEpoch)>,
-    pub(super) remedy: MissingRule,
+    pub(super) missing_rule: MissingRule,
 }
 
 /// The quorum rule that would have prevented the loss.
@@ -33,36 +33,36 @@ pub(super) enum MissingRule {
     None,
 }
 
-impl MetadataStory {
+impl MetadataLossHistory {
     /// Reconstructs the history of the lost record that a check's result reports. Returns `None` unless the result concerns a
     /// committed metadata record.
-    pub(super) fn of(events: &[Event], result: &CheckResult) -> Option<Self> {
-        let place = result.place.filter(|place| place.partition == TopicPartition::METADATA)?;
+    pub(super) fn from_events(events: &[Event], result: &CheckResult) -> Option<Self> {
+        let location = result.place.filter(|location| location.partition == TopicPartition::METADATA)?;
         if !matches!(result.name, "committed-kept" | "leader-completeness") {
             return None;
         }
         let (committed, epoch) = events.iter().find_map(|event| match &event.fact {
-            Fact::Raft(RaftFact::MetadataCommitted { end, epoch }) if *end > place.offset => Some((event, *epoch)),
+            Fact::Raft(RaftFact::MetadataCommitted { end, epoch }) if *end > location.offset => Some((event, *epoch)),
             _ => None,
         })?;
-        let digest = written(events, place, committed)?;
-        let mut fold = Fold::new(place, digest, committed.step);
-        let mut holders = Vec::new();
+        let digest = written_digest(events, location, committed)?;
+        let mut tracker = LossTracker::new(location, digest, committed.step);
+        let mut replicas_with_record = Vec::new();
         for event in events {
-            fold.observe(event);
+            tracker.observe(event);
             if event.step == committed.step {
-                holders = fold.holding();
+                replicas_with_record = tracker.servers_with_record();
             }
         }
-        fold.finish();
+        tracker.finish();
         Some(Self {
-            place,
+            location,
             committed_at: committed.step,
             committed_by: committed.process,
             epoch,
-            remedy: remedy(events, &fold.removals),
-            holders,
-            removals: fold.removals,
+            missing_rule: missing_rule(events, &tracker.removals),
+            replicas_with_record,
+            removals: tracker.removals,
             now: events.iter().rev().find_map(|event| match &event.fact {
                 Fact::Raft(RaftFact::QuorumLeaderElected { epoch }) => Some((event.process, *epoch)),
                 _ => None,
@@ -72,34 +72,36 @@ impl MetadataStory {
 }
 
 /// Returns the digest of the last record that the committing server wrote at the given offset before the commit.
-fn written(events: &[Event], place: Place, committed: &Event) -> Option<Digest> {
-    let of_committer = |event: &&Event| event.process == committed.process && event.step < committed.step;
+fn written_digest(events: &[Event], location: LogPosition, committed: &Event) -> Option<Digest> {
+    let is_from_committer = |event: &&Event| event.process == committed.process && event.step < committed.step;
     // Search backward, because an offset is rewritten after a truncation.
-    events.iter().rev().filter(of_committer).find_map(|event| {
+    events.iter().rev().filter(is_from_committer).find_map(|event| {
         let batches = match &event.fact {
             Fact::Log(LogFact::RecordsAppended { partition, batch } | LogFact::RecordsReplicated { partition, batch, .. })
-                if *partition == place.partition =>
+                if *partition == location.partition =>
             {
                 std::slice::from_ref(batch)
             }
-            Fact::Log(LogFact::LogRecovered { recovery }) if recovery.partition == place.partition => recovery.batches.as_slice(),
+            Fact::Log(LogFact::LogRecovered { recovery }) if recovery.partition == location.partition => {
+                recovery.batches.as_slice()
+            }
             _ => return None,
         };
         let records = batches.iter().flat_map(|batch| &batch.records);
-        records.into_iter().find(|record| record.offset == place.offset).map(|record| record.digest)
+        records.into_iter().find(|record| record.offset == location.offset).map(|record| record.digest)
     })
 }
 
-fn remedy(events: &[Event], removals: &[Removal]) -> MissingRule {
-    let is_by_number =
+fn missing_rule(events: &[Event], removals: &[Removal]) -> MissingRule {
+    let is_by_node_id =
         |event: &Event| matches!(&event.fact, Fact::Raft(RaftFact::VoteCast { candidate, .. }) if candidate.directory.is_none());
-    let lost_a_disk = removals.iter().any(|removal| removal.how.is_of_whole_disk())
+    let lost_a_disk = removals.iter().any(|removal| removal.kind.is_disk_loss())
         || events.iter().any(|event| {
             matches!(event.fact, Fact::World(WorldFact::DiskReplaced { .. })) && matches!(event.process, ProcessId::Controller(_))
         });
     // Without directory IDs, a server with an empty disk keeps its vote and can elect a leader that lacks committed records
     // (KIP-853).
-    if lost_a_disk && events.iter().any(is_by_number) {
+    if lost_a_disk && events.iter().any(is_by_node_id) {
         return MissingRule::VoterUuid;
     }
     let changes_voters =

@@ -7,25 +7,25 @@
 //! Invariant: a verdict has at most [`Explanation::LINES_MAX`] lines.
 
 mod advice;
+mod fix;
+mod history;
 mod metadata;
-mod remedy;
 mod removal;
-mod story;
 
 use std::fmt;
 
-use super::{CheckResult, Place, claim};
-use crate::check::durability::acked::acks_word;
+use super::{CheckResult, LogPosition, check_info};
+use crate::check::durability::acked::acks_value;
 use advice::capitalized_advice;
 pub use advice::{advice, without_setting};
-use metadata::MetadataStory;
+use history::{FinalLeader, LossHistory, ReplicasAtAck};
+use metadata::MetadataLossHistory;
 use removal::Removal;
-use story::{Copies, LeaderNow, LossStory};
 use tribunal_model::event::{Event, Fact, RunFacts, WorldFact};
 use tribunal_model::ids::{ProcessId, Step};
 use tribunal_model::sorted::StableSort;
 use tribunal_trace::Names;
-use tribunal_trace::narration::listed;
+use tribunal_trace::narration::join_names;
 use tribunal_trace::narration::timeline::FollowedRecord;
 
 /// The former name of [`Explanation`].
@@ -38,7 +38,7 @@ pub struct Explanation {
     /// The lines of the verdict: the headline, the evidence, the cause, the fix and the suggested commands.
     lines: Vec<String>,
     /// The number of lines that precede the explanation of the cause.
-    evidence: usize,
+    evidence_lines: usize,
     cause: Option<String>,
     fix: Option<Fix>,
     /// The command that repeats the run.
@@ -110,20 +110,20 @@ impl Explanation {
     pub const LINES_MAX: usize = 12;
 
     /// Explains a violated check. The suggested fix is derived from the events and has not been tested. Use
-    /// `tribunal::trial::remedy` to confirm the fix.
+    /// `tribunal::trial::fixes` to confirm the fix.
     ///
-    /// `events` contains all events of the run, in order. `again` is the command that repeats the run. If `again` is `None`, the
+    /// `events` contains all events of the run, in order. `rerun_command` is the command that repeats the run. If `rerun_command` is `None`, the
     /// command is derived from the trace.
     #[must_use]
-    pub fn of(events: &[Event], result: &CheckResult, again: Option<&str>) -> Self {
+    pub fn from_events(events: &[Event], result: &CheckResult, rerun_command: Option<&str>) -> Self {
         let writer = VerdictWriter::new(events);
-        let mut verdict = match (LossStory::of(events, result), MetadataStory::of(events, result)) {
-            (Some(story), _) => writer.record_loss(&story, result),
-            (None, Some(story)) => writer.metadata_loss(&story, result),
+        let mut verdict = match (LossHistory::from_events(events, result), MetadataLossHistory::from_events(events, result)) {
+            (Some(loss), _) => writer.record_loss(&loss, result),
+            (None, Some(loss)) => writer.metadata_loss(&loss, result),
             (None, None) => writer.violation(result),
         };
-        verdict.command = again.map(str::to_owned).or_else(|| run(events).map(command));
-        verdict.evidence = verdict.lines.len();
+        verdict.command = rerun_command.map(str::to_owned).or_else(|| run(events).map(command));
+        verdict.evidence_lines = verdict.lines.len();
         let fix = verdict.suggestions.first().map(|first| first.to_fix(false)).or(verdict.fix.take());
         verdict.with_fix(fix)
     }
@@ -168,15 +168,15 @@ impl Explanation {
         )
     }
 
-    /// Marks the settings in `kept` as a verified fix, because a rerun with those settings did not reproduce the problem.
+    /// Marks the settings in `suggestion` as a verified fix, because a rerun with those settings did not reproduce the problem.
     #[must_use]
-    pub fn kept_by(self, kept: &Suggestion) -> Self {
-        self.with_fix(Some(kept.to_fix(true)))
+    pub fn with_verified_fix(self, suggestion: &Suggestion) -> Self {
+        self.with_fix(Some(suggestion.to_fix(true)))
     }
 
     /// Notes that none of the configurations in `tried` fixed the problem in a rerun.
     #[must_use]
-    pub fn kept_by_none(self, tried: &[Vec<String>]) -> Self {
+    pub fn with_failed_fixes(self, tried: &[Vec<String>]) -> Self {
         let tried: Vec<String> = tried.iter().map(|settings| settings.join(" and ")).collect();
         let text = match tried.as_slice() {
             [] => {
@@ -197,7 +197,7 @@ impl Explanation {
             ("", self.fix_command()),
             ("Replay", self.command.clone()),
         ];
-        self.lines.truncate(self.evidence);
+        self.lines.truncate(self.evidence_lines);
         self.lines.extend(ending.into_iter().filter_map(|(label, text)| Some(line(label, &text?))));
         self
     }
@@ -250,79 +250,79 @@ impl<'a> VerdictWriter<'a> {
     }
 
     fn headline(&self, result: &CheckResult, problem: &str) -> String {
-        let when = result.step.map_or_else(String::new, |step| format!(" {}", self.when(step)));
-        format!("{} {}{when}: {problem}", result.name, result.status.label())
+        let step_text = result.step.map_or_else(String::new, |step| format!(" {}", self.step_text(step)));
+        format!("{} {}{step_text}: {problem}", result.name, result.status.label())
     }
 
     fn violation(&self, result: &CheckResult) -> Explanation {
         let mut lines = vec![self.headline(result, &result.detail)];
         // Show only a key event, because a missed deadline is detected at whichever unrelated event comes next.
-        if let Some(event) = result.step.and_then(|step| self.event(step)).filter(|event| event.is_beat()) {
+        if let Some(event) = result.step.and_then(|step| self.event(step)).filter(|event| event.is_key_event()) {
             let text = event.text(&self.names, self.events).words;
             lines.push(line("Event", &format!("{} {text}", self.names.process(event.process))));
         }
         // A custom check has no description.
-        lines.extend(claim(result.name).map(|claim| line("Expected", claim.sentence)));
+        lines.extend(check_info(result.name).map(|info| line("Expected", info.sentence)));
         Explanation { lines, ..Explanation::default() }
     }
 
-    fn record_loss(&self, story: &LossStory<'_>, result: &CheckResult) -> Explanation {
-        let Place { partition, offset } = story.place;
-        let place = format!("{}, offset {offset}", self.names.partition(partition));
-        let mut lines = vec![self.headline(result, &format!("an acknowledged record was lost ({place}, {})", story.record))];
-        let leader = story.by.map_or_else(|| "the leader".into(), |broker| self.names.process(ProcessId::Broker(broker)));
-        let (producer, acks) = (self.names.process(story.producer), acks_word(story.acks));
-        let epoch = story.epoch.map(|epoch| format!(" in leader epoch {}", epoch.0)).unwrap_or_default();
+    fn record_loss(&self, loss: &LossHistory<'_>, result: &CheckResult) -> Explanation {
+        let LogPosition { partition, offset } = loss.location;
+        let location = format!("{}, offset {offset}", self.names.partition(partition));
+        let mut lines = vec![self.headline(result, &format!("an acknowledged record was lost ({location}, {})", loss.record))];
+        let leader = loss.acked_by.map_or_else(|| "the leader".into(), |broker| self.names.process(ProcessId::Broker(broker)));
+        let (producer, acks) = (self.names.process(loss.producer), acks_value(loss.acks));
+        let epoch = loss.epoch.map(|epoch| format!(" in leader epoch {}", epoch.0)).unwrap_or_default();
         let acked =
-            format!("{}: {leader} acknowledged the record to {producer} with acks={acks}{epoch}", self.when(story.acked_at));
+            format!("{}: {leader} acknowledged the record to {producer} with acks={acks}{epoch}", self.step_text(loss.acked_at));
         lines.push(line("Acked", &acked));
-        lines.push(line("Replicas", &self.replicas_text(&story.copies)));
-        if let Some(doomed) = story.doomed_at {
-            lines.push(line("Lost", &format!("{}: {}", self.when(doomed), story.doom(&self.names))));
+        lines.push(line("Replicas", &self.replicas_text(&loss.replicas_at_ack)));
+        if let Some(point_of_no_return) = loss.unrecoverable_at {
+            lines.push(line("Lost", &format!("{}: {}", self.step_text(point_of_no_return), loss.point_of_no_return(&self.names))));
         }
         // The verdict has a limited number of lines, so show only the last replicas that lost the record. The last removals are the
         // most relevant to the loss.
-        let shown_max = if story.holders.is_empty() { 3 } else { 2 };
-        let removals = story.removals.iter().skip(story.removals.len().saturating_sub(shown_max));
+        let shown_max = if loss.replicas_with_record.is_empty() { 3 } else { 2 };
+        let removals = loss.removals.iter().skip(loss.removals.len().saturating_sub(shown_max));
         lines.extend(removals.clone().map(|removal| line("Removed", &self.removal_text(removal))));
-        if !story.holders.is_empty() {
-            let holders = self.names.brokers(story.holders);
-            lines.push(line("Remains", &format!("the record is still on {holders}, but not on the leader")));
+        if !loss.replicas_with_record.is_empty() {
+            let replicas_with_record = self.names.brokers(loss.replicas_with_record);
+            lines.push(line("Remains", &format!("the record is still on {replicas_with_record}, but not on the leader")));
         }
-        lines.push(line("Now", &self.leader_text(&story.now)));
+        lines.push(line("Now", &self.leader_text(&loss.now)));
 
-        let mut steps: Vec<Step> = [story.sent_at, Some(story.acked_at), story.doomed_at].into_iter().flatten().collect();
-        steps.extend(story.deposed_by.map(|election| election.step).or(story.takeover.map(|takeover| takeover.step)));
+        let mut steps: Vec<Step> = [loss.sent_at, Some(loss.acked_at), loss.unrecoverable_at].into_iter().flatten().collect();
+        steps.extend(loss.replaced_by.map(|election| election.step).or(loss.takeover.map(|takeover| takeover.step)));
         steps.extend(removals.map(|removal| removal.step));
         steps.stable_sort();
         steps.dedup();
-        let history = FollowedRecord { partition, offset, digest: story.digest, steps };
-        let suggestions = remedy::suggestions(story, &self.names);
+        let history = FollowedRecord { partition, offset, digest: loss.digest, steps };
+        let suggestions = fix::suggestions(loss, &self.names);
         Explanation {
             lines,
-            cause: Some(remedy::cause(story, &self.names)),
-            fix: suggestions.is_empty().then(|| Fix::without_settings(remedy::without_settings(story))),
+            cause: Some(fix::cause(loss, &self.names)),
+            fix: suggestions.is_empty().then(|| Fix::without_settings(fix::fallback_advice(loss))),
             producer: Some(producer.into_owned()),
-            lost_record: Some(LostRecord { description: format!("{place}, {}", story.identity), history }),
+            lost_record: Some(LostRecord { description: format!("{location}, {}", loss.identity), history }),
             suggestions,
             ..Explanation::default()
         }
     }
 
-    fn metadata_loss(&self, story: &MetadataStory, result: &CheckResult) -> Explanation {
-        let (offset, epoch) = (story.place.offset, story.epoch.0);
+    fn metadata_loss(&self, loss: &MetadataLossHistory, result: &CheckResult) -> Explanation {
+        let (offset, epoch) = (loss.location.offset, loss.epoch.0);
         let mut lines =
             vec![self.headline(result, &format!("a committed metadata record was lost (offset {offset}, epoch {epoch})"))];
-        let leader = self.names.process(story.committed_by);
-        lines.push(line("Committed", &format!("{}: {leader} committed the record", self.when(story.committed_at))));
-        let holders: Vec<_> = story.holders.iter().map(|process| self.names.process(*process)).collect();
-        lines.push(line("Replicas", &format!("{} had the record", listed(&holders))));
+        let leader = self.names.process(loss.committed_by);
+        lines.push(line("Committed", &format!("{}: {leader} committed the record", self.step_text(loss.committed_at))));
+        let replicas_with_record: Vec<_> = loss.replicas_with_record.iter().map(|process| self.names.process(*process)).collect();
+        lines.push(line("Replicas", &format!("{} had the record", join_names(&replicas_with_record))));
         lines.push(line("Lost", &result.detail));
-        lines.extend(story.removals.iter().take(3).map(|removal| line("Removed", &self.removal_text(removal))));
-        if let Some((leader, epoch)) = story.now {
+        lines.extend(loss.removals.iter().take(3).map(|removal| line("Removed", &self.removal_text(removal))));
+        if let Some((leader, epoch)) = loss.now {
             lines.push(line("Now", &format!("the last quorum leader was {}, in epoch {}", self.names.process(leader), epoch.0)));
         }
-        let (cause, setting, reason) = match story.remedy {
+        let (cause, setting, reason) = match loss.missing_rule {
             metadata::MissingRule::VoterUuid => (
                 "A controller that had lost its disk still counted as a voter.",
                 "voter-uuid=on",
@@ -342,28 +342,28 @@ impl<'a> VerdictWriter<'a> {
         Explanation { lines, cause: Some(cause.to_owned()), suggestions, ..Explanation::default() }
     }
 
-    fn replicas_text(&self, copies: &Copies) -> String {
-        let behind = copies.short.iter().map(|(process, end)| format!("{} at offset {end}", self.names.process(*process)));
-        let behind: Vec<String> = behind.collect();
+    fn replicas_text(&self, replicas: &ReplicasAtAck) -> String {
+        let lagging = replicas.lagging.iter().map(|(process, end)| format!("{} at offset {end}", self.names.process(*process)));
+        let lagging: Vec<String> = lagging.collect();
         let others =
-            if behind.is_empty() { String::new() } else { format!("; the other logs ended earlier ({})", behind.join(", ")) };
-        format!("{} had the record, and the ISR was {}{others}", self.names.brokers(copies.holders), copies.isr)
+            if lagging.is_empty() { String::new() } else { format!("; the other logs ended earlier ({})", lagging.join(", ")) };
+        format!("{} had the record, and the ISR was {}{others}", self.names.brokers(replicas.with_record), replicas.isr)
     }
 
     fn removal_text(&self, removal: &Removal) -> String {
-        format!("{}: {} {}", self.when(removal.step), self.names.process(removal.process), removal.how)
+        format!("{}: {} {}", self.step_text(removal.step), self.names.process(removal.process), removal.kind)
     }
 
-    fn leader_text(&self, now: &LeaderNow) -> String {
+    fn leader_text(&self, now: &FinalLeader) -> String {
         let Some((leader, epoch)) = now.leader else { return "the partition has no leader".to_owned() };
         let leader = format!("{} is the leader in epoch {}", self.names.process(leader), epoch.0);
-        match &now.stands {
+        match &now.replacement {
             Some((epoch, record)) => format!("{leader} and has a different record at that offset ({record}, epoch {})", epoch.0),
             None => format!("{leader}, and its log end offset is {}", now.end),
         }
     }
 
-    fn when(&self, step: Step) -> String {
+    fn step_text(&self, step: Step) -> String {
         match self.event(step) {
             Some(event) => format!("at step {} ({})", step.0, event.at),
             None => format!("at step {}", step.0),
@@ -376,6 +376,6 @@ impl<'a> VerdictWriter<'a> {
     }
 }
 
-fn line(what: &str, text: &str) -> String {
-    format!("  {what:<10}{text}")
+fn line(label: &str, text: &str) -> String {
+    format!("  {label:<10}{text}")
 }

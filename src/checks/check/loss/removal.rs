@@ -8,27 +8,27 @@ use tribunal_model::ids::{Offset, ProcessId, Step};
 pub(super) struct Removal {
     pub(super) step: Step,
     pub(super) process: ProcessId,
-    pub(super) how: CopyRemoval,
+    pub(super) kind: RemovalKind,
 }
 
 /// The disk failure that occurred before a log was recovered from the disk.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum DiskHistory {
+pub(super) enum DiskFailure {
     /// The disk lost unsynced data.
     #[default]
     LostUnsynced,
     /// The disk reported a successful sync without persisting the data.
-    Lied,
+    FalseSync,
     /// The disk returned corrupted data.
     Corrupted,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum CopyRemoval {
+pub(super) enum RemovalKind {
     /// The replica truncated its log.
-    Cut { from: Offset, to: Offset, why: TruncationReason },
+    Truncated { from: Offset, to: Offset, reason: TruncationReason },
     /// The log lost records during recovery. The `disk` field identifies the disk failure that caused the loss.
-    Recovered { end: Offset, disk: DiskHistory },
+    Recovered { end: Offset, disk: DiskFailure },
     /// The partition was reassigned, and the replica deleted its log.
     Deleted,
     /// The broker lost its disk in a crash.
@@ -39,31 +39,31 @@ pub(super) enum CopyRemoval {
     Overwritten,
 }
 
-impl CopyRemoval {
+impl RemovalKind {
     /// Returns whether the replica lost its entire disk.
-    pub(super) fn is_of_whole_disk(self) -> bool {
+    pub(super) fn is_disk_loss(self) -> bool {
         matches!(self, Self::DiskLost | Self::DiskReplaced)
     }
 }
 
-impl fmt::Display for CopyRemoval {
+impl fmt::Display for RemovalKind {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Cut { from, to, why } => {
-                let why = match why {
+            Self::Truncated { from, to, reason } => {
+                let reason = match reason {
                     TruncationReason::DivergingEpoch => "to match the leader",
                     TruncationReason::HighWatermark => "to match its own high watermark",
                     TruncationReason::BehindLogStart => "because the leader's log starts later",
                 };
-                write!(f, "truncated its log to offset {to} (from {from}) {why}")
+                write!(f, "truncated its log to offset {to} (from {from}) {reason}")
             }
             Self::Recovered { end, disk } => {
-                let why = match disk {
-                    DiskHistory::LostUnsynced => "the later records had not been synced to disk",
-                    DiskHistory::Lied => "its disk had falsely reported the later records as synced",
-                    DiskHistory::Corrupted => "its disk returned corrupted data",
+                let reason = match disk {
+                    DiskFailure::LostUnsynced => "the later records had not been synced to disk",
+                    DiskFailure::FalseSync => "its disk had falsely reported the later records as synced",
+                    DiskFailure::Corrupted => "its disk returned corrupted data",
                 };
-                write!(f, "recovered its log only up to offset {end}, because {why}")
+                write!(f, "recovered its log only up to offset {end}, because {reason}")
             }
             Self::Deleted => f.write_str("deleted its log because the partition was reassigned"),
             Self::DiskLost => f.write_str("lost its disk"),

@@ -12,7 +12,7 @@ use tribunal_model::sorted::SortedMap;
 
 use crate::check::finding::{CheckContext, Finding};
 use crate::check::list::{Check, RunEnd, Shared};
-use crate::check::{CheckResult, Claim, ViolationKind};
+use crate::check::{CheckInfo, CheckResult, ViolationKind};
 use tribunal_model::event::{Fact, QuorumRole, RaftFact};
 use tribunal_model::ids::{LeaderEpoch, ProcessId};
 
@@ -24,19 +24,20 @@ pub(in crate::check) struct ElectionSafety {
 
 impl ElectionSafety {
     /// Checks an event that names the leader of a quorum epoch.
-    fn judge(&mut self, ctx: CheckContext<'_>, epoch: LeaderEpoch, leader: ProcessId) {
+    fn evaluate(&mut self, ctx: CheckContext<'_>, epoch: LeaderEpoch, leader: ProcessId) {
         let first = *self.leaders.entry(epoch).or_insert(leader);
-        self.finding.judge();
+        self.finding.count_case();
         if first != leader {
-            let (one, other) = (ctx.names.process(first), ctx.names.process(leader));
-            let detail = format!("the metadata quorum had two leaders in epoch {epoch}: {one} and {other}", epoch = epoch.0);
+            let (first_name, second_name) = (ctx.names.process(first), ctx.names.process(leader));
+            let detail =
+                format!("the metadata quorum had two leaders in epoch {epoch}: {first_name} and {second_name}", epoch = epoch.0);
             self.finding.violate(ctx, ViolationKind("two-leaders"), None, detail);
         }
     }
 }
 
 impl Check for ElectionSafety {
-    const CLAIM: Claim = Claim {
+    const INFO: CheckInfo = CheckInfo {
         name: "election-safety",
         sentence: "The metadata quorum has at most one leader per epoch.",
         needs: "quorum leader announcements",
@@ -49,13 +50,13 @@ impl Check for ElectionSafety {
     }
 
     fn observe(&mut self, ctx: CheckContext<'_>, _shared: Shared<'_>) {
-        let me = ctx.event.process;
+        let process = ctx.event.process;
         match &ctx.event.fact {
-            Fact::Raft(RaftFact::QuorumLeaderElected { epoch }) => self.judge(ctx, *epoch, me),
+            Fact::Raft(RaftFact::QuorumLeaderElected { epoch }) => self.evaluate(ctx, *epoch, process),
             Fact::Raft(RaftFact::QuorumRoleChanged { role, epoch, leader }) => {
-                let leader = if *role == QuorumRole::Leader { Some(me) } else { *leader };
+                let leader = if *role == QuorumRole::Leader { Some(process) } else { *leader };
                 if let Some(leader) = leader {
-                    self.judge(ctx, *epoch, leader);
+                    self.evaluate(ctx, *epoch, leader);
                 }
             }
             _ => {}
@@ -63,6 +64,6 @@ impl Check for ElectionSafety {
     }
 
     fn finish(self, end: &RunEnd<'_>) -> CheckResult {
-        self.finding.result(&Self::CLAIM, end.promises.quorum_keeps(), end)
+        self.finding.result(&Self::INFO, end.guarantees.quorum_durability(), end)
     }
 }

@@ -13,13 +13,13 @@ use crate::check::change::ObservedChange;
 use crate::check::finding::CheckContext;
 use crate::check::list::{Check, RunEnd, Shared};
 use crate::check::replicas::log_matching::LogMatching;
-use crate::check::{CheckResult, Claim};
+use crate::check::{CheckInfo, CheckResult};
 
 #[derive(Clone, Debug, Default)]
 pub(in crate::check) struct MetadataLogMatching(LogMatching);
 
 impl Check for MetadataLogMatching {
-    const CLAIM: Claim = Claim {
+    const INFO: CheckInfo = CheckInfo {
         name: "metadata-log-matching",
         sentence: "If two metadata logs have the same epoch at an offset, they are identical up to that offset.",
         needs: "metadata batches replicated to a second node",
@@ -28,13 +28,13 @@ impl Check for MetadataLogMatching {
     };
 
     #[inline(always)]
-    fn follow(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>, change: ObservedChange<'_>) {
-        if change.is_of_metadata() {
-            self.0.judge_change(ctx, &shared.ledger, change);
+    fn on_change(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>, change: ObservedChange<'_>) {
+        if change.is_metadata_change() {
+            self.0.evaluate_change(ctx, &shared.ledger, change);
         }
     }
 
     fn finish(self, end: &RunEnd<'_>) -> CheckResult {
-        self.0.into_finding().result(&Self::CLAIM, end.promises.quorum_keeps(), end)
+        self.0.into_finding().result(&Self::INFO, end.guarantees.quorum_durability(), end)
     }
 }

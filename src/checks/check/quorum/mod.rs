@@ -8,16 +8,16 @@ pub(super) mod replication_quorum_superset;
 pub(super) mod single_vote_per_epoch;
 
 use tribunal_model::event::{DiskFault, WorldFact};
-use tribunal_model::files::{FileName, FilePath, Folder};
+use tribunal_model::files::{DirectoryPath, FileName, FilePath};
 
 /// Returns whether a disk fault may have silently changed a voter's stored epoch or vote.
-pub(super) fn is_quorum_state_doubtful(fact: &WorldFact) -> bool {
-    let is_doubtful = |fault: DiskFault| {
+pub(super) fn is_quorum_state_unreliable(fact: &WorldFact) -> bool {
+    let is_unreliable = |fault: DiskFault| {
         matches!(fault, DiskFault::SyncLied | DiskFault::MisdirectedWrite | DiskFault::BitRot | DiskFault::ShortRead)
     };
     match fact {
         WorldFact::DiskCorrupted { file, .. } => is_quorum_state(*file),
-        WorldFact::DiskFaulted { file, fault } => is_doubtful(*fault) && is_quorum_state(*file),
+        WorldFact::DiskFaulted { file, fault } => is_unreliable(*fault) && is_quorum_state(*file),
         _ => false,
     }
 }
@@ -25,5 +25,5 @@ pub(super) fn is_quorum_state_doubtful(fact: &WorldFact) -> bool {
 /// Returns whether this file stores a voter's epoch and vote. The temporary file that is written before the rename also counts.
 fn is_quorum_state(file: FilePath) -> bool {
     let state = FilePath { name: FileName::QuorumState, ..file };
-    matches!(file.folder, Folder::Root(_)) && (file == state || file == state.temporary())
+    matches!(file.folder, DirectoryPath::Root(_)) && (file == state || file == state.temporary())
 }

@@ -13,16 +13,16 @@
 use std::sync::Arc;
 use tribunal_model::sorted::SortedMap;
 
-use crate::check::finding::{CheckContext, ClaimPromise, Finding};
+use crate::check::finding::{CheckContext, CheckGuarantee, Finding};
 use crate::check::list::{Check, RunEnd, Shared};
-use crate::check::{CheckResult, Claim, ViolationKind};
+use crate::check::{CheckInfo, CheckResult, ViolationKind};
 use tribunal_model::event::{Fact, RaftFact, VoterSetFacts};
 use tribunal_model::ids::{LeaderEpoch, Offset, ProcessId, VoterKey};
 
 #[derive(Clone, Debug, Default)]
 pub(in crate::check) struct OneVoterChange {
     /// The voter sets in each node's log, in offset order.
-    sets: SortedMap<ProcessId, Vec<Arc<VoterSetFacts>>>,
+    voter_sets: SortedMap<ProcessId, Vec<Arc<VoterSetFacts>>>,
     committed: Option<Arc<VoterSetFacts>>,
     committed_end: Offset,
     leader: SortedMap<ProcessId, LeaderEpoch>,
@@ -31,29 +31,29 @@ pub(in crate::check) struct OneVoterChange {
 
 impl OneVoterChange {
     /// Notes that a node was elected leader of the quorum.
-    fn lead(&mut self, process: ProcessId, epoch: LeaderEpoch) {
+    fn on_elected(&mut self, process: ProcessId, epoch: LeaderEpoch) {
         self.leader.insert(process, epoch);
     }
 
     /// Handles a `VotersChanged` event.
-    fn adopt(&mut self, ctx: CheckContext<'_>, now: &Arc<VoterSetFacts>) {
+    fn on_voters_changed(&mut self, ctx: CheckContext<'_>, new_set: &Arc<VoterSetFacts>) {
         let process = ctx.event.process;
-        if now.offset == Offset::ZERO {
-            self.committed.get_or_insert_with(|| Arc::clone(now));
+        if new_set.offset == Offset::ZERO {
+            self.committed.get_or_insert_with(|| Arc::clone(new_set));
         }
-        let sets = self.sets.entry(process).or_default();
+        let voter_sets = self.voter_sets.entry(process).or_default();
         // A node uses the latest voter set in its log, even if that set is uncommitted. If the set is truncated, the previous set
         // applies again.
-        while sets.pop_if(|known| known.offset >= now.offset).is_some() {}
-        sets.push(Arc::clone(now));
+        while voter_sets.pop_if(|existing| existing.offset >= new_set.offset).is_some() {}
+        voter_sets.push(Arc::clone(new_set));
         // Only the leader writes changes. A lagging follower may replicate several changes at once.
-        if self.leader.get(&process) != Some(&now.epoch) || now.offset == Offset::ZERO {
+        if self.leader.get(&process) != Some(&new_set.epoch) || new_set.offset == Offset::ZERO {
             return;
         }
-        self.finding.judge();
-        let is_open = |set: &&Arc<VoterSetFacts>| set.offset >= self.committed_end && set.offset > Offset::ZERO;
-        let open: Vec<Offset> = sets.iter().filter(is_open).map(|set| set.offset).collect();
-        if let [first, .., second] = open.as_slice() {
+        self.finding.count_case();
+        let is_uncommitted = |set: &&Arc<VoterSetFacts>| set.offset >= self.committed_end && set.offset > Offset::ZERO;
+        let uncommitted: Vec<Offset> = voter_sets.iter().filter(is_uncommitted).map(|set| set.offset).collect();
+        if let [first, .., second] = uncommitted.as_slice() {
             let name = ctx.names.process(process);
             let detail = format!(
                 "{name} changed the voter set at offset {second} of the metadata log before the change at offset {first} was \
@@ -65,12 +65,12 @@ impl OneVoterChange {
 
     /// Handles a `MetadataCommitted` event.
     fn commit(&mut self, ctx: CheckContext<'_>, end: Offset) {
-        let sets = self.sets.get(&ctx.event.process).map_or(&[][..], Vec::as_slice);
-        let newly = sets.iter().filter(|set| set.offset >= self.committed_end && set.offset < end);
-        for set in newly {
+        let voter_sets = self.voter_sets.get(&ctx.event.process).map_or(&[][..], Vec::as_slice);
+        let newly_committed = voter_sets.iter().filter(|set| set.offset >= self.committed_end && set.offset < end);
+        for set in newly_committed {
             let before = self.committed.replace(Arc::clone(set));
             let Some(before) = before.filter(|before| before.offset < set.offset || before.epoch != set.epoch) else { continue };
-            self.finding.judge();
+            self.finding.count_case();
             let changes = difference(&before.voters, &set.voters);
             // If two voter sets differ by one voter, their majorities overlap, which prevents two leaders (KIP-853).
             if changes > 1 {
@@ -86,7 +86,7 @@ impl OneVoterChange {
 }
 
 impl Check for OneVoterChange {
-    const CLAIM: Claim = Claim {
+    const INFO: CheckInfo = CheckInfo {
         name: "one-voter-change",
         sentence: "The quorum's voter set changes by one voter at a time.",
         needs: "voter set changes",
@@ -101,19 +101,19 @@ impl Check for OneVoterChange {
     fn observe(&mut self, ctx: CheckContext<'_>, _shared: Shared<'_>) {
         match &ctx.event.fact {
             Fact::Raft(RaftFact::MetadataCommitted { end, .. }) => self.commit(ctx, *end),
-            Fact::Raft(RaftFact::QuorumLeaderElected { epoch }) => self.lead(ctx.event.process, *epoch),
-            Fact::Raft(RaftFact::VotersChanged { voters }) => self.adopt(ctx, voters),
+            Fact::Raft(RaftFact::QuorumLeaderElected { epoch }) => self.on_elected(ctx.event.process, *epoch),
+            Fact::Raft(RaftFact::VotersChanged { voters }) => self.on_voters_changed(ctx, voters),
             _ => {}
         }
     }
 
     fn finish(self, end: &RunEnd<'_>) -> CheckResult {
-        self.finding.result(&Self::CLAIM, ClaimPromise::MADE, end)
+        self.finding.result(&Self::INFO, CheckGuarantee::APPLIES, end)
     }
 }
 
 /// Returns the number of voters that are in only one of the two sets.
-fn difference(one: &[VoterKey], other: &[VoterKey]) -> usize {
-    let only = |these: &[VoterKey], those: &[VoterKey]| these.iter().filter(|voter| !those.contains(voter)).count();
-    only(one, other) + only(other, one)
+fn difference(left: &[VoterKey], right: &[VoterKey]) -> usize {
+    let count_missing = |source: &[VoterKey], target: &[VoterKey]| source.iter().filter(|voter| !target.contains(voter)).count();
+    count_missing(left, right) + count_missing(right, left)
 }

@@ -18,7 +18,7 @@ pub(in crate::check) struct QuorumTime {
     leaders: SortedSet<ProcessId>,
     since: Instant,
     /// The duration of the first election, in microseconds. Cluster startup does not count as an outage.
-    pub(in crate::check) starting_us: u64,
+    pub(in crate::check) first_election_us: u64,
     had_leader: bool,
     voter_sets: SortedSet<(Offset, LeaderEpoch)>,
 }
@@ -51,7 +51,7 @@ impl QuorumTime {
     }
 
     /// Returns whether any live node acts as the leader.
-    pub(in crate::check) fn is_led(&self) -> bool {
+    pub(in crate::check) fn has_leader(&self) -> bool {
         !self.leaders.is_empty()
     }
 
@@ -61,7 +61,7 @@ impl QuorumTime {
         match self.leaders.len() {
             0 => {
                 counts.leaderless_us += span;
-                self.starting_us += if self.had_leader { 0 } else { span };
+                self.first_election_us += if self.had_leader { 0 } else { span };
             }
             1 => {}
             _ => counts.rival_leader_us += span,

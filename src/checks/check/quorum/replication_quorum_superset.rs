@@ -13,7 +13,7 @@
 //! * The leader advances the high watermark (`HighWatermarkAdvanced`) without waiting for an eligible leader replica.
 //!
 //! In a known Apache Kafka bug, the controller applies a delayed request after it has rejected the retry with INELIGIBLE_REPLICA
-//! ([`KafkaFault::LateIsrChange`]). Only this check names that bug. If the new ISR member lacks committed records, other checks fail.
+//! ([`KnownKafkaBug::LateIsrChange`]). Only this check names that bug. If the new ISR member lacks committed records, other checks fail.
 //!
 //! No other check fails at the same event, but `strong-isr` and `committed-kept` may fail once the high watermark advances.
 //!
@@ -22,10 +22,10 @@
 //! This check implements ReplicationQuorumSupersetProperty from the TLA+ specifications of KRaft replication and KIP-966.
 
 use crate::check::change::ObservedChange;
-use crate::check::finding::{CheckContext, ClaimPromise, Finding};
+use crate::check::finding::{CheckContext, CheckGuarantee, Finding};
 use crate::check::list::{Check, RunEnd, Shared};
 use crate::check::shared::ledger::PartitionLedger;
-use crate::check::{CheckResult, Claim, KafkaFault, ViolationKind};
+use crate::check::{CheckInfo, CheckResult, KnownKafkaBug, ViolationKind};
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{ControllerFact, Fact, ReplicaFact};
 use tribunal_model::ids::{BrokerId, BrokerSet, Offset, PartitionEpoch, ProcessId, TopicPartition};
@@ -40,44 +40,46 @@ pub(in crate::check) struct ReplicationQuorumSuperset {
 
 impl ReplicationQuorumSuperset {
     fn note_rejection(&mut self, ledger: &PartitionLedger, leader: BrokerId) {
-        let proposal = ledger.copy(ProcessId::Broker(leader)).and_then(|copy| copy.quorum.proposed);
+        let proposal = ledger.replica(ProcessId::Broker(leader)).and_then(|replica| replica.isr_state.proposed);
         let (Some(facts), Some((proposed, _))) = (&ledger.facts, proposal) else { return };
         for broker in proposed.iter().filter(|broker| !facts.isr.contains(*broker)) {
             self.rejected.insert((ledger.partition, broker), facts.partition_epoch);
         }
     }
 
-    fn judge_isr(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger) {
+    fn evaluate_isr(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger) {
         self.require(ctx, ledger, ledger.isr(), "in the ISR");
     }
 
-    fn judge_advance(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger) {
+    fn evaluate_advance(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger) {
         let epoch = ledger.facts.as_ref().map(|facts| facts.epoch);
-        let leads_now = ledger.copy(ctx.event.process).is_some_and(|copy| copy.leads.is_some() && copy.leads == epoch);
-        if leads_now {
+        let is_current_leader = ledger
+            .replica(ctx.event.process)
+            .is_some_and(|replica| replica.leader_epoch.is_some() && replica.leader_epoch == epoch);
+        if is_current_leader {
             self.require(ctx, ledger, ledger.candidates(), "eligible for election");
         }
     }
 
-    fn require(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger, wanted: BrokerSet, role: &str) {
+    fn require(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger, required: BrokerSet, role: &str) {
         let Some(facts) = &ledger.facts else { return };
         if self.finding.is_violated() {
             return;
         }
-        let Some(leader) = ledger.copies().iter().find(|copy| copy.leads == Some(facts.epoch)) else { return };
-        if leader.quorum.partition_epoch.is_some_and(|known| known > facts.partition_epoch) {
+        let Some(leader) = ledger.replicas().iter().find(|replica| replica.leader_epoch == Some(facts.epoch)) else { return };
+        if leader.isr_state.partition_epoch.is_some_and(|local_epoch| local_epoch > facts.partition_epoch) {
             return; // The controller that committed the newer version crashed before emitting its event.
         }
-        self.finding.judge();
+        self.finding.count_case();
         // The bug applies only until the leader learns of the change that followed the rejection.
         let is_late = |broker: &BrokerId| {
-            let rejected_in = self.rejected.get(&(ledger.partition, *broker)).copied();
-            rejected_in.is_some() && rejected_in == leader.quorum.partition_epoch
+            let rejected_epoch = self.rejected.get(&(ledger.partition, *broker)).copied();
+            rejected_epoch.is_some() && rejected_epoch == leader.isr_state.partition_epoch
         };
-        let Some(missing) = wanted.iter().filter(|broker| !leader.quorum.maximal.contains(*broker)).min_by_key(is_late) else {
+        let Some(missing) = required.iter().filter(|broker| !leader.isr_state.maximal.contains(*broker)).min_by_key(is_late) else {
             return;
         };
-        let fault = is_late(&missing).then_some(KafkaFault::LateIsrChange);
+        let fault = is_late(&missing).then_some(KnownKafkaBug::LateIsrChange);
         let detail = format!(
             "{}: {missing} is {role} (ISR {}, ELR {}), but leader {} in epoch {} waits only for {}",
             ctx.names.partition(ledger.partition),
@@ -85,14 +87,20 @@ impl ReplicationQuorumSuperset {
             facts.elr,
             ctx.names.process(leader.process),
             facts.epoch.0,
-            leader.quorum.maximal,
+            leader.isr_state.maximal,
         );
-        self.finding.violate_unless(ctx, fault, ViolationKind("replica-not-awaited"), Some(ledger.place(Offset::ZERO)), detail);
+        self.finding.violate_unless_known_bug(
+            ctx,
+            fault,
+            ViolationKind("replica-not-awaited"),
+            Some(ledger.position(Offset::ZERO)),
+            detail,
+        );
     }
 }
 
 impl Check for ReplicationQuorumSuperset {
-    const CLAIM: Claim = Claim {
+    const INFO: CheckInfo = CheckInfo {
         name: "replication-quorum-superset",
         sentence: "The leader's maximal ISR includes the controller's ISR and the eligible leader replicas.",
         needs: "evaluations of a leader's maximal ISR",
@@ -111,7 +119,7 @@ impl Check for ReplicationQuorumSuperset {
     fn observe(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>) {
         match &ctx.event.fact {
             Fact::Replica(ReplicaFact::IsrProposed { partition, .. } | ReplicaFact::IsrAdopted { partition, .. }) => {
-                self.judge_isr(ctx, shared.ledger.of(*partition));
+                self.evaluate_isr(ctx, shared.ledger.expect_partition(*partition));
             }
             Fact::Controller(ControllerFact::AlterPartitionRefused { partition, leader, .. }) => {
                 if let Some(ledger) = shared.ledger.partition(*partition) {
@@ -123,15 +131,17 @@ impl Check for ReplicationQuorumSuperset {
     }
 
     #[inline(always)]
-    fn follow(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>, change: ObservedChange<'_>) {
+    fn on_change(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>, change: ObservedChange<'_>) {
         match change {
-            ObservedChange::PartitionChanged { partition, .. } => self.judge_isr(ctx, shared.ledger.of(partition)),
-            ObservedChange::HighWatermarkAdvancing { partition } => self.judge_advance(ctx, shared.ledger.of(partition)),
+            ObservedChange::PartitionChanged { partition, .. } => self.evaluate_isr(ctx, shared.ledger.expect_partition(partition)),
+            ObservedChange::HighWatermarkAdvancing { partition } => {
+                self.evaluate_advance(ctx, shared.ledger.expect_partition(partition))
+            }
             _ => {}
         }
     }
 
     fn finish(self, end: &RunEnd<'_>) -> CheckResult {
-        self.finding.result(&Self::CLAIM, ClaimPromise::MADE, end)
+        self.finding.result(&Self::INFO, CheckGuarantee::APPLIES, end)
     }
 }

@@ -12,32 +12,34 @@
 
 use tribunal_model::sorted::SortedMap;
 
-use crate::check::finding::{CheckContext, ClaimPromise, Finding};
+use crate::check::finding::{CheckContext, CheckGuarantee, Finding};
+use crate::check::guarantees::Guarantees;
 use crate::check::list::{Check, RunEnd, Shared};
-use crate::check::promises::Promises;
-use crate::check::quorum::is_quorum_state_doubtful;
-use crate::check::{CheckResult, Claim, ViolationKind};
+use crate::check::quorum::is_quorum_state_unreliable;
+use crate::check::{CheckInfo, CheckResult, ViolationKind};
 use tribunal_model::event::{Fact, RaftFact, WorldFact};
 use tribunal_model::ids::{LeaderEpoch, ProcessId, VoterKey};
 
 #[derive(Clone, Debug, Default)]
 pub(in crate::check) struct SingleVotePerEpoch {
     votes: SortedMap<(ProcessId, LeaderEpoch), VoterKey>,
-    known_by_disk: bool,
+    uses_directory_ids: bool,
     finding: Finding,
 }
 
 impl SingleVotePerEpoch {
     /// Checks a `VoteCast` event.
-    fn judge(&mut self, ctx: CheckContext<'_>, epoch: LeaderEpoch, candidate: VoterKey) {
+    fn evaluate(&mut self, ctx: CheckContext<'_>, epoch: LeaderEpoch, candidate: VoterKey) {
         let voter = ctx.event.process;
-        self.finding.judge();
+        self.finding.count_case();
         let first = *self.votes.entry((voter, epoch)).or_insert(candidate);
         if first != candidate {
             let name = ctx.names.process(voter);
-            let (one, other) = (ctx.names.process(first.voter), ctx.names.process(candidate.voter));
-            let detail =
-                format!("{name} voted for both {one} and {other} in epoch {epoch} of the metadata quorum", epoch = epoch.0);
+            let (first_name, second_name) = (ctx.names.process(first.voter), ctx.names.process(candidate.voter));
+            let detail = format!(
+                "{name} voted for both {first_name} and {second_name} in epoch {epoch} of the metadata quorum",
+                epoch = epoch.0
+            );
             self.finding.violate(ctx, ViolationKind("two-votes"), None, detail);
         }
     }
@@ -45,7 +47,7 @@ impl SingleVotePerEpoch {
     /// Handles the replacement of a node's disk.
     fn replace_disk(&mut self, process: ProcessId) {
         // With directory IDs (KIP-853), the node is now a different voter and does not inherit the old votes.
-        if self.known_by_disk {
+        if self.uses_directory_ids {
             self.forget_votes(process);
         }
     }
@@ -57,7 +59,7 @@ impl SingleVotePerEpoch {
 }
 
 impl Check for SingleVotePerEpoch {
-    const CLAIM: Claim = Claim {
+    const INFO: CheckInfo = CheckInfo {
         name: "single-vote-per-epoch",
         sentence: "A voter votes for at most one candidate per epoch, even across restarts.",
         needs: "votes",
@@ -65,8 +67,8 @@ impl Check for SingleVotePerEpoch {
         advisory: false,
     };
 
-    fn new(promises: &Promises) -> Self {
-        Self { known_by_disk: promises.variants.voter_uuid.is_on(), ..Self::default() }
+    fn new(guarantees: &Guarantees) -> Self {
+        Self { uses_directory_ids: guarantees.variants.voter_uuid.is_on(), ..Self::default() }
     }
 
     fn observes(fact: &Fact) -> bool {
@@ -75,14 +77,14 @@ impl Check for SingleVotePerEpoch {
 
     fn observe(&mut self, ctx: CheckContext<'_>, _shared: Shared<'_>) {
         match &ctx.event.fact {
-            Fact::Raft(RaftFact::VoteCast { epoch, candidate }) => self.judge(ctx, *epoch, *candidate),
+            Fact::Raft(RaftFact::VoteCast { epoch, candidate }) => self.evaluate(ctx, *epoch, *candidate),
             Fact::World(WorldFact::DiskReplaced { .. }) => self.replace_disk(ctx.event.process),
-            Fact::World(fact) if is_quorum_state_doubtful(fact) => self.forget_votes(ctx.event.process),
+            Fact::World(fact) if is_quorum_state_unreliable(fact) => self.forget_votes(ctx.event.process),
             _ => {}
         }
     }
 
     fn finish(self, end: &RunEnd<'_>) -> CheckResult {
-        self.finding.result(&Self::CLAIM, ClaimPromise::MADE, end)
+        self.finding.result(&Self::INFO, CheckGuarantee::APPLIES, end)
     }
 }

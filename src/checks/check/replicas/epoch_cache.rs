@@ -13,11 +13,11 @@
 //! No other check detects these errors. The check is not exercised if no epoch started.
 
 use crate::check::change::ObservedChange;
-use crate::check::finding::{CheckContext, ClaimPromise, Finding};
+use crate::check::finding::{CheckContext, CheckGuarantee, Finding};
 use crate::check::list::{Check, RunEnd, Shared};
 use crate::check::shared::ledger::PartitionLedger;
-use crate::check::shared::log_copy::LogCopy;
-use crate::check::{CheckResult, Claim, ViolationKind};
+use crate::check::shared::replica_log::ReplicaLog;
+use crate::check::{CheckInfo, CheckResult, ViolationKind};
 use tribunal_model::event::RecoveryFacts;
 use tribunal_model::ids::{LeaderEpoch, Offset};
 
@@ -25,15 +25,16 @@ use tribunal_model::ids::{LeaderEpoch, Offset};
 pub(in crate::check) struct EpochCache(Finding);
 
 impl EpochCache {
-    fn judge_start(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger, epoch: LeaderEpoch, start: Offset) {
-        let Some(copy) = ledger.copy(ctx.event.process).filter(|_| !self.0.is_violated()) else { return };
-        self.0.judge();
-        let epoch_at = |offset: Offset| ledger.entry(copy, offset).map(|entry| entry.epoch);
-        let wrong_there = epoch_at(start).filter(|there| *there != epoch).map(|there| (start, there));
+    fn evaluate_start(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger, epoch: LeaderEpoch, start: Offset) {
+        let Some(replica) = ledger.replica(ctx.event.process).filter(|_| !self.0.is_violated()) else { return };
+        self.0.count_case();
+        let epoch_at = |offset: Offset| ledger.entry(replica, offset).map(|entry| entry.epoch);
+        let mismatch_at_start = epoch_at(start).filter(|actual| *actual != epoch).map(|actual| (start, actual));
         // The log cleaner may have removed the immediately preceding records, so use the last record that remains.
-        let last_held = copy.gaps.before(start).previous();
-        let wrong_before = || last_held.and_then(|before| Some((before, epoch_at(before)?))).filter(|(_, before)| *before >= epoch);
-        if let Some((offset, found)) = wrong_there.or_else(wrong_before) {
+        let last_present = replica.gaps.range_start_before(start).previous();
+        let mismatch_before =
+            || last_present.and_then(|before| Some((before, epoch_at(before)?))).filter(|(_, before)| *before >= epoch);
+        if let Some((offset, found)) = mismatch_at_start.or_else(mismatch_before) {
             self.report(
                 ctx,
                 ViolationKind("wrong-epoch-start"),
@@ -49,30 +50,30 @@ impl EpochCache {
     }
 
     /// Verifies that the cache has the correct epoch for the log's last record. This method runs before each append or truncation.
-    fn judge_end(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger) {
-        let Some(copy) = ledger.copy(ctx.event.process).filter(|_| !self.0.is_violated()) else { return };
-        let Some(last) = copy.end().previous() else { return };
-        let (Some(entry), Some(cached)) = (ledger.entry(copy, last), copy.cache.epoch_at(last)) else { return };
+    fn evaluate_end(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger) {
+        let Some(replica) = ledger.replica(ctx.event.process).filter(|_| !self.0.is_violated()) else { return };
+        let Some(last) = replica.end().previous() else { return };
+        let (Some(entry), Some(cached)) = (ledger.entry(replica, last), replica.epoch_cache.epoch_at(last)) else { return };
         if cached != Some(entry.epoch) {
-            let (kind, what) = Self::differs(last, entry.epoch, cached);
-            self.report(ctx, kind, ledger, last, &what);
+            let (kind, description) = Self::describe_mismatch(last, entry.epoch, cached);
+            self.report(ctx, kind, ledger, last, &description);
         }
     }
 
-    fn judge_recovery(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger, recovery: &RecoveryFacts) {
-        let Some(copy) = ledger.copy(ctx.event.process).filter(|_| !self.0.is_violated()) else { return };
-        self.0.judge();
-        let cached = |copy: &LogCopy, offset| copy.cache.epoch_at(offset).flatten();
+    fn evaluate_recovery(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger, recovery: &RecoveryFacts) {
+        let Some(replica) = ledger.replica(ctx.event.process).filter(|_| !self.0.is_violated()) else { return };
+        self.0.count_case();
+        let cached = |replica: &ReplicaLog, offset| replica.epoch_cache.epoch_at(offset).flatten();
         // A segment may begin below the log start offset (DeleteRecords, KIP-107), and the cache has no epochs for those offsets.
-        let kept = recovery.batches.iter().filter(|batch| batch.base >= recovery.start);
-        let wrong = kept.map(|batch| (batch.base, batch.leader_epoch, cached(copy, batch.base)));
-        if let Some((offset, epoch, cached)) = wrong.into_iter().find(|(_, epoch, cached)| *cached != Some(*epoch)) {
-            let (kind, what) = Self::differs(offset, epoch, cached);
-            self.report(ctx, kind, ledger, offset, &what);
+        let retained = recovery.batches.iter().filter(|batch| batch.base >= recovery.start);
+        let mismatch = retained.map(|batch| (batch.base, batch.leader_epoch, cached(replica, batch.base)));
+        if let Some((offset, epoch, cached)) = mismatch.into_iter().find(|(_, epoch, cached)| *cached != Some(*epoch)) {
+            let (kind, description) = Self::describe_mismatch(offset, epoch, cached);
+            self.report(ctx, kind, ledger, offset, &description);
         }
     }
 
-    fn differs(offset: Offset, epoch: LeaderEpoch, cached: Option<LeaderEpoch>) -> (ViolationKind, String) {
+    fn describe_mismatch(offset: Offset, epoch: LeaderEpoch, cached: Option<LeaderEpoch>) -> (ViolationKind, String) {
         match cached {
             Some(cached) => (
                 ViolationKind("wrong-epoch"),
@@ -89,15 +90,15 @@ impl EpochCache {
         }
     }
 
-    fn report(&mut self, ctx: CheckContext<'_>, kind: ViolationKind, ledger: &PartitionLedger, offset: Offset, what: &str) {
+    fn report(&mut self, ctx: CheckContext<'_>, kind: ViolationKind, ledger: &PartitionLedger, offset: Offset, description: &str) {
         let name = ctx.names.process(ctx.event.process);
-        let detail = format!("the leader epoch cache of {} on {name} {what}", ctx.names.partition(ledger.partition));
-        self.0.violate(ctx, kind, Some(ledger.place(offset)), detail);
+        let detail = format!("the leader epoch cache of {} on {name} {description}", ctx.names.partition(ledger.partition));
+        self.0.violate(ctx, kind, Some(ledger.position(offset)), detail);
     }
 }
 
 impl Check for EpochCache {
-    const CLAIM: Claim = Claim {
+    const INFO: CheckInfo = CheckInfo {
         name: "epoch-cache",
         sentence: "A replica's leader epoch cache matches its log.",
         needs: "leader epochs started or recovered",
@@ -106,20 +107,22 @@ impl Check for EpochCache {
     };
 
     #[inline(always)]
-    fn follow(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>, change: ObservedChange<'_>) {
+    fn on_change(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>, change: ObservedChange<'_>) {
         match change {
             ObservedChange::EpochStarting { partition, epoch, start } => {
-                self.judge_start(ctx, shared.ledger.of(partition), epoch, start);
+                self.evaluate_start(ctx, shared.ledger.expect_partition(partition), epoch, start);
             }
             ObservedChange::Appending { partition } | ObservedChange::Truncating { partition, .. } => {
-                self.judge_end(ctx, shared.ledger.of(partition));
+                self.evaluate_end(ctx, shared.ledger.expect_partition(partition));
             }
-            ObservedChange::Recovered { recovery, .. } => self.judge_recovery(ctx, shared.ledger.of(recovery.partition), recovery),
+            ObservedChange::Recovered { recovery, .. } => {
+                self.evaluate_recovery(ctx, shared.ledger.expect_partition(recovery.partition), recovery)
+            }
             _ => {}
         }
     }
 
     fn finish(self, end: &RunEnd<'_>) -> CheckResult {
-        self.0.result(&Self::CLAIM, ClaimPromise::MADE, end)
+        self.0.result(&Self::INFO, CheckGuarantee::APPLIES, end)
     }
 }

@@ -1,6 +1,6 @@
 //! A replica's leader epoch cache, reconstructed from the trace for the `epoch-cache` check.
 //!
-//! [`crate::check::shared::log_copy`] truncates the cache together with the log.
+//! [`crate::check::shared::replica_log`] truncates the cache together with the log.
 //!
 //! Invariant: both the epochs and their start offsets are strictly increasing.
 
@@ -19,7 +19,7 @@ impl EpochModel {
     }
 
     /// Creates a cache from the entries that were recovered from disk.
-    pub(in crate::check) fn read_back(epochs: &[(LeaderEpoch, Offset)]) -> Self {
+    pub(in crate::check) fn from_recovered(epochs: &[(LeaderEpoch, Offset)]) -> Self {
         Self { entries: epochs.to_vec(), is_unknown: false }
     }
 
@@ -28,12 +28,12 @@ impl EpochModel {
         self.is_unknown = false;
         // This mirrors `LeaderEpochFileCache.assign`. If the entries were not increasing, a follower would truncate at the wrong
         // offset (KIP-101).
-        while self.entries.pop_if(|(known, from)| *known >= epoch || *from >= start).is_some() {}
+        while self.entries.pop_if(|(existing, from)| *existing >= epoch || *from >= start).is_some() {}
         self.entries.push((epoch, start));
     }
 
     /// Removes the epochs that start at `to` or later.
-    pub(in crate::check) fn cut(&mut self, to: Offset) {
+    pub(in crate::check) fn truncate(&mut self, to: Offset) {
         while self.entries.pop_if(|(_, from)| *from >= to).is_some() {}
     }
 
@@ -41,7 +41,7 @@ impl EpochModel {
     /// cache's contents are unknown.
     pub(in crate::check) fn epoch_at(&self, offset: Offset) -> Option<Option<LeaderEpoch>> {
         let after = self.entries.partition_point(|(_, from)| *from <= offset);
-        let known = after.checked_sub(1).and_then(|index| self.entries.get(index)).map(|(epoch, _)| *epoch);
-        (!self.is_unknown || known.is_some()).then_some(known)
+        let entry = after.checked_sub(1).and_then(|index| self.entries.get(index)).map(|(epoch, _)| *epoch);
+        (!self.is_unknown || entry.is_some()).then_some(entry)
     }
 }

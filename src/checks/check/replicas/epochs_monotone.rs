@@ -19,10 +19,10 @@
 use std::sync::Arc;
 use tribunal_model::sorted::{SortedMap, SortedSet};
 
-use crate::check::finding::{CheckContext, ClaimPromise, Finding};
+use crate::check::finding::{CheckContext, CheckGuarantee, Finding};
 use crate::check::list::{Check, RunEnd, Shared};
-use crate::check::quorum::is_quorum_state_doubtful;
-use crate::check::{CheckResult, Claim, Place, ViolationKind};
+use crate::check::quorum::is_quorum_state_unreliable;
+use crate::check::{CheckInfo, CheckResult, LogPosition, ViolationKind};
 use tribunal_model::config::EpochFencing;
 use tribunal_model::event::{ControllerFact, Fact, PartitionFacts, RaftFact, ReplicaFact, WorldFact};
 use tribunal_model::ids::{LeaderEpoch, Offset, ProcessId, TopicPartition};
@@ -33,28 +33,28 @@ pub(in crate::check) struct EpochsMonotone {
     quorum: SortedMap<ProcessId, LeaderEpoch>,
     voters: SortedSet<ProcessId>,
     /// The newest leader epoch that each broker has seen as a follower, by partition.
-    followed: SortedMap<(TopicPartition, ProcessId), LeaderEpoch>,
+    follower_epochs: SortedMap<(TopicPartition, ProcessId), LeaderEpoch>,
     finding: Finding,
 }
 
 impl EpochsMonotone {
     /// Checks a `PartitionChanged` event, even if the event repeats a known version.
-    fn judge_partition(&mut self, ctx: CheckContext<'_>, partition: TopicPartition, now: &Arc<PartitionFacts>) {
+    fn evaluate_partition(&mut self, ctx: CheckContext<'_>, partition: TopicPartition, metadata: &Arc<PartitionFacts>) {
         let versions = self.versions.entry(partition).or_default();
-        let index = match versions.binary_search_by_key(&now.partition_epoch, |known| known.partition_epoch) {
+        let index = match versions.binary_search_by_key(&metadata.partition_epoch, |existing| existing.partition_epoch) {
             Ok(index) => {
                 // A new controller re-emits changes that its predecessor may not have reported. Both controllers read this version
                 // of the partition's metadata from the metadata log, so the content must be the same.
-                if versions.get(index).is_some_and(|known| known != now) {
+                if versions.get(index).is_some_and(|existing| existing != metadata) {
                     let detail = format!(
                         "two different states of {} were committed with partition epoch {}",
                         ctx.names.partition(partition),
-                        now.partition_epoch.0
+                        metadata.partition_epoch.0
                     );
                     self.finding.violate(
                         ctx,
                         ViolationKind("partition-epoch-reused"),
-                        Some(Place::new(partition, Offset::ZERO)),
+                        Some(LogPosition::new(partition, Offset::ZERO)),
                         detail,
                     );
                 }
@@ -62,50 +62,56 @@ impl EpochsMonotone {
             }
             Err(index) => index,
         };
-        let before = index.checked_sub(1).and_then(|index| versions.get(index)).map(|known| known.epoch);
-        let after = versions.get(index).map(|known| known.epoch);
-        versions.insert(index, Arc::clone(now));
+        let before = index.checked_sub(1).and_then(|index| versions.get(index)).map(|existing| existing.epoch);
+        let after = versions.get(index).map(|existing| existing.epoch);
+        versions.insert(index, Arc::clone(metadata));
         if before.is_some() || after.is_some() {
-            self.finding.judge();
+            self.finding.count_case();
         }
-        let gone_back = before.filter(|before| *before > now.epoch).map(|before| (before, now.epoch));
-        if let Some((high, low)) = gone_back.or(after.filter(|after| *after < now.epoch).map(|after| (now.epoch, after))) {
+        let regression = before.filter(|before| *before > metadata.epoch).map(|before| (before, metadata.epoch));
+        if let Some((high, low)) = regression.or(after.filter(|after| *after < metadata.epoch).map(|after| (metadata.epoch, after)))
+        {
             let detail = format!("the leader epoch of {} decreased from {high} to {low}", ctx.names.partition(partition));
-            self.finding.violate(ctx, ViolationKind("leader-epoch-decreased"), Some(Place::new(partition, Offset::ZERO)), detail);
+            self.finding.violate(
+                ctx,
+                ViolationKind("leader-epoch-decreased"),
+                Some(LogPosition::new(partition, Offset::ZERO)),
+                detail,
+            );
         }
     }
 
     /// Checks an event that contains a node's quorum epoch.
-    fn judge_quorum(&mut self, ctx: CheckContext<'_>, epoch: LeaderEpoch) {
+    fn evaluate_quorum(&mut self, ctx: CheckContext<'_>, epoch: LeaderEpoch) {
         let process = ctx.event.process;
-        let known = self.quorum.entry(process).or_insert(epoch);
-        if *known == epoch {
+        let existing = self.quorum.entry(process).or_insert(epoch);
+        if *existing == epoch {
             return;
         }
-        self.finding.judge();
-        if epoch < *known {
+        self.finding.count_case();
+        if epoch < *existing {
             let name = ctx.names.process(process);
-            let detail = format!("the quorum epoch of {name} decreased from {} to {}", known.0, epoch.0);
+            let detail = format!("the quorum epoch of {name} decreased from {} to {}", existing.0, epoch.0);
             self.finding.violate(ctx, ViolationKind("quorum-epoch-decreased"), None, detail);
         }
-        *known = epoch;
+        *existing = epoch;
     }
 
     /// Checks a fetch that the leader counts as replication progress.
-    fn judge_fetch(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>, partition: TopicPartition, follower: ProcessId) {
-        let Some(followed) = self.followed.get(&(partition, follower)).copied() else { return };
-        let leader = shared.ledger.partition(partition).and_then(|ledger| ledger.copy(ctx.event.process));
-        let Some(epoch) = leader.and_then(|copy| copy.leads).filter(|epoch| *epoch > followed) else { return };
-        if shared.promises.variants.epoch_fencing == EpochFencing::Kip320 {
-            let (name, what) = (ctx.names.process(follower), ctx.names.partition(partition));
+    fn evaluate_fetch(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>, partition: TopicPartition, follower: ProcessId) {
+        let Some(follower_epoch) = self.follower_epochs.get(&(partition, follower)).copied() else { return };
+        let leader = shared.ledger.partition(partition).and_then(|ledger| ledger.replica(ctx.event.process));
+        let Some(epoch) = leader.and_then(|replica| replica.leader_epoch).filter(|epoch| *epoch > follower_epoch) else { return };
+        if shared.guarantees.variants.epoch_fencing == EpochFencing::Kip320 {
+            let (name, partition_name) = (ctx.names.process(follower), ctx.names.partition(partition));
             self.finding.violate(
                 ctx,
                 ViolationKind("stale-fetch-counted"),
                 None,
                 format!(
-                    "the leader of {what} in epoch {epoch} counted a fetch that {name} sent in epoch {followed} or earlier",
+                    "the leader of {partition_name} in epoch {epoch} counted a fetch that {name} sent in epoch {followed} or earlier",
                     epoch = epoch.0,
-                    followed = followed.0
+                    followed = follower_epoch.0
                 ),
             );
         }
@@ -117,7 +123,7 @@ impl EpochsMonotone {
     }
 
     /// Handles the termination of a process. Only voters have to remember their epoch across restarts.
-    fn end_life(&mut self, process: ProcessId) {
+    fn end_incarnation(&mut self, process: ProcessId) {
         if !self.voters.contains(&process) && !matches!(process, ProcessId::Controller(_)) {
             self.quorum.remove(&process);
         }
@@ -130,7 +136,7 @@ impl EpochsMonotone {
 }
 
 impl Check for EpochsMonotone {
-    const CLAIM: Claim = Claim {
+    const INFO: CheckInfo = CheckInfo {
         name: "epochs-monotone",
         sentence: "Leader epochs and quorum epochs never decrease.",
         needs: "epoch changes",
@@ -151,29 +157,31 @@ impl Check for EpochsMonotone {
     fn observe(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>) {
         let process = ctx.event.process;
         match &ctx.event.fact {
-            Fact::Controller(ControllerFact::PartitionChanged { partition, now }) => self.judge_partition(ctx, *partition, now),
+            Fact::Controller(ControllerFact::PartitionChanged { partition, now: metadata }) => {
+                self.evaluate_partition(ctx, *partition, metadata)
+            }
             Fact::Replica(ReplicaFact::BecameFollower { partition, epoch, .. }) => {
                 // A restarted broker replays older metadata, while a fetch from its previous incarnation may still be in flight.
-                let newest = self.followed.entry((*partition, process)).or_insert(*epoch);
+                let newest = self.follower_epochs.entry((*partition, process)).or_insert(*epoch);
                 *newest = (*epoch).max(*newest);
             }
             Fact::Replica(ReplicaFact::FollowerProgressed { partition, follower, .. }) => {
-                self.judge_fetch(ctx, shared, *partition, ProcessId::Broker(*follower));
+                self.evaluate_fetch(ctx, shared, *partition, ProcessId::Broker(*follower));
             }
             Fact::Raft(RaftFact::VotersChanged { voters }) => voters.voters.iter().for_each(|voter| self.note_voter(voter.voter)),
             Fact::Raft(RaftFact::VoteCast { epoch, .. }) => {
                 self.note_voter(process);
-                self.judge_quorum(ctx, *epoch);
+                self.evaluate_quorum(ctx, *epoch);
             }
             Fact::Raft(
                 RaftFact::MetadataCommitted { epoch, .. }
                 | RaftFact::QuorumLeaderElected { epoch }
                 | RaftFact::QuorumRoleChanged { epoch, .. },
-            ) => self.judge_quorum(ctx, *epoch),
+            ) => self.evaluate_quorum(ctx, *epoch),
             Fact::World(fact) if fact.is_end_of_process() => {
-                self.end_life(process);
+                self.end_incarnation(process);
             }
-            Fact::World(fact) if matches!(fact, WorldFact::DiskReplaced { .. }) || is_quorum_state_doubtful(fact) => {
+            Fact::World(fact) if matches!(fact, WorldFact::DiskReplaced { .. }) || is_quorum_state_unreliable(fact) => {
                 self.forget_disk(process);
             }
             _ => {}
@@ -181,6 +189,6 @@ impl Check for EpochsMonotone {
     }
 
     fn finish(self, end: &RunEnd<'_>) -> CheckResult {
-        self.finding.result(&Self::CLAIM, ClaimPromise::MADE, end)
+        self.finding.result(&Self::INFO, CheckGuarantee::APPLIES, end)
     }
 }

@@ -14,11 +14,11 @@
 use tribunal_model::sorted::SortedMap;
 
 use crate::check::change::ObservedChange;
-use crate::check::finding::{CheckContext, ClaimPromise, Finding};
+use crate::check::finding::{CheckContext, CheckGuarantee, Finding};
+use crate::check::guarantees::Guarantees;
 use crate::check::list::{Check, RunEnd, Shared};
-use crate::check::promises::Promises;
 use crate::check::shared::ledger::{Ledger, PartitionLedger};
-use crate::check::{CheckResult, Claim, ViolationKind};
+use crate::check::{CheckInfo, CheckResult, ViolationKind};
 use tribunal_model::event::{ControllerFact, Event, Fact, PartitionFacts};
 use tribunal_model::ids::{BrokerEpoch, BrokerId, BrokerSet, Offset, Step};
 use tribunal_model::time::Instant;
@@ -30,7 +30,7 @@ const ELR: &str = "elr";
 pub(in crate::check) struct FencedNotInIsr {
     brokers: SortedMap<BrokerId, ObservedRegistration>,
     fenced: BrokerSet,
-    leaving: BrokerSet,
+    shutting_down: BrokerSet,
     /// The brokers that were fenced at the current instant. The events that remove these brokers from ISRs may still follow.
     just_fenced: Option<(Instant, BrokerSet)>,
     keeps_last_member: bool,
@@ -45,17 +45,17 @@ struct ObservedRegistration {
 
 impl FencedNotInIsr {
     fn register(&mut self, event: &Event, broker: BrokerId, epoch: BrokerEpoch) {
-        if self.brokers.get(&broker).is_some_and(|known| known.epoch >= epoch) {
+        if self.brokers.get(&broker).is_some_and(|registration| registration.epoch >= epoch) {
             return; // This registration was already reported.
         }
         self.brokers.insert(broker, ObservedRegistration { epoch, registered_at: event.step });
-        self.leaving = self.leaving.without(broker);
+        self.shutting_down = self.shutting_down.without(broker);
         // A newly registered broker is fenced until it has caught up with the metadata log (KIP-631).
         self.fence(event, broker, epoch);
     }
 
     fn fence(&mut self, event: &Event, broker: BrokerId, epoch: BrokerEpoch) {
-        if self.is_present(broker, epoch) {
+        if self.is_current_epoch(broker, epoch) {
             self.fenced = self.fenced.with(broker);
             let (_, others) = self.just_fenced.unwrap_or((event.at, BrokerSet::EMPTY));
             self.just_fenced = Some((event.at, others.with(broker)));
@@ -63,14 +63,14 @@ impl FencedNotInIsr {
     }
 
     /// Verifies that no ISR contains a broker that was fenced at an earlier instant.
-    fn judge_fenced(&mut self, ctx: CheckContext<'_>, ledger: &Ledger) {
+    fn evaluate_fenced(&mut self, ctx: CheckContext<'_>, ledger: &Ledger) {
         let Some((_, brokers)) = self.just_fenced.take() else { return };
         if self.finding.is_violated() {
             return;
         }
         // The broker may have been unfenced at the same instant.
         let fenced: BrokerSet = brokers.iter().filter(|broker| self.fenced.contains(*broker)).collect();
-        self.finding.judge();
+        self.finding.count_case();
         for partition in ledger.data_partitions() {
             if let Some(facts) = &partition.facts {
                 self.require_unfenced(ctx, partition, facts, fenced);
@@ -78,20 +78,20 @@ impl FencedNotInIsr {
         }
     }
 
-    fn judge_change(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger, before: Option<&PartitionFacts>) {
+    fn evaluate_change(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger, before: Option<&PartitionFacts>) {
         let Some(now) = ledger.facts.clone().filter(|_| !self.finding.is_violated()) else { return };
-        self.finding.judge();
+        self.finding.count_case();
         self.require_unfenced(ctx, ledger, &now, self.fenced);
         // Within a leader epoch, the ISR grows only through the leader's proposals (KIP-497). The initial ISR of a new epoch is
         // determined by the election.
         let Some(before) = before.filter(|before| before.epoch == now.epoch) else { return };
         for joined in now.isr.iter().filter(|broker| !before.isr.contains(*broker)) {
-            self.judge_joined(ctx, ledger, joined);
+            self.evaluate_joined(ctx, ledger, joined);
         }
     }
 
-    fn is_present(&self, broker: BrokerId, epoch: BrokerEpoch) -> bool {
-        self.brokers.get(&broker).is_some_and(|known| known.epoch == epoch)
+    fn is_current_epoch(&self, broker: BrokerId, epoch: BrokerEpoch) -> bool {
+        self.brokers.get(&broker).is_some_and(|registration| registration.epoch == epoch)
     }
 
     fn require_unfenced(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger, facts: &PartitionFacts, fenced: BrokerSet) {
@@ -110,8 +110,8 @@ impl FencedNotInIsr {
         }
     }
 
-    fn judge_joined(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger, joined: BrokerId) {
-        if self.leaving.contains(joined) {
+    fn evaluate_joined(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger, joined: BrokerId) {
+        if self.shutting_down.contains(joined) {
             self.report(
                 ctx,
                 ViolationKind("joined-during-shutdown"),
@@ -120,8 +120,8 @@ impl FencedNotInIsr {
             );
         }
         let Some(facts) = &ledger.facts else { return };
-        let leader = ledger.copies().iter().find(|copy| copy.leads == Some(facts.epoch));
-        let proposed_at = leader.and_then(|leader| leader.quorum.proposed).filter(|(isr, _)| isr.contains(joined));
+        let leader = ledger.replicas().iter().find(|replica| replica.leader_epoch == Some(facts.epoch));
+        let proposed_at = leader.and_then(|leader| leader.isr_state.proposed).filter(|(isr, _)| isr.contains(joined));
         let (Some((_, proposed_at)), Some(registration)) = (proposed_at, self.brokers.get(&joined)) else { return };
         // The new incarnation may have lost records that the old incarnation had fetched (KIP-903).
         if registration.registered_at > proposed_at {
@@ -131,14 +131,14 @@ impl FencedNotInIsr {
         }
     }
 
-    fn report(&mut self, ctx: CheckContext<'_>, kind: ViolationKind, ledger: &PartitionLedger, what: &str) {
-        let detail = format!("{}: {what}", ctx.names.partition(ledger.partition));
-        self.finding.violate(ctx, kind, Some(ledger.place(Offset::ZERO)), detail);
+    fn report(&mut self, ctx: CheckContext<'_>, kind: ViolationKind, ledger: &PartitionLedger, description: &str) {
+        let detail = format!("{}: {description}", ctx.names.partition(ledger.partition));
+        self.finding.violate(ctx, kind, Some(ledger.position(Offset::ZERO)), detail);
     }
 }
 
 impl Check for FencedNotInIsr {
-    const CLAIM: Claim = Claim {
+    const INFO: CheckInfo = CheckInfo {
         name: "fenced-not-in-isr",
         sentence: "No ISR contains a fenced broker or a stale broker incarnation.",
         needs: "ISRs committed or brokers fenced",
@@ -146,19 +146,19 @@ impl Check for FencedNotInIsr {
         advisory: false,
     };
 
-    fn new(promises: &Promises) -> Self {
-        Self { keeps_last_member: !promises.variants.elr.is_on(), ..Self::default() }
+    fn new(guarantees: &Guarantees) -> Self {
+        Self { keeps_last_member: !guarantees.variants.elr.is_on(), ..Self::default() }
     }
 
     /// Returns true for all events, because the check must notice whenever simulated time advances.
-    fn precedes(_fact: &Fact) -> bool {
+    fn observes_before(_fact: &Fact) -> bool {
         true
     }
 
     #[inline(always)]
     fn before(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>) {
         if self.just_fenced.is_some_and(|(fenced_at, _)| fenced_at < ctx.event.at) {
-            self.judge_fenced(ctx, &shared.ledger);
+            self.evaluate_fenced(ctx, &shared.ledger);
         }
     }
 
@@ -169,18 +169,18 @@ impl Check for FencedNotInIsr {
     fn observe(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>) {
         let Fact::Controller(fact) = &ctx.event.fact else { return };
         match fact {
-            _ if shared.live.is_deposed(ctx.event.process) => {}
+            _ if shared.liveness.is_stale_controller(ctx.event.process) => {}
             ControllerFact::BrokerRegistered { broker, epoch, .. } => self.register(ctx.event, *broker, *epoch),
             ControllerFact::BrokerFenced { broker, epoch } => self.fence(ctx.event, *broker, *epoch),
-            ControllerFact::BrokerUnfenced { broker, epoch } if self.is_present(*broker, *epoch) => {
+            ControllerFact::BrokerUnfenced { broker, epoch } if self.is_current_epoch(*broker, *epoch) => {
                 self.fenced = self.fenced.without(*broker);
             }
-            ControllerFact::BrokerShuttingDown { broker, epoch } if self.is_present(*broker, *epoch) => {
-                self.leaving = self.leaving.with(*broker);
+            ControllerFact::BrokerShuttingDown { broker, epoch } if self.is_current_epoch(*broker, *epoch) => {
+                self.shutting_down = self.shutting_down.with(*broker);
             }
             // The eligible leader replicas feature was toggled, so decisions made under the old setting are not checked.
             ControllerFact::FeatureChanged { feature, level }
-                if feature.as_str() == ELR && shared.promises.variants.level(ELR) != Some(*level) =>
+                if feature.as_str() == ELR && shared.guarantees.variants.level(ELR) != Some(*level) =>
             {
                 self.keeps_last_member = true;
             }
@@ -189,13 +189,13 @@ impl Check for FencedNotInIsr {
     }
 
     #[inline(always)]
-    fn follow(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>, change: ObservedChange<'_>) {
+    fn on_change(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>, change: ObservedChange<'_>) {
         if let ObservedChange::PartitionChanged { partition, before } = change {
-            self.judge_change(ctx, shared.ledger.of(partition), before);
+            self.evaluate_change(ctx, shared.ledger.expect_partition(partition), before);
         }
     }
 
     fn finish(self, end: &RunEnd<'_>) -> CheckResult {
-        self.finding.result(&Self::CLAIM, ClaimPromise::MADE, end)
+        self.finding.result(&Self::INFO, CheckGuarantee::APPLIES, end)
     }
 }

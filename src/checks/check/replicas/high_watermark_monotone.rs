@@ -8,10 +8,10 @@
 //!
 //! The check is not exercised if no high watermark advanced.
 
-use crate::check::finding::{CheckContext, ClaimPromise, Finding};
+use crate::check::finding::{CheckContext, CheckGuarantee, Finding};
 use crate::check::list::{Check, RunEnd, Shared};
 use crate::check::shared::ledger::PartitionLedger;
-use crate::check::{CheckResult, Claim, ViolationKind};
+use crate::check::{CheckInfo, CheckResult, ViolationKind};
 use tribunal_model::event::{Fact, ReplicaFact};
 use tribunal_model::ids::{LeaderEpoch, Offset};
 
@@ -19,11 +19,12 @@ use tribunal_model::ids::{LeaderEpoch, Offset};
 pub(in crate::check) struct HighWatermarkMonotone(Finding);
 
 impl HighWatermarkMonotone {
-    fn judge(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger, epoch: LeaderEpoch, new: Offset) {
+    fn evaluate(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger, epoch: LeaderEpoch, new: Offset) {
         let process = ctx.event.process;
-        let before = ledger.copy(process).and_then(|copy| copy.led).filter(|(led, _)| *led == epoch);
+        let before =
+            ledger.replica(process).and_then(|replica| replica.last_leadership).filter(|(leader_epoch, _)| *leader_epoch == epoch);
         let Some((_, old)) = before else { return };
-        self.0.judge();
+        self.0.count_case();
         if new < old {
             let name = ctx.names.process(process);
             let partition = ctx.names.partition(ledger.partition);
@@ -31,13 +32,13 @@ impl HighWatermarkMonotone {
                 "the high watermark of {partition} on {name} decreased from {old} to {new} within epoch {epoch}",
                 epoch = epoch.0
             );
-            self.0.violate(ctx, ViolationKind("decreased"), Some(ledger.place(new)), detail);
+            self.0.violate(ctx, ViolationKind("decreased"), Some(ledger.position(new)), detail);
         }
     }
 }
 
 impl Check for HighWatermarkMonotone {
-    const CLAIM: Claim = Claim {
+    const INFO: CheckInfo = CheckInfo {
         name: "high-watermark-monotone",
         sentence: "A leader's high watermark never decreases within a leader epoch.",
         needs: "high watermark advances",
@@ -45,7 +46,7 @@ impl Check for HighWatermarkMonotone {
         advisory: false,
     };
 
-    fn precedes(fact: &Fact) -> bool {
+    fn observes_before(fact: &Fact) -> bool {
         matches!(fact, Fact::Replica(ReplicaFact::HighWatermarkAdvanced { .. } | ReplicaFact::BecameLeader { .. }))
     }
 
@@ -56,11 +57,11 @@ impl Check for HighWatermarkMonotone {
             _ => return,
         };
         if let Some(ledger) = shared.ledger.partition(*partition) {
-            self.judge(ctx, ledger, *epoch, *new);
+            self.evaluate(ctx, ledger, *epoch, *new);
         }
     }
 
     fn finish(self, end: &RunEnd<'_>) -> CheckResult {
-        self.0.result(&Self::CLAIM, ClaimPromise::MADE, end)
+        self.0.result(&Self::INFO, CheckGuarantee::APPLIES, end)
     }
 }

@@ -7,9 +7,9 @@
 //!
 //! The check is not exercised if no lookup was compared.
 
-use crate::check::finding::{CheckContext, ClaimPromise, Finding};
+use crate::check::finding::{CheckContext, CheckGuarantee, Finding};
 use crate::check::list::{Check, RunEnd, Shared};
-use crate::check::{CheckResult, Claim, Place, ViolationKind};
+use crate::check::{CheckInfo, CheckResult, LogPosition, ViolationKind};
 use tribunal_model::event::{Fact, IndexProbe, LogFact};
 use tribunal_model::ids::Offset;
 
@@ -17,8 +17,8 @@ use tribunal_model::ids::Offset;
 pub(in crate::check) struct IndexMatchesScan(Finding);
 
 impl IndexMatchesScan {
-    fn judge(&mut self, ctx: CheckContext<'_>, probe: &IndexProbe) {
-        self.0.judge();
+    fn evaluate(&mut self, ctx: CheckContext<'_>, probe: &IndexProbe) {
+        self.0.count_case();
         if probe.indexed == probe.scanned {
             return;
         }
@@ -36,12 +36,12 @@ impl IndexMatchesScan {
             batch(probe.indexed),
             batch(probe.scanned),
         );
-        self.0.violate(ctx, ViolationKind("lookup-differs"), Some(Place::new(probe.partition, probe.offset)), detail);
+        self.0.violate(ctx, ViolationKind("lookup-differs"), Some(LogPosition::new(probe.partition, probe.offset)), detail);
     }
 }
 
 impl Check for IndexMatchesScan {
-    const CLAIM: Claim = Claim {
+    const INFO: CheckInfo = CheckInfo {
         name: "index-matches-scan",
         sentence: "An index lookup finds the same batch as a scan of the segment.",
         needs: "index lookups compared with a scan",
@@ -55,11 +55,11 @@ impl Check for IndexMatchesScan {
 
     fn observe(&mut self, ctx: CheckContext<'_>, _shared: Shared<'_>) {
         if let Fact::Log(LogFact::IndexProbed { probe }) = &ctx.event.fact {
-            self.judge(ctx, probe);
+            self.evaluate(ctx, probe);
         }
     }
 
     fn finish(self, end: &RunEnd<'_>) -> CheckResult {
-        self.0.result(&Self::CLAIM, ClaimPromise::MADE, end)
+        self.0.result(&Self::INFO, CheckGuarantee::APPLIES, end)
     }
 }

@@ -10,11 +10,11 @@
 //! The check is not exercised if no two replicas wrote the same offset.
 
 use crate::check::change::ObservedChange;
-use crate::check::finding::{CheckContext, ClaimPromise, Finding};
+use crate::check::finding::{CheckContext, CheckGuarantee, Finding};
 use crate::check::list::{Check, RunEnd, Shared};
 use crate::check::shared::ledger::{Ledger, PartitionLedger};
-use crate::check::shared::log_copy::{LogCopy, Misfit};
-use crate::check::{CheckResult, Claim, ViolationKind};
+use crate::check::shared::replica_log::{Discontinuity, ReplicaLog};
+use crate::check::{CheckInfo, CheckResult, ViolationKind};
 use tribunal_model::ids::{Offset, ProcessId};
 
 #[derive(Clone, Debug, Default)]
@@ -22,44 +22,54 @@ pub(in crate::check) struct LogMatching(Finding);
 
 impl LogMatching {
     /// Checks an append to a log or the recovery of a log.
-    pub(in crate::check) fn judge_change(&mut self, ctx: CheckContext<'_>, ledger: &Ledger, change: ObservedChange<'_>) {
+    pub(in crate::check) fn evaluate_change(&mut self, ctx: CheckContext<'_>, ledger: &Ledger, change: ObservedChange<'_>) {
         let process = ctx.event.process;
         match change {
-            ObservedChange::Appended { partition, batch, written } => {
-                let ledger = ledger.of(partition);
-                if let Some(misfit) = written.misfit {
-                    self.judge_misfit(ctx, ledger, process, misfit);
+            ObservedChange::Appended { partition, batch, append_result: written } => {
+                let ledger = ledger.expect_partition(partition);
+                if let Some(discontinuity) = written.discontinuity {
+                    self.evaluate_discontinuity(ctx, ledger, process, discontinuity);
                 }
-                self.judge(ctx, ledger, process, batch.base);
+                self.evaluate(ctx, ledger, process, batch.base);
             }
-            ObservedChange::Recovered { recovery, .. } => self.judge(ctx, ledger.of(recovery.partition), process, recovery.start),
+            ObservedChange::Recovered { recovery, .. } => {
+                self.evaluate(ctx, ledger.expect_partition(recovery.partition), process, recovery.start)
+            }
             _ => {}
         }
     }
 
     /// Compares a replica with the other replicas after it wrote the offsets from `base` to its log end offset.
-    fn judge(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger, process: ProcessId, base: Offset) {
+    fn evaluate(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger, process: ProcessId, base: Offset) {
         if self.0.is_violated() {
             return;
         }
-        let Some(copy) = ledger.copy(process) else { return };
-        for other in ledger.copies().iter().filter(|other| other.process != process && other.end() > base) {
-            self.0.judge();
-            self.compare(ctx, ledger, copy, other, base);
+        let Some(replica) = ledger.replica(process) else { return };
+        for other in ledger.replicas().iter().filter(|other| other.process != process && other.end() > base) {
+            self.0.count_case();
+            self.compare(ctx, ledger, replica, other, base);
         }
     }
 
     /// Reports an append that did not start at the log end offset.
-    fn judge_misfit(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger, process: ProcessId, misfit: Misfit) {
+    fn evaluate_discontinuity(
+        &mut self,
+        ctx: CheckContext<'_>,
+        ledger: &PartitionLedger,
+        process: ProcessId,
+        discontinuity: Discontinuity,
+    ) {
         let name = ctx.names.process(process);
-        let (kind, offset, what) = match misfit {
-            Misfit::Hole(offset) => (ViolationKind("gap"), offset, format!("{name} left a gap in its log at offset {offset}")),
-            Misfit::Overlap(offset) => {
+        let (kind, offset, description) = match discontinuity {
+            Discontinuity::Gap(offset) => {
+                (ViolationKind("gap"), offset, format!("{name} left a gap in its log at offset {offset}"))
+            }
+            Discontinuity::Overlap(offset) => {
                 (ViolationKind("overlap"), offset, format!("{name} wrote offset {offset} again without truncating its log first"))
             }
         };
-        let detail = format!("{}: {what}", ctx.names.partition(ledger.partition));
-        self.0.violate(ctx, kind, Some(ledger.place(offset)), detail);
+        let detail = format!("{}: {description}", ctx.names.partition(ledger.partition));
+        self.0.violate(ctx, kind, Some(ledger.position(offset)), detail);
     }
 
     /// Returns the finding so that another check can report it under its own name.
@@ -68,33 +78,34 @@ impl LogMatching {
     }
 
     /// Compares two logs at their last common offset, and examines earlier offsets only if the logs differ there.
-    fn compare(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger, copy: &LogCopy, other: &LogCopy, base: Offset) {
-        let end = copy.end().min(other.end());
-        let first = base.max(copy.start).max(other.start);
-        let pair = |offset| Some((ledger.entry(copy, offset)?, ledger.entry(other, offset)?));
-        let Some((mine, theirs)) = end.previous().and_then(pair) else { return };
-        if mine.chain == theirs.chain {
+    fn compare(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger, replica: &ReplicaLog, other: &ReplicaLog, base: Offset) {
+        let end = replica.end().min(other.end());
+        let first = base.max(replica.start).max(other.start);
+        let pair = |offset| Some((ledger.entry(replica, offset)?, ledger.entry(other, offset)?));
+        let Some((entry, other_entry)) = end.previous().and_then(pair) else { return };
+        if entry.log_digest == other_entry.log_digest {
             return;
         }
         // Records from different epochs may differ, because the follower will truncate the divergent part (KIP-101). Records from
         // the same epoch must match, because an epoch has only one writer.
-        let forked = (first.0..end.0)
-            .map(Offset)
-            .find(|offset| pair(*offset).is_some_and(|(mine, theirs)| mine.epoch == theirs.epoch && mine.chain != theirs.chain));
-        let Some(offset) = forked else { return };
-        let below = ledger.first_difference(copy, other, offset.next()).unwrap_or(offset);
+        let diverged_at = (first.0..end.0).map(Offset).find(|offset| {
+            pair(*offset)
+                .is_some_and(|(entry, other_entry)| entry.epoch == other_entry.epoch && entry.log_digest != other_entry.log_digest)
+        });
+        let Some(offset) = diverged_at else { return };
+        let below = ledger.first_difference(replica, other, offset.next()).unwrap_or(offset);
         let detail = format!(
             "{}: {} and {} have the same epoch at offset {offset}, but their logs differ at offset {below}",
             ctx.names.partition(ledger.partition),
-            ctx.names.process(copy.process),
+            ctx.names.process(replica.process),
             ctx.names.process(other.process),
         );
-        self.0.violate(ctx, ViolationKind("logs-differ"), Some(ledger.place(below)), detail);
+        self.0.violate(ctx, ViolationKind("logs-differ"), Some(ledger.position(below)), detail);
     }
 }
 
 impl Check for LogMatching {
-    const CLAIM: Claim = Claim {
+    const INFO: CheckInfo = CheckInfo {
         name: "log-matching",
         sentence: "If two logs have the same epoch at an offset, they are identical up to that offset.",
         needs: "batches written by a second replica",
@@ -103,13 +114,13 @@ impl Check for LogMatching {
     };
 
     #[inline(always)]
-    fn follow(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>, change: ObservedChange<'_>) {
-        if !change.is_of_metadata() {
-            self.judge_change(ctx, &shared.ledger, change);
+    fn on_change(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>, change: ObservedChange<'_>) {
+        if !change.is_metadata_change() {
+            self.evaluate_change(ctx, &shared.ledger, change);
         }
     }
 
     fn finish(self, end: &RunEnd<'_>) -> CheckResult {
-        self.0.result(&Self::CLAIM, ClaimPromise::MADE, end)
+        self.0.result(&Self::INFO, CheckGuarantee::APPLIES, end)
     }
 }

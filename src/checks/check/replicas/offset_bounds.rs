@@ -13,10 +13,10 @@
 //! The check is not exercised if no replica has a high watermark.
 
 use crate::check::change::ObservedChange;
-use crate::check::finding::{CheckContext, ClaimPromise, Finding};
+use crate::check::finding::{CheckContext, CheckGuarantee, Finding};
 use crate::check::list::{Check, RunEnd, Shared};
 use crate::check::shared::ledger::PartitionLedger;
-use crate::check::{CheckResult, Claim, ViolationKind};
+use crate::check::{CheckInfo, CheckResult, ViolationKind};
 use tribunal_model::event::{Fact, LogFact, ReplicaFact};
 use tribunal_model::ids::Offset;
 
@@ -25,43 +25,43 @@ pub(in crate::check) struct OffsetBounds(Finding);
 
 impl OffsetBounds {
     /// Checks the bounds after an event that moves a replica's log start offset or high watermark.
-    fn judge(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger) {
+    fn evaluate(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger) {
         if self.0.is_violated() || !ledger.is_data() {
             return;
         }
-        let Some(copy) = ledger.copy(ctx.event.process) else { return };
-        self.0.judge();
-        let (start, high_watermark, end) = (copy.start, copy.high_watermark, copy.end());
+        let Some(replica) = ledger.replica(ctx.event.process) else { return };
+        self.0.count_case();
+        let (start, high_watermark, end) = (replica.start, replica.high_watermark, replica.end());
         if start > high_watermark || high_watermark > end {
-            let name = ctx.names.process(copy.process);
+            let name = ctx.names.process(replica.process);
             let partition = ctx.names.partition(ledger.partition);
             let detail = format!(
                 "{partition} on {name} has inconsistent offsets: log start offset {start}, high watermark {high_watermark}, \
                  log end offset {end}"
             );
-            self.0.violate(ctx, ViolationKind("high-watermark"), Some(ledger.place(high_watermark)), detail);
+            self.0.violate(ctx, ViolationKind("high-watermark"), Some(ledger.position(high_watermark)), detail);
         }
     }
 
     /// Checks the last stable offset, which limits how far `read_committed` consumers can read.
-    fn judge_stable(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger, stable: Offset) {
-        let Some(copy) = ledger.copy(ctx.event.process) else { return };
-        self.0.judge();
-        if stable < copy.start || stable > copy.high_watermark {
-            let name = ctx.names.process(copy.process);
+    fn evaluate_stable(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger, stable: Offset) {
+        let Some(replica) = ledger.replica(ctx.event.process) else { return };
+        self.0.count_case();
+        if stable < replica.start || stable > replica.high_watermark {
+            let name = ctx.names.process(replica.process);
             let partition = ctx.names.partition(ledger.partition);
-            let (start, high_watermark) = (copy.start, copy.high_watermark);
+            let (start, high_watermark) = (replica.start, replica.high_watermark);
             let detail = format!(
                 "{partition} on {name} has inconsistent offsets: log start offset {start}, last stable offset {stable}, high \
                  watermark {high_watermark}"
             );
-            self.0.violate(ctx, ViolationKind("last-stable-offset"), Some(ledger.place(stable)), detail);
+            self.0.violate(ctx, ViolationKind("last-stable-offset"), Some(ledger.position(stable)), detail);
         }
     }
 }
 
 impl Check for OffsetBounds {
-    const CLAIM: Claim = Claim {
+    const INFO: CheckInfo = CheckInfo {
         name: "offset-bounds",
         sentence: "On every replica, log start offset ≤ last stable offset ≤ high watermark ≤ log end offset.",
         needs: "evaluations of a replica's offsets",
@@ -76,28 +76,30 @@ impl Check for OffsetBounds {
     fn observe(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>) {
         match &ctx.event.fact {
             Fact::Replica(ReplicaFact::StableOffsetHeld { partition, offset }) => {
-                self.judge_stable(ctx, shared.ledger.of(*partition), *offset);
+                self.evaluate_stable(ctx, shared.ledger.expect_partition(*partition), *offset);
             }
             Fact::Replica(
                 ReplicaFact::BecameFollower { partition, .. }
                 | ReplicaFact::HighWatermarkAdvanced { partition, .. }
                 | ReplicaFact::HighWatermarkLearned { partition, .. },
             )
-            | Fact::Log(LogFact::LogStartAdvanced { partition, .. }) => self.judge(ctx, shared.ledger.of(*partition)),
+            | Fact::Log(LogFact::LogStartAdvanced { partition, .. }) => {
+                self.evaluate(ctx, shared.ledger.expect_partition(*partition))
+            }
             _ => {}
         }
     }
 
     #[inline(always)]
-    fn follow(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>, change: ObservedChange<'_>) {
+    fn on_change(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>, change: ObservedChange<'_>) {
         match change {
-            ObservedChange::BecameLeader { partition, .. } => self.judge(ctx, shared.ledger.of(partition)),
-            ObservedChange::Recovered { recovery, .. } => self.judge(ctx, shared.ledger.of(recovery.partition)),
+            ObservedChange::BecameLeader { partition, .. } => self.evaluate(ctx, shared.ledger.expect_partition(partition)),
+            ObservedChange::Recovered { recovery, .. } => self.evaluate(ctx, shared.ledger.expect_partition(recovery.partition)),
             _ => {}
         }
     }
 
     fn finish(self, end: &RunEnd<'_>) -> CheckResult {
-        self.0.result(&Self::CLAIM, ClaimPromise::MADE, end)
+        self.0.result(&Self::INFO, CheckGuarantee::APPLIES, end)
     }
 }

@@ -25,11 +25,11 @@
 //! The check is not exercised if no log was recovered.
 
 use crate::check::change::ObservedChange;
-use crate::check::finding::{CheckContext, ClaimPromise, Finding};
+use crate::check::finding::{CheckContext, CheckGuarantee, Finding};
 use crate::check::list::{Check, RunEnd, Shared};
 use crate::check::shared::ledger::PartitionLedger;
-use crate::check::shared::log_copy::{DiskState, LogCopy};
-use crate::check::{CheckResult, Claim, ViolationKind};
+use crate::check::shared::replica_log::{DiskState, ReplicaLog};
+use crate::check::{CheckInfo, CheckResult, ViolationKind};
 use tribunal_model::event::RecoveryFacts;
 use tribunal_model::ids::Offset;
 
@@ -37,28 +37,32 @@ use tribunal_model::ids::Offset;
 pub(in crate::check) struct RecoveryPrefix(Finding);
 
 impl RecoveryPrefix {
-    fn judge(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger, recovery: &RecoveryFacts) {
+    fn evaluate(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger, recovery: &RecoveryFacts) {
         if self.0.is_violated() {
             return;
         }
-        self.0.judge();
-        let unknown = LogCopy::new(ctx.event.process);
-        let old = ledger.copy(ctx.event.process).unwrap_or(&unknown);
-        if let Some((kind, offset, what)) = Self::first_wrong(ledger, old, recovery) {
+        self.0.count_case();
+        let unknown = ReplicaLog::new(ctx.event.process);
+        let old = ledger.replica(ctx.event.process).unwrap_or(&unknown);
+        if let Some((kind, offset, description)) = Self::first_violation(ledger, old, recovery) {
             let name = ctx.names.process(ctx.event.process);
-            let detail = format!("{} on {name}: after recovery, {what}", ctx.names.partition(ledger.partition));
-            self.0.violate(ctx, kind, Some(ledger.place(offset)), detail);
+            let detail = format!("{} on {name}: after recovery, {description}", ctx.names.partition(ledger.partition));
+            self.0.violate(ctx, kind, Some(ledger.position(offset)), detail);
         }
     }
 
-    fn first_wrong(ledger: &PartitionLedger, old: &LogCopy, recovery: &RecoveryFacts) -> Option<(ViolationKind, Offset, String)> {
+    fn first_violation(
+        ledger: &PartitionLedger,
+        old: &ReplicaLog,
+        recovery: &RecoveryFacts,
+    ) -> Option<(ViolationKind, Offset, String)> {
         let records = recovery.batches.iter().flat_map(|batch| batch.records.iter().map(|record| (batch.leader_epoch, record)));
         // A snapshot may have replaced the beginning of the metadata log (KIP-630), so a higher first offset is not a gap in that
         // log.
-        let mut expected = if ledger.is_data() { old.known_from().max(recovery.start) } else { recovery.end };
-        for (epoch, record) in records.filter(|(_, record)| record.offset >= old.known_from()) {
+        let mut expected = if ledger.is_data() { old.first_tracked_offset().max(recovery.start) } else { recovery.end };
+        for (epoch, record) in records.filter(|(_, record)| record.offset >= old.first_tracked_offset()) {
             let offset = record.offset;
-            if let Some(missing) = (expected.0..offset.0).map(Offset).find(|missing| !old.may_lack(*missing)) {
+            if let Some(missing) = (expected.0..offset.0).map(Offset).find(|missing| !old.may_be_missing(*missing)) {
                 return Some((
                     ViolationKind("gap"),
                     missing,
@@ -66,14 +70,14 @@ impl RecoveryPrefix {
                 ));
             }
             expected = offset.next();
-            match ledger.entry(old, offset).or_else(|| old.entry_cut_off(offset)) {
+            match ledger.entry(old, offset).or_else(|| old.removed_entry(offset)) {
                 Some(entry) if entry.digest == record.digest && entry.epoch == epoch => {}
                 // A batch's checksum does not cover the leader epoch, so a flipped bit in the epoch goes undetected.
                 Some(entry) if entry.digest == record.digest && old.disk == DiskState::Corrupted => {}
                 Some(_) => {
                     return Some((ViolationKind("changed-record"), offset, format!("offset {offset} contains a different record")));
                 }
-                None if old.may_hold_more && offset >= old.end() => {}
+                None if old.has_partial_write && offset >= old.end() => {}
                 None => {
                     return Some((
                         ViolationKind("extra-record"),
@@ -90,23 +94,23 @@ impl RecoveryPrefix {
         if old.has_lost_unsynced && old.flushed <= old.start {
             return None;
         }
-        let (least, why) = match old.disk {
-            DiskState::Whole => (old.gaps.before(old.end()), "the disk lost no data"),
-            DiskState::LostUnsynced => (old.gaps.before(old.flushed), "the missing records had been synced"),
+        let (min_end, reason) = match old.disk {
+            DiskState::Intact => (old.gaps.range_start_before(old.end()), "the disk lost no data"),
+            DiskState::LostUnsynced => (old.gaps.range_start_before(old.flushed), "the missing records had been synced"),
             DiskState::Corrupted => (old.start, "corruption cannot remove the log start offset"),
         };
-        (recovery.end < least).then(|| {
+        (recovery.end < min_end).then(|| {
             (
                 ViolationKind("log-too-short"),
                 recovery.end,
-                format!("the log ends at offset {} instead of offset {least}, although {why}", recovery.end),
+                format!("the log ends at offset {} instead of offset {min_end}, although {reason}", recovery.end),
             )
         })
     }
 }
 
 impl Check for RecoveryPrefix {
-    const CLAIM: Claim = Claim {
+    const INFO: CheckInfo = CheckInfo {
         name: "recovery-prefix",
         sentence: "Log recovery loses at most the unsynced records at the end of the log.",
         needs: "logs recovered",
@@ -115,15 +119,17 @@ impl Check for RecoveryPrefix {
     };
 
     #[inline(always)]
-    fn follow(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>, change: ObservedChange<'_>) {
+    fn on_change(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>, change: ObservedChange<'_>) {
         match change {
-            ObservedChange::Recovering { recovery } => self.judge(ctx, shared.ledger.of(recovery.partition), recovery),
-            ObservedChange::DiskLied { partition } => self.0.forgive(ctx.event, partition),
+            ObservedChange::Recovering { recovery } => {
+                self.evaluate(ctx, shared.ledger.expect_partition(recovery.partition), recovery)
+            }
+            ObservedChange::DiskReadCorrupted { partition } => self.0.retract(ctx.event, partition),
             _ => {}
         }
     }
 
     fn finish(self, end: &RunEnd<'_>) -> CheckResult {
-        self.0.result(&Self::CLAIM, ClaimPromise::MADE, end)
+        self.0.result(&Self::INFO, CheckGuarantee::APPLIES, end)
     }
 }

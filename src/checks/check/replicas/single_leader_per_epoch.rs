@@ -10,9 +10,9 @@
 
 use tribunal_model::sorted::SortedMap;
 
-use crate::check::finding::{CheckContext, ClaimPromise, Finding};
+use crate::check::finding::{CheckContext, CheckGuarantee, Finding};
 use crate::check::list::{Check, RunEnd, Shared};
-use crate::check::{CheckResult, Claim, Place, ViolationKind};
+use crate::check::{CheckInfo, CheckResult, LogPosition, ViolationKind};
 use tribunal_model::event::{ControllerFact, Fact, LogFact, ReplicaFact};
 use tribunal_model::ids::{LeaderEpoch, Offset, ProcessId, TopicPartition};
 
@@ -25,26 +25,29 @@ pub(in crate::check) struct SingleLeaderPerEpoch {
 
 impl SingleLeaderPerEpoch {
     /// Checks an event that names the leader of an epoch.
-    fn judge(&mut self, ctx: CheckContext<'_>, partition: TopicPartition, epoch: LeaderEpoch, leader: ProcessId) {
+    fn evaluate(&mut self, ctx: CheckContext<'_>, partition: TopicPartition, epoch: LeaderEpoch, leader: ProcessId) {
         // This code runs for every append, so the common case costs only one comparison. `election-safety` covers the leaders of
         // the metadata log.
         if self.newest.get(&partition) == Some(&(epoch, leader)) || partition == TopicPartition::METADATA {
             return;
         }
-        self.finding.judge();
+        self.finding.count_case();
         self.newest.insert(partition, (epoch, leader));
         let first = *self.leaders.entry((partition, epoch)).or_insert(leader);
         if first != leader {
-            let (one, other) = (ctx.names.process(first), ctx.names.process(leader));
-            let detail =
-                format!("{} had two leaders in epoch {epoch}: {one} and {other}", ctx.names.partition(partition), epoch = epoch.0);
-            self.finding.violate(ctx, ViolationKind("two-leaders"), Some(Place::new(partition, Offset::ZERO)), detail);
+            let (first_name, second_name) = (ctx.names.process(first), ctx.names.process(leader));
+            let detail = format!(
+                "{} had two leaders in epoch {epoch}: {first_name} and {second_name}",
+                ctx.names.partition(partition),
+                epoch = epoch.0
+            );
+            self.finding.violate(ctx, ViolationKind("two-leaders"), Some(LogPosition::new(partition, Offset::ZERO)), detail);
         }
     }
 }
 
 impl Check for SingleLeaderPerEpoch {
-    const CLAIM: Claim = Claim {
+    const INFO: CheckInfo = CheckInfo {
         name: "single-leader-per-epoch",
         sentence: "A partition has at most one leader per epoch.",
         needs: "leader epochs",
@@ -52,7 +55,7 @@ impl Check for SingleLeaderPerEpoch {
         advisory: false,
     };
 
-    fn precedes(fact: &Fact) -> bool {
+    fn observes_before(fact: &Fact) -> bool {
         matches!(
             fact,
             Fact::Log(LogFact::RecordsAppended { .. })
@@ -62,16 +65,16 @@ impl Check for SingleLeaderPerEpoch {
     }
 
     fn before(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>) {
-        let me = ctx.event.process;
+        let process = ctx.event.process;
         match &ctx.event.fact {
             // Only leaders append, so an append implies leadership of that epoch, just as `BecameLeader` does.
-            Fact::Log(LogFact::RecordsAppended { partition, batch }) => self.judge(ctx, *partition, batch.leader_epoch, me),
-            Fact::Replica(ReplicaFact::BecameLeader { partition, epoch, .. }) => self.judge(ctx, *partition, *epoch, me),
+            Fact::Log(LogFact::RecordsAppended { partition, batch }) => self.evaluate(ctx, *partition, batch.leader_epoch, process),
+            Fact::Replica(ReplicaFact::BecameLeader { partition, epoch, .. }) => self.evaluate(ctx, *partition, *epoch, process),
             Fact::Controller(ControllerFact::PartitionChanged { partition, now }) => {
                 // A new or restarted controller re-emits state that is already known.
-                let is_news = shared.ledger.partition(*partition).is_none_or(|ledger| ledger.is_news(now));
-                if let Some(leader) = now.leader.filter(|_| is_news) {
-                    self.judge(ctx, *partition, now.epoch, ProcessId::Broker(leader));
+                let is_newer = shared.ledger.partition(*partition).is_none_or(|ledger| ledger.is_newer(now));
+                if let Some(leader) = now.leader.filter(|_| is_newer) {
+                    self.evaluate(ctx, *partition, now.epoch, ProcessId::Broker(leader));
                 }
             }
             _ => {}
@@ -79,6 +82,6 @@ impl Check for SingleLeaderPerEpoch {
     }
 
     fn finish(self, end: &RunEnd<'_>) -> CheckResult {
-        self.finding.result(&Self::CLAIM, ClaimPromise::MADE, end)
+        self.finding.result(&Self::INFO, CheckGuarantee::APPLIES, end)
     }
 }

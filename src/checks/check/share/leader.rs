@@ -14,10 +14,10 @@ pub(super) struct ObservedLock {
     pub(super) member: MemberId,
     pub(super) client: ProcessId,
     /// The time of the acquisition or of the latest renewal.
-    pub(super) since: Instant,
+    pub(super) acquired_at: Instant,
     pub(super) duration: Duration,
     /// Whether a write that changes the state of the record is in flight.
-    pub(super) is_settling: bool,
+    pub(super) is_write_pending: bool,
     /// The time at which such a write last started or failed.
     pub(super) written_at: Instant,
     /// Whether the latest write was sent after a newer leader had loaded the share partition.
@@ -39,7 +39,7 @@ pub(super) struct LeaderView {
     /// Whether the broker has learned that it was replaced as the leader, or that the share coordinator fences its writes.
     pub(super) is_fenced: bool,
     /// The delivery count of each offset in flight.
-    pub(super) deliveries: SortedMap<Offset, u16>,
+    pub(super) delivery_counts: SortedMap<Offset, u16>,
 }
 
 impl LeaderView {
@@ -47,36 +47,42 @@ impl LeaderView {
         let lock = ObservedLock {
             member: holder.0.clone(),
             client: holder.1,
-            since: event.at,
+            acquired_at: event.at,
             duration,
-            is_settling: false,
+            is_write_pending: false,
             written_at: event.at,
             is_write_stale: false,
             is_orphaned: false,
         };
         for offset in offsets(records.first, records.last) {
             self.locks.insert(offset, lock.clone());
-            self.deliveries.insert(offset, records.delivery_count);
+            self.delivery_counts.insert(offset, records.delivery_count);
         }
     }
 
-    pub(super) fn set_settling(&mut self, batches: &[StateBatch], is_settling: bool, newest_epoch: LeaderEpoch, now: Instant) {
+    pub(super) fn set_write_pending(
+        &mut self,
+        batches: &[StateBatch],
+        is_write_pending: bool,
+        newest_epoch: LeaderEpoch,
+        now: Instant,
+    ) {
         for (offset, _) in each_offset(batches) {
             if let Some(lock) = self.locks.get_mut(&offset) {
-                (lock.is_settling, lock.written_at) = (is_settling, now);
+                (lock.is_write_pending, lock.written_at) = (is_write_pending, now);
                 (lock.is_write_stale, lock.is_orphaned) = (self.epoch < newest_epoch, false);
             }
         }
     }
 
     pub(super) fn close_session(&mut self, member: &MemberId) {
-        for lock in self.locks.values_mut().filter(|lock| lock.member == *member && !lock.is_settling) {
+        for lock in self.locks.values_mut().filter(|lock| lock.member == *member && !lock.is_write_pending) {
             lock.is_orphaned = true;
         }
     }
 
     /// Returns whether `member` can acknowledge the record at `offset`.
     pub(super) fn is_held_by(&self, member: &MemberId, offset: Offset) -> bool {
-        self.locks.get(&offset).is_some_and(|lock| lock.member == *member && !lock.is_settling)
+        self.locks.get(&offset).is_some_and(|lock| lock.member == *member && !lock.is_write_pending)
     }
 }

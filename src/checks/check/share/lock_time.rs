@@ -15,7 +15,7 @@ const MILLION: i128 = 1_000_000;
 /// The allowance for rounding in the conversion between clocks, in microseconds.
 const ROUNDING_US: i128 = 1_000;
 /// The time that a leader may take to act on an expired lock.
-const REACTION: Duration = Duration::from_millis(100);
+const EXPIRY_GRACE: Duration = Duration::from_millis(100);
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct LockTime {
@@ -26,7 +26,7 @@ pub(super) struct LockTime {
 }
 
 /// Converts a duration to the microseconds of a drifting clock.
-fn on_clock(duration: Duration, drift_ppm: i32) -> i128 {
+fn drifted_micros(duration: Duration, drift_ppm: i32) -> i128 {
     i128::from(duration.0) * (MILLION + i128::from(drift_ppm)) / MILLION
 }
 
@@ -42,23 +42,24 @@ impl LockTime {
 
     /// Checks a lock that expires at the given event of its leader.
     pub(super) fn check_expiry(&self, lock: &ObservedLock, event: &Event) -> Result<(), Problem> {
-        let held = event.at.since(lock.since);
-        if on_clock(held, self.fastest_drift_ppm) + ROUNDING_US < i128::from(lock.duration.0) {
-            return Err(("early-expiry", format!("lost its lock after {held} instead of {}", lock.duration)));
+        let held_for = event.at.since(lock.acquired_at);
+        if drifted_micros(held_for, self.fastest_drift_ppm) + ROUNDING_US < i128::from(lock.duration.0) {
+            return Err(("early-expiry", format!("lost its lock after {held_for} instead of {}", lock.duration)));
         }
         Ok(())
     }
 
     /// Checks a lock that is still in effect at the given event of its leader.
     pub(super) fn check_age(&self, lock: &ObservedLock, event: &Event) -> Result<(), Problem> {
-        let held = event.at.since(lock.since);
-        let is_overdue = on_clock(held, self.slowest_drift_ppm) > i128::from(lock.duration.0) + i128::from(REACTION.0);
+        let held_for = event.at.since(lock.acquired_at);
+        let is_overdue =
+            drifted_micros(held_for, self.slowest_drift_ppm) > i128::from(lock.duration.0) + i128::from(EXPIRY_GRACE.0);
         let could_expire = || {
             let resumed_at = self.resumed_at.get(&event.process).copied().unwrap_or_default();
-            !lock.is_settling && event.at.since(resumed_at.max(lock.written_at)) > REACTION
+            !lock.is_write_pending && event.at.since(resumed_at.max(lock.written_at)) > EXPIRY_GRACE
         };
         if is_overdue && could_expire() {
-            return Err(("late-expiry", format!("was still locked after {held}, although its lock lasts {}", lock.duration)));
+            return Err(("late-expiry", format!("was still locked after {held_for}, although its lock lasts {}", lock.duration)));
         }
         Ok(())
     }

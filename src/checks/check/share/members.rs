@@ -31,7 +31,7 @@ struct Deliveries {
 
 /// What one consumer process has done with the records of one share partition.
 #[derive(Clone, Debug, Default)]
-pub(super) struct MemberWork {
+pub(super) struct MemberProgress {
     /// The deliveries that the application has not handled, by offset and delivery count.
     unhandled: SortedMap<(Offset, u16), Deliveries>,
     /// The acquisition from which the application has taken its latest record.
@@ -44,7 +44,7 @@ pub(super) struct MemberWork {
 }
 
 /// Returns the offset and the delivery count of the record that an application has handled, if the event reports one.
-pub(super) fn handled(fact: &ShareFact) -> Option<(Offset, u16)> {
+pub(super) fn handled_delivery(fact: &ShareFact) -> Option<(Offset, u16)> {
     match fact {
         ShareFact::ShareRecordProcessed { offset, delivery_count, .. }
         | ShareFact::ShareRecordFailed { offset, delivery_count, .. } => Some((*offset, *delivery_count)),
@@ -56,7 +56,7 @@ fn deliveries(records: &[AcquiredRecords]) -> impl Iterator<Item = (Offset, u16)
     records.iter().flat_map(|range| offsets(range.first, range.last).map(|offset| (offset, range.delivery_count)))
 }
 
-impl MemberWork {
+impl MemberProgress {
     pub(super) fn deliver(&mut self, event: &Event, records: &Arc<Vec<AcquiredRecords>>) {
         let source = Acquisition { broker: event.process, step: event.step, records: Arc::clone(records) };
         for key in deliveries(records) {
@@ -78,7 +78,7 @@ impl MemberWork {
             }
             _ => return,
         };
-        let Some((offset, count)) = handled(fact) else { return };
+        let Some((offset, count)) = handled_delivery(fact) else { return };
         self.current = self.take((offset, count));
         let is_first = self.decisions.insert(offset, (decision, count)).is_none();
         match &self.current {

@@ -16,7 +16,7 @@ mod settings;
 pub(super) mod start_offset;
 
 use super::counts::Counts;
-use super::finding::ClaimPromise;
+use super::finding::CheckGuarantee;
 use super::list::{RunEnd, Shared};
 use partition::ObservedSharePartition;
 use settings::{AppliedSettings, GroupSettings};
@@ -44,14 +44,14 @@ fn terminal_offsets(batches: &[StateBatch]) -> impl Iterator<Item = Offset> {
 
 /// Returns whether the stored state of share partitions is guaranteed to survive. A run without share groups does not depend on that
 /// state.
-fn state_is_kept(end: &RunEnd<'_>) -> ClaimPromise {
+fn state_durability(end: &RunEnd<'_>) -> CheckGuarantee {
     let is_used = end.names.topics().any(|(_, name)| name == SHARE_STATE_TOPIC);
-    if is_used { end.promises.copies_are_kept() } else { ClaimPromise::MADE }
+    if is_used { end.guarantees.isr_durability() } else { CheckGuarantee::APPLIES }
 }
 
 /// Returns the settings of a group that a broker must be using.
 pub(super) fn settings_of<'a>(shared: Shared<'a>, group: &str, broker: ProcessId) -> AppliedSettings<'a> {
-    shared.shares.settings.of(group, shared.live.applied(broker))
+    shared.shares.settings.applied_for(group, shared.liveness.applied(broker))
 }
 
 /// A simulated share consumer.
@@ -64,7 +64,7 @@ pub(in crate::check) struct Subscriber {
     /// The number of records of the current poll that the application has not processed yet.
     unprocessed: u32,
     /// The time at which the application last processed a record.
-    worked_at: Instant,
+    last_processed_at: Instant,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -74,7 +74,7 @@ pub(in crate::check) struct ObservedShares {
     subscribers: SortedMap<ProcessId, Subscriber>,
     pub(in crate::check) settings: GroupSettings,
     /// The replication factor of `__share_group_state` and the number of brokers, while too few brokers prevent its creation.
-    pub(in crate::check) too_small: Option<(u32, u32)>,
+    pub(in crate::check) insufficient_brokers: Option<(u32, u32)>,
 }
 
 impl ObservedShares {
@@ -88,13 +88,16 @@ impl ObservedShares {
     }
 
     fn abandon_work(&mut self, consumer: ProcessId) {
-        self.partitions.values_mut().filter_map(|known| known.members.get_mut(&consumer)).for_each(members::MemberWork::abandon);
+        self.partitions
+            .values_mut()
+            .filter_map(|share_partition| share_partition.members.get_mut(&consumer))
+            .for_each(members::MemberProgress::abandon);
     }
 
     /// Notes that a broker has become a follower of a partition.
-    pub(in crate::check) fn follow(&mut self, broker: ProcessId, partition: TopicPartition, epoch: LeaderEpoch) {
-        for (_, known) in self.partitions.iter_mut().filter(|((_, other), _)| *other == partition) {
-            known.follow(broker, epoch);
+    pub(in crate::check) fn become_follower(&mut self, broker: ProcessId, partition: TopicPartition, epoch: LeaderEpoch) {
+        for (_, share_partition) in self.partitions.iter_mut().filter(|((_, other), _)| *other == partition) {
+            share_partition.become_follower(broker, epoch);
         }
     }
 
@@ -102,13 +105,13 @@ impl ObservedShares {
     pub(in crate::check) fn apply(&mut self, event: &Event, fact: &ShareFact, counts: &mut Counts) {
         match fact {
             ShareFact::ShareStateTopicUnavailable { replication_factor, brokers } => {
-                self.too_small = Some((*replication_factor, *brokers));
+                self.insufficient_brokers = Some((*replication_factor, *brokers));
             }
-            ShareFact::ShareCoordinatorLoaded { .. } => self.too_small = None,
+            ShareFact::ShareCoordinatorLoaded { .. } => self.insufficient_brokers = None,
             ShareFact::ShareSubscribed { group, topics, record_limit } => {
                 let (group, topics, record_limit) = (group.clone(), topics.to_vec(), *record_limit);
                 self.subscribers
-                    .insert(event.process, Subscriber { group, topics, record_limit, unprocessed: 0, worked_at: event.at });
+                    .insert(event.process, Subscriber { group, topics, record_limit, unprocessed: 0, last_processed_at: event.at });
             }
             ShareFact::ShareRecordFailed { action: FailureAction::Restart, .. } => self.abandon_work(event.process),
             _ => {}
@@ -117,12 +120,12 @@ impl ObservedShares {
             subscriber.apply(event, fact);
         }
         if let Some((group, partition)) = fact.share_partition() {
-            let known = self.partitions.entry((group.clone(), partition)).or_default();
-            known.apply(event, fact, counts);
+            let share_partition = self.partitions.entry((group.clone(), partition)).or_default();
+            share_partition.apply(event, fact, counts);
             if let ShareFact::RecordsAcquired { client, records, .. } = fact
                 && self.subscribers.contains_key(client)
             {
-                known.members.entry(*client).or_default().deliver(event, records);
+                share_partition.members.entry(*client).or_default().deliver(event, records);
             }
         }
     }
@@ -136,6 +139,6 @@ impl Subscriber {
             ShareFact::ShareRecordProcessed { .. } | ShareFact::ShareRecordFailed { .. } => self.unprocessed.saturating_sub(1),
             _ => return,
         };
-        self.worked_at = event.at;
+        self.last_processed_at = event.at;
     }
 }

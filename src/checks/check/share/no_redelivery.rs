@@ -11,7 +11,7 @@
 //! the check allows that leader to deliver the record again.
 //!
 //! If a write moved the stored start offset backward over a record, or a late initialization discarded the record's state, the check
-//! reports that record's redelivery by the next leader as a known bug ([`crate::check::KafkaFault`]).
+//! reports that record's redelivery by the next leader as a known bug ([`crate::check::KnownKafkaBug`]).
 //!
 //! The check fails at the event that breaks one of these rules. The check is not exercised unless
 //! records were acquired after an acknowledgment had been stored. The guarantee depends on the durability of
@@ -19,7 +19,7 @@
 
 use super::super::finding::{CheckContext, Finding};
 use super::super::list::{Check, RunEnd, Shared};
-use super::super::{CheckResult, Claim, Place, ViolationKind};
+use super::super::{CheckInfo, CheckResult, LogPosition, ViolationKind};
 use super::{ObservedSharePartition, each_offset, offsets, terminal_offsets};
 use tribunal_model::event::{Fact, SettleReason, ShareFact};
 use tribunal_model::ids::Offset;
@@ -31,7 +31,7 @@ pub(in super::super) struct ShareNoRedelivery {
 }
 
 impl Check for ShareNoRedelivery {
-    const CLAIM: Claim = Claim {
+    const INFO: CheckInfo = CheckInfo {
         name: "share-no-redelivery",
         sentence: "A share group never receives a record again after its acknowledgment was stored.",
         needs: "acquisitions after a stored acknowledgment",
@@ -39,7 +39,7 @@ impl Check for ShareNoRedelivery {
         advisory: false,
     };
 
-    fn precedes(fact: &Fact) -> bool {
+    fn observes_before(fact: &Fact) -> bool {
         use ShareFact::{RecordsAcquired, RecordsSettled, SettlingStarted, ShareAcknowledgmentSucceeded, SharePartitionLoaded};
         matches!(
             fact,
@@ -56,33 +56,38 @@ impl Check for ShareNoRedelivery {
     fn before(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>) {
         let Fact::Share(fact) = &ctx.event.fact else { return };
         let Some((group, partition)) = fact.share_partition() else { return };
-        let Some(known) = shared.shares.partition(group, partition) else { return };
+        let Some(share_partition) = shared.shares.partition(group, partition) else { return };
         let mut fault = None;
-        let found = match (fact, known.leaders.get(&ctx.event.process)) {
+        let found = match (fact, share_partition.leaders.get(&ctx.event.process)) {
             // A leader ignores an acknowledgment below its start offset.
             (ShareFact::ShareAcknowledgmentSucceeded { ranges, .. }, _) => {
                 let mut acknowledged = ranges.iter().flat_map(|(first, last)| offsets(*first, *last));
-                let lost = acknowledged
-                    .find(|offset| known.start.is_some_and(|start| *offset >= start) && !known.stored.terminal.contains(*offset));
+                let lost = acknowledged.find(|offset| {
+                    share_partition.start.is_some_and(|start| *offset >= start)
+                        && !share_partition.stored.terminal.contains(*offset)
+                });
                 lost.map(|offset| {
                     (offset, "not-stored", "was reported as acknowledged, but the share coordinator had not stored the change")
                 })
             }
             (ShareFact::RecordsAcquired { records, .. }, Some(leader)) => {
-                self.finding.judge_cases(u64::from(known.stored.terminal.first().is_some()));
+                self.finding.count_cases(u64::from(share_partition.stored.terminal.first().is_some()));
                 let acquired = records.iter().flat_map(|range| offsets(range.first, range.last));
-                let known_bug = |offset: Offset| known.why_forgotten(offset).filter(|_| !leader.terminal.contains(offset));
-                let again = acquired.filter(|offset| leader.terminal.contains(*offset) || leader.stored_at_load.contains(*offset));
+                let known_bug =
+                    |offset: Offset| share_partition.state_loss_bug(offset).filter(|_| !leader.terminal.contains(offset));
+                let redelivered =
+                    acquired.filter(|offset| leader.terminal.contains(*offset) || leader.stored_at_load.contains(*offset));
                 // Prefer a redelivery that no known bug explains.
-                let again = again.min_by_key(|offset| known_bug(*offset));
-                fault = again.and_then(known_bug);
-                again.map(|offset| (offset, "redelivered", "was delivered again after it had been acknowledged or archived"))
+                let redelivered = redelivered.min_by_key(|offset| known_bug(*offset));
+                fault = redelivered.and_then(known_bug);
+                redelivered.map(|offset| (offset, "redelivered", "was delivered again after it had been acknowledged or archived"))
             }
             // A reset discards the stored state, possibly while the response to a write is still in flight.
-            (ShareFact::RecordsSettled { member, why, batches, .. }, Some(leader))
-                if known.start.is_some() && !member.is_empty() && *why != SettleReason::LockExpired =>
+            (ShareFact::RecordsSettled { member, why: reason, batches, .. }, Some(leader))
+                if share_partition.start.is_some() && !member.is_empty() && *reason != SettleReason::LockExpired =>
             {
-                let unstored = each_offset(batches).find(|(at, batch)| !known.stored.include(*at, batch)).map(|(at, _)| at);
+                let unstored =
+                    each_offset(batches).find(|(at, batch)| !share_partition.stored.includes(*at, batch)).map(|(at, _)| at);
                 let stale =
                     terminal_offsets(batches).find(|offset| leader.locks.get(offset).is_some_and(|lock| lock.is_write_stale));
                 unstored
@@ -93,41 +98,50 @@ impl Check for ShareNoRedelivery {
             }
             (ShareFact::SettlingStarted { why: SettleReason::Released, batches, .. }, Some(leader)) => {
                 let is_finished = |(offset, batch): &(Offset, &StateBatch)| {
-                    let decision = known.decision_of_holder(leader, *offset);
-                    decision.is_some_and(|(why, count)| count == batch.delivery_count && why != SettleReason::Released)
+                    let decision = share_partition.holder_decision(leader, *offset);
+                    decision.is_some_and(|(reason, count)| count == batch.delivery_count && reason != SettleReason::Released)
                 };
-                let what = "was released, although its holder had accepted or rejected it";
-                each_offset(batches).find(is_finished).map(|(offset, _)| (offset, "wrong-acknowledgment", what))
+                let description = "was released, although its holder had accepted or rejected it";
+                each_offset(batches).find(is_finished).map(|(offset, _)| (offset, "wrong-acknowledgment", description))
             }
             (ShareFact::SharePartitionLoaded { epoch, start, batches, .. }, _) => {
-                let invented =
-                    each_offset(batches).find(|(at, batch)| !batch.state.is_terminal() && !known.written.include(*at, batch));
-                let invented =
-                    invented.map(|(at, _)| (at, "delivery-count", "was loaded with a delivery count that no leader had written"));
+                let never_written = each_offset(batches)
+                    .find(|(at, batch)| !batch.state.is_terminal() && !share_partition.written.includes(*at, batch));
+                let never_written = never_written
+                    .map(|(at, _)| (at, "delivery-count", "was loaded with a delivery count that no leader had written"));
                 // Only a read in a new leader epoch is ordered after all earlier writes.
-                let lost = (*epoch > known.epoch).then(|| lost_count(known, *start, batches)).flatten();
-                invented
+                let lost =
+                    (*epoch > share_partition.epoch).then(|| lost_delivery_count(share_partition, *start, batches)).flatten();
+                never_written
                     .or(lost.map(|offset| (offset, "delivery-count", "was loaded with a lower delivery count than the stored one")))
             }
             _ => None,
         };
-        if let Some((offset, kind, what)) = found {
-            let detail = format!("in share group {group}, {} {what}", ctx.names.place(partition, offset));
-            self.finding.violate_unless(ctx, fault, ViolationKind(kind), Some(Place::new(partition, offset)), detail);
+        if let Some((offset, kind, description)) = found {
+            let detail = format!("in share group {group}, {} {description}", ctx.names.location(partition, offset));
+            self.finding.violate_unless_known_bug(
+                ctx,
+                fault,
+                ViolationKind(kind),
+                Some(LogPosition::new(partition, offset)),
+                detail,
+            );
         }
     }
 
     fn finish(self, end: &RunEnd<'_>) -> CheckResult {
-        self.finding.result(&Self::CLAIM, super::state_is_kept(end), end)
+        self.finding.result(&Self::INFO, super::state_durability(end), end)
     }
 }
 
 /// Returns an offset whose stored delivery count is missing from the state that a leader has loaded.
-fn lost_count(known: &ObservedSharePartition, start: Offset, loaded: &[StateBatch]) -> Option<Offset> {
-    let is_kept = |offset: Offset, count: u16| {
+fn lost_delivery_count(share_partition: &ObservedSharePartition, start: Offset, loaded: &[StateBatch]) -> Option<Offset> {
+    let is_preserved = |offset: Offset, count: u16| {
         let batch = loaded.get(loaded.partition_point(|batch| batch.last < offset)).filter(|batch| batch.first <= offset);
         batch.is_some_and(|batch| batch.state.is_terminal() || batch.delivery_count >= count)
     };
-    let mut stored = known.stored.released.range(start..).map(|(offset, count)| (*offset, *count));
-    stored.find(|(offset, count)| known.why_forgotten(*offset).is_none() && !is_kept(*offset, *count)).map(|(offset, _)| offset)
+    let mut stored = share_partition.stored.released.range(start..).map(|(offset, count)| (*offset, *count));
+    stored
+        .find(|(offset, count)| share_partition.state_loss_bug(*offset).is_none() && !is_preserved(*offset, *count))
+        .map(|(offset, _)| offset)
 }

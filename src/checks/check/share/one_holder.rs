@@ -15,12 +15,12 @@
 //! The check fails at the event that breaks one of these rules. The check is not exercised if no record was acquired.
 
 use super::super::change::ObservedChange;
-use super::super::finding::{CheckContext, ClaimPromise, Finding};
+use super::super::finding::{CheckContext, CheckGuarantee, Finding};
 use super::super::list::{Check, RunEnd, Shared};
-use super::super::{CheckResult, Claim, Place, ViolationKind};
+use super::super::{CheckInfo, CheckResult, LogPosition, ViolationKind};
 use super::leader::{LeaderView, ObservedLock};
 use super::lock_time::LockTime;
-use super::members::handled;
+use super::members::handled_delivery;
 use super::settings::AppliedSettings;
 use super::{Problem, offsets, settings_of};
 use tribunal_model::error::ErrorCode;
@@ -39,7 +39,7 @@ pub(in super::super) struct ShareOneHolder {
 }
 
 impl Check for ShareOneHolder {
-    const CLAIM: Claim = Claim {
+    const INFO: CheckInfo = CheckInfo {
         name: "share-one-holder",
         sentence: "A leader locks a record for one member of a share group at a time, ends each lock correctly, and counts every delivery.",
         needs: "records acquired",
@@ -47,7 +47,7 @@ impl Check for ShareOneHolder {
         advisory: false,
     };
 
-    fn precedes(fact: &Fact) -> bool {
+    fn observes_before(fact: &Fact) -> bool {
         matches!(fact, Fact::Share(_) | Fact::World(WorldFact::ClockSet { .. } | WorldFact::ProcessResumed {}))
     }
 
@@ -67,32 +67,32 @@ impl Check for ShareOneHolder {
     }
 
     #[inline(always)]
-    fn follow(&mut self, ctx: CheckContext<'_>, _shared: Shared<'_>, change: ObservedChange<'_>) {
-        if matches!(change, ObservedChange::DiskAnswered) {
+    fn on_change(&mut self, ctx: CheckContext<'_>, _shared: Shared<'_>, change: ObservedChange<'_>) {
+        if matches!(change, ObservedChange::DiskResumed) {
             self.time.resume(ctx.event);
         }
     }
 
     fn finish(self, end: &RunEnd<'_>) -> CheckResult {
-        self.finding.result(&Self::CLAIM, ClaimPromise::MADE, end)
+        self.finding.result(&Self::INFO, CheckGuarantee::APPLIES, end)
     }
 }
 
 impl ShareOneHolder {
     fn check_share_partition(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>, fact: &ShareFact) {
         let Some((group, partition)) = fact.share_partition() else { return };
-        let Some(known) = shared.shares.partition(group, partition) else { return };
-        let found = if let Some(leader) = known.leaders.get(&ctx.event.process) {
+        let Some(share_partition) = shared.shares.partition(group, partition) else { return };
+        let found = if let Some(leader) = share_partition.leaders.get(&ctx.event.process) {
             self.check_leader(ctx.event, shared, leader, settings_of(shared, group, ctx.event.process))
         } else {
-            let work = known.members.get(&ctx.event.process);
-            handled(fact).filter(|key| !work.is_some_and(|work| work.was_delivered(*key))).map(|(offset, count)| {
+            let work = share_partition.members.get(&ctx.event.process);
+            handled_delivery(fact).filter(|key| !work.is_some_and(|work| work.was_delivered(*key))).map(|(offset, count)| {
                 (offset, ("not-the-holder", format!("reached the application of a member that had not acquired delivery {count}")))
             })
         };
-        if let Some((offset, (kind, what))) = found {
-            let detail = format!("in share group {group}, {} {what}", ctx.names.place(partition, offset));
-            self.finding.violate(ctx, ViolationKind(kind), Some(Place::new(partition, offset)), detail);
+        if let Some((offset, (kind, description))) = found {
+            let detail = format!("in share group {group}, {} {description}", ctx.names.location(partition, offset));
+            self.finding.violate(ctx, ViolationKind(kind), Some(LogPosition::new(partition, offset)), detail);
         }
     }
 
@@ -106,43 +106,53 @@ impl ShareOneHolder {
         let Fact::Share(fact) = &event.fact else { return None };
         match fact {
             ShareFact::RecordsAcquired { member, records, lock, .. } => {
-                self.finding.judge_cases(count(records));
-                let limit = settings.number(DELIVERY_LIMIT).filter(|_| shared.promises.variants.share_throttling.is_on());
+                self.finding.count_cases(count(records));
+                let limit = settings.number(DELIVERY_LIMIT).filter(|_| shared.guarantees.variants.share_throttling.is_on());
                 let delivered = records.iter().find_map(|range| {
                     first_problem(range.first, range.last, |offset| check_delivery(leader, member, offset, range.delivery_count))
                         .or_else(|| Some((range.first, check_last_delivery(range, records, limit).err()?)))
                 });
                 // The record at the front of the window is the one that holds back the start offset.
-                let front =
-                    || leader.locks.first_key_value().and_then(|(at, it)| Some((*at, self.time.check_age(it, event).err()?)));
-                delivered.or_else(front).or_else(|| Some((records.first()?.first, check_duration(*lock, settings).err()?)))
+                let check_first_lock = || {
+                    leader
+                        .locks
+                        .first_key_value()
+                        .and_then(|(at, first_lock)| Some((*at, self.time.check_age(first_lock, event).err()?)))
+                };
+                delivered
+                    .or_else(check_first_lock)
+                    .or_else(|| Some((records.first()?.first, check_duration(*lock, settings).err()?)))
             }
             ShareFact::LocksRenewed { member, first, last, lock, .. } => first_problem(*first, *last, |offset| {
                 self.time.check_age(lock_of(leader, member, offset, "renewal")?, event)?;
                 check_duration(*lock, settings)
             }),
-            ShareFact::SettlingStarted { member, why, delivery_limit, batches, .. } => {
+            ShareFact::SettlingStarted { member, why: reason, delivery_limit, batches, .. } => {
                 let limit = settings.number(DELIVERY_LIMIT).unwrap_or(*delivery_limit);
                 batches.iter().find_map(|batch| {
                     first_problem(batch.first, batch.last, |offset| {
-                        self.check_lock_end(lock_of(leader, member, offset, why.text())?, *why, event)?;
-                        check_new_state(batch, leader.deliveries.get(&offset).copied(), *why, limit)
+                        self.check_lock_end(lock_of(leader, member, offset, reason.text())?, *reason, event)?;
+                        check_new_state(batch, leader.delivery_counts.get(&offset).copied(), *reason, limit)
                     })
                 })
             }
-            ShareFact::RecordsSettled { member, why, batches, .. } if !member.is_empty() => batches.iter().find_map(|batch| {
-                first_problem(batch.first, batch.last, |offset| {
-                    let is_written = lock_of(leader, member, offset, why.text())?.is_settling;
-                    let what = || format!("changed its state ({}) without a write to the share coordinator", why.text());
-                    if is_written { Ok(()) } else { Err(("not-written", what())) }
+            ShareFact::RecordsSettled { member, why: reason, batches, .. } if !member.is_empty() => {
+                batches.iter().find_map(|batch| {
+                    first_problem(batch.first, batch.last, |offset| {
+                        let is_written = lock_of(leader, member, offset, reason.text())?.is_write_pending;
+                        let description =
+                            || format!("changed its state ({}) without a write to the share coordinator", reason.text());
+                        if is_written { Ok(()) } else { Err(("not-written", description())) }
+                    })
                 })
-            }),
+            }
             ShareFact::AcknowledgmentRefused { member, code, ranges, .. } => {
                 let may_be_disabled = settings.was_ever_set("share.renew.acknowledge.enable");
                 // An external client can send a malformed request.
-                let is_simulated =
-                    |offset| leader.locks.get(offset).is_some_and(|it| shared.shares.subscribers.contains_key(&it.client));
-                let offset = first_of_held(leader, member, ranges)?;
+                let is_simulated = |offset| {
+                    leader.locks.get(offset).is_some_and(|first_lock| shared.shares.subscribers.contains_key(&first_lock.client))
+                };
+                let offset = first_if_all_held(leader, member, ranges)?;
                 let is_invalid = matches!(code, ErrorCode::InvalidRecordState | ErrorCode::InvalidRequest);
                 (is_invalid && !may_be_disabled && is_simulated(&offset)).then(|| {
                     (offset, ("holder-rejected", format!("was held by {member}, but its acknowledgment failed with {code}")))
@@ -152,14 +162,17 @@ impl ShareOneHolder {
         }
     }
 
-    fn check_lock_end(&self, lock: &ObservedLock, why: SettleReason, event: &Event) -> Result<(), Problem> {
-        if lock.is_settling {
-            return Err(("lock-ended-twice", format!("changed its state ({}) while another change was being stored", why.text())));
+    fn check_lock_end(&self, lock: &ObservedLock, reason: SettleReason, event: &Event) -> Result<(), Problem> {
+        if lock.is_write_pending {
+            return Err((
+                "lock-ended-twice",
+                format!("changed its state ({}) while another change was being stored", reason.text()),
+            ));
         }
-        if lock.is_orphaned && why != SettleReason::SessionClosed {
+        if lock.is_orphaned && reason != SettleReason::SessionClosed {
             return Err(("not-released", format!("stayed locked after the share session of {} had closed", lock.member)));
         }
-        if why == SettleReason::LockExpired {
+        if reason == SettleReason::LockExpired {
             self.time.check_expiry(lock, event)?;
         }
         self.time.check_age(lock, event)
@@ -171,9 +184,9 @@ fn count(records: &[AcquiredRecords]) -> u64 {
 }
 
 /// Returns the first of the given offsets if `member` holds all of them. Offsets below the start offset are ignored.
-fn first_of_held(leader: &LeaderView, member: &MemberId, ranges: &[(Offset, Offset)]) -> Option<Offset> {
-    let all = || ranges.iter().flat_map(|(first, last)| offsets(leader.start.max(*first), *last));
-    all().next().filter(|_| all().all(|offset| leader.is_held_by(member, offset)))
+fn first_if_all_held(leader: &LeaderView, member: &MemberId, ranges: &[(Offset, Offset)]) -> Option<Offset> {
+    let all_offsets = || ranges.iter().flat_map(|(first, last)| offsets(leader.start.max(*first), *last));
+    all_offsets().next().filter(|_| all_offsets().all(|offset| leader.is_held_by(member, offset)))
 }
 
 fn check_duration(lock: Duration, settings: AppliedSettings<'_>) -> Result<(), Problem> {
@@ -186,8 +199,8 @@ fn check_duration(lock: Duration, settings: AppliedSettings<'_>) -> Result<(), P
 }
 
 /// Checks one range of an acquisition. Kafka isolates the last delivery only if the limit is above 2.
-fn check_last_delivery(range: &AcquiredRecords, all: &[AcquiredRecords], limit: Option<u16>) -> Result<(), Problem> {
-    if limit == Some(range.delivery_count) && range.delivery_count > 2 && count(all) > 1 {
+fn check_last_delivery(range: &AcquiredRecords, ranges: &[AcquiredRecords], limit: Option<u16>) -> Result<(), Problem> {
+    if limit == Some(range.delivery_count) && range.delivery_count > 2 && count(ranges) > 1 {
         return Err(("last-delivery-shared", "was delivered for the last time together with other records".to_owned()));
     }
     Ok(())
@@ -203,7 +216,7 @@ fn lock_of<'a>(leader: &'a LeaderView, member: &MemberId, offset: Offset, change
 }
 
 fn check_delivery(leader: &LeaderView, member: &MemberId, offset: Offset, count: u16) -> Result<(), Problem> {
-    let expected = leader.deliveries.get(&offset).map_or(1, |previous| previous.saturating_add(1));
+    let expected = leader.delivery_counts.get(&offset).map_or(1, |previous| previous.saturating_add(1));
     if let Some(lock) = leader.locks.get(&offset) {
         Err(("two-holders", format!("was locked for {member} while {} held it", lock.member)))
     } else if leader.is_fenced {
@@ -215,13 +228,13 @@ fn check_delivery(leader: &LeaderView, member: &MemberId, offset: Offset, count:
     }
 }
 
-fn check_new_state(batch: &StateBatch, deliveries: Option<u16>, why: SettleReason, delivery_limit: u16) -> Result<(), Problem> {
+fn check_new_state(batch: &StateBatch, deliveries: Option<u16>, reason: SettleReason, delivery_limit: u16) -> Result<(), Problem> {
     if let Some(count) = deliveries.filter(|count| *count != batch.delivery_count) {
         return Err(("delivery-count", format!("was written with delivery count {} instead of {count}", batch.delivery_count)));
     }
-    let expected = match why {
+    let expected = match reason {
         SettleReason::Accepted => RecordState::Acknowledged,
-        _ if why.is_release() && batch.delivery_count < delivery_limit => RecordState::Available,
+        _ if reason.is_release() && batch.delivery_count < delivery_limit => RecordState::Available,
         _ => RecordState::Archived,
     };
     if batch.state == expected {
@@ -230,6 +243,6 @@ fn check_new_state(batch: &StateBatch, deliveries: Option<u16>, why: SettleReaso
     let (state, expected, count) = (batch.state.text(), expected.text(), batch.delivery_count);
     Err((
         "wrong-state",
-        format!("became {state} instead of {expected} after delivery {count} of {delivery_limit} ({})", why.text()),
+        format!("became {state} instead of {expected} after delivery {count} of {delivery_limit} ({})", reason.text()),
     ))
 }

@@ -13,9 +13,9 @@ pub(in crate::check) struct Outcomes {
     pub(in crate::check) delivered: Ranges,
     /// The offsets that were delivered but are neither acknowledged nor archived. The value is `true` if the last holder released
     /// the record, which shows that it did not process the record.
-    pub(in crate::check) open: SortedMap<Offset, bool>,
+    pub(in crate::check) in_flight: SortedMap<Offset, bool>,
     /// The offsets that were delivered again although the previous holder had not released them.
-    pub(in crate::check) repeated: Ranges,
+    pub(in crate::check) redelivered: Ranges,
     pub(in crate::check) accepted: Ranges,
     pub(in crate::check) rejected: Ranges,
     /// The offsets that were archived at the delivery count limit.
@@ -27,21 +27,21 @@ pub(in crate::check) struct Outcomes {
     /// The reason for each offset that a leader has started to archive, until the new state takes effect.
     pub(super) archiving: SortedMap<Offset, SettleReason>,
     pub(in crate::check) processed: Ranges,
-    pub(in crate::check) processed_again: Ranges,
+    pub(in crate::check) reprocessed: Ranges,
 }
 
 impl Outcomes {
-    pub(super) fn settle(&mut self, offset: Offset, state: RecordState, why: SettleReason, counts: &mut Counts) {
+    pub(super) fn record_outcome(&mut self, offset: Offset, state: RecordState, reason: SettleReason, counts: &mut Counts) {
         if !state.is_terminal() {
-            self.open.insert(offset, why == SettleReason::Released);
+            self.in_flight.insert(offset, reason == SettleReason::Released);
             return;
         }
-        self.open.remove(&offset);
+        self.in_flight.remove(&offset);
         self.archiving.remove(&offset);
-        let (offsets, count) = match why {
+        let (offsets, count) = match reason {
             SettleReason::Accepted => (&mut self.accepted, &mut counts.share_accepted),
             SettleReason::Rejected => (&mut self.rejected, &mut counts.share_rejected),
-            _ if why.is_release() => (&mut self.exhausted, &mut counts.share_exhausted),
+            _ if reason.is_release() => (&mut self.exhausted, &mut counts.share_exhausted),
             _ => return,
         };
         *count += u64::from(offsets.insert(offset));

@@ -1,10 +1,10 @@
 //! The state of one share partition: what its leaders hold, what the share coordinator has stored, and what the members have done.
 
 use super::leader::LeaderView;
-use super::members::MemberWork;
+use super::members::MemberProgress;
 use super::outcomes::Outcomes;
 use super::{each_offset, offsets, terminal_offsets};
-use crate::check::KafkaFault;
+use crate::check::KnownKafkaBug;
 use crate::check::counts::Counts;
 use crate::check::shared::ledger::PartitionLedger;
 use crate::check::shared::ranges::Ranges;
@@ -17,13 +17,13 @@ use tribunal_model::time::Instant;
 
 /// The states that writes contain, summarized for each offset.
 #[derive(Clone, Debug, Default)]
-pub(super) struct States {
+pub(super) struct RecordStates {
     pub(super) terminal: Ranges,
     /// The highest delivery count with which each offset was made available again.
     pub(super) released: SortedMap<Offset, u16>,
 }
 
-impl States {
+impl RecordStates {
     fn add(&mut self, batches: &[StateBatch]) {
         for (offset, batch) in each_offset(batches) {
             if batch.state.is_terminal() {
@@ -36,7 +36,7 @@ impl States {
     }
 
     /// Returns whether the states include the state that `batch` gives to `offset`, or a release with a higher delivery count.
-    pub(super) fn include(&self, offset: Offset, batch: &StateBatch) -> bool {
+    pub(super) fn includes(&self, offset: Offset, batch: &StateBatch) -> bool {
         if batch.state.is_terminal() {
             self.terminal.contains(offset)
         } else {
@@ -63,19 +63,19 @@ pub(in crate::check) struct ObservedSharePartition {
     /// The latest leader epoch in which each broker has become a follower.
     followers: SortedMap<ProcessId, LeaderEpoch>,
     /// The simulated consumers that have acquired records.
-    pub(super) members: SortedMap<ProcessId, MemberWork>,
+    pub(super) members: SortedMap<ProcessId, MemberProgress>,
     /// The states that leaders have sent to the share coordinator.
-    pub(super) written: States,
+    pub(super) written: RecordStates,
     /// The highest leader epoch in which the share partition was loaded.
     pub(super) epoch: LeaderEpoch,
     /// The states that the share coordinator has committed.
-    pub(super) stored: States,
+    pub(super) stored: RecordStates,
     /// The delivery count of each offset whose terminal state is stored, but which no leader has applied yet.
     unconfirmed: SortedMap<Offset, u16>,
     /// The start offset that the share coordinator committed last.
     pub(super) stored_start: Option<Offset>,
     /// The offsets over which a write has moved the stored start offset backward.
-    forgotten: Ranges,
+    rewound: Ranges,
     /// The offsets whose stored state a late initialization has discarded.
     discarded: Ranges,
     /// Whether a late initialization has discarded a stored start offset.
@@ -115,7 +115,7 @@ impl ObservedSharePartition {
                 self.store(batches, counts);
             }
             ShareFact::ShareStartOffsetMovedBack { from, to, .. } => {
-                (to.0..from.0).for_each(|offset| _ = self.forgotten.insert(Offset(offset)));
+                (to.0..from.0).for_each(|offset| _ = self.rewound.insert(Offset(offset)));
             }
             ShareFact::SharePartitionLoaded { epoch, start, batches, .. } => {
                 self.load(event, *epoch, *start, batches);
@@ -125,7 +125,7 @@ impl ObservedSharePartition {
             ShareFact::SharePartitionUnloaded { .. } => _ = self.leaders.remove(&event.process),
             ShareFact::ShareRecordProcessed { offset, .. } => {
                 if !self.outcomes.processed.insert(*offset) {
-                    self.outcomes.processed_again.insert(*offset);
+                    self.outcomes.reprocessed.insert(*offset);
                 }
             }
             _ => self.apply_to_leader(event, fact, counts),
@@ -146,13 +146,13 @@ impl ObservedSharePartition {
     }
 
     /// Returns the known Kafka bug, if any, that has removed the stored state of a record.
-    pub(super) fn why_forgotten(&self, offset: Offset) -> Option<KafkaFault> {
-        let discarded = self.discarded.contains(offset).then_some(KafkaFault::LateShareInitialization);
-        discarded.or(self.forgotten.contains(offset).then_some(KafkaFault::StaleShareWrite))
+    pub(super) fn state_loss_bug(&self, offset: Offset) -> Option<KnownKafkaBug> {
+        let discarded = self.discarded.contains(offset).then_some(KnownKafkaBug::LateShareInitialization);
+        discarded.or(self.rewound.contains(offset).then_some(KnownKafkaBug::StaleShareWrite))
     }
 
     /// Notes that a broker has become a follower in `epoch`, so it must not serve any state that it has loaded as an earlier leader.
-    pub(super) fn follow(&mut self, broker: ProcessId, epoch: LeaderEpoch) {
+    pub(super) fn become_follower(&mut self, broker: ProcessId, epoch: LeaderEpoch) {
         self.followers.insert(broker, epoch);
         if let Some(leader) = self.leaders.get_mut(&broker) {
             leader.is_fenced = true;
@@ -166,8 +166,8 @@ impl ObservedSharePartition {
                 continue;
             }
             let accepted = (batch.state == RecordState::Acknowledged).then_some(SettleReason::Accepted);
-            if let Some(why) = accepted.or_else(|| self.outcomes.archiving.get(&offset).copied()) {
-                self.outcomes.settle(offset, batch.state, why, counts);
+            if let Some(reason) = accepted.or_else(|| self.outcomes.archiving.get(&offset).copied()) {
+                self.outcomes.record_outcome(offset, batch.state, reason, counts);
             }
         }
         self.stored.add(batches);
@@ -194,7 +194,7 @@ impl ObservedSharePartition {
         let is_fenced = self.followers.get(&event.process).is_some_and(|later| *later > epoch);
         self.leaders.insert(
             event.process,
-            LeaderView { epoch, start, terminal, stored_at_load, locks: SortedMap::new(), is_fenced, deliveries },
+            LeaderView { epoch, start, terminal, stored_at_load, locks: SortedMap::new(), is_fenced, delivery_counts: deliveries },
         );
         (self.epoch, self.start, self.changed_at) = (self.epoch.max(epoch), self.start.max(Some(start)), event.at);
     }
@@ -205,49 +205,49 @@ impl ObservedSharePartition {
             ShareFact::RecordsAcquired { member, client, records, lock, .. } => {
                 records.iter().for_each(|range| leader.lock(range, (member, *client), *lock, event));
                 for offset in records.iter().flat_map(|range| offsets(range.first, range.last)) {
-                    let was_released = outcomes.open.insert(offset, false) == Some(true);
+                    let was_released = outcomes.in_flight.insert(offset, false) == Some(true);
                     if !outcomes.delivered.insert(offset) && !was_released {
-                        outcomes.repeated.insert(offset);
+                        outcomes.redelivered.insert(offset);
                     }
                 }
             }
             ShareFact::LocksRenewed { first, last, lock: duration, .. } => {
                 for offset in offsets(*first, *last) {
                     if let Some(lock) = leader.locks.get_mut(&offset) {
-                        (lock.since, lock.duration) = (event.at, *duration);
+                        (lock.acquired_at, lock.duration) = (event.at, *duration);
                     }
                 }
                 return;
             }
-            ShareFact::SettlingStarted { why, batches, .. } => {
-                if !matches!(why, SettleReason::Accepted | SettleReason::Gap) {
-                    outcomes.archiving.extend(terminal_offsets(batches).map(|offset| (offset, *why)));
+            ShareFact::SettlingStarted { why: reason, batches, .. } => {
+                if !matches!(reason, SettleReason::Accepted | SettleReason::Gap) {
+                    outcomes.archiving.extend(terminal_offsets(batches).map(|offset| (offset, *reason)));
                 }
                 self.written.add(batches);
-                return leader.set_settling(batches, true, self.epoch, event.at);
+                return leader.set_write_pending(batches, true, self.epoch, event.at);
             }
             ShareFact::SettlingFailed { code, batches, .. } => {
                 leader.is_fenced |= *code == ErrorCode::NotLeaderOrFollower;
-                return leader.set_settling(batches, false, self.epoch, event.at);
+                return leader.set_write_pending(batches, false, self.epoch, event.at);
             }
             ShareFact::ShareSessionClosed { member, .. } => return leader.close_session(member),
-            ShareFact::RecordsSettled { why, batches, .. } => {
+            ShareFact::RecordsSettled { why: reason, batches, .. } => {
                 for (offset, state) in each_offset(batches).map(|(offset, batch)| (offset, batch.state)) {
                     leader.locks.remove(&offset);
-                    outcomes.settle(offset, state, *why, counts);
+                    outcomes.record_outcome(offset, state, *reason, counts);
                     if state.is_terminal() {
                         // An expired lock takes effect before its write, so it confirms nothing.
-                        if *why != SettleReason::LockExpired {
+                        if *reason != SettleReason::LockExpired {
                             self.unconfirmed.remove(&offset);
                         }
                         leader.terminal.insert(offset);
-                        leader.deliveries.remove(&offset);
+                        leader.delivery_counts.remove(&offset);
                     }
                 }
             }
             ShareFact::ShareStartOffsetAdvanced { offset, .. } => {
-                let passed = (self.start.unwrap_or(leader.start).0..offset.0).map(Offset);
-                passed.filter(|at| !leader.terminal.contains(*at)).for_each(|at| _ = outcomes.deleted.insert(at));
+                let skipped = (self.start.unwrap_or(leader.start).0..offset.0).map(Offset);
+                skipped.filter(|at| !leader.terminal.contains(*at)).for_each(|at| _ = outcomes.deleted.insert(at));
                 (leader.start, leader.locks) = (*offset, leader.locks.split_off(offset));
                 self.start = self.start.max(Some(*offset));
             }
@@ -257,7 +257,7 @@ impl ObservedSharePartition {
     }
 
     /// Returns the latest decision about a record, and its delivery count at that time, if a simulated member holds the record.
-    pub(super) fn decision_of_holder(&self, leader: &LeaderView, offset: Offset) -> Option<(SettleReason, u16)> {
+    pub(super) fn holder_decision(&self, leader: &LeaderView, offset: Offset) -> Option<(SettleReason, u16)> {
         self.members.get(&leader.locks.get(&offset)?.client)?.decision(offset)
     }
 
@@ -269,6 +269,10 @@ impl ObservedSharePartition {
 
     /// Returns the readable offsets that were delivered but are neither acknowledged nor archived.
     pub(in crate::check) fn unacknowledged<'a>(&'a self, ledger: &'a PartitionLedger) -> impl Iterator<Item = Offset> {
-        self.outcomes.open.keys().copied().filter(|offset| ledger.is_readable(*offset) && !self.stored.terminal.contains(*offset))
+        self.outcomes
+            .in_flight
+            .keys()
+            .copied()
+            .filter(|offset| ledger.is_readable(*offset) && !self.stored.terminal.contains(*offset))
     }
 }

@@ -34,7 +34,7 @@ impl GroupSettings {
     }
 
     /// Returns the settings of a group for a broker that has applied the metadata below `applied`.
-    pub(super) fn of(&self, group: &str, applied: Offset) -> AppliedSettings<'_> {
+    pub(super) fn applied_for(&self, group: &str, applied: Offset) -> AppliedSettings<'_> {
         AppliedSettings { settings: self.0.get(group), applied }
     }
 }

@@ -13,19 +13,19 @@
 //! The result of `share.auto.offset.reset` is not stored until the first acknowledgment. If the leader fails before then, its
 //! successor applies the policy again, and `latest` skips the records in between. Kafka does not prevent this, so the check reports
 //! it as a violation that the configuration does not rule out. If a late initialization has discarded the stored start offset, the
-//! check reports a known bug instead ([`KafkaFault::LateShareInitialization`]).
+//! check reports a known bug instead ([`KnownKafkaBug::LateShareInitialization`]).
 //!
 //! The check fails at the event that skips the record. The check is not exercised if no start offset advanced.
 
-use super::super::finding::{CheckContext, ClaimPromise, Finding};
+use super::super::finding::{CheckContext, CheckGuarantee, Finding};
 use super::super::list::{Check, RunEnd, Shared};
-use super::super::{CheckResult, Claim, KafkaFault, Place, ViolationKind};
+use super::super::{CheckInfo, CheckResult, KnownKafkaBug, LogPosition, ViolationKind};
 use super::{ObservedSharePartition, ObservedShares, settings_of, terminal_offsets};
 use crate::check::shared::ledger::PartitionLedger;
 use tribunal_model::event::{Fact, SettleReason, ShareFact};
 use tribunal_model::ids::{Offset, ProcessId};
 
-const RESET: &str = "share.auto.offset.reset";
+const RESET_KEY: &str = "share.auto.offset.reset";
 
 #[derive(Clone, Debug, Default)]
 pub(in super::super) struct ShareStartOffset {
@@ -35,7 +35,7 @@ pub(in super::super) struct ShareStartOffset {
 }
 
 impl Check for ShareStartOffset {
-    const CLAIM: Claim = Claim {
+    const INFO: CheckInfo = CheckInfo {
         name: "share-start-offset",
         sentence: "The start offset of a share partition never passes a record that is neither acknowledged nor archived.",
         needs: "changes of a start offset",
@@ -43,7 +43,7 @@ impl Check for ShareStartOffset {
         advisory: false,
     };
 
-    fn precedes(fact: &Fact) -> bool {
+    fn observes_before(fact: &Fact) -> bool {
         use ShareFact::{RecordsAcquired, RecordsSettled, SettlingStarted, SharePartitionLoaded, ShareStartOffsetAdvanced};
         matches!(
             fact,
@@ -61,56 +61,58 @@ impl Check for ShareStartOffset {
     fn before(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>) {
         let Fact::Share(fact) = &ctx.event.fact else { return };
         let Some((group, partition)) = fact.share_partition() else { return };
-        let (Some(known), Some(ledger)) = (shared.shares.partition(group, partition), shared.ledger.partition(partition)) else {
+        let (Some(share_partition), Some(ledger)) = (shared.shares.partition(group, partition), shared.ledger.partition(partition))
+        else {
             return;
         };
         let mut violate = |kind, found: Option<(Offset, &str)>| {
-            let Some((offset, what)) = found else { return };
-            let detail = format!("in share group {group}, {} {what}", ctx.names.place(partition, offset));
-            self.finding.violate(ctx, ViolationKind(kind), Some(Place::new(partition, offset)), detail);
+            let Some((offset, description)) = found else { return };
+            let detail = format!("in share group {group}, {} {description}", ctx.names.location(partition, offset));
+            self.finding.violate(ctx, ViolationKind(kind), Some(LogPosition::new(partition, offset)), detail);
         };
-        violate("skipped-record", find_skipped(fact, ctx.event.process, &shared.shares, known, ledger));
+        violate("skipped-record", find_skipped(fact, ctx.event.process, &shared.shares, share_partition, ledger));
         // If a share coordinator fails while an operator sets the offsets of an external group, no event may report the new offsets.
-        if let (ShareFact::SharePartitionLoaded { start, .. }, None, None) = (fact, known.start, known.stored_start)
+        if let (ShareFact::SharePartitionLoaded { start, .. }, None, None) =
+            (fact, share_partition.start, share_partition.stored_start)
             && shared.shares.subscribers.values().any(|subscriber| subscriber.group == *group)
         {
             let settings = settings_of(shared, group, ctx.event.process);
-            let policy = settings.get(RESET).unwrap_or(if settings.was_ever_set(RESET) { "unknown" } else { "latest" });
+            let policy = settings.get(RESET_KEY).unwrap_or(if settings.was_ever_set(RESET_KEY) { "unknown" } else { "latest" });
             violate("wrong-reset", check_first_start(*start, policy, ctx.event.process, ledger));
         }
-        let (start, passed, is_reset) = match (fact, known.leaders.get(&ctx.event.process), known.start) {
+        let (start, skipped, is_reset) = match (fact, share_partition.leaders.get(&ctx.event.process), share_partition.start) {
             (ShareFact::ShareStartOffsetAdvanced { offset, .. }, Some(leader), _) => {
-                self.finding.judge();
-                let mut passed = (leader.start.max(ledger.highest_start).0..offset.0).map(Offset);
-                (offset, passed.find(|offset| !leader.terminal.contains(*offset)), false)
+                self.finding.count_case();
+                let mut skipped = (leader.start.max(ledger.highest_start).0..offset.0).map(Offset);
+                (offset, skipped.find(|offset| !leader.terminal.contains(*offset)), false)
             }
             (ShareFact::SharePartitionLoaded { start, .. }, _, Some(previous)) => {
-                let mut passed = (previous.max(ledger.highest_start).0..start.0).map(Offset);
-                (start, passed.find(|offset| ledger.is_readable(*offset)), known.stored_start.is_none())
+                let mut skipped = (previous.max(ledger.highest_start).0..start.0).map(Offset);
+                (start, skipped.find(|offset| ledger.is_readable(*offset)), share_partition.stored_start.is_none())
             }
             _ => return,
         };
-        let Some(offset) = passed else { return };
-        let record = ctx.names.place(partition, offset);
+        let Some(offset) = skipped else { return };
+        let record = ctx.names.location(partition, offset);
         let detail =
             format!("the start offset of share group {group} moved to {start}, but {record} was neither acknowledged nor archived");
-        let place = Place::new(partition, offset);
-        if is_reset && !known.has_lost_start {
+        let location = LogPosition::new(partition, offset);
+        if is_reset && !share_partition.has_lost_start {
             self.has_reset_again = true;
-            self.finding.note_unpromised(ctx, ViolationKind("reset-again"), place, detail);
+            self.finding.note_allowed(ctx, ViolationKind("reset-again"), location, detail);
         } else {
-            let fault = is_reset.then_some(KafkaFault::LateShareInitialization);
-            self.finding.violate_unless(ctx, fault, ViolationKind("skipped-record"), Some(place), detail);
+            let fault = is_reset.then_some(KnownKafkaBug::LateShareInitialization);
+            self.finding.violate_unless_known_bug(ctx, fault, ViolationKind("skipped-record"), Some(location), detail);
         }
     }
 
     fn finish(self, end: &RunEnd<'_>) -> CheckResult {
-        let promise = if self.has_reset_again && !self.finding.is_violated() {
-            ClaimPromise::when(false, "share.auto.offset.reset applies again until the group has acknowledged a record")
+        let guarantee = if self.has_reset_again && !self.finding.is_violated() {
+            CheckGuarantee::when(false, "share.auto.offset.reset applies again until the group has acknowledged a record")
         } else {
-            super::state_is_kept(end)
+            super::state_durability(end)
         };
-        self.finding.result(&Self::CLAIM, promise, end)
+        self.finding.result(&Self::INFO, guarantee, end)
     }
 }
 
@@ -119,11 +121,11 @@ fn find_skipped(
     fact: &ShareFact,
     broker: ProcessId,
     shares: &ObservedShares,
-    known: &ObservedSharePartition,
+    share_partition: &ObservedSharePartition,
     ledger: &PartitionLedger,
 ) -> Option<(Offset, &'static str)> {
     let is_simulated = |offset: &Offset| {
-        let lock = known.leaders.get(&broker).and_then(|leader| leader.locks.get(offset));
+        let lock = share_partition.leaders.get(&broker).and_then(|leader| leader.locks.get(offset));
         lock.is_some_and(|lock| shares.subscribers.contains_key(&lock.client))
     };
     match fact {
@@ -139,25 +141,27 @@ fn find_skipped(
             let readable = terminal_offsets(batches).filter(is_simulated).find(|offset| ledger.is_readable(*offset))?;
             Some((readable, "was reported as missing by its holder, although the record is readable"))
         }
-        ShareFact::SettlingStarted { why: why @ (SettleReason::Accepted | SettleReason::Rejected), batches, .. } => {
-            let leader = known.leaders.get(&broker)?;
-            let is_undecided = |offset: &Offset| known.decision_of_holder(leader, *offset).is_none_or(|(made, _)| made != *why);
+        ShareFact::SettlingStarted { why: reason @ (SettleReason::Accepted | SettleReason::Rejected), batches, .. } => {
+            let leader = share_partition.leaders.get(&broker)?;
+            let is_undecided =
+                |offset: &Offset| share_partition.holder_decision(leader, *offset).is_none_or(|(decision, _)| decision != *reason);
             let undecided = terminal_offsets(batches).filter(is_simulated).find(is_undecided)?;
-            let what = if *why == SettleReason::Accepted {
+            let description = if *reason == SettleReason::Accepted {
                 "was accepted, although its holder had not processed it"
             } else {
                 "was rejected, although its holder had not decided to reject it"
             };
-            Some((undecided, what))
+            Some((undecided, description))
         }
         ShareFact::ShareStateStored { start, .. } => {
-            let passed = (known.start?.0..start.0).map(Offset).find(|offset| ledger.is_readable(*offset))?;
-            Some((passed, "was passed by the stored start offset, although no leader had passed it"))
+            let skipped = (share_partition.start?.0..start.0).map(Offset).find(|offset| ledger.is_readable(*offset))?;
+            Some((skipped, "was passed by the stored start offset, although no leader had passed it"))
         }
         ShareFact::SharePartitionLoaded { batches, .. } => {
-            let is_invented = |offset: &Offset| !known.written.terminal.contains(*offset) && ledger.is_readable(*offset);
-            let invented = terminal_offsets(batches).find(is_invented)?;
-            Some((invented, "was loaded as acknowledged or archived, although no leader had written that state"))
+            let is_never_written =
+                |offset: &Offset| !share_partition.written.terminal.contains(*offset) && ledger.is_readable(*offset);
+            let never_written = terminal_offsets(batches).find(is_never_written)?;
+            Some((never_written, "was loaded as acknowledged or archived, although no leader had written that state"))
         }
         _ => None,
     }
@@ -171,7 +175,7 @@ fn check_first_start(start: Offset, policy: &str, broker: ProcessId, ledger: &Pa
             Some((first_readable(ledger.highest_start, start)?, "was skipped, although share.auto.offset.reset is earliest"))
         }
         "latest" => {
-            let old = first_readable(start, ledger.copy(broker)?.high_watermark)?;
+            let old = first_readable(start, ledger.replica(broker)?.high_watermark)?;
             Some((old, "was committed before the group started, but share.auto.offset.reset=latest did not skip it"))
         }
         _ => None,

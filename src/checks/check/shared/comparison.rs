@@ -20,10 +20,10 @@ pub(in crate::check) struct LogDifference {
 }
 
 impl IsrComparison {
-    pub(in crate::check) fn of(ledger: &PartitionLedger) -> Self {
+    pub(in crate::check) fn from_ledger(ledger: &PartitionLedger) -> Self {
         let mut comparison = Self::default();
-        for leader in ledger.standing_leaders().filter(|leader| leader.high_watermark > leader.start) {
-            for member in ledger.copies() {
+        for leader in ledger.intact_leaders().filter(|leader| leader.high_watermark > leader.start) {
+            for member in ledger.replicas() {
                 if member.process == leader.process || member.is_suspect || !ledger.is_candidate(member.process) {
                     continue;
                 }

@@ -18,7 +18,7 @@ pub(in crate::check) struct SendCounts {
     /// The offset after the last counted read.
     pub(in crate::check) read_end: Offset,
     /// Whether a client or the network resent the record, in which case it may be stored twice.
-    pub(in crate::check) is_repeated: bool,
+    pub(in crate::check) is_retried: bool,
 }
 
 impl SendCounts {
@@ -32,33 +32,33 @@ impl SendCounts {
 
 /// The send, commit and read counts of all records in a run.
 #[derive(Clone, Debug, Default)]
-pub(in crate::check) struct Digests {
+pub(in crate::check) struct DigestTable {
     slots: Vec<Option<(TopicPartition, Digest, SendCounts)>>,
-    taken: usize,
+    occupied: usize,
 }
 
-impl Digests {
+impl DigestTable {
     /// Returns the counts for a record, or `None` if the record was never sent.
     pub(in crate::check) fn get_mut(&mut self, partition: TopicPartition, digest: Digest) -> Option<&mut SendCounts> {
         let index = self.find(partition, digest)?;
         match self.slots.get_mut(index) {
-            Some(Some((_, _, tally))) => Some(tally),
+            Some(Some((_, _, counts))) => Some(counts),
             _ => None,
         }
     }
 
     /// Returns the counts for a record, creating an entry if necessary.
     pub(in crate::check) fn entry(&mut self, partition: TopicPartition, digest: Digest) -> &mut SendCounts {
-        if self.taken * 2 >= self.slots.len() {
+        if self.occupied * 2 >= self.slots.len() {
             self.grow();
         }
         let index = self.find(partition, digest).expect("at least half of the slots should be free");
         let slot = self.slots.get_mut(index).expect("`find` should return a valid slot index");
         if slot.is_none() {
-            self.taken += 1;
+            self.occupied += 1;
         }
-        let (_, _, tally) = slot.get_or_insert((partition, digest, SendCounts::default()));
-        tally
+        let (_, _, counts) = slot.get_or_insert((partition, digest, SendCounts::default()));
+        counts
     }
 
     /// Returns the index of the slot that holds the record, or of the free slot where the record belongs.
@@ -70,19 +70,21 @@ impl Digests {
         let mut index = usize::try_from(hash).unwrap_or_default() & mask;
         loop {
             match self.slots.get(index)? {
-                Some((of, known, _)) if *of != partition || *known != digest => index = (index + 1) & mask,
+                Some((slot_partition, slot_digest, _)) if *slot_partition != partition || *slot_digest != digest => {
+                    index = (index + 1) & mask
+                }
                 Some(_) | None => return Some(index),
             }
         }
     }
 
     fn grow(&mut self) {
-        let larger = (self.slots.len() * 2).max(1024);
-        let old = std::mem::replace(&mut self.slots, vec![None; larger]);
-        for (partition, digest, tally) in old.into_iter().flatten() {
+        let capacity = (self.slots.len() * 2).max(1024);
+        let old = std::mem::replace(&mut self.slots, vec![None; capacity]);
+        for (partition, digest, counts) in old.into_iter().flatten() {
             let index = self.find(partition, digest).expect("the larger table should have room for all existing entries");
             if let Some(slot) = self.slots.get_mut(index) {
-                *slot = Some((partition, digest, tally));
+                *slot = Some((partition, digest, counts));
             }
         }
     }

@@ -27,7 +27,7 @@ impl Elections {
 
     /// Returns the election that replaced `leader`, which led the partition in `epoch`. Returns `None` if no other broker has been
     /// elected since that epoch.
-    pub(in crate::check) fn replacing(&self, leader: ProcessId, epoch: LeaderEpoch) -> Option<Election> {
+    pub(in crate::check) fn successor_of(&self, leader: ProcessId, epoch: LeaderEpoch) -> Option<Election> {
         let later = self.0.iter().skip(self.0.partition_point(|election| election.epoch <= epoch));
         later.copied().find(|election| ProcessId::Broker(election.leader) != leader)
     }

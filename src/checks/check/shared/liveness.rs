@@ -7,7 +7,7 @@ use tribunal_model::sorted::{SortedMap, SortedSet};
 use tribunal_model::time::{Duration, Instant};
 
 /// The time that a broker may take to apply committed metadata.
-const FOLLOWING: Duration = Duration::from_secs(1);
+const METADATA_APPLY_TIME: Duration = Duration::from_secs(1);
 
 #[derive(Clone, Debug, Default)]
 pub(in crate::check) struct Liveness {
@@ -19,14 +19,14 @@ pub(in crate::check) struct Liveness {
     alive: SortedSet<ProcessId>,
     registered: SortedMap<BrokerId, BrokerEpoch>,
     /// The newest incarnation that each broker has ever registered.
-    newest: SortedMap<BrokerId, Incarnation>,
+    newest_incarnations: SortedMap<BrokerId, Incarnation>,
     /// The live brokers whose registration was overwritten by an earlier incarnation. This happens when the old registration
     /// request arrives after the current incarnation's session has expired. The controller then rejects the broker's heartbeats,
     /// and Kafka's `BrokerLifecycleManager` recovers only through a restart.
-    usurped: BrokerSet,
+    stale_registrations: BrokerSet,
     voters: Vec<VoterKey>,
     /// The voter keys that are no longer in use because the node's disk was replaced.
-    replaced: Vec<VoterKey>,
+    replaced_voters: Vec<VoterKey>,
     /// The latest quorum leader that removed itself from the voters, and the offset of that change.
     self_removed: Option<(ProcessId, Offset)>,
     /// The end offset of the committed metadata.
@@ -34,7 +34,7 @@ pub(in crate::check) struct Liveness {
     /// The latest quorum epoch in which metadata was committed.
     metadata_epoch: LeaderEpoch,
     /// The controller that reported the most recent commit, if it had already been deposed.
-    deposed: Option<ProcessId>,
+    stale_controller: Option<ProcessId>,
     /// The time and end offset of each recent metadata commit.
     commits: VecDeque<(Instant, Offset)>,
     /// The time of the controller's latest decision. Decisions are tracked separately from commits because the controller also
@@ -62,7 +62,7 @@ impl Liveness {
         self.stalled.remove(&process);
         if let Some(broker) = broker_of(process) {
             self.brokers = self.brokers.without(broker);
-            self.usurped = self.usurped.without(broker);
+            self.stale_registrations = self.stale_registrations.without(broker);
             // The metadata image is held in memory, so a restarted broker applies the metadata again.
             self.applied.remove(&broker);
         }
@@ -70,12 +70,16 @@ impl Liveness {
 
     /// Stores a broker registration. Returns false if the registration was already known.
     pub(in crate::check) fn register(&mut self, broker: BrokerId, incarnation: Incarnation, epoch: BrokerEpoch) -> bool {
-        let is_new = self.registered.get(&broker).is_none_or(|known| *known < epoch);
+        let is_new = self.registered.get(&broker).is_none_or(|existing| *existing < epoch);
         if is_new {
             self.registered.insert(broker, epoch);
-            let newest = self.newest.entry(broker).or_insert(incarnation);
+            let newest = self.newest_incarnations.entry(broker).or_insert(incarnation);
             *newest = incarnation.max(*newest);
-            self.usurped = if incarnation < *newest { self.usurped.with(broker) } else { self.usurped.without(broker) };
+            self.stale_registrations = if incarnation < *newest {
+                self.stale_registrations.with(broker)
+            } else {
+                self.stale_registrations.without(broker)
+            };
         }
         is_new
     }
@@ -98,18 +102,18 @@ impl Liveness {
 
     /// Returns whether a controller's decisions are outdated. A deposed controller that resumes after a pause can still learn that
     /// its last records were committed. It then reports decisions that its successor has already reported and may have reversed.
-    pub(in crate::check) fn is_deposed(&self, controller: ProcessId) -> bool {
-        self.deposed == Some(controller)
+    pub(in crate::check) fn is_stale_controller(&self, controller: ProcessId) -> bool {
+        self.stale_controller == Some(controller)
     }
 
     pub(in crate::check) fn commit_metadata(&mut self, (leader, epoch): (ProcessId, LeaderEpoch), end: Offset, at: Instant) {
-        self.deposed = (epoch < self.metadata_epoch).then_some(leader);
+        self.stale_controller = (epoch < self.metadata_epoch).then_some(leader);
         self.metadata_epoch = self.metadata_epoch.max(epoch);
         if end > self.metadata_end {
             self.metadata_end = end;
             self.commits.push_back((at, end));
             // Among the metadata commits that every broker should have applied by now, keep only the newest.
-            while self.commits.get(1).is_some_and(|(next, _)| next.plus(FOLLOWING) <= at) {
+            while self.commits.get(1).is_some_and(|(next, _)| next.plus(METADATA_APPLY_TIME) <= at) {
                 self.commits.pop_front();
             }
         }
@@ -132,14 +136,14 @@ impl Liveness {
 
     /// Notes that a node's disk was replaced. If voters are identified by directory ID, the node is no longer a voter.
     pub(in crate::check) fn replace_disk(&mut self, process: ProcessId) {
-        let is_its = |voter: &&VoterKey| voter.voter == process && voter.directory.is_some();
-        self.replaced.extend(self.voters.iter().filter(is_its));
+        let is_same_node = |voter: &&VoterKey| voter.voter == process && voter.directory.is_some();
+        self.replaced_voters.extend(self.voters.iter().filter(is_same_node));
     }
 
     /// Returns whether more than half of the known voters are running.
     pub(in crate::check) fn has_voter_majority(&self) -> bool {
-        let votes = |voter: &&VoterKey| self.alive.contains(&voter.voter) && !self.replaced.contains(voter);
-        let alive = self.voters.iter().filter(votes).count();
+        let can_vote = |voter: &&VoterKey| self.alive.contains(&voter.voter) && !self.replaced_voters.contains(voter);
+        let alive = self.voters.iter().filter(can_vote).count();
         alive * 2 > self.voters.len()
     }
 
@@ -149,7 +153,7 @@ impl Liveness {
     }
 
     /// Returns whether a broker is running and is neither paused nor stalled on disk I/O.
-    pub(in crate::check) fn is_at_work(&self, process: ProcessId) -> bool {
+    pub(in crate::check) fn is_responsive(&self, process: ProcessId) -> bool {
         self.is_live(process) && !self.paused.contains(&process) && !self.stalled.contains_key(&process)
     }
 
@@ -159,10 +163,10 @@ impl Liveness {
     }
 
     /// Notes that a process emitted an event. Returns whether the event ends a disk stall.
-    pub(in crate::check) fn wake(&mut self, process: ProcessId, now: Instant) -> bool {
+    pub(in crate::check) fn end_stall(&mut self, process: ProcessId, now: Instant) -> bool {
         // An event at the instant when the stall began comes from the same `step` call, so it does not end the stall.
-        let is_awake = self.stalled.get(&process).is_some_and(|at| *at < now);
-        is_awake && self.stalled.remove(&process).is_some()
+        let has_resumed = self.stalled.get(&process).is_some_and(|at| *at < now);
+        has_resumed && self.stalled.remove(&process).is_some()
     }
 
     /// Returns the end offset of the metadata that a broker has applied.
@@ -171,8 +175,8 @@ impl Liveness {
     }
 
     /// Returns the running brokers whose heartbeats the controller can accept.
-    pub(in crate::check) fn recognised(&self) -> BrokerSet {
-        self.usurped.iter().fold(self.brokers, BrokerSet::without)
+    pub(in crate::check) fn registered_brokers(&self) -> BrokerSet {
+        self.stale_registrations.iter().fold(self.brokers, BrokerSet::without)
     }
 
     /// Returns whether any live process is paused.
@@ -181,16 +185,16 @@ impl Liveness {
     }
 
     /// Returns whether any live broker has not yet applied the latest metadata.
-    pub(in crate::check) fn is_any_behind(&self) -> bool {
+    pub(in crate::check) fn is_any_lagging(&self) -> bool {
         self.brokers.iter().any(|broker| self.applied.get(&broker).copied().unwrap_or_default() < self.metadata_end)
     }
 
     /// Returns a live broker that is overdue in applying committed metadata, together with the offset that it has reached.
-    pub(in crate::check) fn behind(&self, now: Instant) -> Option<(BrokerId, Offset)> {
-        let is_old = |(at, _): &&(Instant, Offset)| at.plus(FOLLOWING) <= now;
-        let wanted = self.commits.iter().take_while(is_old).last().map_or(Offset::ZERO, |(_, end)| *end);
+    pub(in crate::check) fn lagging_broker(&self, now: Instant) -> Option<(BrokerId, Offset)> {
+        let is_old = |(at, _): &&(Instant, Offset)| at.plus(METADATA_APPLY_TIME) <= now;
+        let required = self.commits.iter().take_while(is_old).last().map_or(Offset::ZERO, |(_, end)| *end);
         let applied = |broker| self.applied.get(&broker).copied().unwrap_or_default();
-        self.brokers.iter().map(|broker| (broker, applied(broker))).find(|(_, end)| *end < wanted)
+        self.brokers.iter().map(|broker| (broker, applied(broker))).find(|(_, end)| *end < required)
     }
 }
 

@@ -7,21 +7,21 @@ use tribunal_model::ids::Offset;
 /// A set of offsets, stored as a map from each range's first offset to its exclusive end.
 #[derive(Clone, Debug, Default)]
 pub(in crate::check) struct Ranges {
-    runs: SortedMap<Offset, Offset>,
+    ranges: SortedMap<Offset, Offset>,
 }
 
 impl Ranges {
     /// Returns the lowest offset in the set.
     pub(in crate::check) fn first(&self) -> Option<Offset> {
-        self.runs.iter().next().map(|(base, _)| *base)
+        self.ranges.iter().next().map(|(base, _)| *base)
     }
 
     pub(in crate::check) fn iter(&self) -> impl Iterator<Item = Offset> {
-        self.runs.iter().flat_map(|(base, end)| base.0..end.0).map(Offset)
+        self.ranges.iter().flat_map(|(base, end)| base.0..end.0).map(Offset)
     }
 
     pub(in crate::check) fn contains(&self, offset: Offset) -> bool {
-        self.runs.range(..=offset).next_back().is_some_and(|(_, end)| offset < *end)
+        self.ranges.range(..=offset).next_back().is_some_and(|(_, end)| offset < *end)
     }
 
     /// Adds an offset. Returns false if the offset was already in the set.
@@ -30,35 +30,35 @@ impl Ranges {
             return false;
         }
         let (mut base, mut end) = (offset, offset.next());
-        if let Some((before, _)) = self.runs.range(..offset).next_back().filter(|(_, end)| **end == offset) {
-            base = *before;
+        if let Some((range_start_before, _)) = self.ranges.range(..offset).next_back().filter(|(_, end)| **end == offset) {
+            base = *range_start_before;
         }
-        if let Some(after) = self.runs.remove(&end) {
+        if let Some(after) = self.ranges.remove(&end) {
             end = after;
         }
-        self.runs.insert(base, end);
+        self.ranges.insert(base, end);
         true
     }
 
     /// Returns the first offset of the range that contains the offset just before `end`, or `end` if there is no such range.
-    pub(in crate::check) fn before(&self, end: Offset) -> Offset {
-        let run = self.runs.range(..end).next_back().filter(|(_, after)| **after >= end);
+    pub(in crate::check) fn range_start_before(&self, end: Offset) -> Offset {
+        let run = self.ranges.range(..end).next_back().filter(|(_, after)| **after >= end);
         run.map_or(end, |(base, _)| *base)
     }
 
     /// Adds all offsets of `other` that are at or after `from`.
     pub(in crate::check) fn extend(&mut self, other: &Self, from: Offset) {
-        let runs = other.runs.iter().map(|(base, end)| (base.0.max(from.0), end.0));
-        runs.flat_map(|(base, end)| base..end).for_each(|offset| {
+        let ranges = other.ranges.iter().map(|(base, end)| (base.0.max(from.0), end.0));
+        ranges.flat_map(|(base, end)| base..end).for_each(|offset| {
             self.insert(Offset(offset));
         });
     }
 
     /// Removes all offsets at or after `from`.
-    pub(in crate::check) fn cut(&mut self, from: Offset) {
-        self.runs.split_off(&from);
-        if let Some((base, end)) = self.runs.last_key_value().map(|(base, end)| (*base, *end)) {
-            self.runs.insert(base, end.min(from));
+    pub(in crate::check) fn truncate(&mut self, from: Offset) {
+        self.ranges.split_off(&from);
+        if let Some((base, end)) = self.ranges.last_key_value().map(|(base, end)| (*base, *end)) {
+            self.ranges.insert(base, end.min(from));
         }
     }
 }
@@ -68,23 +68,23 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_was_put_in_is_in_it_in_whatever_order_it_came() {
+    fn insertion_order_does_not_matter() {
         let mut ranges = Ranges::default();
         for offset in [3, 1, 0, 7, 2, 5] {
             assert!(ranges.insert(Offset(offset)), "{offset} is new");
             assert!(!ranges.insert(Offset(offset)), "{offset} is known");
         }
-        let inside: Vec<u64> = (0..10).filter(|offset| ranges.contains(Offset(*offset))).collect();
-        assert_eq!(inside, [0, 1, 2, 3, 5, 7]);
-        assert_eq!(ranges.runs.len(), 3, "neighbours are one run");
-        assert_eq!([4, 5, 6, 8].map(|end| ranges.before(Offset(end)).0), [0, 5, 5, 7]);
-        let mut some = Ranges::default();
-        some.insert(Offset(4));
-        some.extend(&ranges, Offset(3));
-        let inside_some: Vec<u64> = (0..10).filter(|offset| some.contains(Offset(*offset))).collect();
-        assert_eq!(inside_some, [3, 4, 5, 7]);
-        ranges.cut(Offset(2));
-        let inside: Vec<u64> = (0..10).filter(|offset| ranges.contains(Offset(*offset))).collect();
-        assert_eq!(inside, [0, 1]);
+        let contained: Vec<u64> = (0..10).filter(|offset| ranges.contains(Offset(*offset))).collect();
+        assert_eq!(contained, [0, 1, 2, 3, 5, 7]);
+        assert_eq!(ranges.ranges.len(), 3, "neighbours are one run");
+        assert_eq!([4, 5, 6, 8].map(|end| ranges.range_start_before(Offset(end)).0), [0, 5, 5, 7]);
+        let mut subset = Ranges::default();
+        subset.insert(Offset(4));
+        subset.extend(&ranges, Offset(3));
+        let contained_in_subset: Vec<u64> = (0..10).filter(|offset| subset.contains(Offset(*offset))).collect();
+        assert_eq!(contained_in_subset, [3, 4, 5, 7]);
+        ranges.truncate(Offset(2));
+        let contained: Vec<u64> = (0..10).filter(|offset| ranges.contains(Offset(*offset))).collect();
+        assert_eq!(contained, [0, 1]);
     }
 }

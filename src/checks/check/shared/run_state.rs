@@ -5,7 +5,7 @@
 use crate::check::checks::Checks;
 use crate::check::counts::Counts;
 use crate::check::shared::ledger::PartitionLedger;
-use crate::check::shared::log_copy::LogCopy;
+use crate::check::shared::replica_log::ReplicaLog;
 use tribunal_model::event::PartitionFacts;
 use tribunal_model::ids::{BrokerId, Digest, LeaderEpoch, Offset, ProcessId, TopicPartition};
 use tribunal_trace::Names;
@@ -77,6 +77,6 @@ impl<'a> RunState<'a> {
     /// Returns a broker's log end offset for a partition, even while the broker is down.
     #[must_use]
     pub fn log_end(self, broker: BrokerId, partition: TopicPartition) -> Option<Offset> {
-        self.ledger(partition)?.copy(ProcessId::Broker(broker)).map(LogCopy::end)
+        self.ledger(partition)?.replica(ProcessId::Broker(broker)).map(ReplicaLog::end)
     }
 }

@@ -25,29 +25,29 @@
 use tribunal_model::sorted::SortedMap;
 
 use super::super::change::ObservedChange;
-use super::super::finding::{CheckContext, ClaimPromise, Finding};
+use super::super::finding::{CheckContext, CheckGuarantee, Finding};
 use super::super::list::{Check, RunEnd, Shared};
-use super::super::{CheckResult, Claim, Place, ViolationKind};
-use super::stale::Stale;
+use super::super::{CheckInfo, CheckResult, LogPosition, ViolationKind};
+use super::stale_keys::StaleKeys;
 use crate::check::shared::ledger::PartitionLedger;
-use crate::check::shared::log_copy::{ComparedRecord, LogCopy, Written};
+use crate::check::shared::replica_log::{AppendResult, ComparedRecord, ReplicaLog};
 use tribunal_model::event::{BatchFacts, CleanedFacts, CleaningReason, Fact, LogFact, WorldFact};
 use tribunal_model::ids::{Offset, ProcessId, TopicPartition};
 use tribunal_model::time::{Duration, Timestamp};
 
 /// The cleaning history of one log.
 #[derive(Clone, Debug, Default)]
-struct Cleaned {
+struct CleaningHistory {
     /// The wall-clock time at which the current log cleaner pass started.
-    began: Option<Timestamp>,
+    started_at: Option<Timestamp>,
     /// The end offset and start time of each log cleaner pass that reached a higher offset than any earlier pass.
     passes: Vec<(Offset, Timestamp)>,
 }
 
 #[derive(Clone, Debug, Default)]
 pub(in super::super) struct CompactionContract {
-    logs: SortedMap<(ProcessId, TopicPartition), Cleaned>,
-    stale: SortedMap<(ProcessId, TopicPartition), Stale>,
+    logs: SortedMap<(ProcessId, TopicPartition), CleaningHistory>,
+    stale: SortedMap<(ProcessId, TopicPartition), StaleKeys>,
     /// The delete horizon of each batch that contains tombstones, keyed by partition and base offset.
     horizons: SortedMap<(TopicPartition, Offset), Timestamp>,
     finding: Finding,
@@ -55,58 +55,67 @@ pub(in super::super) struct CompactionContract {
 
 /// The wall-clock time and topic configuration that are used to check a log cleaner pass.
 #[derive(Clone, Copy)]
-struct CleaningBasis {
+struct CleaningContext {
     process: ProcessId,
     wall: Timestamp,
     delete_retention: Duration,
 }
 
-impl CleaningBasis {
+impl CleaningContext {
     /// Reads the wall clock of the process that emitted the event and looks up the topic's configuration. Returns `None` if the
     /// configuration is unknown.
-    fn of(ctx: CheckContext<'_>, shared: Shared<'_>, partition: TopicPartition) -> Option<Self> {
+    fn new(ctx: CheckContext<'_>, shared: Shared<'_>, partition: TopicPartition) -> Option<Self> {
         let process = ctx.event.process;
         // Until the broker has applied a configuration change, it may use either the old or the new configuration. The check
         // therefore uses the smallest `delete.retention.ms` that the broker may be using.
-        let rules = shared.keeping.rules.of(partition.topic, shared.live.applied(process));
-        let delete_retention = rules.map(|config| config.delete_retention).min()?;
-        Some(Self { process, wall: shared.keeping.clocks.wall(process, ctx.event.at), delete_retention })
+        let configs = shared.retention_state.configs.possible_versions(partition.topic, shared.liveness.applied(process));
+        let delete_retention = configs.map(|config| config.delete_retention).min()?;
+        Some(Self { process, wall: shared.retention_state.clocks.wall_time(process, ctx.event.at), delete_retention })
     }
 }
 
 /// Returns the record at `offset` in a replica's log if that record is committed.
-fn committed_of(ledger: &PartitionLedger, process: ProcessId, offset: Offset) -> Option<ComparedRecord> {
-    let copy = ledger.copy(process)?;
-    ledger.committed(offset).filter(|_| offset < copy.agreed())
+fn committed_record(ledger: &PartitionLedger, process: ProcessId, offset: Offset) -> Option<ComparedRecord> {
+    let replica = ledger.replica(process)?;
+    ledger.committed(offset).filter(|_| offset < replica.matched_end())
 }
 
 /// Returns whether a replica's log has a newer committed record with the same key.
-fn is_superseded(shared: Shared<'_>, process: ProcessId, place: Place) -> bool {
-    let after = shared.keeping.chains(place.partition).and_then(|chains| chains.after(place.offset));
-    after.is_some_and(|after| shared.ledger.of(place.partition).copy(process).is_some_and(|copy| after < copy.agreed()))
+fn is_superseded(shared: Shared<'_>, process: ProcessId, location: LogPosition) -> bool {
+    let after = shared.retention_state.chains(location.partition).and_then(|chains| chains.after(location.offset));
+    after.is_some_and(|after| {
+        shared.ledger.expect_partition(location.partition).replica(process).is_some_and(|replica| after < replica.matched_end())
+    })
 }
 
 impl CompactionContract {
     /// Discards the state for offsets at or after `end`, because the partition's committed log was truncated to that offset.
-    fn uncommit(&mut self, of: TopicPartition, end: Offset) {
-        self.horizons.retain(|(partition, base), _| *partition != of || *base < end);
-        self.stale.iter_mut().filter(|((_, partition), _)| *partition == of).for_each(|(_, stale)| stale.cut(end));
+    fn truncate_committed(&mut self, truncated: TopicPartition, end: Offset) {
+        self.horizons.retain(|(partition, base), _| *partition != truncated || *base < end);
+        self.stale.iter_mut().filter(|((_, partition), _)| *partition == truncated).for_each(|(_, stale)| stale.truncate(end));
     }
 
     /// Updates the set of keys with outdated values after a replica appended a batch.
-    fn write(&mut self, process: ProcessId, shared: Shared<'_>, partition: TopicPartition, batch: &BatchFacts, written: &Written) {
-        let (key, ledger) = ((process, partition), shared.ledger.of(partition));
-        let is_looked_at = !written.filled.is_empty() || self.stale.contains_key(&key);
-        let (Some(chains), Some(copy)) = (shared.keeping.chains(partition), ledger.copy(process)) else { return };
-        if is_looked_at {
-            self.stale.entry(key).or_default().write(ledger, copy, chains, batch, &written.filled);
+    fn write(
+        &mut self,
+        process: ProcessId,
+        shared: Shared<'_>,
+        partition: TopicPartition,
+        batch: &BatchFacts,
+        append_result: &AppendResult,
+    ) {
+        let (key, ledger) = ((process, partition), shared.ledger.expect_partition(partition));
+        let is_tracked = !append_result.filled.is_empty() || self.stale.contains_key(&key);
+        let (Some(chains), Some(replica)) = (shared.retention_state.chains(partition), ledger.replica(process)) else { return };
+        if is_tracked {
+            self.stale.entry(key).or_default().write(ledger, replica, chains, batch, &append_result.filled);
         }
     }
 
     /// Handles a truncation or reset of a replica's log at offset `to`.
-    fn cut(&mut self, process: ProcessId, partition: TopicPartition, to: Offset) {
+    fn truncate(&mut self, process: ProcessId, partition: TopicPartition, to: Offset) {
         if let Some(stale) = self.stale.get_mut(&(process, partition)) {
-            stale.cut(to);
+            stale.truncate(to);
         }
         if let Some(log) = self.logs.get_mut(&(process, partition)) {
             log.passes.iter_mut().for_each(|(end, _)| *end = (*end).min(to));
@@ -119,104 +128,111 @@ impl CompactionContract {
         // A tombstone's retention period starts with the first cleaning that reaches the tombstone (KIP-534). Later log cleaner
         // passes do not restart the retention period.
         let is_farther = log.passes.last().is_none_or(|(last, _)| *last < end);
-        if let Some(began) = log.began.take().filter(|_| is_farther) {
-            log.passes.push((end, began));
+        if let Some(started_at) = log.started_at.take().filter(|_| is_farther) {
+            log.passes.push((end, started_at));
         }
     }
 
     /// Checks a `SegmentCleaned` event.
     fn clean(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>, cleaned: &CleanedFacts) {
-        let Some(measure) = CleaningBasis::of(ctx, shared, cleaned.partition).filter(|_| !self.finding.is_violated()) else {
+        let Some(cleaning) = CleaningContext::new(ctx, shared, cleaned.partition).filter(|_| !self.finding.is_violated()) else {
             return;
         };
-        self.finding.judge();
-        self.judge_run(ctx, shared, measure, cleaned);
-        for (offset, why) in &cleaned.dropped {
+        self.finding.count_case();
+        self.evaluate_pass(ctx, shared, cleaning, cleaned);
+        for (offset, reason) in &cleaned.dropped {
             if !self.finding.is_violated() {
-                self.judge_drop(ctx, shared, measure, Place::new(cleaned.partition, *offset), *why);
+                self.evaluate_drop(ctx, shared, cleaning, LogPosition::new(cleaned.partition, *offset), *reason);
             }
         }
     }
 
-    /// Checks a `LogRecovered` event. `gone` lists the records that the log cleaner had removed without emitting an event.
-    fn recover(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>, partition: TopicPartition, gone: &[Offset]) {
-        let ledger = shared.ledger.of(partition);
-        self.cut(ctx.event.process, partition, ledger.copy(ctx.event.process).map_or(Offset::ZERO, LogCopy::end));
-        let Some(measure) = CleaningBasis::of(ctx, shared, partition) else { return };
-        for offset in gone {
+    /// Checks a `LogRecovered` event. `removed` lists the records that the log cleaner had removed without emitting an event.
+    fn recover(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>, partition: TopicPartition, removed: &[Offset]) {
+        let ledger = shared.ledger.expect_partition(partition);
+        self.truncate(ctx.event.process, partition, ledger.replica(ctx.event.process).map_or(Offset::ZERO, ReplicaLog::end));
+        let Some(cleaning) = CleaningContext::new(ctx, shared, partition) else { return };
+        for offset in removed {
             if self.finding.is_violated() {
                 return;
             }
-            let is_superseded = is_superseded(shared, ctx.event.process, ledger.place(*offset));
+            let is_superseded = is_superseded(shared, ctx.event.process, ledger.position(*offset));
             let entry = ledger.committed(*offset);
-            let why = match entry {
+            let reason = match entry {
                 Some(entry) if entry.key.is_none() => CleaningReason::Keyless,
                 Some(entry) if entry.is_tombstone && !is_superseded => CleaningReason::Tombstone,
                 Some(_) if ledger.transactions.is_marker(*offset) => CleaningReason::Tombstone,
                 Some(_) | None => CleaningReason::Superseded,
             };
-            self.judge_drop(ctx, shared, measure, ledger.place(*offset), why);
+            self.evaluate_drop(ctx, shared, cleaning, ledger.position(*offset), reason);
         }
     }
 
     /// Verifies that the leader of the newest epoch has no stale value for any key.
-    fn lead(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger) {
+    fn evaluate_leader(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger) {
         let process = ctx.event.process;
-        let (Some(stale), Some(copy)) = (self.stale.get(&(process, ledger.partition)), ledger.copy(process)) else { return };
-        let wrong = stale.first(copy.start).filter(|_| ledger.holds_all_committed(copy));
-        if let Some(wrong) = wrong {
-            let what = |offset| {
+        let (Some(stale), Some(replica)) = (self.stale.get(&(process, ledger.partition)), ledger.replica(process)) else { return };
+        let stale_key = stale.first(replica.start).filter(|_| ledger.has_all_committed(replica));
+        if let Some(stale_key) = stale_key {
+            let describe = |offset| {
                 if ledger.committed(offset).is_some_and(|entry| entry.is_tombstone) { "was deleted" } else { "was updated" }
             };
             let detail = format!(
                 "leader {} has a stale value at {}: the key {} at offset {}, but compaction removed that record before {0} \
                  fetched it",
                 ctx.names.process(process),
-                ctx.names.place(ledger.partition, wrong.present),
-                what(wrong.missing),
-                wrong.missing,
+                ctx.names.location(ledger.partition, stale_key.stale_offset),
+                describe(stale_key.missing),
+                stale_key.missing,
             );
-            self.finding.violate(ctx, ViolationKind("stale-value"), Some(ledger.place(wrong.present)), detail);
+            self.finding.violate(ctx, ViolationKind("stale-value"), Some(ledger.position(stale_key.stale_offset)), detail);
         }
     }
 
     /// Verifies that the topic is compacted and that the delete horizons in the cleaned segments allow the full
     /// `delete.retention.ms`.
-    fn judge_run(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>, measure: CleaningBasis, cleaned: &CleanedFacts) {
-        let (partition, name) = (cleaned.partition, ctx.names.process(measure.process));
-        if !shared.keeping.was_compacted(partition.topic) {
+    fn evaluate_pass(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>, cleaning: CleaningContext, cleaned: &CleanedFacts) {
+        let (partition, name) = (cleaned.partition, ctx.names.process(cleaning.process));
+        if !shared.retention_state.was_compacted(partition.topic) {
             let detail =
                 format!("{name} ran the log cleaner on {}, although the topic is not compacted", ctx.names.partition(partition));
             return self.finding.violate(
                 ctx,
                 ViolationKind("topic-not-compacted"),
-                Some(Place::new(partition, cleaned.base)),
+                Some(LogPosition::new(partition, cleaned.base)),
                 detail,
             );
         }
-        let began = self.logs.get(&(measure.process, partition)).and_then(|log| log.began).unwrap_or(measure.wall);
+        let started_at = self.logs.get(&(cleaning.process, partition)).and_then(|log| log.started_at).unwrap_or(cleaning.wall);
         // The broker's clock may have been set back during the cleaning.
-        let least = began.min(measure.wall).plus(measure.delete_retention);
+        let min_horizon = started_at.min(cleaning.wall).plus(cleaning.delete_retention);
         for (base, horizon) in &cleaned.horizons {
             // The clock that is reconstructed from the trace may be off by 1 ms.
-            if horizon.0.saturating_add(1) < least.0 {
+            if horizon.0.saturating_add(1) < min_horizon.0 {
                 let detail = format!(
                     "{name} set the delete horizon of the batch at {} to timestamp {}, but delete.retention.ms requires at least \
                      timestamp {}",
-                    ctx.names.place(partition, *base),
+                    ctx.names.location(partition, *base),
                     horizon.0,
-                    least.0,
+                    min_horizon.0,
                 );
-                self.finding.violate(ctx, ViolationKind("early-delete-horizon"), Some(Place::new(partition, *base)), detail);
+                self.finding.violate(ctx, ViolationKind("early-delete-horizon"), Some(LogPosition::new(partition, *base)), detail);
             }
-            let known = self.horizons.entry((partition, *base)).or_insert(*horizon);
-            *known = (*known).min(*horizon);
+            let existing = self.horizons.entry((partition, *base)).or_insert(*horizon);
+            *existing = (*existing).min(*horizon);
         }
     }
 
-    fn judge_drop(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>, measure: CleaningBasis, place: Place, why: CleaningReason) {
-        let ledger = shared.ledger.of(place.partition);
-        let wrong = match (why, committed_of(ledger, measure.process, place.offset)) {
+    fn evaluate_drop(
+        &mut self,
+        ctx: CheckContext<'_>,
+        shared: Shared<'_>,
+        cleaning: CleaningContext,
+        location: LogPosition,
+        reason: CleaningReason,
+    ) {
+        let ledger = shared.ledger.expect_partition(location.partition);
+        let violation = match (reason, committed_record(ledger, cleaning.process, location.offset)) {
             // The log cleaner stops at the last stable offset, because later records may still be truncated
             // (`LogCleanerManager.cleanableOffsets`).
             (_, None) => Some((ViolationKind("removed-uncommitted"), "the record was not committed")),
@@ -224,31 +240,33 @@ impl CompactionContract {
                 .key
                 .is_some()
                 .then_some((ViolationKind("removed-as-keyless"), "the cleaner treated the record as keyless, but it has a key")),
-            (CleaningReason::Superseded, Some(_)) => (!is_superseded(shared, measure.process, place))
+            (CleaningReason::Superseded, Some(_)) => (!is_superseded(shared, cleaning.process, location))
                 .then_some((ViolationKind("removed-latest-value"), "the log has no newer record with that key")),
             // The log cleaner may always remove aborted records. The transaction checks verify that `read_committed` consumers
             // never read aborted records.
             (CleaningReason::Aborted, Some(_)) => None,
-            (CleaningReason::Tombstone, Some(entry)) => self.tombstone_wrong(shared, measure, place, entry),
+            (CleaningReason::Tombstone, Some(entry)) => self.tombstone_violation(shared, cleaning, location, entry),
         };
-        if let Some((kind, what)) = wrong {
-            let name = ctx.names.process(measure.process);
-            let detail =
-                format!("the log cleaner on {name} wrongly removed {}; {what}", ctx.names.place(place.partition, place.offset));
-            self.finding.violate(ctx, kind, Some(place), detail);
+        if let Some((kind, description)) = violation {
+            let name = ctx.names.process(cleaning.process);
+            let detail = format!(
+                "the log cleaner on {name} wrongly removed {}; {description}",
+                ctx.names.location(location.partition, location.offset)
+            );
+            self.finding.violate(ctx, kind, Some(location), detail);
         }
     }
 
     /// Returns the reason why a tombstone must not be removed yet, or `None` if removal is allowed.
-    fn tombstone_wrong(
+    fn tombstone_violation(
         &self,
         shared: Shared<'_>,
-        measure: CleaningBasis,
-        place: Place,
+        cleaning: CleaningContext,
+        location: LogPosition,
         entry: ComparedRecord,
     ) -> Option<(ViolationKind, &'static str)> {
-        let (ledger, offset) = (shared.ledger.of(place.partition), place.offset);
-        let copy = ledger.copy(measure.process)?;
+        let (ledger, offset) = (shared.ledger.expect_partition(location.partition), location.offset);
+        let replica = ledger.replica(cleaning.process)?;
         let is_marker = ledger.transactions.is_marker(offset);
         if !entry.is_tombstone && !is_marker {
             return Some((
@@ -256,32 +274,33 @@ impl CompactionContract {
                 "the cleaner treated the record as a tombstone, but it is not a tombstone",
             ));
         }
-        let older = shared.keeping.chains(place.partition).and_then(|chains| chains.before(offset)).filter(|_| !is_marker);
-        let is_left = |older: &Offset| *older >= copy.start && !copy.gaps.contains(*older);
+        let older =
+            shared.retention_state.chains(location.partition).and_then(|chains| chains.before(offset)).filter(|_| !is_marker);
+        let is_retained = |older: &Offset| *older >= replica.start && !replica.gaps.contains(*older);
         let has_value = |older: &Offset| ledger.committed(*older).is_some_and(|entry| !entry.is_tombstone);
         // Without the tombstone, a consumer would treat the old value as the latest value.
-        if older.filter(is_left).is_some_and(|older| has_value(&older)) {
+        if older.filter(is_retained).is_some_and(|older| has_value(&older)) {
             return Some((
                 ViolationKind("removed-tombstone-before-value"),
                 "the value that this tombstone deletes is still in the log",
             ));
         }
         // Without the marker, the records would appear to belong to the producer's next transaction.
-        if ledger.transactions.ended_by(offset).any(|record| is_left(&record)) {
+        if ledger.transactions.ended_by(offset).any(|record| is_retained(&record)) {
             return Some((
                 ViolationKind("removed-marker-before-records"),
                 "this marker ends a transaction whose records are still in the log",
             ));
         }
-        let wall = Timestamp(measure.wall.0.saturating_add(1));
+        let wall = Timestamp(cleaning.wall.0.saturating_add(1));
         let base = (0..=offset.0).rev().map(Offset).find(|at| ledger.committed(*at).is_none_or(|entry| entry.begins_batch));
         let horizon = base.and_then(|base| self.horizons.get(&(ledger.partition, base)));
-        let passes = self.logs.get(&(measure.process, ledger.partition)).map_or(&[][..], |log| log.passes.as_slice());
+        let passes = self.logs.get(&(cleaning.process, ledger.partition)).map_or(&[][..], |log| log.passes.as_slice());
         let first = passes.iter().find(|(end, _)| *end > offset);
         // The first log cleaner pass writes the delete horizon into the batch (KIP-534). If the batch has no delete horizon,
         // `delete.retention.ms` is measured from the first pass that reached the batch.
         let is_due = horizon.is_some_and(|horizon| *horizon <= wall)
-            || first.is_some_and(|(_, began)| began.plus(measure.delete_retention) <= wall);
+            || first.is_some_and(|(_, started_at)| started_at.plus(cleaning.delete_retention) <= wall);
         (!is_due).then_some((
             ViolationKind("removed-before-horizon"),
             "delete.retention.ms had not passed since this tombstone or marker was first cleaned",
@@ -290,7 +309,7 @@ impl CompactionContract {
 }
 
 impl Check for CompactionContract {
-    const CLAIM: Claim = Claim {
+    const INFO: CheckInfo = CheckInfo {
         name: "compaction-contract",
         sentence: "Compaction keeps the latest value of every key and retains tombstones for delete.retention.ms.",
         needs: "groups of segments cleaned",
@@ -306,40 +325,42 @@ impl Check for CompactionContract {
         let process = ctx.event.process;
         match &ctx.event.fact {
             Fact::Log(LogFact::CleaningStarted { partition, .. }) => {
-                let wall = shared.keeping.clocks.wall(process, ctx.event.at);
-                self.logs.entry((process, *partition)).or_default().began = Some(wall);
+                let wall = shared.retention_state.clocks.wall_time(process, ctx.event.at);
+                self.logs.entry((process, *partition)).or_default().started_at = Some(wall);
             }
             Fact::Log(LogFact::SegmentCleaned { cleaned }) => self.clean(ctx, shared, cleaned),
             Fact::Log(LogFact::CleaningFinished { partition, end, .. }) => self.end(process, *partition, *end),
             Fact::World(WorldFact::DiskReplaced { .. }) => {
-                self.stale.retain(|(of, _), _| *of != process);
-                self.logs.retain(|(of, _), _| *of != process);
+                self.stale.retain(|(owner, _), _| *owner != process);
+                self.logs.retain(|(owner, _), _| *owner != process);
             }
             _ => {}
         }
     }
 
     #[inline(always)]
-    fn follow(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>, change: ObservedChange<'_>) {
+    fn on_change(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>, change: ObservedChange<'_>) {
         let process = ctx.event.process;
         match change {
-            ObservedChange::Appended { partition, batch, written } => self.write(process, shared, partition, batch, written),
-            ObservedChange::Truncated { partition, to } => self.cut(process, partition, to),
-            ObservedChange::StartAdvanced { partition, is_anew: true, .. } => self.cut(process, partition, Offset::ZERO),
-            ObservedChange::Recovered { recovery, gone } => self.recover(ctx, shared, recovery.partition, gone),
+            ObservedChange::Appended { partition, batch, append_result } => {
+                self.write(process, shared, partition, batch, append_result)
+            }
+            ObservedChange::Truncated { partition, to } => self.truncate(process, partition, to),
+            ObservedChange::StartAdvanced { partition, is_reset: true, .. } => self.truncate(process, partition, Offset::ZERO),
+            ObservedChange::Recovered { recovery, removed } => self.recover(ctx, shared, recovery.partition, removed),
             ObservedChange::LogDeleted { partition } => {
                 self.stale.remove(&(process, partition));
                 self.logs.remove(&(process, partition));
             }
-            ObservedChange::GaveUp { partition, from, .. } => {
-                self.uncommit(partition, from);
-                self.lead(ctx, shared.ledger.of(partition));
+            ObservedChange::CommittedLogTruncated { partition, from, .. } => {
+                self.truncate_committed(partition, from);
+                self.evaluate_leader(ctx, shared.ledger.expect_partition(partition));
             }
             _ => {}
         }
     }
 
     fn finish(self, end: &RunEnd<'_>) -> CheckResult {
-        self.finding.result(&Self::CLAIM, ClaimPromise::MADE, end)
+        self.finding.result(&Self::INFO, CheckGuarantee::APPLIES, end)
     }
 }

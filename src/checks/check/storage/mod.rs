@@ -1,67 +1,67 @@
 //! The checks that cover time-based retention, size-based retention and log compaction.
 //!
-//! The `rules` module tracks topic configurations, and the `clocks` module tracks the brokers' wall clocks. The `shelf` module
+//! The `rules` module tracks topic configurations, and the `clocks` module tracks the brokers' wall clocks. The `segments` module
 //! tracks the segments of each log, and the `chains` module links committed records that have the same key.
 
-mod chains;
 mod clocks;
 pub(super) mod compaction_contract;
+mod config_history;
+pub(super) mod consumer_up_to_date;
+mod key_chains;
 mod overdue;
-pub(super) mod reader_up_to_date;
 pub(super) mod retention_contract;
-mod rules;
-mod shelf;
-mod stale;
+mod segments;
+mod stale_keys;
 pub(super) mod tombstone_horizon;
 
-use super::promises::Promises;
+use super::guarantees::Guarantees;
 use crate::check::shared::ledger::{CommitAdvance, PartitionLedger};
-use crate::check::shared::log_copy::ComparedRecord;
-use chains::Chains;
+use crate::check::shared::replica_log::ComparedRecord;
 use clocks::Clocks;
-use rules::ConfigHistories;
+use config_history::ConfigHistories;
+use key_chains::KeyChains;
 use tribunal_model::event::{ConfigFacts, Event, TopicFacts, WorldFact};
 use tribunal_model::ids::{Offset, TopicId, TopicPartition};
 use tribunal_model::sorted::{SortedMap, SortedSet};
 
 /// The state that the storage checks share.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Keeping {
-    rules: ConfigHistories,
+pub(super) struct RetentionState {
+    configs: ConfigHistories,
     clocks: Clocks,
     /// The topics that have ever had compaction enabled.
     compacted: SortedSet<TopicId>,
     /// The committed records of the compacted topics, linked by key.
-    chains: SortedMap<TopicPartition, Chains>,
+    chains: SortedMap<TopicPartition, KeyChains>,
 }
 
-impl Keeping {
+impl RetentionState {
     /// Creates the state for a run with the given broker defaults.
-    pub(super) fn new(promises: &Promises) -> Self {
-        Self { rules: ConfigHistories::new(&promises.topic_defaults), ..Self::default() }
+    pub(super) fn new(guarantees: &Guarantees) -> Self {
+        Self { configs: ConfigHistories::new(&guarantees.topic_defaults), ..Self::default() }
     }
 
     pub(super) fn create(&mut self, facts: &TopicFacts) {
-        self.rules.create(facts);
-        self.note_rule(facts.id);
+        self.configs.create(facts);
+        self.note_cleanup_policy(facts.id);
     }
 
     /// Applies a configuration change and returns the affected topics.
     pub(super) fn change(&mut self, change: &ConfigFacts, committed: Offset) -> Vec<TopicId> {
-        let topics = self.rules.change(change, committed);
-        topics.iter().for_each(|topic| self.note_rule(*topic));
+        let topics = self.configs.change(change, committed);
+        topics.iter().for_each(|topic| self.note_cleanup_policy(*topic));
         topics
     }
 
-    fn note_rule(&mut self, topic: TopicId) {
-        if self.rules.now(topic).is_some_and(|config| config.cleanup_policy.compact) {
+    fn note_cleanup_policy(&mut self, topic: TopicId) {
+        if self.configs.current(topic).is_some_and(|config| config.cleanup_policy.compact) {
             self.compacted.insert(topic);
         }
     }
 
     /// Returns the topic's `min.insync.replicas`, or `None` if its configuration is unknown.
     pub(super) fn min_insync_replicas(&self, topic: TopicId) -> Option<usize> {
-        usize::try_from(self.rules.now(topic)?.min_insync_replicas).ok()
+        usize::try_from(self.configs.current(topic)?.min_insync_replicas).ok()
     }
 
     /// Returns whether a topic has ever had compaction enabled.
@@ -84,15 +84,15 @@ impl Keeping {
     }
 
     /// Unlinks the records that were lost when the committed log was truncated.
-    pub(super) fn uncommit(&mut self, ledger: &PartitionLedger, lost: &[ComparedRecord]) {
+    pub(super) fn truncate_committed(&mut self, ledger: &PartitionLedger, lost: &[ComparedRecord]) {
         if let Some(chains) = self.chains.get_mut(&ledger.partition) {
-            let known = usize::try_from(chains.end().since(ledger.committed_end())).unwrap_or(usize::MAX);
-            chains.pop(lost.get(..known).unwrap_or(lost));
+            let linked = usize::try_from(chains.end().since(ledger.committed_end())).unwrap_or(usize::MAX);
+            chains.pop(lost.get(..linked).unwrap_or(lost));
         }
     }
 
     /// Returns a partition's committed records linked by key, or `None` if the topic was never compacted.
-    pub(super) fn chains(&self, partition: TopicPartition) -> Option<&Chains> {
+    pub(super) fn chains(&self, partition: TopicPartition) -> Option<&KeyChains> {
         self.chains.get(&partition)
     }
 

@@ -9,9 +9,9 @@
 
 use tribunal_model::sorted::SortedMap;
 
-use super::super::finding::{CheckContext, ClaimPromise, Finding};
+use super::super::finding::{CheckContext, CheckGuarantee, Finding};
 use super::super::list::{Check, RunEnd, Shared};
-use super::super::{CheckResult, Claim, Place, ViolationKind};
+use super::super::{CheckInfo, CheckResult, LogPosition, ViolationKind};
 use tribunal_model::event::{CleanedFacts, Fact, LogFact, WorldFact};
 use tribunal_model::ids::{Offset, ProcessId, TopicPartition};
 use tribunal_model::time::Timestamp;
@@ -19,7 +19,7 @@ use tribunal_model::time::Timestamp;
 #[derive(Clone, Debug, Default)]
 pub(in super::super) struct TombstoneHorizon {
     /// The delete horizons in each replica's log, keyed by the base offset of the batch.
-    copies: SortedMap<(ProcessId, TopicPartition), SortedMap<Offset, Timestamp>>,
+    replicas: SortedMap<(ProcessId, TopicPartition), SortedMap<Offset, Timestamp>>,
     finding: Finding,
 }
 
@@ -28,31 +28,31 @@ impl TombstoneHorizon {
         if cleaned.horizons.is_empty() {
             return;
         }
-        let copy = self.copies.entry((ctx.event.process, cleaned.partition)).or_default();
+        let replica = self.replicas.entry((ctx.event.process, cleaned.partition)).or_default();
         for (batch, horizon) in &cleaned.horizons {
-            self.finding.judge();
-            let Some(old) = copy.insert(*batch, *horizon) else { continue };
+            self.finding.count_case();
+            let Some(old) = replica.insert(*batch, *horizon) else { continue };
             let detail = format!(
                 "{} moved the delete horizon of the batch at {} from timestamp {} to {}",
                 ctx.names.process(ctx.event.process),
-                ctx.names.place(cleaned.partition, *batch),
+                ctx.names.location(cleaned.partition, *batch),
                 old.0,
                 horizon.0,
             );
-            self.finding.violate(ctx, ViolationKind("horizon-moved"), Some(Place::new(cleaned.partition, *batch)), detail);
+            self.finding.violate(ctx, ViolationKind("horizon-moved"), Some(LogPosition::new(cleaned.partition, *batch)), detail);
         }
     }
 
     /// Discards the horizons of the batches at or after `from`, because those batches were removed or replaced.
     fn forget(&mut self, process: ProcessId, partition: TopicPartition, from: Offset) {
-        if let Some(copy) = self.copies.get_mut(&(process, partition)) {
-            copy.split_off(&from);
+        if let Some(replica) = self.replicas.get_mut(&(process, partition)) {
+            replica.split_off(&from);
         }
     }
 }
 
 impl Check for TombstoneHorizon {
-    const CLAIM: Claim = Claim {
+    const INFO: CheckInfo = CheckInfo {
         name: "tombstone-horizon",
         sentence: "Once a replica sets a batch's delete horizon, that horizon never changes.",
         needs: "delete horizons written",
@@ -80,12 +80,12 @@ impl Check for TombstoneHorizon {
                 | WorldFact::DiskReplaced { .. }
                 | WorldFact::DiskCorrupted { .. }
                 | WorldFact::DiskFaulted { .. },
-            ) => self.copies.retain(|(owner, _), _| *owner != process),
+            ) => self.replicas.retain(|(owner, _), _| *owner != process),
             _ => {}
         }
     }
 
     fn finish(self, end: &RunEnd<'_>) -> CheckResult {
-        self.finding.result(&Self::CLAIM, ClaimPromise::MADE, end)
+        self.finding.result(&Self::INFO, CheckGuarantee::APPLIES, end)
     }
 }

@@ -2,7 +2,7 @@
 
 use tribunal_model::sorted::SortedMap;
 
-use super::log::TransactionEnd;
+use super::log::TransactionStatus;
 use tribunal_model::event::{ClientFact, TransactionCall, TransactionalId};
 use tribunal_model::ids::{Digest, ProcessId, TopicPartition};
 
@@ -29,10 +29,10 @@ pub(in super::super) struct ApplicationTransaction {
 
 #[derive(Clone, Debug, Default)]
 pub(in super::super) struct ApplicationTransactions {
-    all: Vec<ApplicationTransaction>,
-    present: SortedMap<ProcessId, usize>,
+    transactions: Vec<ApplicationTransaction>,
+    current: SortedMap<ProcessId, usize>,
     counts: SortedMap<ProcessId, u32>,
-    of_record: SortedMap<(TopicPartition, Digest), Vec<usize>>,
+    by_record: SortedMap<(TopicPartition, Digest), Vec<usize>>,
 }
 
 impl ApplicationTransactions {
@@ -43,8 +43,8 @@ impl ApplicationTransactions {
                 let number = self.counts.entry(process).or_default();
                 *number += 1;
                 let (id, number, outcome) = (TransactionalId::clone(id), *number, KnownOutcome::Unknown);
-                self.all.push(ApplicationTransaction { id, number, outcome, is_committed: false, is_aborted: false });
-                self.present.insert(process, self.all.len() - 1);
+                self.transactions.push(ApplicationTransaction { id, number, outcome, is_committed: false, is_aborted: false });
+                self.current.insert(process, self.transactions.len() - 1);
                 None
             }
             ClientFact::TransactionReturned { call, code: None, .. } => {
@@ -53,20 +53,20 @@ impl ApplicationTransactions {
                     TransactionCall::Abort => KnownOutcome::Aborted,
                     _ => return None,
                 };
-                let index = self.present.remove(&process)?;
-                self.all.get_mut(index)?.outcome = outcome;
+                let index = self.current.remove(&process)?;
+                self.transactions.get_mut(index)?.outcome = outcome;
                 Some(index)
             }
             ClientFact::SendInvoked { partition, record, .. } => {
-                let index = *self.present.get(&process)?;
-                self.of_record.entry((*partition, record.digest)).or_default().push(index);
+                let index = *self.current.get(&process)?;
+                self.by_record.entry((*partition, record.digest)).or_default().push(index);
                 None
             }
             // A record that was moved to a recreated topic still belongs to the same transaction. The moved record must not be
             // confused with an identical record from the next transaction.
             ClientFact::SendMoved { from, to, digest, .. } => {
-                let known = self.of_record.get(&(*from, *digest))?.clone();
-                self.of_record.entry((*to, *digest)).or_default().extend(known);
+                let existing = self.by_record.get(&(*from, *digest))?.clone();
+                self.by_record.entry((*to, *digest)).or_default().extend(existing);
                 None
             }
             _ => None,
@@ -74,32 +74,34 @@ impl ApplicationTransactions {
     }
 
     pub(in super::super) fn is_in_transaction(&self, process: ProcessId) -> bool {
-        self.present.contains_key(&process)
+        self.current.contains_key(&process)
     }
 
     /// Returns whether a record was sent in a transaction that its application aborted.
     pub(in super::super) fn is_aborted(&self, partition: TopicPartition, digest: Digest) -> bool {
-        self.of(partition, digest).and_then(|index| self.get(index)).is_some_and(|sent_in| sent_in.outcome == KnownOutcome::Aborted)
+        self.find_by_record(partition, digest)
+            .and_then(|index| self.get(index))
+            .is_some_and(|transaction| transaction.outcome == KnownOutcome::Aborted)
     }
 
     pub(in super::super) fn get(&self, index: usize) -> Option<&ApplicationTransaction> {
-        self.all.get(index)
+        self.transactions.get(index)
     }
 
     /// Returns the transaction in which a record was sent. Returns `None` if the transaction is unknown or if identical records
     /// make it ambiguous.
-    pub(in super::super) fn of(&self, partition: TopicPartition, digest: Digest) -> Option<usize> {
-        match self.of_record.get(&(partition, digest)).map(Vec::as_slice) {
-            Some([one]) => Some(*one),
+    pub(in super::super) fn find_by_record(&self, partition: TopicPartition, digest: Digest) -> Option<usize> {
+        match self.by_record.get(&(partition, digest)).map(Vec::as_slice) {
+            Some([index]) => Some(*index),
             _ => None,
         }
     }
 
     /// Notes that one of the transaction's records was committed or aborted in a log.
-    pub(in super::super) fn note(&mut self, index: usize, fate: TransactionEnd) {
-        if let Some(transaction) = self.all.get_mut(index) {
-            transaction.is_committed |= fate == TransactionEnd::Committed;
-            transaction.is_aborted |= fate == TransactionEnd::Aborted;
+    pub(in super::super) fn note_outcome(&mut self, index: usize, outcome: TransactionStatus) {
+        if let Some(transaction) = self.transactions.get_mut(index) {
+            transaction.is_committed |= outcome == TransactionStatus::Committed;
+            transaction.is_aborted |= outcome == TransactionStatus::Aborted;
         }
     }
 }

@@ -9,9 +9,9 @@
 //! The check is not exercised if no transaction ended.
 
 use super::super::change::ObservedChange;
-use super::super::finding::{CheckContext, ClaimPromise, Finding};
+use super::super::finding::{CheckContext, CheckGuarantee, Finding};
 use super::super::list::{Check, RunEnd, Shared};
-use super::super::{CheckResult, Claim, Place, ViolationKind};
+use super::super::{CheckInfo, CheckResult, LogPosition, ViolationKind};
 use super::applications::{ApplicationTransactions, KnownOutcome};
 
 #[derive(Clone, Debug, Default)]
@@ -21,10 +21,16 @@ pub(in super::super) struct AtomicTransactions {
 
 impl AtomicTransactions {
     /// Checks a transaction after its state has changed.
-    fn judge(&mut self, ctx: CheckContext<'_>, applications: &ApplicationTransactions, index: usize, record: Option<Place>) {
+    fn evaluate(
+        &mut self,
+        ctx: CheckContext<'_>,
+        applications: &ApplicationTransactions,
+        index: usize,
+        record: Option<LogPosition>,
+    ) {
         let Some(transaction) = applications.get(index) else { return };
-        self.finding.judge();
-        let (kind, wrong) = match (transaction.outcome, transaction.is_committed, transaction.is_aborted) {
+        self.finding.count_case();
+        let (kind, problem) = match (transaction.outcome, transaction.is_committed, transaction.is_aborted) {
             (_, true, true) => (ViolationKind("partly-committed"), "was partly committed and partly aborted"),
             (KnownOutcome::Committed, _, true) => {
                 (ViolationKind("committed-but-aborted"), "was acknowledged as committed, but some of its records were aborted")
@@ -34,13 +40,13 @@ impl AtomicTransactions {
             }
             _ => return,
         };
-        let detail = format!("transaction {} of {} {wrong}", transaction.number, transaction.id);
+        let detail = format!("transaction {} of {} {problem}", transaction.number, transaction.id);
         self.finding.violate(ctx, kind, record, detail);
     }
 }
 
 impl Check for AtomicTransactions {
-    const CLAIM: Claim = Claim {
+    const INFO: CheckInfo = CheckInfo {
         name: "atomic-transactions",
         sentence: "A transaction takes effect in all of its partitions or in none of them.",
         needs: "transaction and record outcomes",
@@ -49,19 +55,21 @@ impl Check for AtomicTransactions {
     };
 
     #[inline(always)]
-    fn follow(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>, change: ObservedChange<'_>) {
+    fn on_change(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>, change: ObservedChange<'_>) {
         match change {
             ObservedChange::TransactionEnded { partition, records, .. } => {
                 for (transaction, offset) in records {
-                    self.judge(ctx, &shared.applications, *transaction, Some(Place::new(partition, *offset)));
+                    self.evaluate(ctx, &shared.applications, *transaction, Some(LogPosition::new(partition, *offset)));
                 }
             }
-            ObservedChange::TransactionAnswered { transaction } => self.judge(ctx, &shared.applications, transaction, None),
+            ObservedChange::TransactionOutcomeReported { transaction } => {
+                self.evaluate(ctx, &shared.applications, transaction, None)
+            }
             _ => {}
         }
     }
 
     fn finish(self, end: &RunEnd<'_>) -> CheckResult {
-        self.finding.result(&Self::CLAIM, ClaimPromise::MADE, end)
+        self.finding.result(&Self::INFO, CheckGuarantee::APPLIES, end)
     }
 }

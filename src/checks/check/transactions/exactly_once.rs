@@ -14,9 +14,9 @@
 use tribunal_model::sorted::SortedMap;
 
 use super::super::change::ObservedChange;
-use super::super::finding::{CheckContext, ClaimPromise, Finding};
+use super::super::finding::{CheckContext, CheckGuarantee, Finding};
 use super::super::list::{Check, RunEnd, Shared};
-use super::super::{CheckResult, Claim, Place, ViolationKind};
+use super::super::{CheckInfo, CheckResult, LogPosition, ViolationKind};
 use crate::check::shared::ledger::PartitionLedger;
 use tribunal_model::event::{ClientFact, Fact, GroupFact, GroupId};
 use tribunal_model::ids::{Offset, ProcessId, SendId, TopicPartition};
@@ -31,7 +31,7 @@ pub(in super::super) struct ExactlyOnce {
     /// Maps each stored output record to its input record.
     stored: SortedMap<(TopicPartition, Offset), InputRecord>,
     /// Maps each input record to its committed output records.
-    results: SortedMap<InputRecord, Vec<Place>>,
+    outputs: SortedMap<InputRecord, Vec<LogPosition>>,
     /// The offset that each group has committed for each partition.
     committed: SortedMap<(GroupId, TopicPartition), Offset>,
     finding: Finding,
@@ -39,10 +39,10 @@ pub(in super::super) struct ExactlyOnce {
 
 impl ExactlyOnce {
     /// Exempts the output records in a deleted partition, because their transaction markers will never be written.
-    fn excuse(&mut self, partition: TopicPartition) {
-        let there = (partition, Offset::ZERO)..=(partition, Offset(u64::MAX));
-        for (_, source) in self.stored.range(there) {
-            self.results.entry(source.clone()).or_default();
+    fn exempt_partition(&mut self, partition: TopicPartition) {
+        let range = (partition, Offset::ZERO)..=(partition, Offset(u64::MAX));
+        for (_, source) in self.stored.range(range) {
+            self.outputs.entry(source.clone()).or_default();
         }
     }
 
@@ -50,19 +50,19 @@ impl ExactlyOnce {
     fn commit(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger, ended: &[(Offset, Offset)]) {
         for offset in ended.iter().flat_map(|(base, last)| base.0..=last.0).map(Offset) {
             let Some(source) = self.stored.get(&(ledger.partition, offset)) else { continue };
-            self.finding.judge();
-            let (group, partition, of) = source;
-            let results = self.results.entry(source.clone()).or_default();
+            self.finding.count_case();
+            let (group, partition, input_offset) = source;
+            let outputs = self.outputs.entry(source.clone()).or_default();
             // The marker may have been lost in a leader failure and then written again.
-            if results.contains(&ledger.place(offset)) {
+            if outputs.contains(&ledger.position(offset)) {
                 continue;
             }
-            results.push(ledger.place(offset));
-            if let [first, .., second] = results.as_slice() {
-                let of = ctx.names.place(*partition, *of);
+            outputs.push(ledger.position(offset));
+            if let [first, .., second] = outputs.as_slice() {
+                let input_offset = ctx.names.location(*partition, *input_offset);
                 let (first, last) =
-                    (ctx.names.place(first.partition, first.offset), ctx.names.place(second.partition, second.offset));
-                let detail = format!("group {group} committed two output records for {of}, at {first} and {last}");
+                    (ctx.names.location(first.partition, first.offset), ctx.names.location(second.partition, second.offset));
+                let detail = format!("group {group} committed two output records for {input_offset}, at {first} and {last}");
                 self.finding.violate(ctx, ViolationKind("duplicate-output"), Some(*second), detail);
             }
         }
@@ -70,7 +70,7 @@ impl ExactlyOnce {
 }
 
 impl Check for ExactlyOnce {
-    const CLAIM: Claim = Claim {
+    const INFO: CheckInfo = CheckInfo {
         name: "exactly-once",
         sentence: "Each record that is processed in a transaction produces exactly one committed output record.",
         needs: "committed output records",
@@ -92,7 +92,7 @@ impl Check for ExactlyOnce {
                 if let Some(source) = self.sent.remove(&(process, *send)) {
                     self.stored.insert((*partition, *offset), source);
                     if shared.ledger.partition(*partition).is_some_and(|ledger| ledger.is_deleted) {
-                        self.excuse(*partition);
+                        self.exempt_partition(*partition);
                     }
                 }
             }
@@ -104,12 +104,12 @@ impl Check for ExactlyOnce {
     }
 
     #[inline(always)]
-    fn follow(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>, change: ObservedChange<'_>) {
+    fn on_change(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>, change: ObservedChange<'_>) {
         match change {
             ObservedChange::TransactionEnded { partition, is_committed: true, batches, .. } => {
-                self.commit(ctx, shared.ledger.of(partition), batches);
+                self.commit(ctx, shared.ledger.expect_partition(partition), batches);
             }
-            ObservedChange::PartitionDeleted { partition } => self.excuse(partition),
+            ObservedChange::PartitionDeleted { partition } => self.exempt_partition(partition),
             _ => {}
         }
     }
@@ -118,20 +118,21 @@ impl Check for ExactlyOnce {
         for ((group, partition), committed) in &self.committed {
             let Some(ledger) = end.ledger.partition(*partition).filter(|ledger| !ledger.is_deleted) else { continue };
             // Without the tail, the run can end after the marker for the offsets but before the markers for the output.
-            if end.promises.skips_tail || !end.promises.exactly_once.contains(group.as_str()) {
+            if end.guarantees.skips_tail || !end.guarantees.exactly_once.contains(group.as_str()) {
                 continue;
             }
             // The consumer group may have started reading in the middle of the log.
             let source = |offset| (GroupId::clone(group), *partition, offset);
-            let mut of_partition = self.results.range(source(Offset::ZERO)..source(*committed));
-            let first = of_partition.next().map_or(*committed, |((_, _, offset), _)| *offset);
-            let is_missing = |offset: &Offset| ledger.is_readable(*offset) && !self.results.contains_key(&source(*offset));
+            let mut in_partition = self.outputs.range(source(Offset::ZERO)..source(*committed));
+            let first = in_partition.next().map_or(*committed, |((_, _, offset), _)| *offset);
+            let is_missing = |offset: &Offset| ledger.is_readable(*offset) && !self.outputs.contains_key(&source(*offset));
             if let Some(missing) = (first.0..committed.0).map(Offset).find(is_missing) {
-                let place = end.names.place(*partition, missing);
-                let detail = format!("{place} has no committed output record, although group {group} committed offset {committed}");
-                self.finding.violate_at_end(ViolationKind("missing-output"), ledger.place(missing), detail);
+                let location = end.names.location(*partition, missing);
+                let detail =
+                    format!("{location} has no committed output record, although group {group} committed offset {committed}");
+                self.finding.violate_at_end(ViolationKind("missing-output"), ledger.position(missing), detail);
             }
         }
-        self.finding.result(&Self::CLAIM, ClaimPromise::MADE, end)
+        self.finding.result(&Self::INFO, CheckGuarantee::APPLIES, end)
     }
 }

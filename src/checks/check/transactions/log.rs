@@ -9,7 +9,7 @@ use tribunal_model::ids::{LeaderEpoch, Offset, ProducerId};
 
 /// The state of the transaction that a record belongs to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in super::super) enum TransactionEnd {
+pub(in super::super) enum TransactionStatus {
     Open,
     Committed,
     Aborted,
@@ -20,7 +20,7 @@ type BatchOffsets = (Offset, Offset);
 
 #[derive(Clone, Copy, Debug)]
 struct LoggedTransaction {
-    fate: TransactionEnd,
+    status: TransactionStatus,
     first: Offset,
 }
 
@@ -38,7 +38,7 @@ enum LogWrite {
     Batch {
         last: Offset,
         producer: ProducerId,
-        begins: bool,
+        begins_transaction: bool,
     },
     Marker {
         producer: ProducerId,
@@ -47,58 +47,58 @@ enum LogWrite {
 }
 
 #[derive(Clone, Debug, Default)]
-pub(in super::super) struct CopyTransactions {
+pub(in super::super) struct PartitionTransactions {
     epoch: LeaderEpoch,
     /// The most recently appended batch and its leader epoch.
     last: Option<(BatchOffsets, LeaderEpoch)>,
     /// All batches and markers that any leader has written since the first transaction. The map includes writes by a replaced
     /// leader that has not stepped down yet, because a later leader may have replicated them.
-    written: SortedMap<(Offset, LeaderEpoch), LogWrite>,
-    /// The transactions in the newest leader's log. This list and the indexes into it are computed from `written`.
-    all: Vec<LoggedTransaction>,
-    /// The last offset of each batch and the index of its transaction in `all`, keyed by base offset.
+    writes: SortedMap<(Offset, LeaderEpoch), LogWrite>,
+    /// The transactions in the newest leader's log. This list and the indexes into it are computed from `writes`.
+    transactions: Vec<LoggedTransaction>,
+    /// The last offset of each batch and the index of its transaction in `transactions`, keyed by base offset.
     batches: SortedMap<Offset, (Offset, usize)>,
-    /// For each marker offset, the index in `all` of the transaction that the marker ended, if any.
+    /// For each marker offset, the index in `transactions` of the transaction that the marker ended, if any.
     markers: SortedMap<Offset, Option<usize>>,
     open: SortedMap<ProducerId, usize>,
 }
 
-impl CopyTransactions {
+impl PartitionTransactions {
     /// Rebuilds the state for a new leader and returns the completed transactions in its log.
     ///
-    /// The predicate `has` returns whether the new leader's log contains the batch with a given base offset and epoch. A marker
+    /// The predicate `is_in_log` returns whether the new leader's log contains the batch with a given base offset and epoch. A marker
     /// written by a former leader may not take effect until the new leader takes over.
-    pub(in super::super) fn lead(
+    pub(in super::super) fn rebuild_for_leader(
         &mut self,
         epoch: LeaderEpoch,
-        has: impl Fn(Offset, LeaderEpoch) -> bool,
+        is_in_log: impl Fn(Offset, LeaderEpoch) -> bool,
     ) -> Vec<EndedTransaction> {
         if epoch <= self.epoch {
             return Vec::new();
         }
         self.epoch = epoch;
-        self.all.clear();
+        self.transactions.clear();
         self.batches.clear();
         self.markers.clear();
         self.open.clear();
-        let kept = self.written.iter().filter(|((base, written_in), _)| has(*base, *written_in));
-        let kept: Vec<_> = kept.map(|((base, _), written)| (*base, *written)).collect();
-        kept.into_iter().filter_map(|(base, written)| self.apply(base, written)).collect()
+        let retained = self.writes.iter().filter(|((base, write_epoch), _)| is_in_log(*base, *write_epoch));
+        let retained: Vec<_> = retained.map(|((base, _), write)| (*base, *write)).collect();
+        retained.into_iter().filter_map(|(base, write)| self.apply(base, write)).collect()
     }
 
     /// Notes that a leader appended a batch.
     pub(in super::super) fn append(&mut self, batch: &BatchFacts) {
         self.epoch = self.epoch.max(batch.leader_epoch);
         self.last = Some(((batch.base, batch.last), batch.leader_epoch));
-        if let Some(producer) = batch.producer.map(|producer| producer.id).filter(|_| !self.written.is_empty()) {
-            self.write(LogWrite::Batch { last: batch.last, producer, begins: false });
+        if let Some(producer) = batch.producer.map(|producer| producer.id).filter(|_| !self.writes.is_empty()) {
+            self.write(LogWrite::Batch { last: batch.last, producer, begins_transaction: false });
         }
     }
 
     /// Marks the most recently appended batch as the start of a transaction.
     pub(in super::super) fn begin(&mut self, producer: ProducerId) {
         if let Some(((_, last), _)) = self.last {
-            self.write(LogWrite::Batch { last, producer, begins: true });
+            self.write(LogWrite::Batch { last, producer, begins_transaction: true });
         }
     }
 
@@ -108,21 +108,21 @@ impl CopyTransactions {
     }
 
     /// Stores the most recently written batch or marker, and updates the transactions if the newest leader wrote it.
-    fn write(&mut self, written: LogWrite) -> Option<EndedTransaction> {
-        let ((base, _), written_in) = self.last?;
-        self.written.insert((base, written_in), written);
-        if written_in < self.epoch {
+    fn write(&mut self, write: LogWrite) -> Option<EndedTransaction> {
+        let ((base, _), write_epoch) = self.last?;
+        self.writes.insert((base, write_epoch), write);
+        if write_epoch < self.epoch {
             return None;
         }
-        self.apply(base, written)
+        self.apply(base, write)
     }
 
-    fn apply(&mut self, base: Offset, written: LogWrite) -> Option<EndedTransaction> {
-        match written {
-            LogWrite::Batch { last, producer, begins } => {
-                if begins {
-                    self.open.insert(producer, self.all.len());
-                    self.all.push(LoggedTransaction { fate: TransactionEnd::Open, first: base });
+    fn apply(&mut self, base: Offset, write: LogWrite) -> Option<EndedTransaction> {
+        match write {
+            LogWrite::Batch { last, producer, begins_transaction } => {
+                if begins_transaction {
+                    self.open.insert(producer, self.transactions.len());
+                    self.transactions.push(LoggedTransaction { status: TransactionStatus::Open, first: base });
                 }
                 if let Some(index) = self.open.get(&producer) {
                     self.batches.insert(base, (last, *index));
@@ -133,18 +133,21 @@ impl CopyTransactions {
                 let ended = self.open.remove(&producer);
                 self.markers.insert(base, ended);
                 let index = ended?;
-                let transaction = self.all.get_mut(index)?;
-                transaction.fate = if is_committed { TransactionEnd::Committed } else { TransactionEnd::Aborted };
-                let of_it = self.batches.range(transaction.first..base).filter(|(_, (_, other))| *other == index);
-                Some(EndedTransaction { is_committed, batches: of_it.map(|(base, (last, _))| (*base, *last)).collect() })
+                let transaction = self.transactions.get_mut(index)?;
+                transaction.status = if is_committed { TransactionStatus::Committed } else { TransactionStatus::Aborted };
+                let transaction_batches = self.batches.range(transaction.first..base).filter(|(_, (_, other))| *other == index);
+                Some(EndedTransaction {
+                    is_committed,
+                    batches: transaction_batches.map(|(base, (last, _))| (*base, *last)).collect(),
+                })
             }
         }
     }
 
     /// Returns the state of the record's transaction, or `None` if the record is not transactional.
-    pub(in super::super) fn fate(&self, offset: Offset) -> Option<TransactionEnd> {
+    pub(in super::super) fn status(&self, offset: Offset) -> Option<TransactionStatus> {
         let (_, (last, index)) = self.batches.range(..=offset).next_back()?;
-        self.all.get(*index).filter(|_| offset <= *last).map(|transaction| transaction.fate)
+        self.transactions.get(*index).filter(|_| offset <= *last).map(|transaction| transaction.status)
     }
 
     pub(in super::super) fn is_marker(&self, offset: Offset) -> bool {
@@ -154,18 +157,18 @@ impl CopyTransactions {
     /// Returns the offsets of the records in the transaction that this marker ended.
     pub(in super::super) fn ended_by(&self, marker: Offset) -> impl Iterator<Item = Offset> {
         let ended = self.markers.get(&marker).copied().flatten();
-        let first = ended.and_then(|index| self.all.get(index)).map_or(marker, |transaction| transaction.first);
-        let of_it = self.batches.range(first..marker).filter(move |(_, (_, index))| Some(*index) == ended);
-        of_it.flat_map(|(base, (last, _))| base.0..=last.0).map(Offset)
+        let first = ended.and_then(|index| self.transactions.get(index)).map_or(marker, |transaction| transaction.first);
+        let transaction_batches = self.batches.range(first..marker).filter(move |(_, (_, index))| Some(*index) == ended);
+        transaction_batches.flat_map(|(base, (last, _))| base.0..=last.0).map(Offset)
     }
 
     /// Returns whether a record is a transaction marker or was aborted, so that an application does not need to see it.
     pub(in super::super) fn is_hidden(&self, offset: Offset) -> bool {
-        self.is_marker(offset) || self.fate(offset) == Some(TransactionEnd::Aborted)
+        self.is_marker(offset) || self.status(offset) == Some(TransactionStatus::Aborted)
     }
 
     /// Returns each producer that has an open transaction, together with the transaction's first offset.
     pub(in super::super) fn open(&self) -> impl Iterator<Item = (ProducerId, Offset)> {
-        self.open.iter().filter_map(|(producer, index)| Some((*producer, self.all.get(*index)?.first)))
+        self.open.iter().filter_map(|(producer, index)| Some((*producer, self.transactions.get(*index)?.first)))
     }
 }

@@ -1,7 +1,7 @@
 //! The transaction checks and their shared state.
 //!
 //! The checks compare three views of each transaction: the outcome that the application received ([`applications`]), the
-//! coordinator's decision ([`CoordinatedIds`]) and the contents of the logs ([`log`]).
+//! coordinator's decision ([`CoordinatorTransactions`]) and the contents of the logs ([`log`]).
 
 pub(super) mod applications;
 pub(super) mod atomic;
@@ -20,7 +20,7 @@ use tribunal_model::ids::{LeaderEpoch, PartitionIndex, ProcessId, ProducerId, To
 
 /// The latest committed state and the coordinator of every transactional ID.
 #[derive(Clone, Debug, Default)]
-pub(super) struct CoordinatedIds {
+pub(super) struct CoordinatorTransactions {
     ids: SortedMap<TransactionalId, (ProcessId, Arc<TransactionFacts>)>,
     /// The latest leader epoch and coordinator of each `__transaction_state` partition. A former coordinator may still report
     /// outdated state.
@@ -29,7 +29,7 @@ pub(super) struct CoordinatedIds {
     partitions: u32,
 }
 
-impl CoordinatedIds {
+impl CoordinatorTransactions {
     pub(super) fn apply(&mut self, coordinator: ProcessId, fact: &TransactionFact, ledger: &Ledger) {
         match fact {
             TransactionFact::TransactionsLoaded { partition, epoch, .. } => {
@@ -38,10 +38,11 @@ impl CoordinatedIds {
                 let newest = self.coordinators.entry(partition.partition).or_insert((*epoch, coordinator));
                 *newest = (*epoch, coordinator).max(*newest);
             }
-            TransactionFact::TransactionChanged { id, now } | TransactionFact::TransactionLoaded { id, now }
-                if !self.is_deposed(coordinator, id) =>
+            TransactionFact::TransactionChanged { id, now: transaction }
+            | TransactionFact::TransactionLoaded { id, now: transaction }
+                if !self.is_stale_coordinator(coordinator, id) =>
             {
-                self.ids.insert(Arc::clone(id), (coordinator, Arc::clone(now)));
+                self.ids.insert(Arc::clone(id), (coordinator, Arc::clone(transaction)));
             }
             TransactionFact::TransactionalIdExpired { id } => {
                 self.ids.remove(id);
@@ -51,7 +52,7 @@ impl CoordinatedIds {
     }
 
     /// Returns whether another broker has replaced `coordinator` as the coordinator of a transactional ID.
-    pub(super) fn is_deposed(&self, coordinator: ProcessId, id: &TransactionalId) -> bool {
+    pub(super) fn is_stale_coordinator(&self, coordinator: ProcessId, id: &TransactionalId) -> bool {
         let newest = self.coordinators.get(&offsets_partition(id, self.partitions.max(1)));
         newest.is_some_and(|(_, newest)| *newest != coordinator)
     }
@@ -62,12 +63,12 @@ impl CoordinatedIds {
 
     /// Returns the decided transactions that are still missing markers, together with their coordinators.
     pub(super) fn prepared(&self) -> impl Iterator<Item = (ProcessId, &TransactionalId, &TransactionFacts)> {
-        let prepared = self.ids.iter().filter(|(_, (_, now))| now.state.is_prepared());
-        prepared.map(|(id, (coordinator, now))| (*coordinator, id, &**now))
+        let prepared = self.ids.iter().filter(|(_, (_, transaction))| transaction.state.is_prepared());
+        prepared.map(|(id, (coordinator, transaction))| (*coordinator, id, &**transaction))
     }
 
     /// Returns whether the coordinator knows about the producer's transaction in this partition and will therefore end it.
-    pub(super) fn has(&self, producer: ProducerId, partition: TopicPartition) -> bool {
-        self.ids.values().any(|(_, now)| now.producer.id == producer && now.partitions.contains(&partition))
+    pub(super) fn has_transaction(&self, producer: ProducerId, partition: TopicPartition) -> bool {
+        self.ids.values().any(|(_, transaction)| transaction.producer.id == producer && transaction.partitions.contains(&partition))
     }
 }

@@ -6,11 +6,11 @@
 //!
 //! The check is not exercised if no `read_committed` consumer read a transactional record.
 
-use super::super::finding::{CheckContext, ClaimPromise, Finding};
+use super::super::finding::{CheckContext, CheckGuarantee, Finding};
 use super::super::list::{Check, RunEnd, Shared};
-use super::super::{CheckResult, Claim, ViolationKind};
+use super::super::{CheckInfo, CheckResult, ViolationKind};
 use super::applications::{ApplicationTransactions, KnownOutcome};
-use super::log::TransactionEnd;
+use super::log::TransactionStatus;
 use crate::check::share::settings_of;
 use crate::check::shared::ledger::PartitionLedger;
 use tribunal_model::event::{ClientFact, Fact, PollFacts, ShareFact};
@@ -24,48 +24,55 @@ pub(in super::super) struct ReadCommitted {
 
 impl ReadCommitted {
     /// Checks the records that a leader delivered to a `read_committed` share group.
-    fn judge_acquired(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger, group: &str, records: &[AcquiredRecords]) {
+    fn evaluate_acquired(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger, group: &str, records: &[AcquiredRecords]) {
         for offset in records.iter().flat_map(|range| range.first.0..=range.last.0).map(Offset) {
-            let Some(fate) = ledger.transactions.fate(offset) else { continue };
-            self.finding.judge();
-            if let Some((kind, wrong)) = violation_of(fate) {
-                let detail = format!("share group {group} received {}, {wrong}", ctx.names.place(ledger.partition, offset));
-                self.finding.violate(ctx, kind, Some(ledger.place(offset)), detail);
+            let Some(status) = ledger.transactions.status(offset) else { continue };
+            self.finding.count_case();
+            if let Some((kind, problem)) = violation_of(status) {
+                let detail = format!("share group {group} received {}, {problem}", ctx.names.location(ledger.partition, offset));
+                self.finding.violate(ctx, kind, Some(ledger.position(offset)), detail);
             }
         }
     }
 
     /// Checks a poll by a `read_committed` consumer.
-    fn judge(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger, applications: &ApplicationTransactions, poll: &PollFacts) {
+    fn evaluate(
+        &mut self,
+        ctx: CheckContext<'_>,
+        ledger: &PartitionLedger,
+        applications: &ApplicationTransactions,
+        poll: &PollFacts,
+    ) {
         for record in &poll.records {
-            let Some(fate) = ledger.transactions.fate(record.offset) else { continue };
-            self.finding.judge();
-            let sent_in = applications.of(ledger.partition, record.digest).and_then(|index| applications.get(index));
-            let (kind, wrong) = match violation_of(fate) {
+            let Some(status) = ledger.transactions.status(record.offset) else { continue };
+            self.finding.count_case();
+            let send_transaction =
+                applications.find_by_record(ledger.partition, record.digest).and_then(|index| applications.get(index));
+            let (kind, problem) = match violation_of(status) {
                 Some(violation) => violation,
-                None if sent_in.is_some_and(|transaction| transaction.outcome == KnownOutcome::Aborted) => {
+                None if send_transaction.is_some_and(|transaction| transaction.outcome == KnownOutcome::Aborted) => {
                     (ViolationKind("aborted-by-application"), "whose transaction the application had aborted")
                 }
                 None => continue,
             };
-            let place = ctx.names.place(ledger.partition, record.offset);
-            let detail = format!("{} read {place}, {wrong}", ctx.names.process(ctx.event.process));
-            self.finding.violate(ctx, kind, Some(ledger.place(record.offset)), detail);
+            let location = ctx.names.location(ledger.partition, record.offset);
+            let detail = format!("{} read {location}, {problem}", ctx.names.process(ctx.event.process));
+            self.finding.violate(ctx, kind, Some(ledger.position(record.offset)), detail);
         }
     }
 }
 
 /// Returns the kind and the description of the violation if a `read_committed` consumer must not read a record in this state.
-fn violation_of(fate: TransactionEnd) -> Option<(ViolationKind, &'static str)> {
-    match fate {
-        TransactionEnd::Open => Some((ViolationKind("open-transaction"), "whose transaction was still open")),
-        TransactionEnd::Aborted => Some((ViolationKind("aborted-transaction"), "whose transaction was aborted")),
-        TransactionEnd::Committed => None,
+fn violation_of(status: TransactionStatus) -> Option<(ViolationKind, &'static str)> {
+    match status {
+        TransactionStatus::Open => Some((ViolationKind("open-transaction"), "whose transaction was still open")),
+        TransactionStatus::Aborted => Some((ViolationKind("aborted-transaction"), "whose transaction was aborted")),
+        TransactionStatus::Committed => None,
     }
 }
 
 impl Check for ReadCommitted {
-    const CLAIM: Claim = Claim {
+    const INFO: CheckInfo = CheckInfo {
         name: "read-committed",
         sentence: "A read_committed consumer never reads a record from an open or aborted transaction.",
         needs: "transactional records read with read_committed",
@@ -83,16 +90,16 @@ impl Check for ReadCommitted {
                 || settings_of(shared, group, ctx.event.process).get("share.isolation.level") == Some("read_committed"))
             && let Some(ledger) = shared.ledger.partition(*partition)
         {
-            self.judge_acquired(ctx, ledger, group, records);
+            self.evaluate_acquired(ctx, ledger, group, records);
         }
         let Fact::Client(ClientFact::PollReturned { poll }) = &ctx.event.fact else { return };
         let ledger = shared.ledger.partition(poll.partition);
-        if let Some(ledger) = ledger.filter(|_| shared.promises.read_committed.contains(&ctx.event.process)) {
-            self.judge(ctx, ledger, &shared.applications, poll);
+        if let Some(ledger) = ledger.filter(|_| shared.guarantees.read_committed.contains(&ctx.event.process)) {
+            self.evaluate(ctx, ledger, &shared.applications, poll);
         }
     }
 
     fn finish(self, end: &RunEnd<'_>) -> CheckResult {
-        self.finding.result(&Self::CLAIM, ClaimPromise::MADE, end)
+        self.finding.result(&Self::INFO, CheckGuarantee::APPLIES, end)
     }
 }

@@ -17,31 +17,31 @@
 //! Invariant: an operation contains only information that its client could observe. Separate annotations list the allowed anomalies
 //! and the records removed by retention or compaction.
 
-mod ends;
-mod overtaken;
+mod final_state;
+mod reordered;
 mod values;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::check::Promises;
+use crate::check::Guarantees;
 use crate::event::{Acks, ClientFact, Event, Fact, FaultFact, Names, PollFacts, PositionReason, TransactionCall};
 use crate::ids::{Offset, ProcessId, SendId, TopicPartition};
 use crate::trace::View;
 
-use super::{Action, Function, History, Key, Moment, Operation, OperationOutcome, Scalar};
-use ends::Hidden;
-use values::Values;
+use super::{Action, Function, History, HistoryPoint, Key, Operation, OperationOutcome, Scalar};
+use final_state::HiddenRecords;
+use values::RecordNumbers;
 
-/// Returns the history of a run. `promises` holds the scenario's guarantees, which determine the clients' isolation levels and
+/// Returns the history of a run. `guarantees` holds the scenario's guarantees, which determine the clients' isolation levels and
 /// whether data loss is allowed.
 #[must_use]
-pub fn record(events: &[Event], promises: &Promises) -> History {
-    let view = View::of(events);
+pub fn record(events: &[Event], guarantees: &Guarantees) -> History {
+    let view = View::from_events(events);
     let mut recorder = HistoryRecorder {
-        values: Values::of(events),
-        hidden: Hidden::of(events, &view),
-        promises,
-        names: Names::of(events),
+        values: RecordNumbers::from_events(events),
+        hidden: HiddenRecords::from_events(events, &view),
+        guarantees,
+        names: Names::from_events(events),
         history: History::default(),
         keys: BTreeMap::new(),
         clients: BTreeMap::new(),
@@ -54,20 +54,20 @@ pub fn record(events: &[Event], promises: &Promises) -> History {
     for event in events {
         recorder.observe(event);
     }
-    let end = events.last().map_or(Moment::default(), |event| moment(event, EntryOrder::End));
+    let end = events.last().map_or(HistoryPoint::default(), |event| point_at(event, EntryOrder::End));
     recorder.end_all(end);
-    recorder.join_overtaken();
-    recorder.read_all(&view, end);
-    recorder.note_removals(events);
-    recorder.note_promises(events, &view);
+    recorder.merge_reordered_sends();
+    recorder.add_final_read(&view, end);
+    recorder.annotate_removals(events);
+    recorder.annotate_allowed_anomalies(events, &view);
     recorder.history.operations.sort_by_key(|operation| (operation.completed.order, operation.process));
     recorder.history
 }
 
 struct HistoryRecorder<'r> {
-    values: Values,
-    hidden: Hidden,
-    promises: &'r Promises,
+    values: RecordNumbers,
+    hidden: HiddenRecords,
+    guarantees: &'r Guarantees,
     names: Names,
     history: History,
     keys: BTreeMap<TopicPartition, Key>,
@@ -85,22 +85,22 @@ struct HistoryRecorder<'r> {
 struct RecordedProducer {
     /// The producer's Jepsen processes that have no operation in progress.
     idle: Vec<i64>,
-    sends: BTreeMap<SendId, OpenSend>,
+    sends: BTreeMap<SendId, PendingSend>,
     transaction: Option<OpenTransaction>,
 }
 
-struct OpenSend {
+struct PendingSend {
     process: i64,
-    invoked: Moment,
+    invoked: HistoryPoint,
     action: Action,
     partition: TopicPartition,
     /// Whether the record was retried. After a retry, a rejection does not prove that the first attempt failed.
-    is_repeated: bool,
+    is_retried: bool,
 }
 
 struct OpenTransaction {
     process: i64,
-    invoked: Moment,
+    invoked: HistoryPoint,
     /// The transaction's sends, sorted by send id.
     sends: Vec<(SendId, Action)>,
 }
@@ -108,14 +108,14 @@ struct OpenTransaction {
 struct RecordedConsumer {
     process: i64,
     /// The completion time of the consumer's last operation, which is used as the start of its next poll.
-    since: Moment,
+    since: HistoryPoint,
     assigned: BTreeSet<Key>,
     is_member: bool,
     /// The partitions that rebalances have moved since the consumer's last poll.
     rebalanced: BTreeSet<Key>,
 }
 
-/// The relative order of history entries that come from the same event. The gaps leave room for [`Moment::next`].
+/// The relative order of history entries that come from the same event. The gaps leave room for [`HistoryPoint::next`].
 #[derive(Clone, Copy)]
 enum EntryOrder {
     /// A consumer releases a partition in order to reassign it at a different position.
@@ -128,11 +128,11 @@ enum EntryOrder {
 
 const PHASES: u64 = 8;
 
-fn moment(event: &Event, phase: EntryOrder) -> Moment {
-    Moment { order: u64::from(event.step.0) * PHASES + phase as u64, time: event.at.0 * 1_000 }
+fn point_at(event: &Event, phase: EntryOrder) -> HistoryPoint {
+    HistoryPoint { order: u64::from(event.step.0) * PHASES + phase as u64, time: event.at.0 * 1_000 }
 }
 
-impl Moment {
+impl HistoryPoint {
     fn next(self) -> Self {
         Self { order: self.order + 1, ..self }
     }
@@ -143,15 +143,15 @@ impl HistoryRecorder<'_> {
         match &event.fact {
             Fact::Client(fact) => self.observe_client(event, fact),
             Fact::World(fact) if fact.is_end_of_process() && matches!(event.process, ProcessId::Client(_)) => {
-                self.end(event.process, moment(event, EntryOrder::Completed));
+                self.end(event.process, point_at(event, EntryOrder::Completed));
             }
             Fact::Fault(FaultFact::FaultStruck { fault, .. }) => {
-                let text = self.names.fault_in_short(*fault);
-                self.history.faults.push((moment(event, EntryOrder::Invoked), text));
+                let text = self.names.fault_summary(*fault);
+                self.history.faults.push((point_at(event, EntryOrder::Invoked), text));
             }
             Fact::Fault(FaultFact::FaultHealed { fault, .. }) => {
-                let text = format!("end of {}", self.names.fault_in_short(*fault));
-                self.history.faults.push((moment(event, EntryOrder::Invoked), text));
+                let text = format!("end of {}", self.names.fault_summary(*fault));
+                self.history.faults.push((point_at(event, EntryOrder::Invoked), text));
             }
             _ => {}
         }
@@ -159,21 +159,21 @@ impl HistoryRecorder<'_> {
 
     fn observe_client(&mut self, event: &Event, fact: &ClientFact) {
         let client = event.process;
-        let (invoked, completed) = (moment(event, EntryOrder::Invoked), moment(event, EntryOrder::Completed));
+        let (invoked, completed) = (point_at(event, EntryOrder::Invoked), point_at(event, EntryOrder::Completed));
         match fact {
             ClientFact::SendInvoked { send, .. } => self.send(client, *send, invoked),
             ClientFact::SendAcknowledged { partition, send, acks, offset, .. } => {
                 let is_mixed = self.acks.get(partition).is_some_and(|acks| acks.contains(&Acks::All));
-                let is_answer = *acks == Acks::All || *acks == Acks::Leader && !is_mixed;
-                let outcome = if is_answer { OperationOutcome::Ok } else { OperationOutcome::Info };
-                self.answer_send(client, *send, *offset, outcome, completed);
+                let is_response = *acks == Acks::All || *acks == Acks::Leader && !is_mixed;
+                let outcome = if is_response { OperationOutcome::Ok } else { OperationOutcome::Info };
+                self.complete_send(client, *send, *offset, outcome, completed);
             }
-            ClientFact::SendUnknown { send, .. } => self.answer_send(client, *send, None, OperationOutcome::Info, completed),
-            ClientFact::SendFailed { send, .. } => self.answer_send(client, *send, None, OperationOutcome::Fail, completed),
+            ClientFact::SendUnknown { send, .. } => self.complete_send(client, *send, None, OperationOutcome::Info, completed),
+            ClientFact::SendFailed { send, .. } => self.complete_send(client, *send, None, OperationOutcome::Fail, completed),
             ClientFact::SendRetried { partition, first, records, .. } => {
                 let sends = self.producers.entry(client).or_default().sends.range_mut(first..);
-                let of_partition = sends.map(|(_, send)| send).filter(|send| send.partition == *partition);
-                of_partition.take(*records as usize).for_each(|send| send.is_repeated = true);
+                let partition_sends = sends.map(|(_, send)| send).filter(|send| send.partition == *partition);
+                partition_sends.take(*records as usize).for_each(|send| send.is_retried = true);
             }
             ClientFact::TransactionCalled { call: TransactionCall::Begin, .. } => {
                 // If the previous transaction is still open, neither its commit nor its abort succeeded, so its outcome is unknown.
@@ -189,7 +189,7 @@ impl HistoryRecorder<'_> {
                 self.end_transaction(client, OperationOutcome::Fail, completed);
             }
             ClientFact::PollReturned { poll } => self.poll(event, poll),
-            ClientFact::PositionSet { partition, why, .. } => self.set_position(event, *partition, *why),
+            ClientFact::PositionSet { partition, why: reason, .. } => self.set_position(event, *partition, *reason),
             ClientFact::Subscribed { topics, .. } => self.subscribe(event, topics),
             ClientFact::PartitionsAssigned { partitions, .. }
             | ClientFact::PartitionsRevoked { partitions, .. }
@@ -209,23 +209,30 @@ impl HistoryRecorder<'_> {
         }
     }
 
-    fn send(&mut self, client: ProcessId, send: SendId, invoked: Moment) {
-        let Some((partition, value)) = self.values.invoked(client, send) else { return };
+    fn send(&mut self, client: ProcessId, send: SendId, invoked: HistoryPoint) {
+        let Some((partition, value)) = self.values.next_send(client, send) else { return };
         let action = Action { is_read: false, key: self.key(partition), value: Scalar::Number(value), offset: None };
         if let Some(transaction) = &mut self.producers.entry(client).or_default().transaction {
             transaction.sends.push((send, action));
             return;
         }
         let process = self.idle_process(client);
-        let open = OpenSend { process, invoked, action, partition, is_repeated: false };
+        let open = PendingSend { process, invoked, action, partition, is_retried: false };
         self.producers.entry(client).or_default().sends.insert(send, open);
     }
 
-    fn answer_send(&mut self, client: ProcessId, send: SendId, offset: Option<Offset>, outcome: OperationOutcome, at: Moment) {
+    fn complete_send(
+        &mut self,
+        client: ProcessId,
+        send: SendId,
+        offset: Option<Offset>,
+        outcome: OperationOutcome,
+        at: HistoryPoint,
+    ) {
         let producer = self.producers.entry(client).or_default();
         let offset = offset.map(|offset| offset.0);
         if let Some(transaction) = &mut producer.transaction
-            && let Ok(index) = transaction.sends.binary_search_by_key(&send, |(known, _)| *known)
+            && let Ok(index) = transaction.sends.binary_search_by_key(&send, |(existing, _)| *existing)
         {
             if let Some((_, action)) = transaction.sends.get_mut(index) {
                 action.offset = offset;
@@ -233,14 +240,14 @@ impl HistoryRecorder<'_> {
             return;
         }
         let Some(open) = producer.sends.remove(&send) else { return };
-        let is_doubtful = outcome == OperationOutcome::Fail && open.is_repeated;
-        let outcome = if is_doubtful { OperationOutcome::Info } else { outcome };
+        let is_indeterminate = outcome == OperationOutcome::Fail && open.is_retried;
+        let outcome = if is_indeterminate { OperationOutcome::Info } else { outcome };
         let actions = vec![Action { offset, ..open.action }];
         let send = Operation { function: Function::Send, outcome, actions, ..Operation::empty(open.process, open.invoked, at) };
         self.complete(client, send);
     }
 
-    fn end_transaction(&mut self, client: ProcessId, outcome: OperationOutcome, at: Moment) {
+    fn end_transaction(&mut self, client: ProcessId, outcome: OperationOutcome, at: HistoryPoint) {
         let Some(open) = self.producers.entry(client).or_default().transaction.take() else { return };
         if open.sends.is_empty() {
             self.producers.entry(client).or_default().idle.push(open.process);
@@ -264,9 +271,9 @@ impl HistoryRecorder<'_> {
     /// Records a completed poll. The trace does not show when a poll starts, so the start time is assumed to be the end of the
     /// consumer's previous operation.
     fn poll(&mut self, event: &Event, poll: &PollFacts) {
-        let (client, completed) = (event.process, moment(event, EntryOrder::Completed));
+        let (client, completed) = (event.process, point_at(event, EntryOrder::Completed));
         let key = self.key(poll.partition);
-        let reads_committed = self.promises.read_committed.contains(&client);
+        let reads_committed = self.guarantees.read_committed.contains(&client);
         let mut actions = Vec::with_capacity(poll.records.len());
         for record in &poll.records {
             // Jepsen's checker assumes `read_committed` consumers. A `read_uncommitted` consumer is allowed to see the records of
@@ -280,7 +287,7 @@ impl HistoryRecorder<'_> {
             return;
         }
         let name = Some(self.client(client));
-        let consumer = self.consumer(client, moment(event, EntryOrder::Invoked));
+        let consumer = self.consumer(client, point_at(event, EntryOrder::Invoked));
         let keys = std::mem::take(&mut consumer.rebalanced).into_iter().collect();
         let invoked = std::mem::replace(&mut consumer.since, completed).next();
         let operation = Operation {
@@ -295,34 +302,34 @@ impl HistoryRecorder<'_> {
 
     /// Represents an application's seek as an `:assign` operation, because Jepsen's clients have no other way to change their
     /// position.
-    fn set_position(&mut self, event: &Event, partition: TopicPartition, why: PositionReason) {
+    fn set_position(&mut self, event: &Event, partition: TopicPartition, reason: PositionReason) {
         let key = self.key(partition);
-        let consumer = self.consumer(event.process, moment(event, EntryOrder::Released));
+        let consumer = self.consumer(event.process, point_at(event, EntryOrder::Released));
         if consumer.is_member {
             return;
         }
         let is_known = !consumer.assigned.insert(key);
-        let is_own =
-            matches!(why, PositionReason::Beginning | PositionReason::End | PositionReason::Seek | PositionReason::Timestamp);
+        let is_seek =
+            matches!(reason, PositionReason::Beginning | PositionReason::End | PositionReason::Seek | PositionReason::Timestamp);
         let all: Vec<Key> = consumer.assigned.iter().copied().collect();
         // The checker forgets a position only when its partition is unassigned, so a seek first removes the partition.
-        if is_known && is_own {
+        if is_known && is_seek {
             let others = all.iter().copied().filter(|other| *other != key).collect();
-            self.assign(event.process, Function::Assign, others, moment(event, EntryOrder::Released));
+            self.assign(event.process, Function::Assign, others, point_at(event, EntryOrder::Released));
         }
-        if !is_known || is_own {
-            self.assign(event.process, Function::Assign, all, moment(event, EntryOrder::Assigned));
+        if !is_known || is_seek {
+            self.assign(event.process, Function::Assign, all, point_at(event, EntryOrder::Assigned));
         }
     }
 
     fn subscribe(&mut self, event: &Event, topics: &[String]) {
         let partitions = self.hidden.partitions_of(topics, &self.names);
         let keys = partitions.into_iter().map(|partition| self.key(partition)).collect();
-        self.consumer(event.process, moment(event, EntryOrder::Released)).is_member = true;
-        self.assign(event.process, Function::Subscribe, keys, moment(event, EntryOrder::Assigned));
+        self.consumer(event.process, point_at(event, EntryOrder::Released)).is_member = true;
+        self.assign(event.process, Function::Subscribe, keys, point_at(event, EntryOrder::Assigned));
     }
 
-    fn assign(&mut self, client: ProcessId, function: Function, keys: Vec<Key>, invoked: Moment) {
+    fn assign(&mut self, client: ProcessId, function: Function, keys: Vec<Key>, invoked: HistoryPoint) {
         let name = Some(self.client(client));
         let consumer = self.consumer(client, invoked);
         consumer.since = invoked.next();
@@ -331,7 +338,7 @@ impl HistoryRecorder<'_> {
     }
 
     /// Handles the termination of a client. The client's pending operations get an unknown outcome.
-    fn end(&mut self, client: ProcessId, at: Moment) {
+    fn end(&mut self, client: ProcessId, at: HistoryPoint) {
         self.end_transaction(client, OperationOutcome::Info, at);
         let sends = std::mem::take(&mut self.producers.entry(client).or_default().sends);
         for open in sends.into_values() {
@@ -341,7 +348,7 @@ impl HistoryRecorder<'_> {
         self.consumers.remove(&client);
     }
 
-    fn end_all(&mut self, at: Moment) {
+    fn end_all(&mut self, at: HistoryPoint) {
         let clients: Vec<ProcessId> = self.producers.keys().copied().collect();
         clients.into_iter().for_each(|client| self.end(client, at));
     }
@@ -356,7 +363,7 @@ impl HistoryRecorder<'_> {
         self.processes - 1
     }
 
-    fn consumer(&mut self, client: ProcessId, since: Moment) -> &mut RecordedConsumer {
+    fn consumer(&mut self, client: ProcessId, since: HistoryPoint) -> &mut RecordedConsumer {
         if !self.consumers.contains_key(&client) {
             let process = self.new_process();
             let new = RecordedConsumer { process, since, assigned: BTreeSet::new(), is_member: false, rebalanced: BTreeSet::new() };
@@ -374,8 +381,8 @@ impl HistoryRecorder<'_> {
     }
 
     fn key(&mut self, partition: TopicPartition) -> Key {
-        if let Some(known) = self.keys.get(&partition) {
-            return *known;
+        if let Some(existing) = self.keys.get(&partition) {
+            return *existing;
         }
         let number = u32::try_from(self.history.keys.len()).unwrap_or(u32::MAX);
         self.history.keys.push(Scalar::Number(i64::from(number)));
@@ -386,7 +393,7 @@ impl HistoryRecorder<'_> {
 }
 
 impl Operation {
-    fn empty(process: i64, invoked: Moment, completed: Moment) -> Self {
+    fn empty(process: i64, invoked: HistoryPoint, completed: HistoryPoint) -> Self {
         Self {
             process,
             function: Function::Other,

@@ -8,7 +8,7 @@ use crate::protocol::NewTopic;
 use crate::scenario::Scenario;
 
 /// The order in which a scenario's tables are printed. Unlisted tables come first.
-const ORDER: [&str; 15] = [
+const TABLE_ORDER: [&str; 15] = [
     "cluster",
     "variants",
     "servers",
@@ -27,16 +27,16 @@ const ORDER: [&str; 15] = [
 ];
 
 /// The top-level keys that are printed first.
-const GENERAL: [&str; 2] = ["name", "story"];
+const TOP_LEVEL_KEYS: [&str; 2] = ["name", "story"];
 
 /// The keys that identify a table, which are printed before its other keys.
-const FIRST: [&str; 6] = ["name", "id", "at", "after", "topic", "group"];
+const ID_KEYS: [&str; 6] = ["name", "id", "at", "after", "topic", "group"];
 
 /// The maximum line length for inline tables. Longer tables are printed as sections.
 const COLUMNS: usize = 120;
 
 /// The keys that only describe or evaluate a run and do not affect its events.
-const COMMENTARY: [&str; 9] = ["story", "fixed-by", "sources", "kind", "expect", "rules", "lesson", "guide", "services"];
+const DESCRIPTIVE_KEYS: [&str; 9] = ["story", "fixed-by", "sources", "kind", "expect", "rules", "lesson", "guide", "services"];
 
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct Draft(pub(super) Table);
@@ -44,24 +44,24 @@ pub(super) struct Draft(pub(super) Table);
 impl Draft {
     /// Creates an editable copy of the scenario as it runs with `seed`. The copy includes any overridden settings and omits the
     /// keys that only describe the scenario. Returns `None` if the scenario cannot be expressed as text.
-    pub(super) fn of(scenario: &Scenario, seed: u64) -> Option<Self> {
-        let drawn = scenario.drawn(seed);
+    pub(super) fn for_seed(scenario: &Scenario, seed: u64) -> Option<Self> {
+        let sampled = scenario.for_seed(seed);
         let mut draft = Self::parse(scenario)?;
-        for key in COMMENTARY.into_iter().chain(["vary"]) {
+        for key in DESCRIPTIVE_KEYS.into_iter().chain(["vary"]) {
             draft.0.remove(key);
         }
         // A seed that exceeds the range of `toml`'s integers is stored as a string, which `text` prints without quotes.
         let value = i64::try_from(seed).map_or_else(|_| Value::String(format!("{seed:#x}")), Value::Integer);
         draft.0.insert("seed".to_owned(), value);
-        for (key, value) in scenario.settings.iter().chain(&scenario.draws(seed)) {
+        for (key, value) in scenario.settings.iter().chain(&scenario.sampled_settings(seed)) {
             draft = draft.with_setting(key, value);
         }
-        if let (Some(Value::Table(table)), Some(chaos)) = (draft.0.get_mut("chaos"), &drawn.chaos) {
+        if let (Some(Value::Table(table)), Some(chaos)) = (draft.0.get_mut("chaos"), &sampled.chaos) {
             table.remove("swarm");
             let kinds = chaos.kinds.iter().map(|kind| Value::String(kind.word().to_owned()));
             table.insert("kinds".to_owned(), Value::Array(kinds.collect()));
         }
-        for client in scenario.left_out(seed).clients {
+        for client in scenario.omissions(seed).clients {
             draft.disable(&client);
         }
         Some(draft)
@@ -83,12 +83,12 @@ impl Draft {
     /// Adds a setting to the scenario. A switch for an older Kafka behavior goes into `[variants]`, and any other setting becomes a
     /// `[[vary]]` entry with a single value.
     fn with_setting(self, key: &str, value: &str) -> Self {
-        let mut named = self.clone();
-        let variants = named.0.entry("variants").or_insert_with(|| Value::Table(Table::new()));
+        let mut as_variant = self.clone();
+        let variants = as_variant.0.entry("variants").or_insert_with(|| Value::Table(Table::new()));
         if let Value::Table(variants) = variants {
             variants.insert(key.to_owned(), Value::String(value.to_owned()));
-            if named.read().is_some() {
-                return named;
+            if as_variant.to_scenario().is_some() {
+                return as_variant;
             }
         }
         let mut option = self;
@@ -121,29 +121,29 @@ impl Draft {
         self.0.get(key).and_then(Value::as_array).map_or(0, Vec::len)
     }
 
-    pub(super) fn read(&self) -> Option<Scenario> {
-        self.read_like(&[])
+    pub(super) fn to_scenario(&self) -> Option<Scenario> {
+        self.to_scenario_ordered(&[])
     }
 
     /// Like [`Self::read`], but keeps the settings of `topics` in their order, which determines the bytes of the metadata log.
-    pub(super) fn read_like(&self, topics: &[NewTopic]) -> Option<Scenario> {
+    pub(super) fn to_scenario_ordered(&self, topics: &[NewTopic]) -> Option<Scenario> {
         Scenario::read(&self.text(topics), "small.toml").ok()
     }
 
     fn text(&self, topics: &[NewTopic]) -> String {
         let mut text = String::new();
         // Writing to a `String` cannot fail.
-        let mut general: Vec<_> = self.0.iter().filter(|(_, value)| !is_section(value)).collect();
-        general.sort_by_key(|(key, _)| GENERAL.iter().position(|first| first == key).unwrap_or(GENERAL.len()));
-        for (key, value) in general {
+        let mut top_level: Vec<_> = self.0.iter().filter(|(_, value)| !is_section(value)).collect();
+        top_level.sort_by_key(|(key, _)| TOP_LEVEL_KEYS.iter().position(|first| first == key).unwrap_or(TOP_LEVEL_KEYS.len()));
+        for (key, value) in top_level {
             let _ = match value {
                 Value::String(seed) if key == "seed" => writeln!(text, "{key} = {seed}"),
                 value => writeln!(text, "{key} = {value}"),
             };
         }
-        let place = |key: &str| ORDER.iter().position(|known| *known == key);
+        let rank = |key: &str| TABLE_ORDER.iter().position(|candidate| *candidate == key);
         let mut sections: Vec<_> = self.0.iter().filter(|(_, value)| is_section(value)).collect();
-        sections.sort_by_key(|(key, _)| place(key));
+        sections.sort_by_key(|(key, _)| rank(key));
         // Prefer inline tables for readability. Print the inline tables first, because in TOML every key after a section header
         // belongs to that section.
         let (short, long): (Vec<_>, Vec<_>) = sections.into_iter().partition(|(key, value)| inline(key, value, topics).is_some());
@@ -187,8 +187,8 @@ fn is_section(value: &Value) -> bool {
     }
 }
 
-fn write_section(text: &mut String, head: &str, table: &Table, topics: &[NewTopic]) {
-    let _ = writeln!(text, "\n{head}");
+fn write_section(text: &mut String, header: &str, table: &Table, topics: &[NewTopic]) {
+    let _ = writeln!(text, "\n{header}");
     for entry in entries(table, topics) {
         let _ = writeln!(text, "{entry}");
     }
@@ -196,23 +196,23 @@ fn write_section(text: &mut String, head: &str, table: &Table, topics: &[NewTopi
 
 /// Formats a table's entries, with the identifying keys first.
 fn entries(table: &Table, topics: &[NewTopic]) -> Vec<String> {
-    let plain = |(key, value): (&String, &Value)| format!("{} = {value}", written(key));
+    let format_entry = |(key, value): (&String, &Value)| format!("{} = {value}", format_key(key));
     let topic = topics.iter().find(|topic| table.get("name").and_then(Value::as_str) == Some(&topic.name));
     let entry = |(key, value): (&String, &Value)| match topic.zip(value.as_table().filter(|_| key == "config")) {
         Some((topic, config)) => {
             let mut settings: Vec<_> = config.iter().collect();
-            settings.sort_by_key(|(key, _)| topic.config.iter().position(|(own, _)| own == *key));
-            format!("config = {{ {} }}", settings.into_iter().map(plain).collect::<Vec<_>>().join(", "))
+            settings.sort_by_key(|(key, _)| topic.config.iter().position(|(candidate, _)| candidate == *key));
+            format!("config = {{ {} }}", settings.into_iter().map(format_entry).collect::<Vec<_>>().join(", "))
         }
-        None => plain((key, value)),
+        None => format_entry((key, value)),
     };
     let mut entries: Vec<_> = table.iter().collect();
-    entries.sort_by_key(|(key, _)| FIRST.iter().position(|first| first == key).unwrap_or(FIRST.len()));
+    entries.sort_by_key(|(key, _)| ID_KEYS.iter().position(|first| first == key).unwrap_or(ID_KEYS.len()));
     entries.into_iter().map(entry).collect()
 }
 
 /// Formats a TOML key, adding quotes if the key contains dots or other special characters.
-fn written(key: &str) -> String {
-    let is_bare = key.chars().all(|letter| letter.is_ascii_alphanumeric() || letter == '-' || letter == '_');
+fn format_key(key: &str) -> String {
+    let is_bare = key.chars().all(|ch| ch.is_ascii_alphanumeric() || ch == '-' || ch == '_');
     if is_bare { key.to_owned() } else { Value::String(key.to_owned()).to_string() }
 }

@@ -5,7 +5,7 @@ use toml::{Table, Value};
 
 use super::draft::Draft;
 use crate::scenario::fault_kinds::{Bounds, Ending, FaultKind};
-use crate::scenario::{read_time, time_text};
+use crate::scenario::{format_time, read_time};
 use crate::time::Duration;
 
 /// The lists in a scenario that the shrinker can shorten. The lists are ordered by how many events their elements generate, highest
@@ -14,22 +14,22 @@ pub(super) const LISTS: [&str; 10] =
     ["faults", "admin", "consumers", "producers", "topics", "servers", "clocks", "vary", "choices", "network"];
 
 /// The units to which times are rounded, in microseconds, largest first.
-const ROUND: [u64; 4] = [1_000_000, 100_000, 10_000, 1_000];
+const ROUNDING_UNITS: [u64; 4] = [1_000_000, 100_000, 10_000, 1_000];
 
 /// Returns candidate scenarios that each omit `size` consecutive elements of `list`, along with everything that refers to those
 /// elements.
-pub(super) fn without_neighbours(draft: &Draft, list: &str, size: usize) -> Vec<Draft> {
+pub(super) fn without_chunks(draft: &Draft, list: &str, size: usize) -> Vec<Draft> {
     let count = draft.count(list);
     let starts = (0..count).step_by(size.max(1));
     let removed = starts.map(|start| {
         let mut smaller = draft.clone();
         let end = (start + size).min(count);
-        let gone: Vec<Value> = smaller.list(list).drain(start..end).collect();
+        let dropped: Vec<Value> = smaller.list(list).drain(start..end).collect();
         if smaller.list(list).is_empty() {
             smaller.0.remove(list);
         }
-        for name in gone.iter().filter_map(name_of) {
-            remove_users(&mut smaller, &name);
+        for name in dropped.iter().filter_map(name_of) {
+            remove_dependents(&mut smaller, &name);
         }
         smaller
     });
@@ -38,19 +38,19 @@ pub(super) fn without_neighbours(draft: &Draft, list: &str, size: usize) -> Vec<
 
 /// Returns candidate scenarios that each disable `size` consecutive clients. Removing a client would renumber the later clients and
 /// change their random choices, but disabling a client does not.
-pub(super) fn with_silent_neighbours(draft: &Draft, list: &str, size: usize) -> Vec<Draft> {
+pub(super) fn with_disabled_clients(draft: &Draft, list: &str, size: usize) -> Vec<Draft> {
     let starts = (0..draft.count(list)).step_by(size.max(1));
-    let silenced = starts.map(|start| {
+    let candidates = starts.map(|start| {
         let mut smaller = draft.clone();
         let tables = smaller.list(list).iter_mut().skip(start).take(size).filter_map(Value::as_table_mut);
-        tables.for_each(silence);
+        tables.for_each(disable_client);
         smaller
     });
-    silenced.collect()
+    candidates.collect()
 }
 
 /// Disables a client, and removes the keys that no longer matter.
-pub(super) fn silence(client: &mut Table) {
+pub(super) fn disable_client(client: &mut Table) {
     client.retain(|key, _| ["id", "number", "count", "topic", "topics", "pattern", "assign", "group"].contains(&key));
     client.insert("disabled".to_owned(), Value::Boolean(true));
 }
@@ -76,10 +76,10 @@ fn name_of(table: &Value) -> Option<String> {
 
 /// Removes everything that depends on `name`, such as a topic's producers or any fault that has no other target. If a region lists
 /// the removed client, the region is kept and only the client's name is deleted.
-fn remove_users(draft: &mut Draft, name: &str) {
+fn remove_dependents(draft: &mut Draft, name: &str) {
     let regions = draft.0.get_mut("regions").and_then(Value::as_array_mut).into_iter().flatten();
-    for machines in regions.filter_map(|region| region.get_mut("machines")?.as_array_mut()) {
-        machines.retain(|machine| machine.as_str() != Some(name));
+    for members in regions.filter_map(|region| region.get_mut("machines")?.as_array_mut()) {
+        members.retain(|member| member.as_str() != Some(name));
     }
     for list in LISTS {
         if let Some(Value::Array(tables)) = draft.0.get_mut(list) {
@@ -92,9 +92,9 @@ fn remove_users(draft: &mut Draft, name: &str) {
 }
 
 fn mentions(value: &Value, name: &str) -> bool {
-    let is_of_name = |letter: char| letter.is_alphanumeric() || letter == '_';
+    let is_name_char = |ch: char| ch.is_alphanumeric() || ch == '_';
     match value {
-        Value::String(text) => text.split(|letter| !is_of_name(letter)).any(|word| word == name) || text == name,
+        Value::String(text) => text.split(|ch| !is_name_char(ch)).any(|word| word == name) || text == name,
         // If the list contains other names, this name can be removed without removing the whole table.
         Value::Array(items) => items.len() == 1 && items.iter().any(|item| mentions(item, name)),
         Value::Table(table) => table.values().any(|value| mentions(value, name)),
@@ -104,21 +104,21 @@ fn mentions(value: &Value, name: &str) -> bool {
 
 /// Returns candidate scenarios that each omit one TOML value.
 pub(super) fn without_values(draft: &Draft) -> Vec<Draft> {
-    variations(&Value::Table(draft.0.clone()), true, &|_| Vec::new()).into_iter().filter_map(draft_of).collect()
+    variations(&Value::Table(draft.0.clone()), true, &|_| Vec::new()).into_iter().filter_map(to_draft).collect()
 }
 
 /// Returns candidate scenarios in which one time is rounded or one number is reduced.
 pub(super) fn with_simpler_values(draft: &Draft) -> Vec<Draft> {
-    variations(&Value::Table(draft.0.clone()), false, &simpler).into_iter().filter_map(draft_of).collect()
+    variations(&Value::Table(draft.0.clone()), false, &simpler_values).into_iter().filter_map(to_draft).collect()
 }
 
-fn draft_of(value: Value) -> Option<Draft> {
+fn to_draft(value: Value) -> Option<Draft> {
     if let Value::Table(table) = value { Some(Draft(table)) } else { None }
 }
 
 /// Returns copies of `value` that each contain one change at some nesting level.
-fn variations(value: &Value, removes: bool, simpler: &dyn Fn(&Value) -> Vec<Value>) -> Vec<Value> {
-    let mut all = Vec::new();
+fn variations(value: &Value, removes: bool, simplify: &dyn Fn(&Value) -> Vec<Value>) -> Vec<Value> {
+    let mut candidates = Vec::new();
     match value {
         Value::Table(table) => {
             for (key, inner) in table {
@@ -128,15 +128,15 @@ fn variations(value: &Value, removes: bool, simpler: &dyn Fn(&Value) -> Vec<Valu
                 if removes && !is_kept {
                     let rest: Table =
                         table.iter().filter(|(other, _)| *other != key).map(|(key, value)| (key.clone(), value.clone())).collect();
-                    all.push(Value::Table(rest));
+                    candidates.push(Value::Table(rest));
                 }
                 if is_kept {
                     continue;
                 }
-                for changed in variations(inner, removes, simpler) {
+                for changed in variations(inner, removes, simplify) {
                     let mut table = table.clone();
                     table.insert(key.clone(), changed);
-                    all.push(Value::Table(table));
+                    candidates.push(Value::Table(table));
                 }
             }
         }
@@ -145,23 +145,23 @@ fn variations(value: &Value, removes: bool, simpler: &dyn Fn(&Value) -> Vec<Valu
                 if removes && items.len() > 1 {
                     let mut rest = items.clone();
                     rest.remove(index);
-                    all.push(if rest.len() == 1 && !inner.is_table() { rest.remove(0) } else { Value::Array(rest) });
+                    candidates.push(if rest.len() == 1 && !inner.is_table() { rest.remove(0) } else { Value::Array(rest) });
                 }
-                for changed in variations(inner, removes, simpler) {
+                for changed in variations(inner, removes, simplify) {
                     let mut items = items.clone();
-                    if let Some(place) = items.get_mut(index) {
-                        *place = changed;
+                    if let Some(slot) = items.get_mut(index) {
+                        *slot = changed;
                     }
-                    all.push(Value::Array(items));
+                    candidates.push(Value::Array(items));
                 }
             }
         }
-        _ => all.extend(simpler(value)),
+        _ => candidates.extend(simplify(value)),
     }
-    all
+    candidates
 }
 
-fn simpler(value: &Value) -> Vec<Value> {
+fn simpler_values(value: &Value) -> Vec<Value> {
     match value {
         Value::Integer(number) if *number > 1 => {
             let mut smaller = vec![1, number / 2, number - 1];
@@ -171,10 +171,10 @@ fn simpler(value: &Value) -> Vec<Value> {
         }
         Value::String(text) => {
             let Ok(Duration(time)) = read_time(text) else { return Vec::new() };
-            let rounder = ROUND.into_iter().filter(|unit| time % unit != 0).map(|unit| (time + unit / 2) / unit * unit);
-            let mut times: Vec<u64> = rounder.filter(|rounder| *rounder > 0).collect();
+            let rounded = ROUNDING_UNITS.into_iter().filter(|unit| time % unit != 0).map(|unit| (time + unit / 2) / unit * unit);
+            let mut times: Vec<u64> = rounded.filter(|rounded| *rounded > 0).collect();
             times.dedup();
-            times.into_iter().map(|time| Value::String(time_text(Duration(time)))).collect()
+            times.into_iter().map(|time| Value::String(format_time(Duration(time)))).collect()
         }
         _ => Vec::new(),
     }
@@ -182,10 +182,10 @@ fn simpler(value: &Value) -> Vec<Value> {
 
 /// Returns candidate scenarios that end sooner, shortest first. Faults and admin commands that would start after the new end are
 /// removed.
-pub(super) fn sooner(draft: &Draft) -> Vec<Draft> {
+pub(super) fn with_shorter_duration(draft: &Draft) -> Vec<Draft> {
     let Some(duration) = time_of(&draft.0, "duration") else { return Vec::new() };
     let parts = [1, 2, 4, 6, 8, 9].map(|tenths| Duration(duration.0 * tenths / 10));
-    parts.into_iter().map(|end| ends_at(draft, end)).collect()
+    parts.into_iter().map(|end| truncate_at(draft, end)).collect()
 }
 
 fn time_of(table: &Table, key: &str) -> Option<Duration> {
@@ -193,17 +193,17 @@ fn time_of(table: &Table, key: &str) -> Option<Duration> {
 }
 
 /// Shortens the run, and removes everything that would start after its new end.
-pub(super) fn ends_at(draft: &Draft, end: Duration) -> Draft {
-    let mut sooner = draft.clone();
-    let end_text = || Value::String(time_text(end));
-    sooner.0.insert("duration".to_owned(), end_text());
+pub(super) fn truncate_at(draft: &Draft, end: Duration) -> Draft {
+    let mut shortened = draft.clone();
+    let end_text = || Value::String(format_time(end));
+    shortened.0.insert("duration".to_owned(), end_text());
     for list in ["faults", "admin"] {
-        let tables = sooner.list(list);
+        let tables = shortened.list(list);
         tables.retain(|table| table.as_table().and_then(|table| time_of(table, "at")).is_none_or(|at| at < end));
         for table in tables.iter_mut().filter_map(Value::as_table_mut) {
-            let begins = time_of(table, "at").unwrap_or_default();
+            let start_time = time_of(table, "at").unwrap_or_default();
             for key in Ending::KEYS {
-                if time_of(table, key).is_some_and(|after| begins.plus(after) >= end) {
+                if time_of(table, key).is_some_and(|after| start_time.plus(after) >= end) {
                     table.remove(key);
                     // Except for a crash or a clock jump, a fault that never ends requires `heal = "never"`.
                     if !fault_kind(table).is_some_and(|kind| matches!(kind.ending, Ending::Restart | Ending::Undo)) {
@@ -213,11 +213,11 @@ pub(super) fn ends_at(draft: &Draft, end: Duration) -> Draft {
             }
         }
         if tables.is_empty() {
-            sooner.0.remove(list);
+            shortened.0.remove(list);
         }
     }
     for list in ["producers", "consumers"] {
-        let clients = sooner.0.get_mut(list).and_then(Value::as_array_mut).into_iter().flatten();
+        let clients = shortened.0.get_mut(list).and_then(Value::as_array_mut).into_iter().flatten();
         clients.filter_map(Value::as_table_mut).for_each(|client| end_client_at(client, end));
     }
     let mut clamp = |table: &mut Table| {
@@ -225,20 +225,20 @@ pub(super) fn ends_at(draft: &Draft, end: Duration) -> Draft {
             table.insert("until".to_owned(), end_text());
         }
     };
-    if let Some(chaos) = sooner.0.get_mut("chaos").and_then(Value::as_table_mut) {
+    if let Some(chaos) = shortened.0.get_mut("chaos").and_then(Value::as_table_mut) {
         clamp(chaos);
     }
-    let producers = sooner.0.get_mut("producers").and_then(Value::as_array_mut);
+    let producers = shortened.0.get_mut("producers").and_then(Value::as_array_mut);
     let loads = producers.into_iter().flatten().filter_map(|producer| producer.get_mut("load").and_then(Value::as_table_mut));
     loads.for_each(&mut clamp);
-    sooner
+    shortened
 }
 
 /// Removes the parts of a client's table that would start at or after `end`.
 fn end_client_at(client: &mut Table, end: Duration) {
     let is_late = |table: &Table, key| time_of(table, key).is_some_and(|at| at >= end);
     if is_late(client, "start") {
-        return silence(client);
+        return disable_client(client);
     }
     if is_late(client, "stop") {
         client.remove("stop");
@@ -254,17 +254,17 @@ fn end_client_at(client: &mut Table, end: Duration) {
 }
 
 /// The amounts by which faults are moved, in microseconds, smallest first.
-const MOVES: [i64; 12] = [1_000, -1_000, 5_000, -5_000, 20_000, -20_000, 50_000, -50_000, 100_000, -100_000, 200_000, -200_000];
+const SHIFTS: [i64; 12] = [1_000, -1_000, 5_000, -5_000, 20_000, -20_000, 50_000, -50_000, 100_000, -100_000, 200_000, -200_000];
 
 /// Returns candidate scenarios in which one fault fires slightly earlier or later. Disabling randomness shifts the timing of the
 /// run, and moving a fault can compensate for the shift.
 pub(super) fn with_moved_fault(draft: &Draft) -> Vec<Draft> {
-    let moves = MOVES.into_iter().flat_map(|by| (0..draft.count("faults")).map(move |fault| (fault, by)));
-    let moved = moves.filter_map(|(fault, by)| {
+    let moves = SHIFTS.into_iter().flat_map(|shift| (0..draft.count("faults")).map(move |fault| (fault, shift)));
+    let moved = moves.filter_map(|(fault, shift)| {
         let mut moved = draft.clone();
         let table = moved.list("faults").get_mut(fault)?.as_table_mut()?;
-        let at = time_of(table, "at")?.0.checked_add_signed(by)?;
-        table.insert("at".to_owned(), Value::String(time_text(Duration(at))));
+        let at = time_of(table, "at")?.0.checked_add_signed(shift)?;
+        table.insert("at".to_owned(), Value::String(format_time(Duration(at))));
         Some(moved)
     });
     moved.collect()
@@ -272,13 +272,13 @@ pub(super) fn with_moved_fault(draft: &Draft) -> Vec<Draft> {
 
 /// Returns candidate scenarios in which everything happens earlier, starting with the largest shift. Removing idle time reduces the
 /// number of heartbeat and fetch events.
-pub(super) fn earlier(draft: &Draft) -> Vec<Draft> {
+pub(super) fn with_earlier_times(draft: &Draft) -> Vec<Draft> {
     let Some(duration) = time_of(&draft.0, "duration") else { return Vec::new() };
     // Shift by multiples of 100 ms, so that round times stay round.
     let parts = [8, 6, 5, 4, 3, 2, 1].map(|tenths| duration.0 * tenths / 10 / 100_000 * 100_000);
-    let shifted = parts.into_iter().filter(|by| *by > 0).map(|by| {
+    let shifted = parts.into_iter().filter(|shift| *shift > 0).map(|shift| {
         let mut shifted = draft.clone();
-        shift_after(&mut shifted.0, Duration::ZERO, Duration(by));
+        shift_after(&mut shifted.0, Duration::ZERO, Duration(shift));
         shifted
     });
     shifted.collect()
@@ -286,38 +286,40 @@ pub(super) fn earlier(draft: &Draft) -> Vec<Draft> {
 
 /// Returns candidate scenarios that each shorten one gap between scheduled actions, starting with the longest gap. Shorter gaps
 /// help because even an idle cluster generates heartbeat and fetch events.
-pub(super) fn closer(draft: &Draft) -> Vec<Draft> {
+pub(super) fn with_shorter_gaps(draft: &Draft) -> Vec<Draft> {
     let tables = ["faults", "admin"].into_iter().filter_map(|list| draft.0.get(list)?.as_array()).flatten();
     let mut times: Vec<Duration> = tables.filter_map(|table| time_of(table.as_table()?, "at")).collect();
     times.extend(time_of(&draft.0, "duration"));
     times.sort_unstable();
     let mut pauses: Vec<(Duration, Duration)> =
         times.windows(2).filter_map(|pair| Some((Duration(pair.get(1)?.0 - pair.first()?.0), *pair.first()?))).collect();
-    pauses.sort_unstable_by(|one, other| other.cmp(one));
+    pauses.sort_unstable_by(|a, other| other.cmp(a));
     let shorter = pauses.into_iter().filter(|(pause, _)| pause.0 >= 400_000).flat_map(|(pause, from)| {
         [4, 2].map(|part| {
-            let mut closer = draft.clone();
-            shift_after(&mut closer.0, from, Duration((pause.0 - pause.0 / part) / 100_000 * 100_000));
-            closer
+            let mut candidate = draft.clone();
+            shift_after(&mut candidate.0, from, Duration((pause.0 - pause.0 / part) / 100_000 * 100_000));
+            candidate
         })
     });
     shorter.collect()
 }
 
 /// The scenario keys whose values are points in time. Under any other key, a time is a duration.
-const POINTS: [&str; 6] = ["at", "from", "until", "start", "stop", "duration"];
+const TIME_KEYS: [&str; 6] = ["at", "from", "until", "start", "stop", "duration"];
 
-/// Subtracts `by` from every scheduled time after `from`. The adjusted times are never earlier than `from`.
-fn shift_after(table: &mut Table, from: Duration, by: Duration) {
+/// Subtracts `shift` from every scheduled time after `from`. The adjusted times are never earlier than `from`.
+fn shift_after(table: &mut Table, from: Duration, shift: Duration) {
     for (key, value) in table.iter_mut() {
         match value {
-            Value::String(text) if POINTS.contains(&key.as_str()) => {
+            Value::String(text) if TIME_KEYS.contains(&key.as_str()) => {
                 if let Some(time) = read_time(text).ok().filter(|time| *time > from) {
-                    *text = time_text(Duration(time.0.saturating_sub(by.0).max(from.0)));
+                    *text = format_time(Duration(time.0.saturating_sub(shift.0).max(from.0)));
                 }
             }
-            Value::Table(inner) => shift_after(inner, from, by),
-            Value::Array(items) => items.iter_mut().filter_map(Value::as_table_mut).for_each(|inner| shift_after(inner, from, by)),
+            Value::Table(inner) => shift_after(inner, from, shift),
+            Value::Array(items) => {
+                items.iter_mut().filter_map(Value::as_table_mut).for_each(|inner| shift_after(inner, from, shift))
+            }
             _ => {}
         }
     }
@@ -327,9 +329,9 @@ fn shift_after(table: &mut Table, from: Duration, by: Duration) {
 pub(super) fn with_half_times(draft: &Draft) -> Vec<Draft> {
     let half = |value: &Value| {
         let time = value.as_str().and_then(|text| read_time(text).ok()).filter(|time| time.0 >= 20_000);
-        time.map(|time| Value::String(time_text(Duration(time.0 / 20_000 * 10_000)))).into_iter().collect()
+        time.map(|time| Value::String(format_time(Duration(time.0 / 20_000 * 10_000)))).into_iter().collect()
     };
-    variations(&Value::Table(draft.0.clone()), false, &half).into_iter().filter_map(draft_of).collect()
+    variations(&Value::Table(draft.0.clone()), false, &half).into_iter().filter_map(to_draft).collect()
 }
 
 /// Returns the candidate scenario itself, followed by `count` copies with different seeds.

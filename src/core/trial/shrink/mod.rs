@@ -12,11 +12,11 @@
 //! | `edits` | generates the candidate changes |
 //! | `symptom` | decides whether a candidate fails in the same way as the original |
 //! | `search` | tries the candidates in order |
-//! | `own` | shrinks scenarios that fail a custom test |
+//! | `custom` | shrinks scenarios that fail a custom test |
 
+mod custom;
 mod draft;
 mod edits;
-mod own;
 mod scripted;
 mod search;
 mod symptom;
@@ -26,10 +26,10 @@ use std::ops::ControlFlow;
 
 use toml::Value;
 
+pub use self::custom::{Test, TestOutcome, shrink_by};
 use self::draft::Draft;
-pub use self::own::{Test, Tested, shrink_by};
-use self::search::{BUDGET, Measured, Search};
-use self::symptom::{Run, Symptom};
+use self::search::{BUDGET, Measurement, Search};
+use self::symptom::{RunConfig, Symptom};
 use super::Trial;
 use super::batch::{COUNTS, Failure};
 use super::explore::Plan;
@@ -110,9 +110,9 @@ pub enum ShrinkError {
 impl fmt::Display for ShrinkError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::NotShown { seed, shows } if shows.is_empty() => write!(f, "seed {seed:#x} violates no check"),
-            Self::NotShown { seed, shows } => {
-                write!(f, "seed {seed:#x} does not reproduce the requested failure; it violates {}", shows.join(", "))
+            Self::NotShown { seed, shows: violated } if violated.is_empty() => write!(f, "seed {seed:#x} violates no check"),
+            Self::NotShown { seed, shows: violated } => {
+                write!(f, "seed {seed:#x} does not reproduce the requested failure; it violates {}", violated.join(", "))
             }
             Self::NotInText => {
                 write!(f, "parts of this scenario cannot be written as TOML, so no scenario file can reproduce the run")
@@ -130,7 +130,7 @@ impl Failure {
     ///
     /// Returns an error if the run does not reproduce the failure or if the scenario cannot be expressed as text.
     pub fn shrink(&self, scenario: &Scenario) -> Result<Shrunk, ShrinkError> {
-        self.shrink_with_jobs(scenario, Plan::of(0..0).jobs)
+        self.shrink_with_jobs(scenario, Plan::from_seeds(0..0).jobs)
     }
 
     /// Like [`Failure::shrink`], but runs at most `jobs` candidate scenarios in parallel.
@@ -160,7 +160,7 @@ pub fn shrink(
     goal: &Goal,
     progress: &mut dyn FnMut(&Size) -> ControlFlow<()>,
 ) -> Result<Shrunk, ShrinkError> {
-    shrink_with_jobs(scenario, seed, goal, Plan::of(0..0).jobs, progress)
+    shrink_with_jobs(scenario, seed, goal, Plan::from_seeds(0..0).jobs, progress)
 }
 
 /// Like [`shrink`], but runs at most `jobs` candidate scenarios in parallel. The result does not depend on `jobs`.
@@ -176,11 +176,11 @@ pub fn shrink_with_jobs(
     progress: &mut dyn FnMut(&Size) -> ControlFlow<()>,
 ) -> Result<Shrunk, ShrinkError> {
     let Some((symptom, before)) = Symptom::find(scenario, seed, goal) else {
-        let checks = Trial::of(scenario).keep_trace(false).run(seed).checks;
-        let shows = checks.iter().filter(|check| check.status == Status::Violated).map(|check| check.name);
-        return Err(ShrinkError::NotShown { seed, shows: shows.collect() });
+        let checks = Trial::new(scenario).keep_trace(false).run(seed).checks;
+        let violated = checks.iter().filter(|check| check.status == Status::Violated).map(|check| check.name);
+        return Err(ShrinkError::NotShown { seed, shows: violated.collect() });
     };
-    let mut draft = Draft::of(scenario, seed).ok_or(ShrinkError::NotInText)?;
+    let mut draft = Draft::for_seed(scenario, seed).ok_or(ShrinkError::NotInText)?;
     let mut notes = Vec::new();
     if let Some(wait) = symptom.wait_without_faults() {
         draft.0.retain(|key, _| key != "faults" && key != "chaos");
@@ -192,11 +192,11 @@ pub fn shrink_with_jobs(
     }
     let evaluate = |candidate: &Scenario, limit: u64| {
         let (summary, cost) = symptom.test(candidate, limit);
-        (summary.map(|summary| Measured::of(candidate, &summary)), cost)
+        (summary.map(|summary| Measurement::from_run(candidate, &summary)), cost)
     };
-    let measured = draft.read().and_then(|candidate| evaluate(&candidate, u64::MAX).0).ok_or(ShrinkError::NotInText)?;
-    let mut search = Search::new((draft, measured), &evaluate, jobs, BUDGET, progress);
-    search.go();
+    let measurement = draft.to_scenario().and_then(|candidate| evaluate(&candidate, u64::MAX).0).ok_or(ShrinkError::NotInText)?;
+    let mut search = Search::new((draft, measurement), &evaluate, jobs, BUDGET, progress);
+    search.run();
     let size = search.size();
     let scenario = describe(search.best, goal, &symptom);
     if scenario.chaos.is_some() {
@@ -205,7 +205,7 @@ pub fn shrink_with_jobs(
                 .to_owned(),
         );
     }
-    for fault in search.measured.idle_faults.iter().filter_map(|index| scenario.faults.get(*index)) {
+    for fault in search.measurement.unused_faults.iter().filter_map(|index| scenario.faults.get(*index)) {
         notes.push(format!("This fault has no measurable effect, but the failure did not occur without it: {}", fault.text));
     }
     Ok(Shrunk { scenario, before, size, notes })
@@ -219,10 +219,10 @@ pub fn shrink_with_jobs(
 /// Returns an error if the scenario cannot be expressed as text.
 pub fn script_random_faults(scenario: &Scenario, seed: u64) -> Result<Scenario, ShrinkError> {
     let script = || {
-        let draft = Draft::of(scenario, seed).filter(|_| scenario.matches_text())?;
-        let mut scripted = scripted::with_scripted_faults(&draft, &draft.read()?)?;
+        let draft = Draft::for_seed(scenario, seed).filter(|_| scenario.matches_text())?;
+        let mut scripted = scripted::with_scripted_faults(&draft, &draft.to_scenario()?)?;
         scripted.0.extend(Draft::parse(scenario)?.0.into_iter().filter(|(key, _)| key == "expect"));
-        scripted.read_like(&scenario.drawn(seed).topics)
+        scripted.to_scenario_ordered(&scenario.for_seed(seed).topics)
     };
     script().ok_or(ShrinkError::NotInText)
 }
@@ -230,8 +230,8 @@ pub fn script_random_faults(scenario: &Scenario, seed: u64) -> Result<Scenario, 
 /// Extends the expected result with the other problems that the shrunk run has, such as skipped records, so that `run` passes for
 /// as long as it reproduces the failure.
 fn allow_remaining_problems(draft: &mut Draft) {
-    let Some(scenario) = draft.read() else { return };
-    let verdict = Trial::of(&scenario).keep_trace(false).run(scenario.seed).verdict;
+    let Some(scenario) = draft.to_scenario() else { return };
+    let verdict = Trial::new(&scenario).keep_trace(false).run(scenario.seed).verdict;
     let allowed: std::collections::BTreeSet<_> =
         verdict.failures.iter().filter_map(super::verdict::FailureReason::allowance).collect();
     if !allowed.is_empty()
@@ -243,10 +243,10 @@ fn allow_remaining_problems(draft: &mut Draft) {
 
 /// Adds a name, a description and the expected result to the shrunk scenario.
 fn describe(mut draft: Draft, goal: &Goal, symptom: &Symptom) -> Scenario {
-    let scenario = draft.read().expect("the smallest failing scenario has already been parsed and run");
+    let scenario = draft.to_scenario().expect("the smallest failing scenario has already been parsed and run");
     // The expectation names the goal's check, so that `run` reports the violation even if no guarantee covers it.
-    let ran = Run { named: goal.check(), keeps_account: true }.whole(&scenario, scenario.seed);
-    let violation = goal.check().and_then(|check| ran.violation(check));
+    let run_result = RunConfig { forced_check: goal.check(), keeps_client_summary: true }.run_to_end(&scenario, scenario.seed);
+    let violation = goal.check().and_then(|check| run_result.violation(check));
     let name = match (goal, violation) {
         (Goal::Twice, _) => "duplicates",
         (Goal::Waited(_), _) => "a-long-wait",
@@ -254,16 +254,20 @@ fn describe(mut draft: Draft, goal: &Goal, symptom: &Symptom) -> Scenario {
         (_, None) => "a-lost-record",
     };
     draft.0.insert("name".to_owned(), Value::String(name.to_owned()));
-    let violated = ran.checks.iter().filter(|check| check.status == Status::Violated && check.decides);
+    let violated = run_result.checks.iter().filter(|check| check.status == Status::Violated && check.decides);
     let violated: Vec<Value> = violated.map(|check| Value::String(check.name.to_owned())).collect();
     if !violated.is_empty() {
         let expected = [("violated".to_owned(), Value::Array(violated))].into_iter().collect();
         draft.0.insert("expect".to_owned(), Value::Table(expected));
     }
     allow_remaining_problems(&mut draft);
-    let without_story = draft.read();
-    let story = violation.map(|violation| violation.detail.clone()).or_else(|| symptom.describe(&ran));
-    draft.0.extend(story.map(|story| ("story".to_owned(), Value::String(story))));
+    let undescribed = draft.to_scenario();
+    let description = violation.map(|violation| violation.detail.clone()).or_else(|| symptom.describe(&run_result));
+    draft.0.extend(description.map(|description| ("story".to_owned(), Value::String(description))));
     // If the text exceeds the limits for a scenario description, return the scenario without a description.
-    draft.read().or(without_story).unwrap_or(scenario)
+    draft.to_scenario().or(undescribed).unwrap_or(scenario)
 }
+
+// These former names remain available for existing programs.
+#[doc(hidden)]
+pub use self::TestOutcome as Tested;

@@ -28,43 +28,43 @@ pub(super) const BUDGET: u64 = 40_000_000;
 
 /// The measurements of a run that reproduces the failure.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Measured {
+pub(super) struct Measurement {
     pub(super) events: u64,
     pub(super) random_faults: usize,
     /// The indexes of the scripted faults that never fired, matched no process or had no effect.
-    pub(super) idle_faults: Vec<usize>,
+    pub(super) unused_faults: Vec<usize>,
     /// The indexes of the pinned choices that the run never reached.
-    pub(super) idle_pins: Vec<usize>,
+    pub(super) unused_pins: Vec<usize>,
 }
 
-impl Measured {
-    pub(super) fn of(scenario: &Scenario, summary: &RunSummary) -> Self {
+impl Measurement {
+    pub(super) fn from_run(scenario: &Scenario, summary: &RunSummary) -> Self {
         let scripted = summary.faults.iter().filter(|fault| !fault.is_random).enumerate();
-        let idle_faults = scripted.filter(|(_, fault)| fault.effect.is_nothing() || fault.effect.was_missed);
-        let idle_pins = scenario.pins.iter().enumerate().filter(|(_, pin)| summary.unmet_pins.contains(pin));
+        let unused_faults = scripted.filter(|(_, fault)| fault.effect.is_empty() || fault.effect.was_missed);
+        let unused_pins = scenario.pins.iter().enumerate().filter(|(_, pin)| summary.unmet_pins.contains(pin));
         Self {
             events: summary.events,
             random_faults: summary.faults.iter().filter(|fault| fault.is_random).count(),
-            idle_faults: idle_faults.map(|(index, _)| index).collect(),
-            idle_pins: idle_pins.map(|(index, _)| index).collect(),
+            unused_faults: unused_faults.map(|(index, _)| index).collect(),
+            unused_pins: unused_pins.map(|(index, _)| index).collect(),
         }
     }
 
-    fn idle(&self) -> usize {
-        self.idle_faults.len() + self.idle_pins.len()
+    fn unused_count(&self) -> usize {
+        self.unused_faults.len() + self.unused_pins.len()
     }
 }
 
 /// A function that runs a candidate scenario, and measures the run if it reproduces the failure within the given number of events.
 /// The function also returns the number of events that it simulated.
-pub(super) type Evaluate<'a> = dyn Fn(&Scenario, u64) -> (Option<Measured>, u64) + Sync + 'a;
+pub(super) type Evaluate<'a> = dyn Fn(&Scenario, u64) -> (Option<Measurement>, u64) + Sync + 'a;
 
 pub(super) struct Search<'a> {
     evaluate: &'a Evaluate<'a>,
     pub(super) best: Draft,
-    pub(super) measured: Measured,
+    pub(super) measurement: Measurement,
     /// The latest accepted scenario in which every scripted fault had an effect.
-    effective: Option<(Draft, Measured)>,
+    effective: Option<(Draft, Measurement)>,
     /// The number of candidate scenarios to run in parallel.
     jobs: usize,
     runs: u64,
@@ -82,7 +82,7 @@ pub(super) struct Search<'a> {
 impl<'a> Search<'a> {
     /// Creates a search that starts from a scenario that is known to reproduce the failure.
     pub(super) fn new(
-        (best, measured): (Draft, Measured),
+        (best, measurement): (Draft, Measurement),
         evaluate: &'a Evaluate<'a>,
         jobs: usize,
         budget: u64,
@@ -91,7 +91,7 @@ impl<'a> Search<'a> {
         Self {
             evaluate,
             best,
-            measured,
+            measurement,
             effective: None,
             jobs,
             runs: 1,
@@ -104,14 +104,14 @@ impl<'a> Search<'a> {
         }
     }
 
-    pub(super) fn go(&mut self) {
-        self.keep(self.best.clone(), self.measured.clone());
+    pub(super) fn run(&mut self) {
+        self.accept(self.best.clone(), self.measurement.clone());
         self.script_faults();
-        let given = self.measured.events;
+        let initial_events = self.measurement.events;
         for _ in 0..ROUNDS {
-            let former = self.best.clone();
+            let previous = self.best.clone();
             self.remove();
-            if self.measured.events > given / 4 {
+            if self.measurement.events > initial_events / 4 {
                 // A failure that depends on random choices can usually be reproduced with fewer clients, but only with a different
                 // seed.
                 self.other_seeds = OTHER_SEEDS / 4;
@@ -121,7 +121,7 @@ impl<'a> Search<'a> {
             self.simplify();
             // The scripted faults may reproduce the failure of a smaller run even if they did not reproduce the original failure.
             self.script_faults();
-            if self.best == former || self.is_stopped {
+            if self.best == previous || self.is_stopped {
                 break;
             }
         }
@@ -130,52 +130,52 @@ impl<'a> Search<'a> {
         self.remove();
         self.sweep(&edits::without_values);
         self.other_seeds = 0;
-        self.leave_luck_out();
-        self.remove_idle_faults();
+        self.disable_randomness();
+        self.remove_unused_faults();
     }
 
     /// Removes the scripted faults, pinned choices and `[chaos]` table if they do nothing, because `run` would report them. This
     /// step takes only a few runs, so it is done even if the search was stopped or has used up its budget.
-    fn remove_idle_faults(&mut self) {
-        let has_idle_chaos = |search: &Self| search.best.0.contains_key("chaos") && search.measured.random_faults == 0;
-        while self.measured.idle() > 0 || has_idle_chaos(self) {
+    fn remove_unused_faults(&mut self) {
+        let has_unused_chaos = |search: &Self| search.best.0.contains_key("chaos") && search.measurement.random_faults == 0;
+        while self.measurement.unused_count() > 0 || has_unused_chaos(self) {
             let mut smaller = self.best.clone();
-            if has_idle_chaos(self) {
+            if has_unused_chaos(self) {
                 smaller.0.remove("chaos");
             }
-            smaller.remove_entries("faults", &self.measured.idle_faults);
-            smaller.remove_entries("choices", &self.measured.idle_pins);
+            smaller.remove_entries("faults", &self.measurement.unused_faults);
+            smaller.remove_entries("choices", &self.measurement.unused_pins);
             // Removing a fault renumbers the later faults, which changes their random choices. Another seed may then be needed.
             let mut candidates = edits::with_other_seeds(smaller, OTHER_SEEDS / 4).filter(|draft| *draft != self.best);
             let found = candidates.find_map(|draft| {
                 self.runs += 1;
-                let measured = (self.evaluate)(&draft.read()?, u64::MAX).0?;
-                Some((draft, measured))
+                let measurement = (self.evaluate)(&draft.to_scenario()?, u64::MAX).0?;
+                Some((draft, measurement))
             });
             let entries =
                 |draft: &Draft| draft.count("faults") + draft.count("choices") + usize::from(draft.0.contains_key("chaos"));
             match found.filter(|(draft, _)| entries(draft) < entries(&self.best)) {
-                Some((draft, measured)) => self.keep(draft, measured),
+                Some((draft, measurement)) => self.accept(draft, measurement),
                 None => break,
             }
         }
         // Prefer a larger scenario in which every fault matters to a smaller one that `run` would warn about.
-        if let Some(effective) = self.effective.take().filter(|_| !self.measured.idle_faults.is_empty()) {
-            (self.best, self.measured) = effective;
+        if let Some(effective) = self.effective.take().filter(|_| !self.measurement.unused_faults.is_empty()) {
+            (self.best, self.measurement) = effective;
         }
     }
 
     fn remove(&mut self) {
         // Shorten the run first, because that makes every later candidate cheaper to test.
-        self.keep_first(&edits::sooner(&self.best));
+        self.accept_first(&edits::with_shorter_duration(&self.best));
         for list in edits::LISTS {
             // Remove large chunks first, because most of a chaos scenario is irrelevant to the failure.
-            self.sweep_halves(list, &edits::without_neighbours);
+            self.sweep_halves(list, &edits::without_chunks);
             if ["producers", "consumers"].contains(&list) {
-                self.sweep_halves(list, &edits::with_silent_neighbours);
+                self.sweep_halves(list, &edits::with_disabled_clients);
             }
         }
-        while !self.is_stopped && self.keep_first(&edits::sooner(&self.best)) {}
+        while !self.is_stopped && self.accept_first(&edits::with_shorter_duration(&self.best)) {}
         self.shorten();
     }
 
@@ -191,14 +191,14 @@ impl<'a> Search<'a> {
     /// Tries the edits whose only purpose is to reduce the number of events.
     fn shorten(&mut self) {
         self.may_grow = false;
-        while !self.is_stopped && self.keep_first(&edits::earlier(&self.best)) {}
-        while !self.is_stopped && self.keep_first(&edits::closer(&self.best)) {}
+        while !self.is_stopped && self.accept_first(&edits::with_earlier_times(&self.best)) {}
+        while !self.is_stopped && self.accept_first(&edits::with_shorter_gaps(&self.best)) {}
         self.sweep(&edits::with_half_times);
         self.may_grow = true;
     }
 
     fn simplify(&mut self) {
-        self.keep_first(&[edits::without_bounds(&self.best)]);
+        self.accept_first(&[edits::without_bounds(&self.best)]);
         self.sweep(&edits::without_values);
         self.sweep(&edits::with_simpler_values);
     }
@@ -208,11 +208,11 @@ impl<'a> Search<'a> {
     fn sweep(&mut self, changes: &dyn Fn(&Draft) -> Vec<Draft>) {
         let mut done = 0;
         while !self.is_stopped {
-            let changed = changes(&self.best).into_iter().skip(done);
-            let changed: Vec<Draft> = changed.flat_map(|draft| edits::with_other_seeds(draft, self.other_seeds)).collect();
-            match self.first(&changed) {
-                Some((index, draft, measured)) => {
-                    self.keep(draft, measured);
+            let candidates = changes(&self.best).into_iter().skip(done);
+            let candidates: Vec<Draft> = candidates.flat_map(|draft| edits::with_other_seeds(draft, self.other_seeds)).collect();
+            match self.first_reproducing(&candidates) {
+                Some((index, draft, measurement)) => {
+                    self.accept(draft, measurement);
                     // Each edit appears once for each seed, so convert the candidate's index back to the edit's index.
                     done += index / (self.other_seeds + 1);
                 }
@@ -221,90 +221,98 @@ impl<'a> Search<'a> {
         }
     }
 
-    fn keep_first(&mut self, changed: &[Draft]) -> bool {
-        let found = self.first(changed);
-        found.map(|(_, draft, measured)| self.keep(draft, measured)).is_some()
+    fn accept_first(&mut self, candidates: &[Draft]) -> bool {
+        let found = self.first_reproducing(candidates);
+        found.map(|(_, draft, measurement)| self.accept(draft, measurement)).is_some()
     }
 
-    fn keep(&mut self, draft: Draft, measured: Measured) {
-        if measured.idle_faults.is_empty() {
-            self.effective = Some((draft.clone(), measured.clone()));
+    fn accept(&mut self, draft: Draft, measurement: Measurement) {
+        if measurement.unused_faults.is_empty() {
+            self.effective = Some((draft.clone(), measurement.clone()));
         }
-        (self.best, self.measured) = (draft, measured);
+        (self.best, self.measurement) = (draft, measurement);
         let size = self.size();
         self.is_stopped |= (self.progress)(&size).is_break();
     }
 
     pub(super) fn size(&self) -> Size {
         let clients = self.best.count("producers") + self.best.count("consumers");
-        let Measured { events, random_faults, .. } = self.measured;
+        let Measurement { events, random_faults, .. } = self.measurement;
         let (faults, pins) = (self.best.count("faults") + random_faults, self.best.count("choices"));
         Size { events, faults, random_faults, pins, clients, runs: self.runs }
     }
 
     /// Runs the candidate scenarios in parallel, and returns the first one that reproduces the failure within the event limit. The
     /// result also includes that candidate's index and measurements.
-    fn first(&mut self, changed: &[Draft]) -> Option<(usize, Draft, Measured)> {
+    fn first_reproducing(&mut self, candidates: &[Draft]) -> Option<(usize, Draft, Measurement)> {
         // A simpler scenario is accepted even if its run has up to 5% more events than the best run so far.
-        let twentieth = self.measured.events / 20;
+        let margin = self.measurement.events / 20;
         // An edit that only shortens the run must save at least 5%, so that the search does not proceed in tiny steps.
-        let limit = if self.may_grow { self.measured.events.saturating_add(twentieth) } else { self.measured.events - twentieth };
+        let limit = if self.may_grow { self.measurement.events.saturating_add(margin) } else { self.measurement.events - margin };
         let (evaluate, best, budget) = (self.evaluate, &self.best, self.budget);
-        let one = |index: u64| {
-            let draft = usize::try_from(index).ok().and_then(|index| changed.get(index)).filter(|draft| *draft != best);
-            draft.and_then(Draft::read).map_or((None, 0), |scenario| evaluate(&scenario, limit))
+        let run_candidate = |index: u64| {
+            let draft = usize::try_from(index).ok().and_then(|index| candidates.get(index)).filter(|draft| *draft != best);
+            draft.and_then(Draft::to_scenario).map_or((None, 0), |scenario| evaluate(&scenario, limit))
         };
-        let mut results: BTreeMap<u64, (Option<Measured>, u64)> = BTreeMap::new();
+        let mut results: BTreeMap<u64, (Option<Measurement>, u64)> = BTreeMap::new();
         let mut spent = self.spent;
-        explore(&Plan { jobs: self.jobs, ..Plan::of(0..changed.len() as u64) }, one, |index, (measured, cost)| {
-            spent = spent.saturating_add(cost);
-            let is_over = measured.is_some() || spent > budget;
-            results.insert(index, (measured, cost));
-            if is_over { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
-        });
+        explore(
+            &Plan { jobs: self.jobs, ..Plan::from_seeds(0..candidates.len() as u64) },
+            run_candidate,
+            |index, (measurement, cost)| {
+                spent = spent.saturating_add(cost);
+                let is_over = measurement.is_some() || spent > budget;
+                results.insert(index, (measurement, cost));
+                if is_over { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+            },
+        );
         // Ignore the candidates after the first one that reproduced the failure. The result must be deterministic, but the number
         // of later candidates that have already started depends on the machine.
         let mut found = None;
-        for (index, (measured, cost)) in results {
+        for (index, (measurement, cost)) in results {
             self.runs += u64::from(cost > 0);
             self.spent = self.spent.saturating_add(cost);
             self.is_stopped |= self.spent > self.budget;
-            found = measured.map(|measured| (index, measured));
+            found = measurement.map(|measurement| (index, measurement));
             if found.is_some() || self.is_stopped {
                 break;
             }
         }
-        let (index, measured) = found?;
+        let (index, measurement) = found?;
         let index = usize::try_from(index).ok()?;
-        Some((index, changed.get(index)?.clone(), measured))
+        Some((index, candidates.get(index)?.clone(), measurement))
     }
 
     /// Replaces the run's random faults with equivalent scripted faults.
     fn script_faults(&mut self) {
-        let Some(scenario) = self.best.read().filter(|scenario| scenario.chaos.is_some() && !self.is_stopped) else { return };
-        self.keep_first(with_scripted_faults(&self.best, &scenario).as_slice());
+        let Some(scenario) = self.best.to_scenario().filter(|scenario| scenario.chaos.is_some() && !self.is_stopped) else {
+            return;
+        };
+        self.accept_first(with_scripted_faults(&self.best, &scenario).as_slice());
     }
 
     /// Tries to disable randomness, which makes the run easier to understand. If the failure depends on a few random choices, those
     /// choices are pinned.
-    fn leave_luck_out(&mut self) {
-        let with_luck = (self.best.clone(), self.measured.clone());
-        let mut without = self.best.clone();
-        without.0.remove("luck");
-        without.0.insert("randomness".to_owned(), Value::String("none".to_owned()));
-        if self.keep_first(std::slice::from_ref(&without)) || self.keep_first(&edits::with_moved_fault(&without)) {
+    fn disable_randomness(&mut self) {
+        let with_randomness = (self.best.clone(), self.measurement.clone());
+        let mut without_randomness = self.best.clone();
+        without_randomness.0.remove("luck");
+        without_randomness.0.insert("randomness".to_owned(), Value::String("none".to_owned()));
+        if self.accept_first(std::slice::from_ref(&without_randomness))
+            || self.accept_first(&edits::with_moved_fault(&without_randomness))
+        {
             self.best.0.remove("seed");
             self.remove();
             return self.simplify();
         }
-        let Some(scenario) = self.best.read() else { return };
-        add_choices(&mut without, &scenario, RandomEvents::of(&scenario).choices.iter());
-        if !self.keep_first(&[without]) {
+        let Some(scenario) = self.best.to_scenario() else { return };
+        add_choices(&mut without_randomness, &scenario, RandomEvents::collect(&scenario).choices.iter());
+        if !self.accept_first(&[without_randomness]) {
             return;
         }
-        self.sweep_halves("choices", &edits::without_neighbours);
+        self.sweep_halves("choices", &edits::without_chunks);
         if self.best.count("choices") > PINS_MAX {
-            (self.best, self.measured) = with_luck;
+            (self.best, self.measurement) = with_randomness;
         } else {
             self.best.0.remove("seed");
             self.simplify();
@@ -327,9 +335,9 @@ pub(super) struct RandomEvents {
 }
 
 impl RandomEvents {
-    pub(super) fn of(scenario: &Scenario) -> Self {
+    pub(super) fn collect(scenario: &Scenario) -> Self {
         let mut world = World::new(scenario, scenario.seed, &[], true);
-        world.note_choices();
+        world.record_choices();
         let mut events = Vec::new();
         while let Some(mut turn) = world.begin() {
             world.step(&mut turn);
@@ -337,6 +345,6 @@ impl RandomEvents {
             world.take_events(&mut events);
             events.clear();
         }
-        Self { faults: world.random_faults(), choices: world.noted_choices() }
+        Self { faults: world.random_faults(), choices: world.recorded_choices() }
     }
 }

@@ -4,9 +4,9 @@
 //! must be stored exactly once and in order, and must be consumed. Every transaction must complete.
 
 use super::reason::{RECORDS, TOPICS};
-use super::{Allowance, FailureKind, FailureReason, Requirements, Verdict, doubts, faults};
-use crate::check::account::applications::{Applications, Findings};
-use crate::check::{Account, Counts};
+use super::{Allowance, FailureKind, FailureReason, Requirements, Verdict, faults, test_gaps};
+use crate::check::client_summary::applications::{Applications, Findings};
+use crate::check::{ClientSummary, Counts};
 use crate::event::{FaultIndex, counted};
 use crate::scenario::{FaultAction, FaultSpec, Scenario, SecurityFault};
 use crate::sim::report::FaultEffect;
@@ -43,15 +43,15 @@ impl<'a> ApplicationEvidence<'a> {
 impl Verdict {
     /// Evaluates what external applications have done so far.
     #[must_use]
-    pub fn of_applications(evidence: &ApplicationEvidence<'_>, requirements: &Requirements) -> Self {
+    pub fn from_applications(evidence: &ApplicationEvidence<'_>, requirements: &Requirements) -> Self {
         let ApplicationEvidence { applications, names, scenario, .. } = *evidence;
-        let (findings, account) = (applications.findings(names), applications.summary());
+        let (findings, client_summary) = (applications.findings(names), applications.summary());
         let mut verdict = Self { subject: scenario.map(|scenario| scenario.name.clone()).unwrap_or_default(), ..Self::default() };
         if findings.clients == 0 {
             // The application probably used other broker addresses.
             let summary = format!("the application never connected to {}, so nothing was tested", evidence.address);
             verdict.failures.push(FailureReason::new("command", FailureKind::NothingTested, summary));
-        } else if account.activity.active.is_empty() {
+        } else if client_summary.activity.active.is_empty() {
             let summary = "the application neither produced nor consumed a record, so nothing was tested";
             verdict.failures.push(FailureReason::new(RECORDS, FailureKind::NothingTested, summary));
         }
@@ -59,48 +59,56 @@ impl Verdict {
             let summary = "the run was too long to be checked completely, because its trace reached the size limit";
             verdict.failures.push(FailureReason::new(RECORDS, FailureKind::Incomplete, summary));
         }
-        verdict.add_records(&account);
-        verdict.add_expired_tokens(&account);
-        verdict.add_leaderless(&account);
-        let of_scenario = scenario.into_iter().flat_map(|scenario| &scenario.expect.allow);
-        let allowed: Vec<Allowance> = of_scenario.chain(&requirements.allowed).copied().collect();
+        verdict.add_records(&client_summary);
+        verdict.add_expired_tokens(&client_summary);
+        verdict.add_leaderless(&client_summary);
+        let scenario_allowances = scenario.into_iter().flat_map(|scenario| &scenario.expect.allow);
+        let allowed: Vec<Allowance> = scenario_allowances.chain(&requirements.allowed).copied().collect();
         verdict.add_findings(&findings);
-        verdict.add_unused_faults(evidence, &findings, &account);
+        verdict.add_unused_faults(evidence, &findings, &client_summary);
         if let Some(scenario) = scenario {
             verdict.add_scenario(scenario, applications.checks().counts(), names);
         }
         verdict.add_requirements(requirements, (applications, names, &findings), &allowed);
         verdict.allow(&allowed);
-        verdict.add_doubts(doubts::of_applications(scenario, &findings, &account), &allowed, requirements.is_specific());
+        verdict.add_test_gaps(
+            test_gaps::for_applications(scenario, &findings, &client_summary),
+            &allowed,
+            requirements.is_specific(),
+        );
         // The requirements describe the records, so they cannot show that a fault was useful.
-        verdict.add_doubts(scenario.map(|it| doubts::of_faults(it, &account.activity)).unwrap_or_default(), &allowed, false);
-        verdict.confirm(&findings, &account);
+        verdict.add_test_gaps(
+            scenario.map(|it| test_gaps::for_faults(it, &client_summary.activity)).unwrap_or_default(),
+            &allowed,
+            false,
+        );
+        verdict.add_confirmations(&findings, &client_summary);
         verdict
     }
 
     /// Adds a failure for a fault that a session rejected because its target matched no process.
     pub fn add_missed_fault(&mut self, fault: &str, requirements: &Requirements) {
-        self.failures.push(faults::unused(fault, FailureKind::FaultMissed, "matched no process"));
+        self.failures.push(faults::unused_fault_failure(fault, FailureKind::FaultMissed, "matched no process"));
         self.allow(&requirements.allowed);
     }
 
-    /// Adds a failure for a fault that a session never injected because its condition did not occur. The clause `why` has the
+    /// Adds a failure for a fault that a session never injected because its condition did not occur. The clause `reason` has the
     /// fault as its subject.
-    pub fn add_unfired_fault(&mut self, fault: &str, why: &str, requirements: &Requirements) {
-        self.failures.push(faults::unused(fault, FailureKind::FaultNotFired, why));
+    pub fn add_unfired_fault(&mut self, fault: &str, reason: &str, requirements: &Requirements) {
+        self.failures.push(faults::unused_fault_failure(fault, FailureKind::FaultNotFired, reason));
         self.allow(&requirements.allowed);
     }
 
     /// Adds the rules for the records of services to the verdict on their run. In a test with services, every failure is binding.
     #[doc(hidden)]
-    pub fn add_services_records(
+    pub fn add_service_records(
         &mut self,
         scenario: &Scenario,
         (applications, names, findings): (&Applications, &Names, &Findings),
         requirements: &Requirements,
     ) {
-        let of_scenario = &scenario.expectation().unwrap_or(&scenario.expect).allow;
-        let allowed: Vec<Allowance> = of_scenario.iter().chain(&requirements.allowed).copied().collect();
+        let scenario_allowances = &scenario.expectation().unwrap_or(&scenario.expect).allow;
+        let allowed: Vec<Allowance> = scenario_allowances.iter().chain(&requirements.allowed).copied().collect();
         // An error in the test explains the other failures, so it stays first. The records come next, and then the checks.
         let is_setup_error = |failure: &FailureReason| failure.kind.is_error_in_test() && !failure.depends_on_seed;
         let (setup_errors, others) = std::mem::take(&mut self.failures).into_iter().partition::<Vec<_>, _>(is_setup_error);
@@ -110,17 +118,17 @@ impl Verdict {
         self.failures.extend(others);
         self.allow(&allowed);
         self.failures.iter_mut().for_each(|failure| failure.is_binding = true);
-        self.is_unexpected = false;
-        let account = applications.summary();
-        self.add_doubts(doubts::of_topics(&account.activity), &allowed, requirements.is_specific());
-        self.add_doubts(doubts::of_faults(scenario, &account.activity), &allowed, false);
-        let empty = scenario.topics.iter().filter(|topic| !account.topics_with_records.contains(&topic.name));
+        self.lacks_expectation = false;
+        let client_summary = applications.summary();
+        self.add_test_gaps(test_gaps::for_topics(&client_summary.activity), &allowed, requirements.is_specific());
+        self.add_test_gaps(test_gaps::for_faults(scenario, &client_summary.activity), &allowed, false);
+        let empty = scenario.topics.iter().filter(|topic| !client_summary.topics_with_records.contains(&topic.name));
         self.not_tested.extend(empty.map(|topic| format!("topic {}, which has no record", topic.name)));
-        self.confirm(findings, &account);
+        self.add_confirmations(findings, &client_summary);
     }
 
     fn add_findings(&mut self, findings: &Findings) {
-        for (check, summary) in findings.complaints() {
+        for (check, summary) in findings.problems() {
             let examples = findings.examples.get(check).map(Vec::as_slice).unwrap_or_default();
             let records: Vec<&str> = examples.iter().map(|record| record.description.as_str()).collect();
             let records = if records.is_empty() { String::new() } else { format!(", starting with {}", records.join(", ")) };
@@ -128,7 +136,7 @@ impl Verdict {
             let failure = FailureReason::new(check, FailureKind::Violation(check.to_owned()), summary).with_detail(detail);
             self.failures.push(failure.at(examples.first().and_then(|record| record.step)));
         }
-        self.not_tested.extend(findings.unjudged.iter().map(|(group, why)| format!("group {group}: {why}")));
+        self.not_tested.extend(findings.unjudged.iter().map(|(group, reason)| format!("group {group}: {reason}")));
     }
 
     fn add_requirements(
@@ -143,35 +151,35 @@ impl Verdict {
 
     /// Adds a failure for each fault that could not affect the application. Unlike a simulated client, an external application can
     /// start after a fault has ended or exit before a fault fires.
-    fn add_unused_faults(&mut self, evidence: &ApplicationEvidence<'_>, findings: &Findings, account: &Account) {
+    fn add_unused_faults(&mut self, evidence: &ApplicationEvidence<'_>, findings: &Findings, client_summary: &ClientSummary) {
         const NOT_FIRED: &str = "never fired while the application was connected";
-        const UNTRIED: &str = "had no effect, because no later request needed the affected permission and no client \
+        const NOT_EXERCISED: &str = "had no effect, because no later request needed the affected permission and no client \
             reauthenticated. Open connections stay authenticated unless connections.max.reauth.ms expires their sessions";
         const NO_REFRESH: &str = "had no effect, because no refresh was due during the outage or no client used the token file";
         let is_in_time = |fault: &FaultIndex| findings.struck.contains(fault) && !findings.too_early.contains(fault);
-        let between_clusters = evidence.scenario.map(Scenario::line_faults).unwrap_or_default();
+        let between_clusters = evidence.scenario.map(Scenario::link_faults).unwrap_or_default();
         for (index, fault) in faults::indexed(evidence.faults) {
             // A fault on the link between two clusters may affect only the other cluster's messages, so the test of both decides.
             if between_clusters.contains_key(&index) && is_in_time(&index) {
                 continue;
             }
             let effect = evidence.effects.get(usize::from(index.0)).map(|fault| fault.effect).unwrap_or_default();
-            let why = match fault.action {
+            let reason = match fault.action {
                 FaultAction::Answer(_) => None,
                 _ if !is_in_time(&index) && !effect.was_missed => Some(NOT_FIRED),
                 FaultAction::Security(SecurityFault::TokenOutage(_)) if evidence.untried.contains(&index) => Some(NO_REFRESH),
-                _ if evidence.untried.contains(&index) => Some(UNTRIED),
-                _ if fault.action.sides().is_some() && effect.is_nothing() => Some("affected no message"),
+                _ if evidence.untried.contains(&index) => Some(NOT_EXERCISED),
+                _ if fault.action.sides().is_some() && effect.is_empty() => Some("affected no message"),
                 _ => None,
             };
-            let unused = why.map(|why| faults::unused(&fault.text, FailureKind::FaultNotFired, why));
+            let unused = reason.map(|reason| faults::unused_fault_failure(&fault.text, FailureKind::FaultNotFired, reason));
             // A misspelled name or a missing target is more specific than the other reasons.
-            let general = faults::failure(index, fault, &account.activity);
+            let general = faults::failure(index, fault, &client_summary.activity);
             self.failures.extend(general.clone().filter(|it| it.kind != FailureKind::FaultNotFired).or(unused).or(general));
         }
         let has_random = findings.struck.iter().any(|fault| *fault >= FaultIndex::FIRST_RANDOM && is_in_time(fault));
         if evidence.scenario.is_some_and(|scenario| scenario.chaos.is_some()) && !has_random {
-            self.failures.push(faults::unused("[chaos]", FailureKind::FaultNotFired, NOT_FIRED));
+            self.failures.push(faults::unused_fault_failure("[chaos]", FailureKind::FaultNotFired, NOT_FIRED));
         }
     }
 
@@ -179,7 +187,7 @@ impl Verdict {
     fn add_scenario(&mut self, scenario: &Scenario, counts: &Counts, names: &Names) {
         for topic in scenario.topics.iter().filter(|topic| names.topics().all(|(_, name)| name != topic.name)) {
             let summary = format!("topic `{}` was never created", topic.name);
-            self.failures.push(FailureReason::new(TOPICS, FailureKind::UnknownTopic, summary).about(&topic.name));
+            self.failures.push(FailureReason::new(TOPICS, FailureKind::UnknownTopic, summary).with_subject(&topic.name));
         }
         if !scenario.admin_commands.is_empty() {
             self.not_tested.push("the commands in [[admin]], because the scenario's admin client is not started".to_owned());
@@ -196,17 +204,18 @@ impl Verdict {
     }
 
     /// Lists what the run has shown. A property is listed only if records exercised it and no allowed problem contradicts it.
-    fn confirm(&mut self, findings: &Findings, account: &Account) {
+    fn add_confirmations(&mut self, findings: &Findings, client_summary: &ClientSummary) {
         let holds = |problem: Allowance| self.allowed.iter().all(|failure| failure.allowance() != Some(problem));
         let has_written = findings.written > 0;
-        let has_read = account.readers.iter().any(|reader| reader.received > 0) && findings.groups > findings.unjudged.len();
+        let has_read =
+            client_summary.readers.iter().any(|consumer| consumer.received > 0) && findings.groups > findings.unjudged.len();
         let clauses = [
             (has_written && holds(Allowance::Lost), format!("{} acknowledged and none lost", counted(findings.written, "record"))),
             (has_written && holds(Allowance::Duplicates), "no record was duplicated".to_owned()),
             (has_written && holds(Allowance::Reordered), "no record was reordered".to_owned()),
             (has_read && holds(Allowance::Unread) && holds(Allowance::Skipped), "the consumer groups read every record".to_owned()),
             (
-                account.share_groups.iter().any(|group| group.accepted > 0)
+                client_summary.share_groups.iter().any(|group| group.accepted > 0)
                     && holds(Allowance::Unread)
                     && holds(Allowance::Skipped),
                 "the share groups acknowledged every record after their start offsets".to_owned(),

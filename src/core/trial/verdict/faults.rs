@@ -2,8 +2,8 @@
 
 use super::reason::FAULTS;
 use super::{FailureKind, FailureReason, Verdict};
-use crate::check::Account;
-use crate::check::account::Activity;
+use crate::check::ClientSummary;
+use crate::check::client_summary::Activity;
 use crate::config::nearest;
 use crate::event::FaultIndex;
 use crate::ids::ProcessId;
@@ -16,8 +16,8 @@ pub(super) fn indexed(faults: &[FaultSpec]) -> impl Iterator<Item = (FaultIndex,
 
 impl Verdict {
     /// Notes if every scripted fault fired after the last record. Such a run tests durability, but not the clients' error handling.
-    pub(super) fn add_late_faults(&mut self, faults: &[FaultSpec], account: &Account) {
-        let activity = &account.activity;
+    pub(super) fn add_late_faults(&mut self, faults: &[FaultSpec], client_summary: &ClientSummary) {
+        let activity = &client_summary.activity;
         if !faults.is_empty()
             && !activity.active.is_empty()
             && indexed(faults).all(|(index, _)| activity.after_records.contains(&index))
@@ -27,25 +27,25 @@ impl Verdict {
     }
 }
 
-/// Returns a failure for a fault that tested nothing. The clause `why` has the fault as its subject.
-pub(super) fn unused(fault: &str, kind: FailureKind, why: &str) -> FailureReason {
-    FailureReason::new(FAULTS, kind, format!("the fault `{fault}` {why}")).about(fault)
+/// Returns a failure for a fault that tested nothing. The clause `reason` has the fault as its subject.
+pub(super) fn unused_fault_failure(fault: &str, kind: FailureKind, reason: &str) -> FailureReason {
+    FailureReason::new(FAULTS, kind, format!("the fault `{fault}` {reason}")).with_subject(fault)
 }
 
 /// Returns a failure if a fault never fired, matched no process or names a group that no client used.
 pub(super) fn failure(index: FaultIndex, fault: &FaultSpec, activity: &Activity) -> Option<FailureReason> {
-    let fail = |kind, why: &str| Some(unused(&fault.text, kind, why));
-    if let Some(why) = unknown_group(fault, activity) {
-        return fail(FailureKind::UnknownGroup, &why);
+    let fail = |kind, reason: &str| Some(unused_fault_failure(&fault.text, kind, reason));
+    if let Some(reason) = unknown_group(fault, activity) {
+        return fail(FailureKind::UnknownGroup, &reason);
     }
     if let Some(step) = activity.missed.get(&index) {
         let is_bounded = matches!(fault.when, When::Bounded(_));
-        let why = if is_bounded {
+        let reason = if is_bounded {
             "matched no process that it could hit within the limits of random faults"
         } else {
             "matched no process"
         };
-        return fail(FailureKind::FaultMissed, why).map(|failure| failure.at(Some(*step)));
+        return fail(FailureKind::FaultMissed, reason).map(|failure| failure.at(Some(*step)));
     }
     if !activity.fired.contains(&index) {
         return fail(FailureKind::FaultNotFired, "never fired");
@@ -64,12 +64,13 @@ pub(super) fn failure(index: FaultIndex, fault: &FaultSpec, activity: &Activity)
 /// hit an arbitrary broker.
 fn unknown_group(fault: &FaultSpec, activity: &Activity) -> Option<String> {
     let (targets, others) = fault.action.sides().unwrap_or((fault.action.victims(), &[]));
-    let of_targets = targets.iter().chain(others).filter_map(|target| match target {
+    let target_groups = targets.iter().chain(others).filter_map(|target| match target {
         Target::Role(Role::Coordinator(group) | Role::Owner(group, ..)) => Some(group),
         _ => None,
     });
-    let of_response = if let FaultAction::Answer(response) = &fault.action { response.group.as_ref() } else { None };
-    let group = of_targets.chain(of_response).find(|group| !activity.groups.contains(*group))?;
-    let hint = nearest(group, activity.groups.iter().map(String::as_str)).map(|near| format!(" (did you mean `{near}`?)"));
+    let response_group = if let FaultAction::Answer(response) = &fault.action { response.group.as_ref() } else { None };
+    let group = target_groups.chain(response_group).find(|group| !activity.groups.contains(*group))?;
+    let hint =
+        nearest(group, activity.groups.iter().map(String::as_str)).map(|suggestion| format!(" (did you mean `{suggestion}`?)"));
     Some(format!("names the group `{group}`, which no client used{}", hint.unwrap_or_default()))
 }

@@ -16,7 +16,6 @@
 //! | `others` | searches, replayed sessions and Jepsen histories |
 
 mod applications;
-mod doubts;
 mod faults;
 mod others;
 mod outcome;
@@ -24,12 +23,13 @@ mod reason;
 mod records;
 mod requirements;
 mod scenario;
+mod test_gaps;
 
 use std::fmt;
 
-use crate::check::Account;
+use crate::check::ClientSummary;
 use crate::event::keys::escaped;
-use crate::trace::narration::listed;
+use crate::trace::narration::join_names;
 
 pub use crate::scenario::Allowance;
 pub use applications::ApplicationEvidence;
@@ -61,7 +61,7 @@ impl VerdictStatus {
 
     /// Returns the status as it appears in JSON.
     #[must_use]
-    pub fn word(self) -> &'static str {
+    pub fn as_str(self) -> &'static str {
         match self {
             Self::Passed => "passed",
             Self::Failed => "failed",
@@ -118,9 +118,9 @@ pub struct Verdict {
     /// The name of the scenario, as it appears in the conclusion.
     subject: String,
     /// A clause that explains why the failures that are not binding do not fail the run.
-    why_not_binding: String,
+    non_fatal_reason: String,
     /// Whether the scenario has no expectation for its settings, in which case not even a run without failures passes.
-    is_unexpected: bool,
+    lacks_expectation: bool,
 }
 
 impl Verdict {
@@ -128,7 +128,7 @@ impl Verdict {
     pub fn status(&self) -> VerdictStatus {
         if self.failures.iter().any(|failure| failure.is_binding) {
             VerdictStatus::Failed
-        } else if self.is_unexpected || !self.failures.is_empty() || !self.doubts.is_empty() {
+        } else if self.lacks_expectation || !self.failures.is_empty() || !self.doubts.is_empty() {
             VerdictStatus::NoVerdict
         } else {
             VerdictStatus::Passed
@@ -144,7 +144,7 @@ impl Verdict {
     /// output. Unlike [`Verdict::is_passed`], it ignores the [doubts](Verdict::doubts).
     #[must_use]
     pub fn met(&self) -> Option<bool> {
-        let is_met = self.failures.is_empty() && !self.is_unexpected;
+        let is_met = self.failures.is_empty() && !self.lacks_expectation;
         (is_met || self.status() == VerdictStatus::Failed).then_some(is_met)
     }
 
@@ -176,7 +176,7 @@ impl Verdict {
             VerdictStatus::NoVerdict => {
                 let problems = self.problems();
                 let found = if problems.is_empty() { &self.confirmed } else { &problems };
-                format!("{}, and {}", found.join("; "), self.why_not_binding)
+                format!("{}, and {}", found.join("; "), self.non_fatal_reason)
             }
         };
         let causes = self.causes.iter().filter(|_| status != VerdictStatus::Passed);
@@ -212,19 +212,19 @@ impl fmt::Display for Verdict {
 
 /// Returns a phrase such as `the check converges` or `the checks converges and healthy`.
 fn check_names<T: AsRef<str>>(names: &[T]) -> String {
-    format!("the {} {}", if names.len() == 1 { "check" } else { "checks" }, listed(names))
+    format!("the {} {}", if names.len() == 1 { "check" } else { "checks" }, join_names(names))
 }
 
 /// Returns a clause such as `2 acknowledged records were lost`, or `None` if no record was lost.
 #[must_use]
-pub fn lost_records(account: &Account) -> Option<String> {
-    lost_clause(account.lost_records())
+pub fn lost_records(client_summary: &ClientSummary) -> Option<String> {
+    lost_clause(client_summary.lost_records())
 }
 
 fn lost_clause(records: u64) -> Option<String> {
     match records {
         0 => None,
         1 => Some("1 acknowledged record was lost".to_owned()),
-        many => Some(format!("{many} acknowledged records were lost")),
+        count => Some(format!("{count} acknowledged records were lost")),
     }
 }

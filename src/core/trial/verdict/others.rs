@@ -2,14 +2,14 @@
 
 use super::{FailureKind, FailureReason, Verdict};
 use crate::event::counted;
-use crate::history::{Judgement, Standing, Validity};
+use crate::history::{CheckerResult, Severity, Validity};
 use crate::ids::Step;
 use crate::trial::batch::Batch;
 
 impl Verdict {
     /// Evaluates a search. The verdict has one failure for each kind of failure in the batch.
     #[must_use]
-    pub fn of_batch(batch: &Batch) -> Self {
+    pub fn from_batch(batch: &Batch) -> Self {
         let mut verdict = Self::default();
         if batch.seeds == 0 {
             verdict.failures.push(FailureReason::new(
@@ -38,7 +38,7 @@ impl Verdict {
                 .doubts
                 .first()
                 .filter(|_| batch.run_counts().doubts == batch.seeds)
-                .map(|(seed, doubt)| format!("every run tested less than intended (with seed {seed:#x}, {doubt})")),
+                .map(|(seed, gap)| format!("every run tested less than intended (with seed {seed:#x}, {gap})")),
         );
         let runs = counted(batch.seeds, "run");
         verdict.confirmed = vec![match batch.run_counts().losses {
@@ -55,36 +55,30 @@ impl Verdict {
 
     /// Combines the verdicts of the clusters in one test, each of which is given with its name.
     #[must_use]
-    pub fn of_clusters<'a>(clusters: impl Iterator<Item = (&'a str, &'a Self)>) -> Self {
+    pub fn from_clusters<'a>(clusters: impl Iterator<Item = (&'a str, &'a Self)>) -> Self {
         let failure = |(name, verdict): (&str, &Self)| {
             let first = verdict.failures.first()?;
             Some(FailureReason { summary: format!("the test failed in cluster {name}"), ..first.clone() })
         };
         let confirmed = vec!["the test passed in both clusters".to_owned()];
         let clusters: Vec<_> = clusters.collect();
-        let doubts =
-            clusters.iter().flat_map(|(name, verdict)| verdict.doubts.iter().map(move |doubt| format!("in {name}, {doubt}")));
-        Self {
-            doubts: doubts.collect(),
-            failures: clusters.into_iter().filter_map(failure).collect(),
-            confirmed,
-            ..Self::default()
-        }
+        let gaps = clusters.iter().flat_map(|(name, verdict)| verdict.doubts.iter().map(move |gap| format!("in {name}, {gap}")));
+        Self { doubts: gaps.collect(), failures: clusters.into_iter().filter_map(failure).collect(), confirmed, ..Self::default() }
     }
 
     /// Evaluates a history. The history checker is independent of the built-in checks, so that it serves as a second opinion.
     #[must_use]
-    pub fn of_history(judgement: &Judgement) -> Self {
+    pub fn from_history(evaluation: &CheckerResult) -> Self {
         let mut verdict = Self { confirmed: vec!["the history is valid".to_owned()], ..Self::default() };
-        for anomaly in &judgement.anomalies {
+        for anomaly in &evaluation.anomalies {
             let kind = FailureKind::Violation(anomaly.name.to_owned());
             let reason = FailureReason::new(anomaly.name, kind, "the history is invalid").with_detail(anomaly.sentence.to_owned());
-            if matches!(anomaly.standing, Standing::Bad) { &mut verdict.failures } else { &mut verdict.allowed }.push(reason);
+            if matches!(anomaly.standing, Severity::Bad) { &mut verdict.failures } else { &mut verdict.allowed }.push(reason);
         }
-        if let Validity::Untested(why) = judgement.validity {
-            verdict.failures.push(FailureReason::new("history", FailureKind::NothingTested, why));
+        if let Validity::Untested(cause) = evaluation.validity {
+            verdict.failures.push(FailureReason::new("history", FailureKind::NothingTested, cause));
         }
-        verdict.not_tested = judgement.untested.iter().map(|name| (*name).to_owned()).collect();
+        verdict.not_tested = evaluation.untested.iter().map(|name| (*name).to_owned()).collect();
         verdict
     }
 
@@ -96,9 +90,9 @@ impl Verdict {
     /// Adds a failure because the replay of a session differs from its recording at `step`. The later events belong to a different
     /// run, so they say nothing about the `recorded` events of the session.
     pub fn add_divergence(&mut self, step: Step, recorded: u64) {
-        let (same, recorded) = (step.0, counted(recorded, "event"));
+        let (matched, recorded) = (step.0, counted(recorded, "event"));
         let summary =
-            format!("the replay differs from the session at step {same}, so only {same} of its {recorded} can be checked");
+            format!("the replay differs from the session at step {matched}, so only {matched} of its {recorded} can be checked");
         self.fail_first(FailureReason::new("replay", FailureKind::ReplayDiverged, summary).at(Some(step)));
     }
 
@@ -114,9 +108,9 @@ impl Verdict {
         self.failures.iter_mut().for_each(|failure| failure.is_binding = has_diverged);
         self.doubts.clear();
         // `tribunal test` fails for any lost record, so the replay of such a session must not read as a pass.
-        self.is_unexpected |= self.lost_records > 0;
+        self.lacks_expectation |= self.lost_records > 0;
         self.confirmed = vec![confirmed.clone()];
-        self.why_not_binding = confirmed;
+        self.non_fatal_reason = confirmed;
         self
     }
 }

@@ -1,11 +1,11 @@
 //! Explains the result of a run, with an explanation for each violated check and a one-line conclusion.
 
 use crate::check::loss::{Explanation, command};
-use crate::check::{CheckResult, claim};
+use crate::check::{CheckResult, check_info};
 use crate::event::RunFacts;
 use crate::scenario::{Scenario, embedded, run_text};
 use crate::trace::Trace;
-use crate::trial::{Outcome, is_violated, remedy};
+use crate::trial::{Outcome, fixes, is_violated};
 
 impl Outcome {
     /// Builds an explanation of a violated check from the run's events.
@@ -17,25 +17,25 @@ impl Outcome {
     /// the file named in that command.
     #[must_use]
     pub fn explain(&self, check: &CheckResult) -> Explanation {
-        let again = self.trace.as_ref().and_then(Trace::run).map(|run| {
+        let rerun_command = self.trace.as_ref().and_then(Trace::run).map(|run| {
             // A built-in scenario is run by name, and any other scenario by file name. Compare the texts, because a file may have
             // the same name as a built-in scenario.
             let is_embedded = embedded(&run.scenario).is_some_and(|(_, text)| run_text(text) == run.text);
-            let ending = if is_embedded { "" } else { ".toml" };
-            command(&RunFacts { scenario: format!("{}{ending}", run.scenario), ..(**run).clone() })
+            let extension = if is_embedded { "" } else { ".toml" };
+            command(&RunFacts { scenario: format!("{}{extension}", run.scenario), ..(**run).clone() })
         });
-        self.explain_with_command(check, again.as_deref())
+        self.explain_with_command(check, rerun_command.as_deref())
     }
 
     /// Like [`Outcome::explain`], but takes the command that reproduces the run as an argument.
     #[must_use]
-    pub fn explain_with_command(&self, check: &CheckResult, again: Option<&str>) -> Explanation {
-        let explanation = Explanation::of(self.events(), check, again);
+    pub fn explain_with_command(&self, check: &CheckResult, rerun_command: Option<&str>) -> Explanation {
+        let explanation = Explanation::from_events(self.events(), check, rerun_command);
         // Fixes cannot be verified for a custom check. Rerunning the scenario would not evaluate the custom check, so every fix
         // would appear to work.
-        let can_be_tried = (is_violated(check) || explanation.lost_record().is_some()) && claim(check.name).is_some();
-        match self.scenario.as_deref().filter(|_| can_be_tried) {
-            Some(scenario) => remedy::confirm(explanation, check, scenario, self.seed),
+        let can_verify_fixes = (is_violated(check) || explanation.lost_record().is_some()) && check_info(check.name).is_some();
+        match self.scenario.as_deref().filter(|_| can_verify_fixes) {
+            Some(scenario) => fixes::confirm(explanation, check, scenario, self.seed),
             None => explanation,
         }
     }
@@ -50,8 +50,8 @@ impl Outcome {
     /// The former name of [`Outcome::explain_with_command`].
     #[doc(hidden)]
     #[must_use]
-    pub fn verdict_with_command(&self, check: &CheckResult, again: Option<&str>) -> Explanation {
-        self.explain_with_command(check, again)
+    pub fn verdict_with_command(&self, check: &CheckResult, rerun_command: Option<&str>) -> Explanation {
+        self.explain_with_command(check, rerun_command)
     }
 
     /// Returns the result of the run as a sentence that starts with `PASSED`, `FAILED` or `NO VERDICT`.

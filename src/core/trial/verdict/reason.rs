@@ -170,7 +170,7 @@ impl FailureReason {
         }
     }
 
-    pub(super) fn of_check(check: &CheckResult) -> Self {
+    pub(super) fn from_check(check: &CheckResult) -> Self {
         let kind = FailureKind::Violation(check.kind.map_or(check.name, |kind| kind.0).to_owned());
         let reason = Self::new(check.name, kind, format!("the check {} was violated", check.name));
         Self { is_violated_check: true, ..reason.with_detail(check.detail.clone()).at(check.step) }
@@ -188,7 +188,7 @@ impl FailureReason {
     }
 
     #[doc(hidden)]
-    pub fn about(self, subject: &str) -> Self {
+    pub fn with_subject(self, subject: &str) -> Self {
         Self { subject: subject.to_owned(), ..self }
     }
 

@@ -2,8 +2,8 @@
 
 use super::reason::{LEADERLESS, RECORDS, SKIPPED};
 use super::{FailureKind, FailureReason, Verdict};
-use crate::check::Account;
-use crate::check::account::{ReaderAccount, ShareGroupAccount, SkipCause, Skipped};
+use crate::check::ClientSummary;
+use crate::check::client_summary::{ConsumerSummary, ShareGroupSummary, SkipCause, SkippedRecords};
 use crate::event::counted;
 
 /// The maximum number of partitions or users that a verdict lists.
@@ -11,9 +11,9 @@ const LISTED_MAX: usize = 4;
 
 impl Verdict {
     /// Adds the counts of lost, skipped and duplicated records, and a failure for each group that skipped records.
-    pub(super) fn add_records(&mut self, account: &Account) {
-        (self.lost_records, self.duplicate_records) = (account.lost_records(), account.duplicates);
-        for group in account.readers.iter().filter(|reader| reader.is_group) {
+    pub(super) fn add_records(&mut self, client_summary: &ClientSummary) {
+        (self.lost_records, self.duplicate_records) = (client_summary.lost_records(), client_summary.duplicates);
+        for group in client_summary.readers.iter().filter(|consumer| consumer.is_group) {
             // A group may start at the end of the log. However, a group that has missed every record has not been tested.
             let (before_start, skipped): (Vec<_>, Vec<_>) =
                 group.skipped.iter().partition(|skipped| skipped.cause == SkipCause::BeforeStart && group.received > 0);
@@ -24,11 +24,11 @@ impl Verdict {
             self.skipped_records += total(&skipped);
             self.failures.extend(skip_failure(group, &skipped));
         }
-        for group in &account.share_groups {
+        for group in &client_summary.share_groups {
             self.skipped_records += group.exhausted + group.deleted + group.skipped;
             self.failures.extend(share_skip_failure(group));
         }
-        if let Some((factor, brokers)) = account.missing_share_state {
+        if let Some((factor, brokers)) = client_summary.missing_share_state {
             let summary = format!(
                 "no share group can receive records, because share.coordinator.state.topic.replication.factor is {factor} and the \
                  cluster has {}",
@@ -39,28 +39,28 @@ impl Verdict {
     }
 
     /// Names the users whose tokens had expired. An application may recover from such a rejection, so it is not a failure itself.
-    pub(super) fn add_expired_tokens(&mut self, account: &Account) {
-        self.causes.extend(account.activity.expired_tokens.iter().take(LISTED_MAX).map(|(user, (_, rejections))| {
+    pub(super) fn add_expired_tokens(&mut self, client_summary: &ClientSummary) {
+        self.causes.extend(client_summary.activity.expired_tokens.iter().take(LISTED_MAX).map(|(user, (_, rejections))| {
             format!("the token of {user} expired, so the brokers rejected {}", counted(rejections, "connection"))
         }));
     }
 
     /// Adds a failure if a partition has no leader although its replicas are up.
-    pub(super) fn add_leaderless(&mut self, account: &Account) {
-        let Some(first) = account.health.leaderless.first() else { return };
-        let others = account.health.leaderless.len() - 1;
+    pub(super) fn add_leaderless(&mut self, client_summary: &ClientSummary) {
+        let Some(first) = client_summary.health.leaderless.first() else { return };
+        let others = client_summary.health.leaderless.len() - 1;
         let others = if others > 0 { format!(", like {}", counted(others, "other partition")) } else { String::new() };
         let summary = format!("{first} has no leader at the end although its replicas are up{others}");
-        self.failures.push(FailureReason::new(LEADERLESS, FailureKind::NoLeader, summary).about(first));
+        self.failures.push(FailureReason::new(LEADERLESS, FailureKind::NoLeader, summary).with_subject(first));
     }
 }
 
-fn total(skipped: &[&Skipped]) -> u64 {
+fn total(skipped: &[&SkippedRecords]) -> u64 {
     skipped.iter().map(|skipped| skipped.records).sum()
 }
 
 /// Returns a failure if a share group lost records that no member had accepted or rejected.
-fn share_skip_failure(group: &ShareGroupAccount) -> Option<FailureReason> {
+fn share_skip_failure(group: &ShareGroupSummary) -> Option<FailureReason> {
     let name = &group.name;
     let summary = match (group.exhausted, group.deleted, group.skipped) {
         (0, 0, 0) => return None,
@@ -68,17 +68,17 @@ fn share_skip_failure(group: &ShareGroupAccount) -> Option<FailureReason> {
         (0, deleted, _) => format!("share group {name} skipped {} that the log no longer had", counted(deleted, "record")),
         (exhausted, ..) => format!("share group {name} archived {} at the delivery count limit", counted(exhausted, "record")),
     };
-    Some(FailureReason::new(SKIPPED, FailureKind::SkippedRecords, summary.clone()).with_detail(summary).about(name))
+    Some(FailureReason::new(SKIPPED, FailureKind::SkippedRecords, summary.clone()).with_detail(summary).with_subject(name))
 }
 
-fn skip_failure(group: &ReaderAccount, skipped: &[&Skipped]) -> Option<FailureReason> {
+fn skip_failure(group: &ConsumerSummary, skipped: &[&SkippedRecords]) -> Option<FailureReason> {
     let (name, first) = (&group.name, skipped.first()?);
-    let mut places: Vec<String> = skipped.iter().take(LISTED_MAX).map(|it| format!("{it}: {}", it.cause.text())).collect();
-    places.extend(
+    let mut ranges: Vec<String> = skipped.iter().take(LISTED_MAX).map(|it| format!("{it}: {}", it.cause.text())).collect();
+    ranges.extend(
         (skipped.len() > LISTED_MAX)
             .then(|| format!("and {}", counted(total(skipped.get(LISTED_MAX..).unwrap_or(&[])), "more record"))),
     );
     let summary = format!("group {name} skipped {}", counted(total(skipped), "acknowledged record"));
-    let detail = format!("group {name} never received {}", places.join("; "));
-    Some(FailureReason::new(SKIPPED, FailureKind::SkippedRecords, summary).with_detail(detail).about(name).at(first.step))
+    let detail = format!("group {name} never received {}", ranges.join("; "));
+    Some(FailureReason::new(SKIPPED, FailureKind::SkippedRecords, summary).with_detail(detail).with_subject(name).at(first.step))
 }

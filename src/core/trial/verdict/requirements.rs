@@ -1,7 +1,7 @@
 //! The optional requirements of an application test, such as the number of records in a topic.
 
 use super::{Allowance, FailureKind, FailureReason};
-use crate::check::account::applications::{Applications, Contents, Findings, Mismatch, TopicRecords};
+use crate::check::client_summary::applications::{Applications, Contents, Findings, Mismatch, TopicRecords};
 use crate::config::nearest;
 use crate::event::counted;
 use crate::event::keys::escaped;
@@ -24,14 +24,14 @@ const LISTED_MAX: usize = 3;
 #[non_exhaustive]
 pub struct Requirements {
     counts: Vec<(String, u64)>,
-    each: Vec<Each>,
+    one_to_one: Vec<OneToOne>,
     last_values: Vec<(String, Contents)>,
     within: Option<Duration>,
     pub(super) allowed: Vec<Allowance>,
 }
 
 #[derive(Clone, Debug)]
-struct Each {
+struct OneToOne {
     from: String,
     to: String,
     /// The input records and the output topic's name in messages, if the input topic is in another cluster.
@@ -58,14 +58,14 @@ impl Requirements {
     /// Requires exactly one record in the topic `to` for each record in the topic `from`. Records are matched by key, or by value
     /// if they have no key.
     pub fn each(mut self, from: &str, to: &str) -> Self {
-        self.each.push(Each { from: from.to_owned(), to: to.to_owned(), other_cluster: None });
+        self.one_to_one.push(OneToOne { from: from.to_owned(), to: to.to_owned(), other_cluster: None });
         self
     }
 
     /// Like [`Requirements::each`], but takes the `input` records from another cluster. `from` and `to` are the names to use in
     /// messages, and `topic` is the output topic in this cluster.
     pub fn each_of(mut self, input: TopicRecords, topic: &str, [from, to]: [&str; 2]) -> Self {
-        self.each.push(Each { from: from.to_owned(), to: topic.to_owned(), other_cluster: Some((input, to.to_owned())) });
+        self.one_to_one.push(OneToOne { from: from.to_owned(), to: topic.to_owned(), other_cluster: Some((input, to.to_owned())) });
         self
     }
 
@@ -94,7 +94,7 @@ impl Requirements {
 
     /// Returns whether the requirements say which records the test must produce.
     pub(super) fn is_specific(&self) -> bool {
-        !(self.counts.is_empty() && self.each.is_empty() && self.last_values.is_empty())
+        !(self.counts.is_empty() && self.one_to_one.is_empty() && self.last_values.is_empty())
     }
 
     pub(super) fn evaluate(
@@ -102,10 +102,10 @@ impl Requirements {
         applications: &Applications,
         names: &Names,
         findings: &Findings,
-        may_repeat: bool,
+        allows_duplicates: bool,
     ) -> Vec<Requirement> {
-        let counts = self.counts.iter().map(|(topic, wanted)| count(topic, *wanted, applications, names));
-        let each = self.each.iter().map(|each| each.evaluate(applications, names, may_repeat));
+        let counts = self.counts.iter().map(|(topic, expected)| count(topic, *expected, applications, names));
+        let each = self.one_to_one.iter().map(|each| each.evaluate(applications, names, allows_duplicates));
         let values = self.last_values.iter().map(|(topic, values)| last_values(topic, values, applications, names));
         counts.chain(each).chain(values).chain(self.within.map(|limit| within(limit, findings))).collect()
     }
@@ -115,53 +115,55 @@ impl Requirements {
 fn unknown_topic(check: &'static str, topic: &str, names: &Names) -> Option<FailureReason> {
     let known = || names.topics().map(|(_, name)| name);
     known().all(|name| name != topic).then(|| {
-        let hint = nearest(topic, known()).map(|near| format!(" (did you mean `{near}`?)")).unwrap_or_default();
-        FailureReason::new(check, FailureKind::UnknownTopic, format!("there is no topic `{topic}`{hint}")).about(topic)
+        let hint = nearest(topic, known()).map(|suggestion| format!(" (did you mean `{suggestion}`?)")).unwrap_or_default();
+        FailureReason::new(check, FailureKind::UnknownTopic, format!("there is no topic `{topic}`{hint}")).with_subject(topic)
     })
 }
 
-fn count(topic: &str, wanted: u64, applications: &Applications, names: &Names) -> Requirement {
+fn count(topic: &str, expected: u64, applications: &Applications, names: &Names) -> Requirement {
     let found = applications.count(names, topic);
-    let wrong = (found != wanted).then(|| {
-        let summary = format!("{topic} has {} instead of {wanted}", counted(found, "record"));
-        let detail = format!("expected {} in `{topic}`, but found {found}", counted(wanted, "record"));
-        FailureReason::new("count", FailureKind::WrongCount(topic.to_owned()), summary).with_detail(detail).about(topic)
+    let mismatch_failure = (found != expected).then(|| {
+        let summary = format!("{topic} has {} instead of {expected}", counted(found, "record"));
+        let detail = format!("expected {} in `{topic}`, but found {found}", counted(expected, "record"));
+        FailureReason::new("count", FailureKind::WrongCount(topic.to_owned()), summary).with_detail(detail).with_subject(topic)
     });
     Requirement {
-        description: format!("{topic} has {}", counted(wanted, "record")),
-        failure: unknown_topic("count", topic, names).or(wrong),
+        description: format!("{topic} has {}", counted(expected, "record")),
+        failure: unknown_topic("count", topic, names).or(mismatch_failure),
     }
 }
 
-impl Each {
-    fn evaluate(&self, applications: &Applications, names: &Names, may_repeat: bool) -> Requirement {
+impl OneToOne {
+    fn evaluate(&self, applications: &Applications, names: &Names, allows_duplicates: bool) -> Requirement {
         let from = &self.from;
         let (input, to) = self.other_cluster.clone().unwrap_or_else(|| (applications.records(names, from), self.to.clone()));
         let output = applications.records(names, &self.to);
-        let (compared, one) = (input.compare(&output), if may_repeat { "at least one" } else { "one" });
+        let (compared, quantifier) = (input.compare(&output), if allows_duplicates { "at least one" } else { "one" });
         let is_same = *from == to;
         let empty = (compared.read == 0 || is_same).then(|| {
-            let why = if is_same { "is both the input and the output" } else { "has no records" };
-            let summary = format!("{from} {why}, so there is nothing to compare with {to}");
-            FailureReason::new("each", FailureKind::NothingTested, summary).about(from)
+            let reason = if is_same { "is both the input and the output" } else { "has no records" };
+            let summary = format!("{from} {reason}, so there is nothing to compare with {to}");
+            FailureReason::new("each", FailureKind::NothingTested, summary).with_subject(from)
         });
-        let wrong = input.first_mismatch(&output, may_repeat).map(|mismatch| {
+        let mismatch_failure = input.first_mismatch(&output, allows_duplicates).map(|mismatch| {
             let (kind, found) = describe_mismatch(&mismatch, from);
-            let differences = compared.differences(may_repeat).join("; ");
-            let mut detail = format!("expected {one} record in `{to}` for each record in `{from}`, but {found}");
-            if compared.missing.len() + compared.unknown.len() + if may_repeat { 0 } else { compared.repeated.len() } > 1 {
+            let differences = compared.differences(allows_duplicates).join("; ");
+            let mut detail = format!("expected {quantifier} record in `{to}` for each record in `{from}`, but {found}");
+            if compared.missing.len() + compared.unknown.len() + if allows_duplicates { 0 } else { compared.repeated.len() } > 1 {
                 detail = format!("{detail}. In total: {differences}");
             }
-            let summary =
-                format!("expected {one} record in {to} for each record in {from}, but found {}", escaped(differences.as_bytes()));
+            let summary = format!(
+                "expected {quantifier} record in {to} for each record in {from}, but found {}",
+                escaped(differences.as_bytes())
+            );
             let step =
                 applications.last_sent(names, &self.to, &mismatch).or_else(|| applications.last_sent(names, from, &mismatch));
-            FailureReason::new("each", kind, summary).with_detail(detail).about(&to).at(step)
+            FailureReason::new("each", kind, summary).with_detail(detail).with_subject(&to).at(step)
         });
         let unknown_input = unknown_topic("each", from, names).filter(|_| self.other_cluster.is_none());
         Requirement {
-            description: format!("{to} has {one} record for each of the {} in {from}", counted(compared.read, "record")),
-            failure: unknown_input.or_else(|| unknown_topic("each", &self.to, names)).or(empty).or(wrong),
+            description: format!("{to} has {quantifier} record for each of the {} in {from}", counted(compared.read, "record")),
+            failure: unknown_input.or_else(|| unknown_topic("each", &self.to, names)).or(empty).or(mismatch_failure),
         }
     }
 }
@@ -179,34 +181,34 @@ fn describe_mismatch(mismatch: &Mismatch, from: &str) -> (FailureKind, String) {
     }
 }
 
-fn last_values(topic: &str, wanted: &Contents, applications: &Applications, names: &Names) -> Requirement {
+fn last_values(topic: &str, expected: &Contents, applications: &Applications, names: &Names) -> Requirement {
     let found = applications.contents(names, topic);
-    let wanted = &without_padding(wanted, &found);
+    let expected = &without_padding(expected, &found);
     let text = |bytes: &[u8]| {
         let quote = if bytes.is_empty() || bytes.trim_ascii() != bytes { "\"" } else { "" };
         format!("{quote}{}{quote}", escaped(bytes))
     };
     let mut differences = Vec::new();
-    for (key, value) in wanted {
+    for (key, value) in expected {
         match found.get(key) {
             Some(other) if other == value => {}
             Some(other) => differences.push(format!("{} is {} instead of {}", text(key), text(other), text(value))),
             None => differences.push(format!("{} is missing", text(key))),
         }
     }
-    differences.extend(found.keys().filter(|key| !wanted.contains_key(*key)).map(|key| format!("{} is unexpected", text(key))));
+    differences.extend(found.keys().filter(|key| !expected.contains_key(*key)).map(|key| format!("{} is unexpected", text(key))));
     let without_key = applications.without_key(names, topic);
     if without_key > 0 {
         differences.push(format!("found {} without a key", counted(without_key, "record")));
     }
-    let wrong = (!differences.is_empty()).then(|| {
+    let mismatch_failure = (!differences.is_empty()).then(|| {
         let listed = differences.iter().take(LISTED_MAX).map(String::as_str).collect::<Vec<_>>().join("; ");
-        let more = differences.len().saturating_sub(LISTED_MAX);
-        let more = if more > 0 { format!("; and {more} more") } else { String::new() };
+        let omitted = differences.len().saturating_sub(LISTED_MAX);
+        let omitted = if omitted > 0 { format!("; and {omitted} more") } else { String::new() };
         FailureReason::new(
             "expect",
             FailureKind::WrongValues,
-            format!("the last values in {topic} are not as expected: {listed}{more}"),
+            format!("the last values in {topic} are not as expected: {listed}{omitted}"),
         )
     });
     // An empty expectation is met if tombstones have deleted every key, but not if nothing was ever written.
@@ -218,18 +220,18 @@ fn last_values(topic: &str, wanted: &Contents, applications: &Applications, name
         )
     });
     Requirement {
-        description: format!("the last values of {} in {topic} are as expected", counted(wanted.len(), "key")),
-        failure: unknown_topic("expect", topic, names).or(wrong).or(empty).map(|failure| failure.about(topic)),
+        description: format!("the last values of {} in {topic} are as expected", counted(expected.len(), "key")),
+        failure: unknown_topic("expect", topic, names).or(mismatch_failure).or(empty).map(|failure| failure.with_subject(topic)),
     }
 }
 
 /// Removes the whitespace around each expected key and value, unless the topic has the key or value with that whitespace.
-fn without_padding(wanted: &Contents, found: &Contents) -> Contents {
+fn without_padding(expected: &Contents, found: &Contents) -> Contents {
     let mut values = Contents::new();
-    for (key, value) in wanted {
+    for (key, value) in expected {
         let trimmed = key.trim_ascii();
         // Two keys must not collapse into one, because one of their values would then be ignored.
-        let is_exact = found.contains_key(key) || wanted.contains_key(trimmed) || values.contains_key(trimmed);
+        let is_exact = found.contains_key(key) || expected.contains_key(trimmed) || values.contains_key(trimmed);
         let key = if is_exact { key } else { trimmed };
         let value = if found.get(key) == Some(value) { value } else { value.trim_ascii() };
         values.insert(key.to_vec(), value.to_vec());
@@ -264,19 +266,19 @@ mod tests {
     }
 
     #[test]
-    fn whitespace_around_an_expected_key_or_value_is_optional() {
+    fn ignores_whitespace_around_expected_entries() {
         let found = contents(&[("pans", "3"), ("pots", "12"), (" padded ", " 1")]);
         assert_eq!(without_padding(&contents(&[("pans ", " 3"), ("\tpots", "12\t"), (" padded ", " 1")]), &found), found);
     }
 
     #[test]
-    fn two_expected_keys_that_differ_only_in_spaces_are_both_compared() {
-        let wanted = contents(&[("pans", "3"), ("pans ", "4")]);
-        assert_eq!(without_padding(&wanted, &contents(&[("pans", "4")])), wanted);
+    fn compares_keys_that_differ_only_in_spaces() {
+        let expected = contents(&[("pans", "3"), ("pans ", "4")]);
+        assert_eq!(without_padding(&expected, &contents(&[("pans", "4")])), expected);
     }
 
     #[test]
-    fn the_longest_wait_decides() {
+    fn within_uses_longest_wait() {
         let findings = Findings { longest_wait: Duration::from_millis(3_300), ..Findings::default() };
         let summary = |limit| within(Duration::from_secs(limit), &findings).failure.map(|failure| failure.summary);
         assert_eq!(summary(4), None);

@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use super::reason::{RECORDS, SERVICE, TOPICS};
-use super::{Allowance, FailureKind, FailureReason, Verdict, check_names, doubts, faults, lost_clause};
-use crate::check::{Account, CheckResult, Checks, Counts, Status, claim};
+use super::{Allowance, FailureKind, FailureReason, Verdict, check_names, faults, lost_clause, test_gaps};
+use crate::check::{CheckResult, Checks, ClientSummary, Counts, Status, check_info};
 use crate::ids::ProcessId;
 use crate::scenario::{Comparison, CountSpec, Expectation, Scenario, Tail};
 use crate::sim::host::RunSummary;
@@ -39,7 +39,7 @@ pub struct RunEvidence<'a> {
     pub scenario: &'a Scenario,
     pub checks: &'a [CheckResult],
     pub counts: &'a Counts,
-    pub account: &'a Account,
+    pub account: &'a ClientSummary,
     pub names: &'a Names,
     /// The simulator's statistics, which a saved trace does not contain.
     pub summary: Option<&'a RunSummary>,
@@ -49,17 +49,25 @@ pub struct RunEvidence<'a> {
 impl Verdict {
     /// Evaluates a saved trace of `scenario`. Also returns the results of the checks and the client summary.
     #[must_use]
-    pub fn of_trace(scenario: &Scenario, trace: &Trace) -> (Self, Vec<CheckResult>, Account) {
-        let scenario = &scenario.drawn(trace.run().map_or(scenario.seed, |run| run.seed));
-        let mut checks = Checks::new(scenario.promises());
-        checks.keep_account();
+    pub fn from_trace(scenario: &Scenario, trace: &Trace) -> (Self, Vec<CheckResult>, ClientSummary) {
+        let scenario = &scenario.for_seed(trace.run().map_or(scenario.seed, |run| run.seed));
+        let mut checks = Checks::new(scenario.guarantees());
+        checks.enable_client_summary();
         trace.events.iter().for_each(|event| checks.observe(event));
-        let (counts, account, names) = (*checks.counts(), checks.account().unwrap_or_default(), checks.names().clone());
+        let (counts, client_summary, names) =
+            (*checks.counts(), checks.client_summary().unwrap_or_default(), checks.names().clone());
         let checks = checks.finish();
         let services = ServiceCode::Recorded;
-        let evidence =
-            RunEvidence { scenario, checks: &checks, counts: &counts, account: &account, names: &names, summary: None, services };
-        (Self::of_run(&evidence), checks, account)
+        let evidence = RunEvidence {
+            scenario,
+            checks: &checks,
+            counts: &counts,
+            account: &client_summary,
+            names: &names,
+            summary: None,
+            services,
+        };
+        (Self::from_run(&evidence), checks, client_summary)
     }
 
     /// Evaluates a run of a scenario.
@@ -67,21 +75,21 @@ impl Verdict {
     /// If the scenario has no `[expect]` table, only a violated check is a binding failure. If the scenario has no expectation for
     /// its settings, no failure is binding.
     #[must_use]
-    pub fn of_run(evidence: &RunEvidence<'_>) -> Self {
-        let RunEvidence { scenario, checks, account, .. } = *evidence;
+    pub fn from_run(evidence: &RunEvidence<'_>) -> Self {
+        let RunEvidence { scenario, checks, account: client_summary, .. } = *evidence;
         let alternative = scenario.rule().map(|rule| format!(" (alternative `{}`)", rule.name)).unwrap_or_default();
         let expectation = scenario.expectation();
         let mut verdict = Self { subject: format!("{}{alternative}", scenario.name), ..Self::default() };
         verdict.add_services(evidence);
-        verdict.failures.extend(failures(scenario, checks).map(FailureReason::of_check));
+        verdict.failures.extend(failures(scenario, checks).map(FailureReason::from_check));
         verdict.add_expectation(evidence);
         verdict.failures.extend(
-            faults::indexed(&scenario.faults).filter_map(|(index, fault)| faults::failure(index, fault, &account.activity)),
+            faults::indexed(&scenario.faults).filter_map(|(index, fault)| faults::failure(index, fault, &client_summary.activity)),
         );
-        verdict.add_records(account);
-        verdict.add_expired_tokens(account);
+        verdict.add_records(client_summary);
+        verdict.add_expired_tokens(client_summary);
         if checks.iter().all(|check| check.name != CONVERGES || !is_violated(check)) {
-            verdict.add_leaderless(account);
+            verdict.add_leaderless(client_summary);
         }
         if scenario.strategy.tail == Tail::Skipped {
             verdict.skip_tail();
@@ -101,17 +109,17 @@ impl Verdict {
         if scenario.services.is_empty() && !matches!(evidence.services, ServiceCode::Provided([_, ..])) {
             // A check in `holds` is satisfied by a single record, so it does not say how much of the workload must succeed.
             let is_specific = !(stated.violated.is_empty() && stated.counts.is_empty());
-            verdict.add_doubts(doubts::of_run(evidence), &allowed, is_specific);
+            verdict.add_test_gaps(test_gaps::for_run(evidence), &allowed, is_specific);
         }
-        verdict.add_late_faults(&scenario.faults, account);
+        verdict.add_late_faults(&scenario.faults, client_summary);
 
         let is_stated = expectation.is_some_and(|expectation| expectation.is_stated || *expectation != Expectation::default());
         for failure in &mut verdict.failures {
             failure.is_binding = is_stated || (expectation.is_some() && failure.is_violated_check);
         }
-        verdict.is_unexpected = expectation.is_none();
+        verdict.lacks_expectation = expectation.is_none();
         let missing = if expectation.is_some() { "no [expect] table" } else { "no expectation for these settings" };
-        verdict.why_not_binding = format!("{} has {missing}", verdict.subject);
+        verdict.non_fatal_reason = format!("{} has {missing}", verdict.subject);
         verdict.confirmed = vec![verdict.describe_checks(expectation, checks)];
         verdict
     }
@@ -128,15 +136,15 @@ impl Verdict {
 
     fn add_expectation(&mut self, evidence: &RunEvidence<'_>) {
         let RunEvidence { scenario, checks, counts, .. } = *evidence;
-        let (none, subject) = (Expectation::default(), self.subject.clone());
-        let expectation = scenario.expectation().unwrap_or(&none);
+        let (empty, subject) = (Expectation::default(), self.subject.clone());
+        let expectation = scenario.expectation().unwrap_or(&empty);
         for check in checks {
             let is_listed = |names: &[String]| names.iter().any(|name| name == check.name);
             let name = check.name;
             let failure = if is_listed(&expectation.violated) && !is_violated(check) {
                 let summary = format!("{subject} expects a violation of the check {name}, which did not occur");
                 FailureReason::new(name, FailureKind::MissingViolation, summary)
-            } else if check.status == Status::NotExercised && (is_listed(&expectation.holds) || claim(name).is_none()) {
+            } else if check.status == Status::NotExercised && (is_listed(&expectation.holds) || check_info(name).is_none()) {
                 FailureReason::new(name, FailureKind::NothingTested, format!("the run never exercised the check {name}"))
                     .with_detail("no run exercised this check, so nothing was tested".to_owned())
             } else {
@@ -166,12 +174,13 @@ impl Verdict {
             if is_specific {
                 self.warnings.push(summary);
             } else {
-                self.failures.push(FailureReason::new(TOPICS, FailureKind::UnknownTopic, summary).about(topic).depending_on_seed());
+                self.failures
+                    .push(FailureReason::new(TOPICS, FailureKind::UnknownTopic, summary).with_subject(topic).depending_on_seed());
             }
         }
         let sends = |producer: &crate::scenario::ProducerSpec| producer.load.is_some() || !producer.sends.is_empty();
         if counts.acked > 0 || counts.reads > 0 {
-            let idle = evidence.account.readers.iter().filter(|reader| reader.received == 0);
+            let idle = evidence.account.readers.iter().filter(|consumer| consumer.received == 0);
             let noun = |is_group: bool| if is_group { "group" } else { "consumer" };
             self.not_tested.extend(idle.map(|it| format!("{} {}, which received no record", noun(it.is_group), it.name)));
         } else if scenario.producers.iter().any(sends) && !is_specific {
@@ -183,17 +192,17 @@ impl Verdict {
     }
 
     fn add_services(&mut self, evidence: &RunEvidence<'_>) {
-        let RunEvidence { scenario, account, names, services, .. } = *evidence;
+        let RunEvidence { scenario, account: client_summary, names, services, .. } = *evidence;
         if services == ServiceCode::Recorded {
             let is_simulated = |process: ProcessId| {
                 scenario.producers.iter().any(|producer| producer.setup.process == process)
                     || scenario.consumers.iter().any(|consumer| consumer.setup.process == process)
             };
-            for halt in account.activity.halts.iter().filter(|halt| !is_simulated(halt.process)) {
+            for halt in client_summary.activity.halts.iter().filter(|halt| !is_simulated(halt.process)) {
                 let name = names.process(halt.process);
                 let summary = format!("`{name}` stopped at {}, because {}", halt.at, halt.why);
                 self.failures
-                    .push(FailureReason::new(SERVICE, FailureKind::ServiceError, summary).about(&name).at(Some(halt.step)));
+                    .push(FailureReason::new(SERVICE, FailureKind::ServiceError, summary).with_subject(&name).at(Some(halt.step)));
             }
         }
         for service in scenario.services.iter().map(|service| &service.setup) {
@@ -210,12 +219,12 @@ impl Verdict {
                         functions.join("`, `")
                     ),
                 ),
-                _ if !account.activity.active.contains(&service.process) => {
+                _ if !client_summary.activity.active.contains(&service.process) => {
                     (FailureKind::NothingTested, format!("`{name}` neither produced nor consumed a record, so nothing was tested"))
                 }
                 _ => continue,
             };
-            self.failures.push(FailureReason::new(SERVICE, kind, summary).about(name));
+            self.failures.push(FailureReason::new(SERVICE, kind, summary).with_subject(name));
         }
     }
 
@@ -223,8 +232,7 @@ impl Verdict {
         let RunEvidence { scenario, checks, summary, .. } = *evidence;
         // A scripted fault that fires without any effect is probably an error in the scenario. A random fault needs no warning,
         // because it can fire when no suitable target exists.
-        for fault in
-            summary.iter().flat_map(|summary| &summary.faults).filter(|fault| !fault.is_random && fault.effect.is_nothing())
+        for fault in summary.iter().flat_map(|summary| &summary.faults).filter(|fault| !fault.is_random && fault.effect.is_empty())
         {
             if self.failures.iter().all(|failure| failure.subject != fault.text) {
                 self.warnings.push(format!("this fault had no effect: {}", fault.text));
@@ -236,9 +244,9 @@ impl Verdict {
         for check in checks.iter().filter(|check| check.decides && check.status == Status::AtRisk) {
             self.warnings.push(format!("{} is at risk at the end of the run: {}", check.name, check.detail));
         }
-        let known =
+        let known_bugs =
             checks.iter().filter(|check| check.status == Status::NotPromised).filter_map(|check| Some((check.known?, check)));
-        self.warnings.extend(known.map(|(fault, check)| format!("{fault} (detected by {})", check.name)));
+        self.warnings.extend(known_bugs.map(|(fault, check)| format!("{fault} (detected by {})", check.name)));
         self.warnings.extend(scenario.notes.iter().cloned());
         self.warnings
             .extend(scenario.no_effect.iter().map(|key| format!("this Kafka setting has no effect in the simulator: {key}")));
@@ -268,13 +276,15 @@ impl Verdict {
 
 /// Returns the problems that an expectation allows, either by name or because it expects their consequences.
 fn allowances(expectation: &Expectation) -> Vec<Allowance> {
-    let named = expectation.named();
+    let allowed_violations = expectation.allowed_violations();
     let limits_consumption = |count: &CountSpec| {
         CONSUMED_COUNTS.contains(&count.count.as_str())
             && matches!(count.comparison, Comparison::Less | Comparison::AtMost | Comparison::Equal)
     };
-    let expects_skip = SKIP_CHECKS.iter().any(|check| named.contains(*check)) || expectation.counts.iter().any(limits_consumption);
-    let implied = [expects_skip.then_some(Allowance::Skipped), named.contains(CONVERGES).then_some(Allowance::Leaderless)];
+    let expects_skip =
+        SKIP_CHECKS.iter().any(|check| allowed_violations.contains(*check)) || expectation.counts.iter().any(limits_consumption);
+    let implied =
+        [expects_skip.then_some(Allowance::Skipped), allowed_violations.contains(CONVERGES).then_some(Allowance::Leaderless)];
     expectation.allow.iter().copied().chain(implied.into_iter().flatten()).collect()
 }
 
@@ -282,5 +292,5 @@ fn allowances(expectation: &Expectation) -> Vec<Allowance> {
 pub(in crate::trial) fn unmet_counts<'a>(scenario: &'a Scenario, counts: &'a Counts) -> impl Iterator<Item = (&'a str, String)> {
     let expected = scenario.expectation().map(|expectation| expectation.counts.as_slice()).unwrap_or_default();
     let unmet = expected.iter().filter(|count| !count.is_met(counts));
-    unmet.map(|count| (count.count.as_str(), format!("{} is {}, expected {}", count.count, count.actual(counts), count.wanted())))
+    unmet.map(|count| (count.count.as_str(), format!("{} is {}, expected {}", count.count, count.actual(counts), count.expected())))
 }

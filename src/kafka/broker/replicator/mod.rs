@@ -18,21 +18,21 @@
 //! Not modeled: multiple fetchers per leader.
 //!
 //! * [`requests`] builds and sends a fetcher's requests.
-//! * [`answers`] applies the responses to the replicas.
+//! * [`responses`] applies the responses to the replicas.
 //! * [`throttle`] limits the fetch rate of replicas that a reassignment adds (KIP-73).
 //!
 //! Tests: golden scripts in `tests/machines/golden/replica-cluster`, `tests/machines/cluster.rs`; a follower's response handling in
 //! `tests/machines/golden/replica`. The simulator's checks verify the invariants during runs of `scenarios/chaos/storm.toml`.
 
-mod answers;
 mod requests;
+mod responses;
 mod throttle;
 
 use crate::replica::Partition;
 use tribunal_model::context::Context;
 use tribunal_model::event::Purpose;
 use tribunal_model::ids::{BrokerId, CorrelationId, LeaderEpoch, Offset, ProcessId, TopicPartition};
-use tribunal_model::time::{Instant, Trail};
+use tribunal_model::time::{CausalContext, Instant};
 
 /// A broker's replica fetchers, one per leader.
 #[derive(Clone, Debug, Default)]
@@ -48,10 +48,10 @@ struct Fetcher {
     /// The partitions to fetch, in sorted order.
     followed: Vec<FollowedPartition>,
     /// The number of Fetch responses that this fetcher has processed.
-    served: u64,
+    response_count: u64,
     in_flight: Option<InFlightFetcherRequest>,
     /// The time of the next request, if the connection was lost or every partition is backing off.
-    next_request_at: Option<(Instant, Trail)>,
+    next_request_at: Option<(Instant, CausalContext)>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -59,12 +59,12 @@ struct FollowedPartition {
     partition: TopicPartition,
     epoch: LeaderEpoch,
     kind: RequestKind,
-    backs_off_until: Option<Instant>,
+    backoff_until: Option<Instant>,
     /// Whether the last request for the partition failed.
-    was_refused: bool,
+    was_rejected: bool,
     /// The sequence number of the last response that contained records for this partition. The partition that has waited longest is
     /// requested first.
-    served_at: u64,
+    last_served: u64,
 }
 
 /// The kind of request that a follower needs next. The variants are listed from highest to lowest priority.
@@ -78,7 +78,7 @@ enum RequestKind {
     /// Request the leader's log start offset, because the log end offset did not explain the out-of-range error.
     LeaderStart,
     /// Fetch records.
-    Batches,
+    Fetch,
 }
 
 #[derive(Clone, Debug)]
@@ -86,17 +86,17 @@ struct InFlightFetcherRequest {
     correlation: CorrelationId,
     kind: RequestKind,
     requested: Vec<PartitionRequest>,
-    until: Instant,
-    trail: Trail,
+    deadline: Instant,
+    causal_context: CausalContext,
 }
 
 #[derive(Clone, Copy, Debug)]
 struct PartitionRequest {
     partition: TopicPartition,
     epoch: LeaderEpoch,
-    from: Offset,
+    fetch_offset: Offset,
     /// The epoch whose end offset is requested, if any.
-    about: Option<LeaderEpoch>,
+    queried_epoch: Option<LeaderEpoch>,
     /// Whether the fetcher has no error or backoff to clear for this partition when the request succeeds.
     is_healthy: bool,
 }
@@ -116,26 +116,34 @@ impl Replicator {
     /// Starts fetching a partition from its leader, or stops fetching the partition if it has no leader.
     pub(super) fn follow(&mut self, partition: TopicPartition, replica: &Partition, cx: &mut Context<'_>) {
         let (Some(leader), Some(epoch)) = (replica.followed_leader(), replica.epoch()) else {
-            self.forget(partition, cx);
+            self.remove_partition(partition, cx);
             return;
         };
         // A change to the ISR or the replica list does not change the leader epoch, so the in-flight request stays valid.
         if self.is_followed(partition, leader, epoch) {
             return;
         }
-        self.forget(partition, cx);
+        self.remove_partition(partition, cx);
         let index = match self.fetchers.binary_search_by_key(&leader, |fetcher| fetcher.leader) {
             Ok(index) => index,
             Err(index) => {
-                self.fetchers
-                    .insert(index, Fetcher { leader, followed: Vec::new(), served: 0, in_flight: None, next_request_at: None });
+                self.fetchers.insert(
+                    index,
+                    Fetcher { leader, followed: Vec::new(), response_count: 0, in_flight: None, next_request_at: None },
+                );
                 index
             }
         };
         let Some(fetcher) = self.fetchers.get_mut(index) else { return };
-        let kind = if replica.epoch_to_ask_about().is_some() { RequestKind::EndOfEpoch } else { RequestKind::Batches };
-        let entry =
-            FollowedPartition { partition, epoch, kind, backs_off_until: None, was_refused: false, served_at: fetcher.served };
+        let kind = if replica.epoch_to_query().is_some() { RequestKind::EndOfEpoch } else { RequestKind::Fetch };
+        let entry = FollowedPartition {
+            partition,
+            epoch,
+            kind,
+            backoff_until: None,
+            was_rejected: false,
+            last_served: fetcher.response_count,
+        };
         match fetcher.index_of(partition) {
             Ok(_) => panic!("the partition was just removed from its fetcher"),
             Err(index) => fetcher.followed.insert(index, entry),
@@ -143,7 +151,7 @@ impl Replicator {
     }
 
     /// Stops fetching a partition. If a fetcher has no partitions left, it is removed and its connection is closed.
-    pub(super) fn forget(&mut self, partition: TopicPartition, cx: &mut Context<'_>) {
+    pub(super) fn remove_partition(&mut self, partition: TopicPartition, cx: &mut Context<'_>) {
         self.fetchers.retain_mut(|fetcher| {
             let Ok(index) = fetcher.index_of(partition) else { return true };
             fetcher.followed.remove(index);
@@ -158,7 +166,7 @@ impl Replicator {
     #[must_use]
     pub fn next_deadline(&self) -> Option<Instant> {
         let deadline = |fetcher: &Fetcher| match &fetcher.in_flight {
-            Some(request) => Some(request.until),
+            Some(request) => Some(request.deadline),
             None => fetcher.next_request_at.map(|(at, _)| at),
         };
         self.fetchers.iter().filter_map(deadline).min()
@@ -167,73 +175,73 @@ impl Replicator {
     fn is_followed(&self, partition: TopicPartition, leader: BrokerId, epoch: LeaderEpoch) -> bool {
         let fetcher = self.fetchers.iter().find(|fetcher| fetcher.leader == leader);
         fetcher.is_some_and(|fetcher| {
-            let known = fetcher.index_of(partition).ok().and_then(|index| fetcher.followed.get(index));
-            known.is_some_and(|known| known.epoch == epoch)
+            let followed = fetcher.index_of(partition).ok().and_then(|index| fetcher.followed.get(index));
+            followed.is_some_and(|followed| followed.epoch == epoch)
         })
     }
 
-    fn of(&mut self, leader: ProcessId) -> Option<&mut Fetcher> {
+    fn fetcher_for(&mut self, leader: ProcessId) -> Option<&mut Fetcher> {
         self.fetchers.iter_mut().find(|fetcher| ProcessId::Broker(fetcher.leader) == leader)
     }
 }
 
 impl Fetcher {
     fn index_of(&self, partition: TopicPartition) -> Result<usize, usize> {
-        self.followed.binary_search_by_key(&partition, |known| known.partition)
+        self.followed.binary_search_by_key(&partition, |followed| followed.partition)
     }
 
     /// Returns the partitions that are not backing off.
     fn ready(&self, now: Instant) -> impl Iterator<Item = &FollowedPartition> {
-        self.followed.iter().filter(move |known| known.backs_off_until.is_none_or(|until| until <= now))
+        self.followed.iter().filter(move |followed| followed.backoff_until.is_none_or(|deadline| deadline <= now))
     }
 
     /// Moves the partitions that received records to the end of the fetch order.
-    fn note_served(&mut self, partitions: impl Iterator<Item = TopicPartition>) {
-        self.served += 1;
+    fn move_to_end(&mut self, partitions: impl Iterator<Item = TopicPartition>) {
+        self.response_count += 1;
         for partition in partitions {
-            if let Some(known) = self.index_of(partition).ok().and_then(|index| self.followed.get_mut(index)) {
-                known.served_at = self.served;
+            if let Some(followed) = self.index_of(partition).ok().and_then(|index| self.followed.get_mut(index)) {
+                followed.last_served = self.response_count;
             }
         }
     }
 
-    fn set_next_action(&mut self, partition: TopicPartition, next_action: NextAction, backs_off_until: Instant) {
+    fn set_next_action(&mut self, partition: TopicPartition, next_action: NextAction, backoff_until: Instant) {
         let Ok(index) = self.index_of(partition) else { return };
         match next_action {
             NextAction::Wait => {
                 self.followed.remove(index);
             }
             NextAction::Request(kind) => {
-                if let Some(known) = self.followed.get_mut(index) {
-                    (known.kind, known.backs_off_until) = (kind, None);
-                    known.was_refused &= kind != RequestKind::Batches;
+                if let Some(followed) = self.followed.get_mut(index) {
+                    (followed.kind, followed.backoff_until) = (kind, None);
+                    followed.was_rejected &= kind != RequestKind::Fetch;
                 }
             }
             // After a truncation, Kafka recreates the partition's fetch state with the previous delay, so the backoff starts again.
             // If a fetch error is followed by a truncation, the follower therefore backs off twice
             // (`updateFetchOffsetAndMaybeMarkTruncationComplete`).
             NextAction::Truncated => {
-                if let Some(known) = self.followed.get_mut(index) {
-                    (known.kind, known.backs_off_until) = (RequestKind::Batches, known.was_refused.then_some(backs_off_until));
+                if let Some(followed) = self.followed.get_mut(index) {
+                    (followed.kind, followed.backoff_until) = (RequestKind::Fetch, followed.was_rejected.then_some(backoff_until));
                 }
             }
             NextAction::BackOff => {
-                if let Some(known) = self.followed.get_mut(index) {
-                    (known.backs_off_until, known.was_refused) = (Some(backs_off_until), true);
+                if let Some(followed) = self.followed.get_mut(index) {
+                    (followed.backoff_until, followed.was_rejected) = (Some(backoff_until), true);
                 }
             }
         }
     }
 
-    fn hold_back(&mut self, partition: TopicPartition, until: Instant) {
-        if let Some(known) = self.index_of(partition).ok().and_then(|index| self.followed.get_mut(index)) {
-            known.backs_off_until = Some(until);
+    fn delay_partition(&mut self, partition: TopicPartition, deadline: Instant) {
+        if let Some(followed) = self.index_of(partition).ok().and_then(|index| self.followed.get_mut(index)) {
+            followed.backoff_until = Some(deadline);
         }
     }
 
     /// Returns whether the partition is still being fetched in the leader epoch of the request.
     fn is_current(&self, requested: &PartitionRequest) -> bool {
-        let known = self.index_of(requested.partition).ok().and_then(|index| self.followed.get(index));
-        known.is_some_and(|known| known.epoch == requested.epoch)
+        let followed = self.index_of(requested.partition).ok().and_then(|index| self.followed.get(index));
+        followed.is_some_and(|followed| followed.epoch == requested.epoch)
     }
 }

@@ -27,9 +27,9 @@ impl Broker {
         }
     }
 
-    pub(in crate::broker) fn handle_fetcher_disconnect(&mut self, from: ProcessId, cx: &Context<'_>) {
-        let next_request_at = (cx.mono().plus(self.core.setup.config.replica_fetch_backoff), cx.trail());
-        if let Some(fetcher) = self.replicator.of(from) {
+    pub(in crate::broker) fn handle_fetcher_disconnect(&mut self, fetch_offset: ProcessId, cx: &Context<'_>) {
+        let next_request_at = (cx.mono().plus(self.core.setup.config.replica_fetch_backoff), cx.causal_context());
+        if let Some(fetcher) = self.replicator.fetcher_for(fetch_offset) {
             fetcher.in_flight = None;
             fetcher.next_request_at = Some(next_request_at);
         }
@@ -39,13 +39,13 @@ impl Broker {
         let now = cx.mono();
         for index in 0..self.replicator.fetchers.len() {
             let Some(fetcher) = self.replicator.fetchers.get_mut(index) else { return };
-            if let Some(timed_out) = fetcher.in_flight.take_if(|request| request.until <= now) {
-                cx.resume(timed_out.trail);
+            if let Some(timed_out) = fetcher.in_flight.take_if(|request| request.deadline <= now) {
+                cx.resume(timed_out.causal_context);
                 let leader = ProcessId::Broker(fetcher.leader);
                 cx.close(leader, Purpose::Fetcher);
                 self.handle_fetcher_disconnect(leader, cx);
-            } else if let Some((_, trail)) = fetcher.next_request_at.take_if(|(at, _)| *at <= now) {
-                cx.resume(trail);
+            } else if let Some((_, causal_context)) = fetcher.next_request_at.take_if(|(at, _)| *at <= now) {
+                cx.resume(causal_context);
                 self.send_next_request(index, cx);
             }
         }
@@ -67,41 +67,43 @@ impl Broker {
         if fetcher.in_flight.is_some() || is_backing_off {
             return;
         }
-        for known in fetcher.followed.iter_mut().filter(|known| known.kind == RequestKind::EndOfEpoch) {
-            let replica = self.core.partitions.get(known.partition);
+        for followed in fetcher.followed.iter_mut().filter(|followed| followed.kind == RequestKind::EndOfEpoch) {
+            let replica = self.core.partitions.get(followed.partition);
             // An empty log cannot have diverged, so skip the epoch check.
-            if replica.is_some_and(|replica| replica.epoch_to_ask_about().is_none()) {
-                known.kind = RequestKind::Batches;
+            if replica.is_some_and(|replica| replica.epoch_to_query().is_none()) {
+                followed.kind = RequestKind::Fetch;
             }
         }
         // Truncate before fetching, because records appended to a diverged log would have to be truncated too.
-        let Some(kind) = fetcher.ready(now).map(|known| known.kind).min() else {
-            let earliest = fetcher.followed.iter().filter_map(|known| known.backs_off_until).min();
-            fetcher.next_request_at = earliest.map(|at| (at, cx.trail()));
+        let Some(kind) = fetcher.ready(now).map(|followed| followed.kind).min() else {
+            let earliest = fetcher.followed.iter().filter_map(|followed| followed.backoff_until).min();
+            fetcher.next_request_at = earliest.map(|at| (at, cx.causal_context()));
             return;
         };
-        let mut ready: Vec<_> = fetcher.ready(now).filter(|known| known.kind == kind).collect();
+        let mut ready: Vec<_> = fetcher.ready(now).filter(|followed| followed.kind == kind).collect();
         // List the partitions that have waited longest first, because the response may fill up before it reaches the last
         // partitions. `AbstractFetcherThread` likewise moves served partitions to the end.
-        ready.stable_sort_by_key(|known| known.served_at);
-        let requested = ready.into_iter().filter_map(|known| request_of(known, &mut self.core.partitions)).collect::<Vec<_>>();
+        ready.stable_sort_by_key(|followed| followed.last_served);
+        let requested =
+            ready.into_iter().filter_map(|followed| partition_request(followed, &mut self.core.partitions)).collect::<Vec<_>>();
         let request = self.replication_request(kind, &requested);
         self.replicator.correlation += 1;
         let correlation = CorrelationId(self.replicator.correlation);
-        let until = now.plus(self.core.setup.config.replica_socket_timeout);
+        let deadline = now.plus(self.core.setup.config.replica_socket_timeout);
         let Some(fetcher) = self.replicator.fetchers.get_mut(index) else { return };
         fetcher.next_request_at = None;
-        fetcher.in_flight = Some(InFlightFetcherRequest { correlation, kind, requested, until, trail: cx.trail() });
+        fetcher.in_flight =
+            Some(InFlightFetcherRequest { correlation, kind, requested, deadline, causal_context: cx.causal_context() });
         cx.request(ProcessId::Broker(fetcher.leader), Purpose::Fetcher, correlation, request);
     }
 
     fn replication_request(&mut self, kind: RequestKind, requested: &[PartitionRequest]) -> Request {
         match kind {
-            RequestKind::Batches => self.fetch_request(requested).into(),
+            RequestKind::Fetch => self.fetch_request(requested).into(),
             RequestKind::EndOfEpoch => {
                 let partitions = requested.iter().filter_map(|item| {
                     let (partition, current_leader_epoch) = (item.partition, Some(item.epoch));
-                    Some(OffsetForLeaderPartition { partition, current_leader_epoch, leader_epoch: item.about? })
+                    Some(OffsetForLeaderPartition { partition, current_leader_epoch, leader_epoch: item.queried_epoch? })
                 });
                 OffsetForLeaderEpochRequest { partitions: partitions.collect() }.into()
             }
@@ -143,14 +145,14 @@ impl Broker {
 }
 
 /// Builds the request for one partition. Returns `None` if the replica is gone or has nothing to request.
-fn request_of(known: &FollowedPartition, partitions: &mut Partitions) -> Option<PartitionRequest> {
-    let from = partitions.offsets(known.partition)?.end;
-    let about = match known.kind {
-        RequestKind::EndOfEpoch => Some(partitions.get(known.partition)?.epoch_to_ask_about()?),
-        RequestKind::LeaderEnd | RequestKind::LeaderStart | RequestKind::Batches => None,
+fn partition_request(followed: &FollowedPartition, partitions: &mut Partitions) -> Option<PartitionRequest> {
+    let fetch_offset = partitions.offsets(followed.partition)?.end;
+    let queried_epoch = match followed.kind {
+        RequestKind::EndOfEpoch => Some(partitions.get(followed.partition)?.epoch_to_query()?),
+        RequestKind::LeaderEnd | RequestKind::LeaderStart | RequestKind::Fetch => None,
     };
-    let is_healthy = known.backs_off_until.is_none() && !known.was_refused;
-    Some(PartitionRequest { partition: known.partition, epoch: known.epoch, from, about, is_healthy })
+    let is_healthy = followed.backoff_until.is_none() && !followed.was_rejected;
+    Some(PartitionRequest { partition: followed.partition, epoch: followed.epoch, fetch_offset, queried_epoch, is_healthy })
 }
 
 fn list_offsets(requested: &[PartitionRequest], spec: OffsetSpec) -> ListOffsetsRequest {

@@ -21,21 +21,21 @@ pub(super) struct Throttle {
 impl Throttle {
     /// Records fetched bytes. If the limit of `rate` bytes per second is exceeded, returns the time at which throttled replicas may
     /// fetch again.
-    pub(super) fn note(&mut self, bytes: u64, rate: u64, now: Instant) -> Option<Instant> {
-        let counts_until = |at: Instant| at.plus(Duration::from_millis(WINDOW_SECONDS * 1_000));
-        self.fetched.retain(|(at, _)| counts_until(*at) > now);
+    pub(super) fn record(&mut self, bytes: u64, rate: u64, now: Instant) -> Option<Instant> {
+        let expires_at = |at: Instant| at.plus(Duration::from_millis(WINDOW_SECONDS * 1_000));
+        self.fetched.retain(|(at, _)| expires_at(*at) > now);
         self.fetched.push((now, bytes));
-        let most = rate.saturating_mul(WINDOW_SECONDS);
-        let mut counted: u64 = self.fetched.iter().map(|(_, bytes)| *bytes).sum();
-        let mut until = None;
+        let max_bytes = rate.saturating_mul(WINDOW_SECONDS);
+        let mut window_bytes: u64 = self.fetched.iter().map(|(_, bytes)| *bytes).sum();
+        let mut throttled_until = None;
         for (at, bytes) in &self.fetched {
-            if counted <= most {
+            if window_bytes <= max_bytes {
                 break;
             }
-            counted -= bytes;
-            until = Some(counts_until(*at));
+            window_bytes -= bytes;
+            throttled_until = Some(expires_at(*at));
         }
-        until
+        throttled_until
     }
 }
 
@@ -44,12 +44,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn more_than_the_rate_waits_until_it_no_longer_counts() {
+    fn throttles_until_excess_bytes_leave_window() {
         let at = |seconds: u64| Instant::default().plus(Duration::from_millis(seconds * 1_000));
         let mut throttle = Throttle::default();
-        assert_eq!(throttle.note(600, 100, at(0)), None);
-        assert_eq!(throttle.note(600, 100, at(1)), Some(at(11)), "1200 bytes are more than 100 a second");
-        assert_eq!(throttle.note(100, 100, at(11)), None, "the first ones are too old");
-        assert_eq!(throttle.note(5_000, 100, at(12)), Some(at(23)));
+        assert_eq!(throttle.record(600, 100, at(0)), None);
+        assert_eq!(throttle.record(600, 100, at(1)), Some(at(11)), "1200 bytes are more than 100 a second");
+        assert_eq!(throttle.record(100, 100, at(11)), None, "the first ones are too old");
+        assert_eq!(throttle.record(5_000, 100, at(12)), Some(at(23)));
     }
 }

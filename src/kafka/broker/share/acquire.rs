@@ -7,7 +7,7 @@
 //!
 //! Source: Kafka's `SharePartition.acquire`.
 
-use super::window::{Lock, Settled, Span, Window};
+use super::window::{Lock, Span, StateChange, Window};
 use tribunal_model::config::ShareGroupConfig;
 use tribunal_model::event::SettleReason;
 use tribunal_model::ids::Offset;
@@ -33,44 +33,44 @@ pub(super) struct Acquisition<'a> {
     pub(super) log: &'a [LogBatch],
     pub(super) acquired: Vec<AcquiredRecords>,
     /// The offsets that were archived without being delivered.
-    pub(super) skipped: Vec<Settled>,
+    pub(super) skipped: Vec<StateChange>,
 }
 
 impl Acquisition<'_> {
     /// Acquires records, starting at the fetch offset `from`.
     pub(super) fn run(&mut self, window: &mut Window, from: Offset) {
         let (Some(first), Some(last)) = (self.log.first(), self.log.last()) else { return };
-        let room = self.config.max_locks.saturating_sub(window.end().since(window.start));
+        let capacity = self.config.max_locks.saturating_sub(window.end().since(window.start));
         // A full window can still redeliver its own records.
-        let (mut left, limit) =
-            if room > 0 { (self.max_records.min(room), last.end) } else { (self.max_records, last.end.min(window.end())) };
-        let mut at = from.max(first.first);
-        self.skip_compacted(window, from, at);
+        let (mut remaining, limit) =
+            if capacity > 0 { (self.max_records.min(capacity), last.end) } else { (self.max_records, last.end.min(window.end())) };
+        let mut offset = from.max(first.first);
+        self.skip_compacted(window, from, offset);
         let mut has_records = false;
-        while at < limit && left > 0 {
-            let index = window.split(at);
-            let (taken, next) = match window.spans.get(index) {
+        while offset < limit && remaining > 0 {
+            let index = window.split(offset);
+            let (acquired_count, next) = match window.spans.get(index) {
                 Some(span) if span.state != RecordState::Available => (0, span.end),
                 Some(span) if span.deliveries > 0 => {
                     let end = span.batch.1.min(limit);
-                    let is_throttled = window.range(at, end).iter().any(|span| self.throttle(span).is_some());
+                    let is_throttled = window.range(offset, end).iter().any(|span| self.throttle(span).is_some());
                     // Throttled records are delivered without any other records.
                     if is_throttled && has_records {
                         return;
                     }
-                    let taken = self.redeliver(window, at, end, left);
+                    let acquired_count = self.redeliver(window, offset, end, remaining);
                     if is_throttled {
                         return;
                     }
-                    (taken, end)
+                    (acquired_count, end)
                 }
                 span => {
                     let end = span.map_or(limit, |span| span.end.min(limit));
-                    self.deliver_new(window, at, end, left)
+                    self.deliver_new(window, offset, end, remaining)
                 }
             };
-            has_records |= taken > 0;
-            (left, at) = (left.saturating_sub(taken), next);
+            has_records |= acquired_count > 0;
+            (remaining, offset) = (remaining.saturating_sub(acquired_count), next);
         }
     }
 
@@ -84,49 +84,49 @@ impl Acquisition<'_> {
     }
 
     /// Acquires undelivered records in `first..limit`. Returns their number and the offset at which to continue.
-    fn deliver_new(&mut self, window: &mut Window, first: Offset, limit: Offset, left: u64) -> (u64, Offset) {
-        let wanted = first.plus(left).min(limit);
-        let last_batch = self.log.iter().find(|batch| batch.first < wanted && wanted <= batch.end);
-        let end = last_batch.map_or(wanted, |batch| batch.end.min(limit));
-        let taken_end = if self.is_record_limit { wanted } else { end };
+    fn deliver_new(&mut self, window: &mut Window, first: Offset, limit: Offset, remaining: u64) -> (u64, Offset) {
+        let desired_end = first.plus(remaining).min(limit);
+        let last_batch = self.log.iter().find(|batch| batch.first < desired_end && desired_end <= batch.end);
+        let end = last_batch.map_or(desired_end, |batch| batch.end.min(limit));
+        let acquired_end = if self.is_record_limit { desired_end } else { end };
         window.extend_to(end);
         let (log, mut from) = (self.log, first);
-        let boundaries = log.iter().map(|batch| batch.first).filter(|at| first < *at && *at < end);
+        let boundaries = log.iter().map(|batch| batch.first).filter(|offset| first < *offset && *offset < end);
         for to in boundaries.chain([end]) {
             if to == end || (!self.is_record_limit && to.since(from) >= self.batch_size) {
                 window.range(from, to).iter_mut().for_each(|span| span.batch = (from, to));
-                self.take(window, from, to.min(taken_end));
+                self.lock_range(window, from, to.min(acquired_end));
                 from = to;
             }
         }
-        (taken_end.since(first), end)
+        (acquired_end.since(first), end)
     }
 
     /// Acquires the available records in `first..end`, which belong to one in-flight batch. Returns their number.
-    fn redeliver(&mut self, window: &mut Window, first: Offset, end: Offset, left: u64) -> u64 {
+    fn redeliver(&mut self, window: &mut Window, first: Offset, end: Offset, remaining: u64) -> u64 {
         let available: Vec<Span> =
             window.range(first, end).iter().filter(|span| span.state == RecordState::Available).cloned().collect();
-        let mut most = if self.is_record_limit { left } else { u64::MAX };
-        let (mut taken, mut is_throttled) = (0, false);
+        let mut max_count = if self.is_record_limit { remaining } else { u64::MAX };
+        let (mut acquired_count, mut is_throttled) = (0, false);
         for span in available {
             let limit = self.config.delivery_limit;
             let is_last_delivery = self.config.throttles && limit > 2 && span.deliveries + 1 == limit;
-            if is_last_delivery && taken > 0 {
+            if is_last_delivery && acquired_count > 0 {
                 break;
             }
             if let Some(allowed) = self.throttle(&span).filter(|_| !is_throttled) {
                 is_throttled = true;
                 // Kafka stops when the count equals the allowance, so an allowance that was already passed has no effect.
-                most = if allowed > taken { most.min(allowed) } else { most };
+                max_count = if allowed > acquired_count { max_count.min(allowed) } else { max_count };
             }
-            let count = if is_last_delivery { 1 } else { span.end.since(span.first).min(most - taken) };
-            self.take(window, span.first, span.first.plus(count));
-            taken += count;
-            if is_last_delivery || taken >= most {
+            let count = if is_last_delivery { 1 } else { span.end.since(span.first).min(max_count - acquired_count) };
+            self.lock_range(window, span.first, span.first.plus(count));
+            acquired_count += count;
+            if is_last_delivery || acquired_count >= max_count {
                 break;
             }
         }
-        taken
+        acquired_count
     }
 
     /// Returns the maximum size of a span's next delivery, or `None` if the span is not throttled.
@@ -138,7 +138,7 @@ impl Acquisition<'_> {
     }
 
     /// Locks the records in `first..end`, except for aborted records, which are archived.
-    fn take(&mut self, window: &mut Window, first: Offset, end: Offset) {
+    fn lock_range(&mut self, window: &mut Window, first: Offset, end: Offset) {
         let overlapping = self.log.iter().skip(self.log.partition_point(|batch| batch.end <= first));
         for batch in overlapping.take_while(|batch| batch.first < end).filter(|batch| batch.is_aborted) {
             let aborted = window.range(batch.first.max(first), batch.end.min(end));

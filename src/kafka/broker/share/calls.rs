@@ -9,8 +9,8 @@ use std::sync::Arc;
 
 use super::super::Broker;
 use super::super::core::BrokerCore;
-use super::super::refusal::leader_hint;
-use super::Shares;
+use super::super::partition_errors::leader_hint;
+use super::ShareManager;
 use super::fetch::WaitingFetch;
 use super::sessions::SessionKey;
 use crate::handler::Handler;
@@ -19,7 +19,7 @@ use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{ApiKey, MemberId, ShareFact};
 use tribunal_model::ids::TopicPartition;
 use tribunal_model::protocol::{
-    AcknowledgeType, AcknowledgmentBatch, PartitionAcknowledgments, Refusable as _, SHARE_FINAL_EPOCH, ShareAcknowledgeRequest,
+    AcknowledgeType, AcknowledgmentBatch, PartitionAcknowledgments, Rejectable as _, SHARE_FINAL_EPOCH, ShareAcknowledgeRequest,
     ShareAcknowledgeResponse, ShareFetchRequest, ShareFetchResponse, SharePartitionKey, SharePartitionResult,
 };
 use tribunal_model::sorted::SortedMap;
@@ -51,7 +51,7 @@ impl ShareCall {
     }
 
     pub(super) fn deadline(&self) -> Option<Instant> {
-        self.fetch.as_ref().map(|fetch| fetch.until)
+        self.fetch.as_ref().map(|fetch| fetch.deadline)
     }
 
     pub(super) fn waits_for(&self, partition: TopicPartition) -> bool {
@@ -114,7 +114,7 @@ fn are_valid(batches: &[AcknowledgmentBatch], is_renewal: bool) -> bool {
         let has_types = batch.types.len() == 1 || batch.last.since(batch.first).checked_add(1) == Some(batch.types.len() as u64);
         batch.first <= batch.last && has_types && (is_renewal || !batch.types.contains(&AcknowledgeType::Renew))
     };
-    batches.iter().all(is_valid) && batches.iter().zip(batches.iter().skip(1)).all(|(one, next)| one.last <= next.first)
+    batches.iter().all(is_valid) && batches.iter().zip(batches.iter().skip(1)).all(|(previous, next)| previous.last <= next.first)
 }
 
 impl Handler<Box<ShareFetchRequest>> for Broker {
@@ -135,8 +135,14 @@ impl Handler<Box<ShareFetchRequest>> for Broker {
             }
             Err(code) => return cx.reply(reply_to, request.refused(code)),
         };
-        let named = partitions.iter().copied().chain(request.partitions.iter().map(|item| item.partition));
-        let denied = self.guard.unreadable(named, ApiKey::ShareFetch, reply_to, (&self.core.image, &self.core.setup.config), cx);
+        let requested = partitions.iter().copied().chain(request.partitions.iter().map(|item| item.partition));
+        let denied = self.authorizer.unauthorized_partitions(
+            requested,
+            ApiKey::ShareFetch,
+            reply_to,
+            (&self.core.image, &self.core.setup.config),
+            cx,
+        );
         if !partitions.is_empty() && request.max_records > 0 && request.max_bytes > 0 {
             call.fetch = Some(WaitingFetch::new(&request, partitions, cx));
         }
@@ -158,16 +164,17 @@ impl Handler<ShareAcknowledgeRequest> for Broker {
             return cx.reply(reply_to, request.refused(code));
         }
         let mut call = ShareCall::new(ApiKey::ShareAcknowledge, reply_to, session, request.session_epoch);
-        let named = request.partitions.iter().map(|item| item.partition);
-        for partition in named.clone() {
+        let requested = request.partitions.iter().map(|item| item.partition);
+        for partition in requested.clone() {
             call.result(partition);
         }
-        let denied = self.guard.unreadable(named, call.api, reply_to, (&self.core.image, &self.core.setup.config), cx);
+        let denied =
+            self.authorizer.unauthorized_partitions(requested, call.api, reply_to, (&self.core.image, &self.core.setup.config), cx);
         self.with_shares(cx, |shares, core, cx| shares.admit(call, (&request.partitions, request.is_renewal), &denied, core, cx));
     }
 }
 
-impl Shares {
+impl ShareManager {
     /// Applies the acknowledgments of a request, and keeps the request until its response is complete.
     fn admit(
         &mut self,

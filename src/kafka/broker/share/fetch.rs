@@ -10,8 +10,8 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use super::super::core::BrokerCore;
-use super::super::refusal::absence;
-use super::Shares;
+use super::super::partition_errors::missing_replica_error;
+use super::ShareManager;
 use super::acquire::{Acquisition, LogBatch};
 use super::calls::ShareCall;
 use super::partitions::emit_settled;
@@ -30,7 +30,7 @@ use tribunal_model::time::Instant;
 /// A fetch that has not acquired records yet.
 #[derive(Clone, Debug)]
 pub(super) struct WaitingFetch {
-    pub(super) until: Instant,
+    pub(super) deadline: Instant,
     /// The partitions that have not failed, in the order in which they are read.
     pub(super) partitions: Vec<TopicPartition>,
     limits: FetchLimits,
@@ -62,14 +62,14 @@ impl WaitingFetch {
             batch_size: u64::from(request.batch_size),
             is_record_limit: request.is_record_limit,
         };
-        Self { until: cx.mono().plus(request.max_wait), partitions, limits }
+        Self { deadline: cx.mono().plus(request.max_wait), partitions, limits }
     }
 }
 
-impl Shares {
+impl ShareManager {
     /// Acquires records for a waiting fetch and ends the fetch, if enough data is available or the fetch has timed out.
     pub(super) fn try_fetch(&mut self, call: &mut ShareCall, core: &BrokerCore, cx: &mut Context<'_>) {
-        let Some(WaitingFetch { until, partitions, mut limits }) = call.fetch.clone() else { return };
+        let Some(WaitingFetch { deadline, partitions, mut limits }) = call.fetch.clone() else { return };
         let (group, config) = (call.session.0.clone(), core.share_config(&call.session.0));
         limits.max_bytes /= u32::try_from(partitions.len().max(1)).unwrap_or(u32::MAX);
         let mut reads = Vec::new();
@@ -81,7 +81,7 @@ impl Shares {
             }
         }
         let bytes: usize = reads.iter().flat_map(|read| &read.batches).map(Bytes::len).sum();
-        if cx.mono() < until && bytes < limits.min_bytes.max(1) as usize {
+        if cx.mono() < deadline && bytes < limits.min_bytes.max(1) as usize {
             return;
         }
         call.fetch = None;
@@ -102,8 +102,8 @@ impl Shares {
         core: &BrokerCore,
         cx: &mut Context<'_>,
     ) -> Result<Option<LogRead>, ErrorCode> {
-        let replica = core.partitions.get(key.partition).ok_or_else(|| absence(&core.image, key.partition))?;
-        replica.leading(None)?;
+        let replica = core.partitions.get(key.partition).ok_or_else(|| missing_replica_error(&core.image, key.partition))?;
+        replica.leader_state(None)?;
         let Some(partition) = self.partitions.loaded.get_mut(key) else {
             self.partitions.load(key, replica.epoch().unwrap_or_default(), &mut self.persister);
             return Ok(None);
@@ -113,8 +113,8 @@ impl Shares {
         let limit = if is_committed { replica.last_stable_offset() } else { replica.high_watermark() };
         let Some(from) = partition.window.next_fetch_offset(config).filter(|from| *from < limit) else { return Ok(None) };
         // Read no further than this fetch can acquire, unless it needs more to reach its minimum size.
-        let wanted = if limits.min_bytes > 1 { limit } else { partition.window.end().plus(limits.max_records).min(limit) };
-        let batches = read_batches(replica, (from, wanted, limit), limits.max_bytes, cx)?;
+        let desired_end = if limits.min_bytes > 1 { limit } else { partition.window.end().plus(limits.max_records).min(limit) };
+        let batches = read_batches(replica, (from, desired_end, limit), limits.max_bytes, cx)?;
         let headers: Result<Vec<_>, _> = batches.iter().map(|batch| BatchHeader::parse(batch)).collect();
         let headers = headers.map_err(|_| ErrorCode::CorruptMessage)?;
         let Some(end) = headers.last().map(|last| last.last_offset().next()) else { return Ok(None) };
@@ -135,7 +135,7 @@ impl Shares {
         let Some(partition) = self.partitions.loaded.get_mut(&key) else { return 0 };
         let (group, member) = call.session.clone();
         let mut acquisition = Acquisition {
-            lock: Lock { member: member.clone(), until: cx.mono().plus(config.lock_duration) },
+            lock: Lock { member: member.clone(), expires_at: cx.mono().plus(config.lock_duration) },
             max_records: limits.max_records,
             batch_size: limits.batch_size,
             is_record_limit: limits.is_record_limit,
@@ -167,17 +167,18 @@ impl Shares {
 /// Reads the batches that overlap `from..wanted` and end at or below `limit`.
 fn read_batches(
     replica: &Partition,
-    (from, wanted, limit): (Offset, Offset, Offset),
+    (from, desired_end, limit): (Offset, Offset, Offset),
     max_bytes: u32,
     cx: &mut Context<'_>,
 ) -> Result<Vec<Bytes>, ErrorCode> {
-    let mut batches = replica.log().read(from, wanted, max_bytes, cx)?;
+    let mut batches = replica.log().read(from, desired_end, max_bytes, cx)?;
     let end = batches.last().and_then(|last| BatchHeader::parse(last).ok()).map_or(from, |last| last.last_offset().next());
-    if end < wanted {
-        let room = (max_bytes as usize).saturating_sub(batches.iter().map(Bytes::len).sum());
+    if end < desired_end {
+        let remaining_bytes = (max_bytes as usize).saturating_sub(batches.iter().map(Bytes::len).sum());
         let is_first = batches.is_empty();
         // A read returns its first batch regardless of the size limit.
-        batches.extend(replica.log().read(end, limit, 0, cx)?.into_iter().filter(|batch| is_first || batch.len() <= room));
+        batches
+            .extend(replica.log().read(end, limit, 0, cx)?.into_iter().filter(|batch| is_first || batch.len() <= remaining_bytes));
     }
     Ok(batches)
 }

@@ -51,7 +51,7 @@ use tribunal_model::time::Instant;
 
 /// A broker's state for share groups. A broker creates this state when it first needs it.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Shares {
+pub(super) struct ShareManager {
     pub(super) coordinator: ShareCoordinator,
     persister: Persister,
     partitions: SharePartitions,
@@ -63,10 +63,10 @@ pub(super) struct Shares {
     has_reported_size: bool,
 }
 
-impl Shares {
+impl ShareManager {
     pub(super) fn next_deadline(&self) -> Option<Instant> {
-        let own = [self.coordinator.next_deadline(), self.persister.next_deadline(), self.partitions.next_deadline()];
-        own.into_iter().flatten().chain(self.calls.values().filter_map(ShareCall::deadline)).min()
+        let deadlines = [self.coordinator.next_deadline(), self.persister.next_deadline(), self.partitions.next_deadline()];
+        deadlines.into_iter().flatten().chain(self.calls.values().filter_map(ShareCall::deadline)).min()
     }
 }
 
@@ -80,7 +80,7 @@ impl BrokerCore {
 
 impl Broker {
     /// Changes the share state, and then completes the requests and the coordinator tasks that the change has unblocked.
-    fn with_shares(&mut self, cx: &mut Context<'_>, change: impl FnOnce(&mut Shares, &BrokerCore, &mut Context<'_>)) {
+    fn with_shares(&mut self, cx: &mut Context<'_>, change: impl FnOnce(&mut ShareManager, &BrokerCore, &mut Context<'_>)) {
         let (shares, core) = (self.shares.get_or_insert_default(), &self.core);
         change(shares, core, cx);
         let mut tasks = Vec::new();
@@ -97,7 +97,7 @@ impl Broker {
             self.create_share_state_topic(cx);
         }
         for (task, responses) in tasks {
-            self.coordinate_groups(cx, |coordinator, ctx| coordinator.finish_share_task(*task, &responses, ctx));
+            self.with_group_coordinator(cx, |coordinator, ctx| coordinator.finish_share_task(*task, &responses, ctx));
         }
     }
 
@@ -122,7 +122,7 @@ impl Broker {
     }
 
     pub(super) fn handle_share_state_request(&mut self, reply_to: ReplyTo, request: &Request, cx: &mut Context<'_>) {
-        self.coordinate_shares(cx, |coordinator, ctx| coordinator.handle(request, reply_to, ctx));
+        self.with_share_coordinator(cx, |coordinator, ctx| coordinator.handle(request, reply_to, ctx));
     }
 
     pub(super) fn handle_share_state_response(&mut self, correlation: CorrelationId, response: Response, cx: &mut Context<'_>) {
@@ -140,7 +140,7 @@ impl Broker {
     #[inline]
     pub(super) fn handle_share_deadline(&mut self, cx: &mut Context<'_>) {
         if self.shares.as_ref().and_then(|shares| shares.next_deadline()).is_some_and(|at| at <= cx.mono()) {
-            self.coordinate_shares(cx, ShareCoordinator::handle_deadline);
+            self.with_share_coordinator(cx, ShareCoordinator::handle_deadline);
             self.with_shares(cx, |shares, core, cx| {
                 shares.persister.handle_deadline(core, cx);
                 shares.expire_locks(core, cx);
@@ -150,21 +150,21 @@ impl Broker {
 
     /// Completes the share coordinator's writes and the waiting ShareFetch requests after a high watermark has advanced.
     #[inline]
-    pub(super) fn follow_share_commit(&mut self, partition: TopicPartition, cx: &mut Context<'_>) {
+    pub(super) fn complete_share_operations(&mut self, partition: TopicPartition, cx: &mut Context<'_>) {
         let Some(shares) = &self.shares else { return };
         if shares.calls.values().any(|call| call.waits_for(partition)) {
             self.with_shares(cx, |_, _, _| {});
         }
         if is_partition_of(SHARE_STATE_TOPIC, &self.core.image, partition) {
-            self.coordinate_shares(cx, |coordinator, ctx| coordinator.complete_committed_writes(partition, ctx));
+            self.with_share_coordinator(cx, |coordinator, ctx| coordinator.complete_committed_writes(partition, ctx));
         }
     }
 
     /// Updates the share coordinator and the share partitions after the broker's role for a partition may have changed.
-    pub(super) fn follow_share_role(&mut self, partition: TopicPartition, cx: &mut Context<'_>) {
+    pub(super) fn update_share_role(&mut self, partition: TopicPartition, cx: &mut Context<'_>) {
         let epoch = self.core.partitions.get(partition).filter(|replica| replica.is_leader()).and_then(Partition::epoch);
         if is_partition_of(SHARE_STATE_TOPIC, &self.core.image, partition) {
-            self.coordinate_shares(cx, |coordinator, ctx| match epoch {
+            self.with_share_coordinator(cx, |coordinator, ctx| match epoch {
                 Some(epoch) => coordinator.become_leader(partition, epoch, ctx),
                 None => coordinator.resign(partition, ctx),
             });
@@ -174,9 +174,9 @@ impl Broker {
         }
     }
 
-    pub(super) fn delete_share_state_of(&mut self, topic: TopicId, cx: &mut Context<'_>) {
+    pub(super) fn delete_topic_share_state(&mut self, topic: TopicId, cx: &mut Context<'_>) {
         if self.shares.is_some() {
-            self.coordinate_shares(cx, |coordinator, ctx| coordinator.delete_topic(topic, ctx));
+            self.with_share_coordinator(cx, |coordinator, ctx| coordinator.delete_topic(topic, ctx));
         }
     }
 }

@@ -7,9 +7,9 @@
 use std::sync::Arc;
 
 use super::super::core::BrokerCore;
-use super::Shares;
+use super::ShareManager;
 use super::persister::{JobOwner, Persister};
-use super::window::{Lock, Settled, Window};
+use super::window::{Lock, StateChange, Window};
 use tribunal_model::config::AutoOffsetReset;
 use tribunal_model::context::Context;
 use tribunal_model::error::ErrorCode;
@@ -75,7 +75,7 @@ impl SharePartitions {
     pub(super) fn update_timer(&mut self, key: &SharePartitionKey, cx: &Context<'_>) {
         match self.loaded.get(key).and_then(|partition| partition.window.next_expiry()) {
             Some(at) if self.locks.due(key) == Some(at) => {}
-            Some(at) => self.locks.set(key.clone(), at, cx.trail()),
+            Some(at) => self.locks.set(key.clone(), at, cx.causal_context()),
             None => self.locks.cancel(key.clone()),
         }
     }
@@ -84,7 +84,7 @@ impl SharePartitions {
 impl SharePartition {
     /// Advances the start offset past the records at the front of the window that are acknowledged or archived.
     pub(super) fn advance_start(&mut self, key: &SharePartitionKey, cx: &mut Context<'_>) {
-        self.move_start(key, self.window.first_open(), false, cx);
+        self.move_start(key, self.window.first_non_terminal(), false, cx);
     }
 
     pub(super) fn move_start(&mut self, key: &SharePartitionKey, offset: Offset, is_log_start: bool, cx: &mut Context<'_>) {
@@ -104,7 +104,7 @@ impl SharePartition {
     fn begin_write(
         &self,
         key: &SharePartitionKey,
-        changes: Vec<Settled>,
+        changes: Vec<StateChange>,
         delivery_limit: u16,
         cx: &mut Context<'_>,
     ) -> WriteShareGroupStateRequest {
@@ -120,31 +120,36 @@ impl SharePartition {
     }
 }
 
-fn by_member_and_reason(changes: impl IntoIterator<Item = Settled>) -> SortedMap<(MemberId, SettleReason), Vec<StateBatch>> {
+fn by_member_and_reason(changes: impl IntoIterator<Item = StateChange>) -> SortedMap<(MemberId, SettleReason), Vec<StateBatch>> {
     let mut grouped: SortedMap<_, Vec<StateBatch>> = SortedMap::new();
-    for Settled { member, why, batch } in changes {
-        grouped.entry((member, why)).or_default().push(batch);
+    for StateChange { member, reason, batch } in changes {
+        grouped.entry((member, reason)).or_default().push(batch);
     }
     grouped
 }
 
 /// Emits one event for each combination of member and reason.
-pub(super) fn emit_settled(key: &SharePartitionKey, settled: Vec<Settled>, cx: &mut Context<'_>) {
-    for ((member, why), batches) in by_member_and_reason(settled) {
+pub(super) fn emit_settled(key: &SharePartitionKey, settled: Vec<StateChange>, cx: &mut Context<'_>) {
+    for ((member, reason), batches) in by_member_and_reason(settled) {
         let (group, partition) = (key.group.clone(), key.partition);
-        cx.emit(ShareFact::RecordsSettled { group, partition, member, why, batches: Arc::new(batches) });
+        cx.emit(ShareFact::RecordsSettled { group, partition, member, why: reason, batches: Arc::new(batches) });
     }
 }
 
 /// Emits the events for the changes in a write that is about to be sent.
-fn emit_settling(key: &SharePartitionKey, changes: impl IntoIterator<Item = Settled>, delivery_limit: u16, cx: &mut Context<'_>) {
-    for ((member, why), batches) in by_member_and_reason(changes) {
+fn emit_settling(
+    key: &SharePartitionKey,
+    changes: impl IntoIterator<Item = StateChange>,
+    delivery_limit: u16,
+    cx: &mut Context<'_>,
+) {
+    for ((member, reason), batches) in by_member_and_reason(changes) {
         let (group, partition) = (key.group.clone(), key.partition);
-        cx.emit(ShareFact::SettlingStarted { group, partition, member, why, delivery_limit, batches: Arc::new(batches) });
+        cx.emit(ShareFact::SettlingStarted { group, partition, member, why: reason, delivery_limit, batches: Arc::new(batches) });
     }
 }
 
-impl Shares {
+impl ShareManager {
     pub(super) fn finish_load(
         &mut self,
         key: &SharePartitionKey,
@@ -186,7 +191,7 @@ impl Shares {
         let (write, config) = (self.partitions.next_id(), core.share_config(&key.group));
         // Kafka returns this error even if the partition exists, for example on a new leader that has not served a fetch yet.
         let partition = self.partitions.loaded.get_mut(key).ok_or(ErrorCode::UnknownTopicOrPartition)?;
-        let lock = Lock { member: member.clone(), until: cx.mono().plus(config.lock_duration) };
+        let lock = Lock { member: member.clone(), expires_at: cx.mono().plus(config.lock_duration) };
         let mut window = partition.window.clone();
         let renewed = window.acknowledge(&lock, batches, write, &config)?;
         partition.window = window;
@@ -220,15 +225,15 @@ impl Shares {
         if pending.is_empty() {
             return false;
         }
-        let changes = pending.iter().map(|&(why, batch)| Settled { member: member.clone(), why, batch }).collect();
+        let changes = pending.iter().map(|&(reason, batch)| StateChange { member: member.clone(), reason, batch }).collect();
         let request = partition.begin_write(key, changes, core.share_config(&key.group).delivery_limit, cx);
         self.persister.start(vec![request.into()], JobOwner::Write { key: key.clone(), write, call });
         true
     }
 
     pub(super) fn expire_locks(&mut self, core: &BrokerCore, cx: &mut Context<'_>) {
-        while let Some((key, trail)) = self.partitions.locks.pop_due(cx.mono()) {
-            cx.resume(trail);
+        while let Some((key, causal_context)) = self.partitions.locks.pop_due(cx.mono()) {
+            cx.resume(causal_context);
             let write = self.partitions.next_id();
             let Some(partition) = self.partitions.loaded.get_mut(&key) else { continue };
             let config = core.share_config(&key.group);

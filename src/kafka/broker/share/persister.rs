@@ -8,7 +8,7 @@
 //! Kafka differs: Kafka locates the coordinator with a FindCoordinator request, whereas this broker uses its own metadata. Kafka's
 //! first backoff is always 2 s with jitter. Here it is two fifths of `share.coordinator.write.timeout.ms`, which is 2 s by default.
 
-use super::super::coordination::coordinator_in;
+use super::super::coordination::coordinator_for_key;
 use super::super::core::BrokerCore;
 use crate::coordinator::share::{coordinator_key, key_of};
 use crate::coordinator::share_tasks::ShareTask;
@@ -100,7 +100,7 @@ impl Persister {
             attempt.sent_to = destination(&attempt.request, core);
             match attempt.sent_to {
                 Some(to) => {
-                    self.timers.set(id, cx.mono().plus(core.setup.config.request_timeout), cx.trail());
+                    self.timers.set(id, cx.mono().plus(core.setup.config.request_timeout), cx.causal_context());
                     cx.request(ProcessId::Broker(to), Purpose::ShareState, id, attempt.request.clone());
                 }
                 None => self.back_off(id, core, cx),
@@ -130,8 +130,8 @@ impl Persister {
     }
 
     pub(super) fn handle_deadline(&mut self, core: &BrokerCore, cx: &mut Context<'_>) {
-        while let Some((id, trail)) = self.timers.pop_due(cx.mono()) {
-            cx.resume(trail);
+        while let Some((id, causal_context)) = self.timers.pop_due(cx.mono()) {
+            cx.resume(causal_context);
             let Some(attempt) = self.attempts.get(&id) else { continue };
             match attempt.sent_to.map(ProcessId::Broker) {
                 Some(server) => {
@@ -155,7 +155,7 @@ impl Persister {
         (attempt.failures, attempt.sent_to) = (attempt.failures + 1, None);
         let is_last = attempt.failures >= attempts_for(&attempt.request);
         let backoff = if is_last { 0 } else { (core.setup.config.share_write_timeout.0 / 5) << attempt.failures };
-        self.timers.set(id, cx.mono().plus(Duration(backoff)), cx.trail());
+        self.timers.set(id, cx.mono().plus(Duration(backoff)), cx.causal_context());
     }
 
     fn finish(&mut self, id: CorrelationId, response: impl FnOnce(&Request) -> Response) {
@@ -180,5 +180,5 @@ fn destination(request: &Request, core: &BrokerCore) -> Option<BrokerId> {
     if let Request::ListOffsets(request) = request {
         return core.image.partition(request.partitions.first()?.partition)?.leader;
     }
-    coordinator_in(SHARE_STATE_TOPIC, &coordinator_key(key_of(request)?), &core.image)
+    coordinator_for_key(SHARE_STATE_TOPIC, &coordinator_key(key_of(request)?), &core.image)
 }

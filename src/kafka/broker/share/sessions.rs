@@ -7,7 +7,7 @@
 //! Source: Kafka's `ShareSessionCache` and `SharePartitionManager.newContext`.
 
 use super::super::core::BrokerCore;
-use super::Shares;
+use super::ShareManager;
 use tribunal_model::context::{Context, ReplyTo};
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{ConnectionNumber, GroupId, MemberId, ShareFact};
@@ -94,7 +94,7 @@ impl ShareSessions {
     }
 }
 
-impl Shares {
+impl ShareManager {
     /// Ends a session and releases the records that its member still holds.
     pub(super) fn close_session(&mut self, session: &SessionKey, core: &BrokerCore, cx: &mut Context<'_>) {
         let Some(closed) = self.sessions.sessions.remove(session) else { return };

@@ -40,29 +40,29 @@ pub(super) struct Span {
     /// also redelivered together.
     pub(super) batch: (Offset, Offset),
     pub(super) lock: Option<Lock>,
-    pending: Option<Pending>,
+    pending: Option<PendingAck>,
 }
 
 #[derive(Clone, Debug)]
 pub(super) struct Lock {
     pub(super) member: MemberId,
-    pub(super) until: Instant,
+    pub(super) expires_at: Instant,
 }
 
 /// An acknowledgment that is waiting for the write with the ID `write`.
 #[derive(Clone, Copy, Debug)]
-struct Pending {
+struct PendingAck {
     write: u64,
     to: RecordState,
-    why: SettleReason,
+    reason: SettleReason,
 }
 
 /// A change of state that has taken effect.
 #[derive(Clone, Debug)]
-pub(super) struct Settled {
+pub(super) struct StateChange {
     /// The member that held the records, or an empty string.
     pub(super) member: MemberId,
-    pub(super) why: SettleReason,
+    pub(super) reason: SettleReason,
     pub(super) batch: StateBatch,
 }
 
@@ -80,21 +80,21 @@ impl Span {
     }
 
     /// Returns the lock, unless the records have a pending acknowledgment.
-    fn open_lock(&self) -> Option<&Lock> {
+    fn active_lock(&self) -> Option<&Lock> {
         self.lock.as_ref().filter(|_| self.pending.is_none())
     }
 
     fn is_held_by(&self, member: &MemberId) -> bool {
-        self.open_lock().is_some_and(|lock| lock.member == *member)
+        self.active_lock().is_some_and(|lock| lock.member == *member)
     }
 
     fn released_state(&self, config: &ShareGroupConfig) -> RecordState {
         if self.deliveries >= config.delivery_limit { RecordState::Archived } else { RecordState::Available }
     }
 
-    pub(super) fn settle(&mut self, to: RecordState, why: SettleReason) -> Settled {
+    pub(super) fn settle(&mut self, to: RecordState, reason: SettleReason) -> StateChange {
         (self.state, self.pending) = (to, None);
-        Settled { member: self.lock.take().map(|lock| lock.member).unwrap_or_default(), why, batch: self.as_batch(to) }
+        StateChange { member: self.lock.take().map(|lock| lock.member).unwrap_or_default(), reason, batch: self.as_batch(to) }
     }
 }
 
@@ -164,12 +164,12 @@ impl Window {
             if batch.last >= self.end() {
                 return Err(if self.spans.is_empty() { ErrorCode::InvalidRecordState } else { ErrorCode::InvalidRequest });
             }
-            for (first, end, kind) in runs(batch) {
+            for (first, end, kind) in ranges_by_type(batch) {
                 for span in self.range(first, end) {
                     if !span.is_held_by(&lock.member) {
                         return Err(ErrorCode::InvalidRecordState);
                     }
-                    let (to, why) = match kind {
+                    let (to, reason) = match kind {
                         AcknowledgeType::Accept => (RecordState::Acknowledged, SettleReason::Accepted),
                         AcknowledgeType::Release => (span.released_state(config), SettleReason::Released),
                         AcknowledgeType::Reject => (RecordState::Archived, SettleReason::Rejected),
@@ -181,7 +181,7 @@ impl Window {
                         }
                         AcknowledgeType::Renew => return Err(ErrorCode::InvalidRecordState),
                     };
-                    span.pending = Some(Pending { write, to, why });
+                    span.pending = Some(PendingAck { write, to, reason });
                 }
             }
         }
@@ -191,19 +191,21 @@ impl Window {
     /// Marks the release of all records that a member holds as pending.
     pub(super) fn release_all(&mut self, member: &MemberId, write: u64, config: &ShareGroupConfig) {
         for span in self.spans.iter_mut().filter(|span| span.is_held_by(member)) {
-            span.pending = Some(Pending { write, to: span.released_state(config), why: SettleReason::SessionClosed });
+            span.pending = Some(PendingAck { write, to: span.released_state(config), reason: SettleReason::SessionClosed });
         }
     }
 
     /// Returns the states that a write must store, each with its reason.
     pub(super) fn pending(&self, write: u64) -> Vec<(SettleReason, StateBatch)> {
-        let of_write = |span: &Span| span.pending.filter(|pending| pending.write == write).map(|it| (it.why, span.as_batch(it.to)));
-        self.spans.iter().filter_map(of_write).collect()
+        let pending_for_write =
+            |span: &Span| span.pending.filter(|pending| pending.write == write).map(|ack| (ack.reason, span.as_batch(ack.to)));
+        self.spans.iter().filter_map(pending_for_write).collect()
     }
 
     /// Applies the pending states of a write that the share coordinator has stored.
-    pub(super) fn commit(&mut self, write: u64) -> Vec<Settled> {
-        let settle = |span: &mut Span| span.pending.filter(|pending| pending.write == write).map(|it| span.settle(it.to, it.why));
+    pub(super) fn commit(&mut self, write: u64) -> Vec<StateChange> {
+        let settle =
+            |span: &mut Span| span.pending.filter(|pending| pending.write == write).map(|ack| span.settle(ack.to, ack.reason));
         self.spans.iter_mut().filter_map(settle).collect()
     }
 
@@ -215,13 +217,13 @@ impl Window {
     }
 
     /// Releases the records whose locks have expired.
-    pub(super) fn expire(&mut self, now: Instant, config: &ShareGroupConfig) -> Vec<Settled> {
-        let expired = self.spans.iter_mut().filter(|span| span.open_lock().is_some_and(|lock| lock.until <= now));
+    pub(super) fn expire(&mut self, now: Instant, config: &ShareGroupConfig) -> Vec<StateChange> {
+        let expired = self.spans.iter_mut().filter(|span| span.active_lock().is_some_and(|lock| lock.expires_at <= now));
         expired.map(|span| span.settle(span.released_state(config), SettleReason::LockExpired)).collect()
     }
 
     pub(super) fn next_expiry(&self) -> Option<Instant> {
-        self.spans.iter().filter_map(Span::open_lock).map(|lock| lock.until).min()
+        self.spans.iter().filter_map(Span::active_lock).map(|lock| lock.expires_at).min()
     }
 
     /// Returns the number of offsets in the window that are terminal, or that will be terminal when the pending writes succeed.
@@ -231,7 +233,7 @@ impl Window {
     }
 
     /// Returns the first offset that is not terminal, which is the highest valid start offset.
-    pub(super) fn first_open(&self) -> Offset {
+    pub(super) fn first_non_terminal(&self) -> Offset {
         self.spans.iter().find(|span| !span.state.is_terminal()).map_or(self.end(), |span| span.first)
     }
 
@@ -244,7 +246,7 @@ impl Window {
 }
 
 /// Splits a batch into ranges of equal type, each given by its first offset and its end.
-fn runs(batch: &AcknowledgmentBatch) -> Vec<(Offset, Offset, AcknowledgeType)> {
+fn ranges_by_type(batch: &AcknowledgmentBatch) -> Vec<(Offset, Offset, AcknowledgeType)> {
     if let [kind] = batch.types.as_slice() {
         return vec![(batch.first, batch.last.next(), *kind)];
     }
@@ -254,5 +256,5 @@ fn runs(batch: &AcknowledgmentBatch) -> Vec<(Offset, Offset, AcknowledgeType)> {
         end = first.plus(types.len() as u64);
         Some((first, end, *types.first()?))
     };
-    batch.types.chunk_by(|one, other| one == other).filter_map(run).collect()
+    batch.types.chunk_by(|left, right| left == right).filter_map(run).collect()
 }

@@ -9,19 +9,19 @@
 //!
 //! | Topic | File |
 //! |---|---|
-//! | The process that contains the consumer, the application and the producer | `reader` |
+//! | The process that contains the consumer, the application and the producer | `consumer_process` |
 //! | Processing records between polls | `processing` |
-//! | Committing output records and offsets in one transaction | `transacting` |
-//! | Writing output records | `writing`, then `producer` in the parent directory |
+//! | Committing output records and offsets in one transaction | `transactions` |
+//! | Writing output records | `output`, then `producer` in the parent directory |
 //!
 //! Tests: golden scripts in `tests/machines/golden/client` (`group_application_*`) and scenarios in
 //! `tests/runs/scenario_groups.rs`. The simulator also checks the invariants when `scenarios/chaos/groups.toml` and
 //! `scenarios/chaos/transactions.toml` run.
 
+pub(super) mod consumer_process;
+mod output;
 mod processing;
-pub(super) mod reader;
-mod transacting;
-mod writing;
+mod transactions;
 
 use bytes::Bytes;
 
@@ -59,16 +59,16 @@ pub struct WriteSetup {
 
 impl WriteSetup {
     /// Returns the output record for an input record, or `None` if the input is filtered out. The output record has the same key as
-    /// the input record, and its value includes `place`, which is the input record's location. If the input record is a tombstone,
+    /// the input record, and its value includes `location`, which is the input record's location. If the input record is a tombstone,
     /// the output record is also a tombstone.
     #[must_use]
-    pub fn output(&self, place: &str, key: Option<&Bytes>, value: Option<&Bytes>) -> Option<NewRecord> {
+    pub fn output(&self, location: &str, key: Option<&Bytes>, value: Option<&Bytes>) -> Option<NewRecord> {
         let text = value.map(|value| String::from_utf8_lossy(value));
-        if let Some(least) = self.above {
+        if let Some(threshold) = self.above {
             let number = text.as_deref().and_then(|text| text.trim().parse::<i64>().ok());
-            number.filter(|number| *number > least)?;
+            number.filter(|number| *number > threshold)?;
         }
-        let value = text.map(|text| Bytes::from(format!("{text} from {place}")));
+        let value = text.map(|text| Bytes::from(format!("{text} from {location}")));
         Some(NewRecord { key: key.cloned(), value, ..NewRecord::default() })
     }
 }

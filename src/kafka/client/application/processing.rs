@@ -18,7 +18,7 @@
 
 use std::collections::VecDeque;
 
-use super::reader::Consumer;
+use super::consumer_process::Consumer;
 use super::{ApplicationSetup, CommitMode};
 use crate::client::connection::{ApplicationTimer, ClientTimer};
 use crate::client::consumer::commits::CommitWaiter;
@@ -26,7 +26,7 @@ use tribunal_model::context::{ConsumedOffsets, Context, NewRecord};
 use tribunal_model::event::ClientFact;
 use tribunal_model::event::TransactionCall;
 use tribunal_model::ids::{Digest, LeaderEpoch, Offset, TopicPartition};
-use tribunal_model::time::{Duration, Trail};
+use tribunal_model::time::{CausalContext, Duration};
 
 /// The time that an application waits before it retries a record that it could not process.
 const RETRY_BACKOFF: Duration = Duration::from_secs(1);
@@ -47,7 +47,7 @@ pub(super) struct PolledRecord {
     /// Whether every attempt to process the record fails.
     pub(super) fails: bool,
     /// The poll that returned the record. The trace records this poll as the cause of the record's processing events.
-    pub(super) polled: Trail,
+    pub(super) poll_context: CausalContext,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -63,7 +63,7 @@ enum ApplicationState {
     /// The application is waiting for a transactional call on its producer to return.
     Transacting,
     /// The application is leaving the group and exits when the coordinator responds.
-    Ending,
+    Closing,
 }
 
 /// The action that the application takes after a commit.
@@ -83,13 +83,13 @@ pub(super) struct Application {
     records: VecDeque<PolledRecord>,
     /// The input record whose offset will be committed once the corresponding output record is acknowledged.
     to_commit: Option<PolledRecord>,
-    handed_over: VecDeque<PolledRecord>,
+    worker_queue: VecDeque<PolledRecord>,
     is_worker_busy: bool,
     per_record: Duration,
     per_poll: Duration,
     commit: CommitMode,
-    hands_over: bool,
-    reports: bool,
+    uses_worker: bool,
+    reports_records: bool,
     /// The offsets that the current transaction will commit.
     consumed: Option<Box<ConsumedOffsets>>,
 }
@@ -102,13 +102,13 @@ impl Application {
             state: ApplicationState::Polling,
             records: VecDeque::new(),
             to_commit: None,
-            handed_over: VecDeque::new(),
+            worker_queue: VecDeque::new(),
             is_worker_busy: false,
             per_record: setup.per_record,
             per_poll: setup.per_poll,
             commit: if has_group { setup.commit } else { CommitMode::Never },
-            hands_over: setup.hands_over,
-            reports: has_group || *setup != ApplicationSetup::default(),
+            uses_worker: setup.hands_over,
+            reports_records: has_group || *setup != ApplicationSetup::default(),
             consumed: None,
         }
     }
@@ -137,18 +137,18 @@ impl Application {
 
     /// Returns whether the application processes and reports records individually.
     pub(super) fn tracks_records(&self) -> bool {
-        self.reports
+        self.reports_records
     }
 }
 
 impl Consumer {
     // ANCHOR: process
     /// Starts processing the records from one poll.
-    pub(super) fn process(&mut self, given: Vec<PolledRecord>, cx: &mut Context<'_>) {
-        if !self.application.reports {
+    pub(super) fn process(&mut self, records: Vec<PolledRecord>, cx: &mut Context<'_>) {
+        if !self.application.reports_records {
             return;
         }
-        self.application.records.extend(given);
+        self.application.records.extend(records);
         self.application.state = ApplicationState::Processing;
         self.kafka.start_poll_interval(cx);
         match self.application.commit {
@@ -174,11 +174,11 @@ impl Consumer {
     pub(super) fn process_next(&mut self, cx: &mut Context<'_>) {
         self.application.state = ApplicationState::Processing;
         // The consumer is unaware of the worker thread, so it treats the records from this poll as processed and may commit them.
-        if self.application.hands_over {
-            let given = std::mem::take(&mut self.application.records);
-            self.application.handed_over.extend(given);
+        if self.application.uses_worker {
+            let records = std::mem::take(&mut self.application.records);
+            self.application.worker_queue.extend(records);
             self.start_work(cx);
-            self.commit_after(cx);
+            self.commit_after_processing(cx);
             return;
         }
         while !self.application.records.is_empty() {
@@ -195,7 +195,7 @@ impl Consumer {
             self.application.state = ApplicationState::Finishing;
             self.set_application_timer(ApplicationTimer::Processed, self.application.per_poll, cx);
         } else {
-            self.commit_after(cx);
+            self.commit_after_processing(cx);
         }
     }
 
@@ -244,12 +244,12 @@ impl Consumer {
                     self.process_next(cx);
                 }
             }
-            ApplicationState::Finishing => self.commit_after(cx),
+            ApplicationState::Finishing => self.commit_after_processing(cx),
             ApplicationState::Polling
             | ApplicationState::Writing
             | ApplicationState::Committing(_)
             | ApplicationState::Transacting
-            | ApplicationState::Ending => {
+            | ApplicationState::Closing => {
                 unreachable!("the processing timer fired while the application was not processing")
             }
         }
@@ -258,12 +258,12 @@ impl Consumer {
     // ANCHOR: commit-after
     /// Called when all records from a poll have been processed or passed to the worker. If the application commits after
     /// processing, it first waits for its output records to complete.
-    fn commit_after(&mut self, cx: &mut Context<'_>) {
-        let waits = matches!(
+    fn commit_after_processing(&mut self, cx: &mut Context<'_>) {
+        let should_wait = matches!(
             self.application.commit,
             CommitMode::AfterProcessing | CommitMode::AfterProcessingAsync | CommitMode::Transaction
         );
-        if waits && self.is_writing() {
+        if should_wait && self.is_writing() {
             self.application.state = ApplicationState::Writing;
         } else {
             self.commit_written(cx);
@@ -275,7 +275,7 @@ impl Consumer {
         match self.application.commit {
             CommitMode::AfterProcessing => self.commit_and_wait(AfterCommit::Poll, cx),
             CommitMode::Transaction => self.call_producer(TransactionCall::SendOffsets, cx),
-            CommitMode::EachRecord if self.application.hands_over => self.commit_and_wait(AfterCommit::Poll, cx),
+            CommitMode::EachRecord if self.application.uses_worker => self.commit_and_wait(AfterCommit::Poll, cx),
             CommitMode::AfterProcessingAsync => {
                 self.kafka.commit_positions(CommitWaiter::Async, cx);
                 self.continue_with(AfterCommit::Poll, cx);
@@ -293,7 +293,7 @@ impl Consumer {
         self.application.state = ApplicationState::Committing(next);
         self.kafka.start_poll_interval(cx);
         if self.kafka.commit_positions(CommitWaiter::Application, cx).is_none() {
-            self.commit_is_answered(false, cx);
+            self.on_commit_complete(false, cx);
         }
     }
 
@@ -306,7 +306,7 @@ impl Consumer {
     }
 
     /// Resumes the application after its synchronous commit has succeeded or failed.
-    pub(super) fn commit_is_answered(&mut self, is_stored: bool, cx: &mut Context<'_>) {
+    pub(super) fn on_commit_complete(&mut self, is_stored: bool, cx: &mut Context<'_>) {
         if let ApplicationState::Committing(next) = self.application.state {
             // To preserve at-most-once delivery, discard the records, because a new owner of the partitions may consume them too.
             if !is_stored && self.application.commit == CommitMode::BeforeProcessing {
@@ -324,18 +324,18 @@ impl Consumer {
                 self.kafka.end_poll_interval();
             }
             AfterCommit::Close => {
-                self.application.state = ApplicationState::Ending;
-                self.kafka.leave_and_end(cx);
+                self.application.state = ApplicationState::Closing;
+                self.kafka.leave_and_exit(cx);
             }
         }
     }
 
     /// Starts processing the next record on the worker thread.
     fn start_work(&mut self, cx: &mut Context<'_>) {
-        while !self.application.is_worker_busy && !self.application.handed_over.is_empty() {
+        while !self.application.is_worker_busy && !self.application.worker_queue.is_empty() {
             self.application.is_worker_busy = true;
             if self.application.per_record > Duration::ZERO {
-                self.set_application_timer(ApplicationTimer::Worked, self.application.per_record, cx);
+                self.set_application_timer(ApplicationTimer::WorkerDone, self.application.per_record, cx);
                 return;
             }
             self.finish_work(cx);
@@ -344,7 +344,7 @@ impl Consumer {
 
     fn finish_work(&mut self, cx: &mut Context<'_>) {
         self.application.is_worker_busy = false;
-        if let Some(mut record) = self.application.handed_over.pop_front() {
+        if let Some(mut record) = self.application.worker_queue.pop_front() {
             self.finish_or_write(&mut record, cx);
         }
     }
@@ -355,7 +355,7 @@ impl Consumer {
         self.start_work(cx);
     }
 
-    fn set_application_timer(&mut self, timer: ApplicationTimer, span: Duration, cx: &mut Context<'_>) {
-        self.kafka.timers.set(ClientTimer::Application(timer), cx.mono().plus(span), cx.trail());
+    fn set_application_timer(&mut self, timer: ApplicationTimer, duration: Duration, cx: &mut Context<'_>) {
+        self.kafka.timers.set(ClientTimer::Application(timer), cx.mono().plus(duration), cx.causal_context());
     }
 }

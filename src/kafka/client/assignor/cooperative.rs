@@ -8,7 +8,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::claims::owners;
+use super::owners::owners;
 use super::{Assignment, AssignorMember, sticky};
 use tribunal_model::event::MemberId;
 use tribunal_model::protocol::NamedPartition;
@@ -19,13 +19,13 @@ pub(super) fn assign(members: &[AssignorMember], topics: &BTreeMap<String, u32>)
     let mut assignment = sticky::assign(members, topics);
     let owners = owners(members);
     let claimed: BTreeSet<&NamedPartition> = members.iter().flat_map(|member| &member.subscription.owned).collect();
-    let rightful_owner = |partition: &NamedPartition| -> Option<&MemberId> {
+    let current_owner = |partition: &NamedPartition| -> Option<&MemberId> {
         owners.get(partition).and_then(|index| members.get(*index)).map(|member| &member.member)
     };
     for (member, partitions) in &mut assignment {
         // Withhold the partitions that another member is still consuming. The next rebalance assigns these partitions after their
         // current owner has revoked them.
-        partitions.retain(|partition| !claimed.contains(partition) || rightful_owner(partition) == Some(member));
+        partitions.retain(|partition| !claimed.contains(partition) || current_owner(partition) == Some(member));
     }
     assignment
 }

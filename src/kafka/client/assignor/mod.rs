@@ -15,12 +15,12 @@
 //! Tests: `tests/machines/assignors.rs` compares the assignments with those computed by Kafka's client. The golden scripts in
 //! `tests/machines/golden/client` (`group_cooperative_*`, `group_eager_*`) cover a member whose assignment changes.
 
-mod claims;
 mod cooperative;
+mod owners;
 mod range;
 mod round_robin;
 mod sticky;
-mod uneven;
+mod sticky_general;
 
 use std::collections::BTreeMap;
 

@@ -13,9 +13,9 @@ use super::KafkaConsumer;
 use super::commits::CommitWaiter;
 use super::rebalance::RemovalReason;
 use crate::client::assignor::Assignment;
-use crate::client::backoff::Reason;
+use crate::client::backoff::RetryKind;
 use crate::client::connection::{ClientTimer, GroupTimer};
-use crate::client::membership::classic::{ClassicMembership, Consequence, JoinState};
+use crate::client::membership::classic::{ClassicMembership, JoinState, RecoveryAction};
 use crate::client::membership::{Coordinator, GroupRequest, ProtocolMember, join_timeout};
 use tribunal_model::context::Context;
 use tribunal_model::error::ErrorCode;
@@ -39,7 +39,7 @@ impl KafkaConsumer {
         let Some(member) = self.classic() else { return };
         match member.state.clone() {
             // The assignment belongs to a generation that has ended, so its partitions may already belong to other members.
-            JoinState::Synced(_, Some(_)) if member.needs_rejoin => member.join_again(),
+            JoinState::Synced(_, Some(_)) if member.needs_rejoin => member.request_rejoin(),
             JoinState::Assigning(response, metadata_version) => self.assign_when_topics_known(*response, metadata_version, cx),
             JoinState::Synced(assignment, metadata_version) => {
                 self.apply_assignment_when_topics_known(assignment, metadata_version, cx);
@@ -47,17 +47,17 @@ impl KafkaConsumer {
             JoinState::Failed => self.release_all(RemovalReason::Lost, cx),
             JoinState::Unjoined | JoinState::Joining | JoinState::Syncing | JoinState::Stable => {}
         }
-        if self.classic().is_some_and(|member| member.has_to_join()) {
+        if self.classic().is_some_and(|member| member.needs_join()) {
             self.join(cx);
         }
     }
 
     fn join(&mut self, cx: &mut Context<'_>) {
         let is_backing_off = self.timers.due(&ClientTimer::Group(GroupTimer::Rejoin)).is_some();
-        let is_reachable = self.group.as_ref().is_some_and(|group| group.reachable().is_some());
+        let is_reachable = self.group.as_ref().is_some_and(|group| group.available_coordinator().is_some());
         // A pattern subscription can only be resolved with metadata fetched after subscribing. A member that joined before it knew
         // the matching topics would have to rejoin immediately.
-        if is_backing_off || !is_reachable || !self.knows_subscribed_topics() || !self.prepare_to_join(cx) {
+        if is_backing_off || !is_reachable || !self.has_subscription_metadata() || !self.prepare_to_join(cx) {
             return;
         }
         let (topics, owned) = (self.subscribed_topics().to_vec(), self.owned_names());
@@ -89,18 +89,19 @@ impl KafkaConsumer {
         } else {
             // An eager member revokes all of its partitions, so that the assignor can move any partition. A cooperative member
             // keeps consuming the topics that it still subscribes to (KIP-429).
-            let unwanted = |name: &str| !self.subscribed_topics().iter().any(|subscribed| subscribed == name);
-            let to_revoke = self.numbers_of(|assigned| is_eager || self.metadata.name(assigned.topic).is_none_or(unwanted));
+            let is_unsubscribed = |name: &str| !self.subscribed_topics().iter().any(|subscribed| subscribed == name);
+            let to_revoke =
+                self.local_ids_where(|assigned| is_eager || self.metadata.name(assigned.topic).is_none_or(is_unsubscribed));
             if !self.may_revoke(&to_revoke) {
                 self.mark_pending_revocation(&to_revoke);
                 return false;
             }
-            if last_commit.is_none() && self.auto_commits() && self.may_commit().is_ok() {
+            if last_commit.is_none() && self.is_auto_commit_enabled() && self.may_commit().is_ok() {
                 let commit = self.commit_positions(CommitWaiter::Member, cx);
                 // Stop returning records from these partitions, because the next owner would reprocess any records polled after the
                 // commit (`ConsumerCoordinator.maybeMarkPartitionsPendingRevocation`).
                 self.mark_pending_revocation(&to_revoke);
-                self.note_last_commit(commit);
+                self.set_last_commit(commit);
             }
             let commit = self.classic().and_then(|member| member.last_commit);
             if commit.is_some_and(|commit| self.commits.is_pending(commit)) {
@@ -116,23 +117,23 @@ impl KafkaConsumer {
         true
     }
 
-    fn note_last_commit(&mut self, commit: Option<CommitId>) {
+    fn set_last_commit(&mut self, commit: Option<CommitId>) {
         if let Some(member) = self.classic() {
             member.last_commit = commit;
         }
     }
 
     /// Handles a JoinGroup response.
-    pub(super) fn apply_joined(&mut self, from: BrokerId, response: &JoinGroupResponse, cx: &mut Context<'_>) {
+    pub(super) fn handle_join_response(&mut self, from: BrokerId, response: &JoinGroupResponse, cx: &mut Context<'_>) {
         let Some(member) = self.classic().filter(|member| member.state == JoinState::Joining) else { return };
         if let Some(code) = response.error {
-            let consequence = member.refuse_join(from, code, &response.member);
-            self.follow_refusal(consequence, cx);
+            let action = member.handle_join_error(from, code, &response.member);
+            self.apply_recovery_action(action, cx);
             return;
         }
-        member.follow_join(response);
+        member.apply_join_response(response);
         let is_leader = response.leader == member.id;
-        self.expect_heartbeats(cx);
+        self.start_heartbeat_timers(cx);
         if is_leader {
             // The group leader needs the partition count of every subscribed topic, including topics that only other members
             // subscribe to.
@@ -156,9 +157,9 @@ impl KafkaConsumer {
         for topic in response.members.iter().flat_map(|(_, _, subscription)| &subscription.topics) {
             subscribed.entry(topic.clone()).or_default();
         }
-        for (name, count) in self.metadata.existing() {
-            if let Some(known) = subscribed.get_mut(name) {
-                *known = u32::try_from(count).ok();
+        for (name, count) in self.metadata.existing_topics() {
+            if let Some(partition_count) = subscribed.get_mut(name) {
+                *partition_count = u32::try_from(count).ok();
             }
         }
         let assign = self.assign;
@@ -180,12 +181,18 @@ impl KafkaConsumer {
         if !self.send_to_coordinator(request.into(), GroupRequest::Sync(generation), timeout, cx)
             && let Some(member) = self.classic()
         {
-            member.join_again();
+            member.request_rejoin();
         }
     }
 
     /// Handles a SyncGroup response.
-    pub(super) fn apply_synced(&mut self, from: BrokerId, generation: i32, response: &SyncGroupResponse, cx: &mut Context<'_>) {
+    pub(super) fn handle_sync_response(
+        &mut self,
+        from: BrokerId,
+        generation: i32,
+        response: &SyncGroupResponse,
+        cx: &mut Context<'_>,
+    ) {
         let is_expected = |member: &ClassicMembership| member.state == JoinState::Syncing && member.generation == generation;
         let Some(group) = &mut self.group else { return };
         let id = group.identity.group.clone();
@@ -195,8 +202,8 @@ impl KafkaConsumer {
             return;
         }
         if let Some(code) = response.error {
-            let consequence = member.refuse_round(from, code);
-            self.follow_refusal(consequence, cx);
+            let action = member.handle_rebalance_error(from, code);
+            self.apply_recovery_action(action, cx);
             return;
         }
         member.state = JoinState::Synced(response.assignment.clone(), None);
@@ -216,15 +223,15 @@ impl KafkaConsumer {
     ) {
         // The subscription changed after JoinGroup was sent, so the leader's assignment is stale
         // (`ConsumerCoordinator.onJoinComplete`).
-        if assignment.iter().any(|named| !self.is_subscribed_to(&named.topic)) {
-            self.classic().into_iter().for_each(ClassicMembership::join_again);
+        if assignment.iter().any(|named_partition| !self.is_subscribed_to(&named_partition.topic)) {
+            self.classic().into_iter().for_each(ClassicMembership::request_rejoin);
             return;
         }
-        let is_unknown = assignment.iter().any(|named| self.metadata.id_of(&named.topic).is_none());
+        let is_unknown = assignment.iter().any(|named_partition| self.metadata.id_of(&named_partition.topic).is_none());
         let version = self.metadata.version();
         if is_unknown && metadata_version.is_none_or(|metadata_version| metadata_version == version) {
-            assignment.iter().for_each(|named| {
-                self.metadata.topic_index(&named.topic);
+            assignment.iter().for_each(|named_partition| {
+                self.metadata.topic_index(&named_partition.topic);
             });
             self.metadata.request_update();
             if let Some(member) = self.classic() {
@@ -233,57 +240,59 @@ impl KafkaConsumer {
             return;
         }
         let owned = self.owned_names();
-        let has_revoked = owned.iter().any(|named| !assignment.contains(named));
-        let to_revoke = self.numbers_of(|assigned| self.name_of(assigned).is_none_or(|named| !assignment.contains(&named)));
+        let has_revoked = owned.iter().any(|named_partition| !assignment.contains(named_partition));
+        let to_revoke = self.local_ids_where(|assigned| {
+            self.name_of(assigned).is_none_or(|named_partition| !assignment.contains(&named_partition))
+        });
         if !self.may_revoke(&to_revoke) {
             return;
         }
         // Revoke the old partitions before adding the new partitions, because a rebalance listener that keeps per-partition state
         // relies on this order.
         self.release(&to_revoke, RemovalReason::Revoked, cx);
-        self.take(&assignment, cx);
+        self.add_assigned(&assignment, cx);
         self.schedule_auto_commit(cx);
         if let Some(member) = self.classic() {
             member.become_stable(assignment);
             // A second rebalance assigns the revoked partitions to their new owners (KIP-429).
             member.needs_rejoin |= has_revoked;
         }
-        self.review_membership();
+        self.rejoin_if_topics_changed();
     }
 
     /// Performs the recovery action for a membership request that the coordinator rejected.
-    fn follow_refusal(&mut self, consequence: Consequence, cx: &mut Context<'_>) {
-        match consequence {
-            Consequence::None => {}
-            Consequence::SeekCoordinator(former) => self.forget_coordinator(former, cx),
-            Consequence::BackOff(failures) => self.back_off_membership(failures, cx),
-            Consequence::Lost(member, code) => {
+    fn apply_recovery_action(&mut self, action: RecoveryAction, cx: &mut Context<'_>) {
+        match action {
+            RecoveryAction::None => {}
+            RecoveryAction::FindCoordinator(old) => self.handle_not_coordinator(old, cx),
+            RecoveryAction::BackOff(failures) => self.back_off_membership(failures, cx),
+            RecoveryAction::Lost(member, code) => {
                 if let Some(group) = &self.group {
                     cx.emit(ClientFact::MembershipLost { group: group.identity.group.clone(), member, code });
                 }
             }
-            Consequence::Fail(code) => self.fail_membership(code, cx),
+            RecoveryAction::Fail(code) => self.fail_membership(code, cx),
         }
     }
 
     /// Backs off before the next JoinGroup or heartbeat.
     pub(super) fn back_off_membership(&mut self, failures: u32, cx: &mut Context<'_>) {
-        let wait = self.backoff.after(failures, Reason::Membership, cx);
-        self.timers.set(ClientTimer::Group(GroupTimer::Rejoin), cx.mono().plus(wait), cx.trail());
+        let delay = self.backoff.delay_after(failures, RetryKind::Membership, cx);
+        self.timers.set(ClientTimer::Group(GroupTimer::Rejoin), cx.mono().plus(delay), cx.causal_context());
     }
 
     /// Starts the heartbeat timer and the session timer.
-    fn expect_heartbeats(&mut self, cx: &mut Context<'_>) {
+    fn start_heartbeat_timers(&mut self, cx: &mut Context<'_>) {
         let (now, config) = (cx.mono(), &self.setup.config);
-        self.timers.set(ClientTimer::Group(GroupTimer::Heartbeat), now.plus(config.heartbeat_interval), cx.trail());
-        self.timers.set(ClientTimer::Group(GroupTimer::Session), now.plus(config.session_timeout), cx.trail());
+        self.timers.set(ClientTimer::Group(GroupTimer::Heartbeat), now.plus(config.heartbeat_interval), cx.causal_context());
+        self.timers.set(ClientTimer::Group(GroupTimer::Session), now.plus(config.session_timeout), cx.causal_context());
     }
 
     /// Restarts the session timer, so that a new coordinator has the full session timeout to respond.
     pub(super) fn restart_session_timer(&mut self, cx: &mut Context<'_>) {
         let session = self.setup.config.session_timeout;
-        if self.classic().is_some_and(|member| member.is_alive()) {
-            self.timers.set(ClientTimer::Group(GroupTimer::Session), cx.mono().plus(session), cx.trail());
+        if self.classic().is_some_and(|member| member.should_heartbeat()) {
+            self.timers.set(ClientTimer::Group(GroupTimer::Session), cx.mono().plus(session), cx.causal_context());
         }
     }
 
@@ -293,15 +302,15 @@ impl KafkaConsumer {
         if self.timers.due(&timer).is_some() {
             return;
         }
-        let Some(group) = self.group.as_mut().filter(|group| group.reachable().is_some()) else { return };
+        let Some(group) = self.group.as_mut().filter(|group| group.available_coordinator().is_some()) else { return };
         let ProtocolMember::Classic(member) = &group.member else { return };
-        if !member.is_alive() || member.is_heartbeat_in_flight {
+        if !member.should_heartbeat() || member.is_heartbeat_in_flight {
             return;
         }
         let request = member.heartbeat(&group.identity);
         let sent_request = GroupRequest::Heartbeat(member.member_epoch());
         // The heartbeat interval starts when the request is sent, not when the response arrives (`Heartbeat.sentHeartbeat`).
-        self.timers.set(timer, cx.mono().plus(self.setup.config.heartbeat_interval), cx.trail());
+        self.timers.set(timer, cx.mono().plus(self.setup.config.heartbeat_interval), cx.causal_context());
         let timeout = self.setup.config.request_timeout;
         let is_sent = self.send_to_coordinator(request.into(), sent_request, timeout, cx);
         if let Some(member) = self.classic() {
@@ -310,17 +319,25 @@ impl KafkaConsumer {
     }
 
     /// Handles a Heartbeat response, ignoring errors that refer to a previous generation.
-    pub(super) fn apply_heartbeat(&mut self, from: BrokerId, sent: &MemberEpoch, error: Option<ErrorCode>, cx: &mut Context<'_>) {
+    pub(super) fn handle_heartbeat_response(
+        &mut self,
+        from: BrokerId,
+        sent: &MemberEpoch,
+        error: Option<ErrorCode>,
+        cx: &mut Context<'_>,
+    ) {
         let session = self.setup.config.session_timeout;
         let Some(member) = self.classic() else { return };
         member.is_heartbeat_in_flight = false;
-        let is_current = *sent == member.member_epoch() && member.is_alive();
+        let is_current = *sent == member.member_epoch() && member.should_heartbeat();
         match error {
-            None if is_current => self.timers.set(ClientTimer::Group(GroupTimer::Session), cx.mono().plus(session), cx.trail()),
+            None if is_current => {
+                self.timers.set(ClientTimer::Group(GroupTimer::Session), cx.mono().plus(session), cx.causal_context())
+            }
             Some(ErrorCode::NotCoordinator | ErrorCode::CoordinatorNotAvailable) => {
                 // Retry soon, so that the new coordinator learns quickly that the member is alive.
                 self.retry_heartbeat_soon(cx);
-                self.forget_coordinator(from, cx);
+                self.handle_not_coordinator(from, cx);
             }
             Some(code) if is_current => self.handle_fenced_member(sent, code, cx),
             Some(_) | None => {}
@@ -329,24 +346,24 @@ impl KafkaConsumer {
 
     /// Schedules the next heartbeat after the retry backoff instead of the full heartbeat interval.
     fn retry_heartbeat_soon(&mut self, cx: &mut Context<'_>) {
-        let soon = cx.mono().plus(self.setup.config.retry_backoff);
-        self.timers.set(ClientTimer::Group(GroupTimer::Heartbeat), soon, cx.trail());
+        let retry_at = cx.mono().plus(self.setup.config.retry_backoff);
+        self.timers.set(ClientTimer::Group(GroupTimer::Heartbeat), retry_at, cx.causal_context());
     }
 
     /// Handles a membership error from the coordinator. The error is ignored if the member ID or generation has changed since the
     /// request was sent.
     pub(super) fn handle_fenced_member(&mut self, sent: &MemberEpoch, code: ErrorCode, cx: &mut Context<'_>) {
-        let Some(consequence) = self.classic().map(|member| member.refuse_member(sent, code)) else { return };
-        self.follow_refusal(consequence, cx);
+        let Some(action) = self.classic().map(|member| member.handle_member_error(sent, code)) else { return };
+        self.apply_recovery_action(action, cx);
     }
 
     /// Handles a JoinGroup, SyncGroup or Heartbeat request that was lost when its connection closed.
-    pub(super) fn handle_lost_classic(&mut self, sent_request: &GroupRequest, cx: &mut Context<'_>) {
+    pub(super) fn handle_lost_classic_request(&mut self, sent_request: &GroupRequest, cx: &mut Context<'_>) {
         let Some(member) = self.classic() else { return };
         match sent_request {
             // The coordinator may have processed the lost request. Rejoining with the same member ID supersedes the first attempt.
-            GroupRequest::Join if member.state == JoinState::Joining => member.join_again(),
-            GroupRequest::Sync(_) if member.state == JoinState::Syncing => member.join_again(),
+            GroupRequest::Join if member.state == JoinState::Joining => member.request_rejoin(),
+            GroupRequest::Sync(_) if member.state == JoinState::Syncing => member.request_rejoin(),
             GroupRequest::Heartbeat(..) => {
                 member.is_heartbeat_in_flight = false;
                 self.retry_heartbeat_soon(cx);
@@ -356,15 +373,15 @@ impl KafkaConsumer {
     }
 
     /// Rediscovers the coordinator if a full session timeout passes without a successful heartbeat.
-    pub(super) fn handle_silent_session(&mut self, cx: &mut Context<'_>) {
+    pub(super) fn handle_session_timeout(&mut self, cx: &mut Context<'_>) {
         let session = self.setup.config.session_timeout;
         let Some(group) = self.group.as_ref() else { return };
-        let is_alive = matches!(&group.member, ProtocolMember::Classic(member) if member.is_alive());
+        let is_alive = matches!(&group.member, ProtocolMember::Classic(member) if member.should_heartbeat());
         if !is_alive {
             return;
         }
         // Restart the session timer before closing the connection, so that the next coordinator also gets the full session timeout.
-        self.timers.set(ClientTimer::Group(GroupTimer::Session), cx.mono().plus(session), cx.trail());
+        self.timers.set(ClientTimer::Group(GroupTimer::Session), cx.mono().plus(session), cx.causal_context());
         if let Coordinator::Known(broker) = group.coordinator {
             self.disconnect_coordinator(broker, cx);
         }

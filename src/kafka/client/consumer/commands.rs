@@ -37,39 +37,41 @@ impl KafkaConsumer {
     fn assign(&mut self, partitions: &[NamedPartition], cx: &mut Context<'_>) {
         if self.is_subscribed() {
             self.unsubscribe(cx);
-        } else if self.auto_commits() {
+        } else if self.is_auto_commit_enabled() {
             // Commit now, because no rebalance will commit the positions of the removed partitions (`ClassicKafkaConsumer.assign`).
             // Kafka differs: Kafka's consumer commits during `assign` only if `auto.commit.interval.ms` has elapsed.
             self.commit_positions(CommitWaiter::AutoCommit, cx);
         }
-        let is_removed = |named: Option<NamedPartition>| named.is_none_or(|named| !partitions.contains(&named));
-        let removed = self.numbers_of(|assigned| is_removed(self.name_of(assigned)));
+        let is_removed = |named_partition: Option<NamedPartition>| {
+            named_partition.is_none_or(|named_partition| !partitions.contains(&named_partition))
+        };
+        let removed = self.local_ids_where(|assigned| is_removed(self.name_of(assigned)));
         self.remove(&removed);
         let owned = self.owned_names();
-        for named in partitions.iter().filter(|named| !owned.contains(named)) {
-            self.add(&named.topic, named.partition, StartFrom::Configured, cx);
+        for named_partition in partitions.iter().filter(|named_partition| !owned.contains(named_partition)) {
+            self.add(&named_partition.topic, named_partition.partition, StartFrom::Configured, cx);
         }
     }
 
-    pub(super) fn seek(&mut self, which: Option<&NamedPartition>, to: SeekTo, cx: &mut Context<'_>) {
-        let numbers = match which {
-            Some(named) => self.find(std::slice::from_ref(named), cx),
-            None => self.numbers_of(|_| true),
+    pub(super) fn seek(&mut self, selection: Option<&NamedPartition>, to: SeekTo, cx: &mut Context<'_>) {
+        let local_ids = match selection {
+            Some(named_partition) => self.find(std::slice::from_ref(named_partition), cx),
+            None => self.local_ids_where(|_| true),
         };
-        let validates = self.validates_positions();
-        for number in numbers {
-            let Some(assigned) = self.assigned.get_mut(&number) else { continue };
-            assigned.follow_seek(to, cx);
+        let should_validate = self.validates_positions();
+        for local_id in local_ids {
+            let Some(assigned) = self.assigned.get_mut(&local_id) else { continue };
+            assigned.handle_seek(to, cx);
             // Attach the current leader to the new position. The position has no leader epoch, so it is not validated.
-            assigned.follow_leader(self.metadata.leader(assigned.topic, assigned.index), validates);
+            assigned.update_leader(self.metadata.leader(assigned.topic, assigned.index), should_validate);
         }
     }
 
-    fn pause(&mut self, which: &[NamedPartition], is_paused: bool, cx: &mut Context<'_>) {
-        let numbers = if which.is_empty() { self.numbers_of(|_| true) } else { self.find(which, cx) };
+    fn pause(&mut self, selection: &[NamedPartition], is_paused: bool, cx: &mut Context<'_>) {
+        let local_ids = if selection.is_empty() { self.local_ids_where(|_| true) } else { self.find(selection, cx) };
         let mut changed = Vec::new();
-        for number in numbers {
-            let Some(assigned) = self.assigned.get_mut(&number).filter(|assigned| assigned.is_paused != is_paused) else {
+        for local_id in local_ids {
+            let Some(assigned) = self.assigned.get_mut(&local_id).filter(|assigned| assigned.is_paused != is_paused) else {
                 continue;
             };
             assigned.is_paused = is_paused;
@@ -84,22 +86,22 @@ impl KafkaConsumer {
 
     /// Returns the local IDs of the given partitions. Reports an error for any partition that is not assigned to the consumer
     /// (Kafka's `IllegalStateException`).
-    fn find(&self, which: &[NamedPartition], cx: &mut Context<'_>) -> Vec<u32> {
+    fn find(&self, selection: &[NamedPartition], cx: &mut Context<'_>) -> Vec<u32> {
         let mut found = Vec::new();
-        for named in which {
-            let numbers = self.numbers_of(|assigned| self.name_of(assigned).as_ref() == Some(named));
-            if let Some(topic) = self.metadata.id_of(&named.topic).filter(|_| numbers.is_empty()) {
-                let partition = TopicPartition::new(topic, named.partition);
+        for named_partition in selection {
+            let local_ids = self.local_ids_where(|assigned| self.name_of(assigned).as_ref() == Some(named_partition));
+            if let Some(topic) = self.metadata.id_of(&named_partition.topic).filter(|_| local_ids.is_empty()) {
+                let partition = TopicPartition::new(topic, named_partition.partition);
                 cx.emit(ClientFact::ReadFailed { partition, offset: Offset::ZERO, code: ErrorCode::InvalidRequest });
             }
-            found.extend(numbers);
+            found.extend(local_ids);
         }
         found
     }
 
     /// Leaves the group and exits the process once the coordinator has responded.
-    pub(in crate::client) fn leave_and_end(&mut self, cx: &mut Context<'_>) {
-        self.ends_when_left = true;
+    pub(in crate::client) fn leave_and_exit(&mut self, cx: &mut Context<'_>) {
+        self.exits_after_leave = true;
         self.abandon_commits(cx);
         if !self.unsubscribe(cx) {
             cx.exit();
@@ -107,8 +109,8 @@ impl KafkaConsumer {
     }
 
     /// Called when the request to leave the group has completed or been lost.
-    pub(super) fn handle_left(&mut self, cx: &mut Context<'_>) {
-        if self.ends_when_left {
+    pub(super) fn on_leave_complete(&mut self, cx: &mut Context<'_>) {
+        if self.exits_after_leave {
             cx.exit();
         }
     }

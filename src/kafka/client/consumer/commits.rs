@@ -18,8 +18,8 @@
 use std::sync::Arc;
 use tribunal_model::sorted::SortedMap;
 
-use super::{ConsumerNotice, KafkaConsumer};
-use crate::client::backoff::Reason;
+use super::{ConsumerNotification, KafkaConsumer};
+use crate::client::backoff::RetryKind;
 use crate::client::connection::{ApplicationTimer, ClientTimer, GroupTimer};
 use crate::client::membership::classic::JoinState;
 use crate::client::membership::consumer_protocol::MembershipState;
@@ -30,7 +30,7 @@ use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{ClientFact, CommitFacts, MemberId};
 use tribunal_model::ids::{BrokerId, LeaderEpoch, Offset, TopicPartition};
 use tribunal_model::protocol::{MemberEpoch, NamedPartition, OffsetCommitRequest, OffsetCommitResponse, OffsetToCommit};
-use tribunal_model::time::{Duration, Instant, Trail};
+use tribunal_model::time::{CausalContext, Duration, Instant};
 
 /// Identifies a pending offset commit. The ID is a separate type because the consumer uses plain integers for partitions (the keys
 /// of `KafkaConsumer::assigned`).
@@ -53,23 +53,23 @@ pub(in crate::client) enum CommitWaiter {
 
 #[derive(Clone, Debug)]
 struct PendingCommit {
-    facts: Arc<CommitFacts>,
+    details: Arc<CommitFacts>,
     /// The consumer's local IDs for the partitions, in the same order as `partitions`.
-    partition_numbers: Vec<u32>,
+    local_ids: Vec<u32>,
     partitions: Vec<OffsetToCommit>,
     waiter: CommitWaiter,
     deadline: Instant,
     is_in_flight: bool,
     is_backing_off: bool,
     failures: u32,
-    trail: Trail,
+    causal_context: CausalContext,
 }
 
 /// The offset to commit for one of the consumer's partitions.
 #[derive(Clone, Copy, Debug)]
 struct PositionToCommit {
     /// The partition's key in `assigned`.
-    number: u32,
+    local_id: u32,
     offset: Offset,
     leader_epoch: Option<LeaderEpoch>,
 }
@@ -78,7 +78,7 @@ struct PositionToCommit {
 /// entries of the OffsetCommit request.
 #[derive(Default)]
 struct CommittedPartitions {
-    partition_numbers: Vec<u32>,
+    local_ids: Vec<u32>,
     offsets: Vec<(TopicPartition, Offset)>,
     partitions: Vec<OffsetToCommit>,
 }
@@ -111,27 +111,27 @@ impl Commits {
 
 impl PendingCommit {
     /// Removes the partitions that are no longer assigned to the consumer.
-    fn retain_partitions(&mut self, has: impl Fn(u32) -> bool) {
-        let kept: Vec<bool> = self.partition_numbers.iter().map(|number| has(*number)).collect();
-        if kept.iter().all(|is_kept| *is_kept) {
+    fn retain_partitions(&mut self, is_assigned: impl Fn(u32) -> bool) {
+        let retain_mask: Vec<bool> = self.local_ids.iter().map(|local_id| is_assigned(*local_id)).collect();
+        if retain_mask.iter().all(|is_kept| *is_kept) {
             return;
         }
-        retain_marked(&mut self.partition_numbers, &kept);
-        retain_marked(&mut self.partitions, &kept);
-        retain_marked(&mut Arc::make_mut(&mut self.facts).offsets, &kept);
+        retain_marked(&mut self.local_ids, &retain_mask);
+        retain_marked(&mut self.partitions, &retain_mask);
+        retain_marked(&mut Arc::make_mut(&mut self.details).offsets, &retain_mask);
     }
 }
 
 impl KafkaConsumer {
     /// Returns whether auto-commit is enabled.
-    pub(in crate::client) fn auto_commits(&self) -> bool {
-        self.group.is_some() && self.setup.config.enable_auto_commit && self.commits_by_itself
+    pub(in crate::client) fn is_auto_commit_enabled(&self) -> bool {
+        self.group.is_some() && self.setup.config.enable_auto_commit && self.uses_auto_commit
     }
 
     /// Commits the offsets from earlier polls if `auto.commit.interval.ms` has elapsed.
     pub(in crate::client) fn auto_commit(&mut self, cx: &mut Context<'_>) {
         let timer = ClientTimer::Application(ApplicationTimer::AutoCommit);
-        if !self.auto_commits() || self.timers.due(&timer).is_some() {
+        if !self.is_auto_commit_enabled() || self.timers.due(&timer).is_some() {
             return;
         }
         // The coordinator would reject a commit during a rebalance. Skipping the auto-commit is safe, because the member commits
@@ -147,9 +147,9 @@ impl KafkaConsumer {
         self.schedule_auto_commit_in(self.setup.config.auto_commit_interval, cx);
     }
 
-    fn schedule_auto_commit_in(&mut self, wait: Duration, cx: &mut Context<'_>) {
-        if self.auto_commits() {
-            self.timers.set(ClientTimer::Application(ApplicationTimer::AutoCommit), cx.mono().plus(wait), cx.trail());
+    fn schedule_auto_commit_in(&mut self, delay: Duration, cx: &mut Context<'_>) {
+        if self.is_auto_commit_enabled() {
+            self.timers.set(ClientTimer::Application(ApplicationTimer::AutoCommit), cx.mono().plus(delay), cx.causal_context());
         }
     }
 
@@ -157,13 +157,13 @@ impl KafkaConsumer {
     /// to wait for.
     pub(in crate::client) fn commit_positions(&mut self, waiter: CommitWaiter, cx: &mut Context<'_>) -> Option<CommitId> {
         let mut partitions = Vec::new();
-        for (number, assigned) in &self.assigned {
-            if self.notices.is_some() {
+        for (local_id, assigned) in &self.assigned {
+            if self.notifications.is_some() {
                 // A user program's consumer commits its stored offsets instead of its positions, and skips offsets that are already
                 // committed.
                 let stored = assigned.uncommitted();
                 let position = |stored: &StoredPosition| PositionToCommit {
-                    number: *number,
+                    local_id: *local_id,
                     offset: stored.offset,
                     leader_epoch: stored.leader_epoch,
                 };
@@ -174,13 +174,13 @@ impl KafkaConsumer {
             // `allConsumed`).
             let FetchState::Fetching(position) = assigned.state else { continue };
             let (offset, leader_epoch) = (position.offset, position.offset_epoch);
-            partitions.push(PositionToCommit { number: *number, offset, leader_epoch });
+            partitions.push(PositionToCommit { local_id: *local_id, offset, leader_epoch });
         }
         self.commit(&partitions, waiter, cx)
     }
 
     /// Returns the offsets that a user program has stored but not yet committed.
-    pub(in crate::client) fn stored(&self) -> Vec<OffsetToCommit> {
+    pub(in crate::client) fn stored_offsets(&self) -> Vec<OffsetToCommit> {
         let stored = |assigned: &AssignedPartition| {
             let StoredPosition { offset, leader_epoch, metadata, .. } = assigned.uncommitted()?.clone();
             Some(OffsetToCommit { partition: self.name_of(assigned)?, offset, leader_epoch, metadata })
@@ -188,16 +188,16 @@ impl KafkaConsumer {
         self.assigned.values().filter_map(stored).collect()
     }
 
-    pub(in crate::client) fn has_unanswered_commits(&self) -> bool {
+    pub(in crate::client) fn has_pending_commits(&self) -> bool {
         !self.commits.pending.is_empty()
     }
 
     /// Stores offsets for the next commit, ignoring partitions that are not assigned to the consumer.
     pub(in crate::client) fn store(&mut self, offsets: &[OffsetToCommit]) {
         for OffsetToCommit { partition, offset, leader_epoch, metadata } in offsets {
-            let numbers = self.numbers_of(|assigned| self.name_of(assigned).as_ref() == Some(partition));
-            for number in numbers {
-                let Some(assigned) = self.assigned.get_mut(&number) else { continue };
+            let local_ids = self.local_ids_where(|assigned| self.name_of(assigned).as_ref() == Some(partition));
+            for local_id in local_ids {
+                let Some(assigned) = self.assigned.get_mut(&local_id) else { continue };
                 assigned.stored = Some(StoredPosition {
                     offset: *offset,
                     leader_epoch: *leader_epoch,
@@ -216,16 +216,17 @@ impl KafkaConsumer {
         waiter: CommitWaiter,
         cx: &mut Context<'_>,
     ) -> Result<CommitId, ErrorCode> {
-        let mut of_commit = CommittedPartitions::default();
+        let mut to_commit = CommittedPartitions::default();
         for offset in offsets {
-            let OffsetToCommit { partition: named, .. } = &offset;
-            let number = self.numbers_of(|assigned| self.name_of(assigned).as_ref() == Some(named)).first().copied();
-            let topic = self.metadata.id_of(&named.topic).ok_or(ErrorCode::UnknownTopicOrPartition)?;
-            of_commit.partition_numbers.push(number.unwrap_or(NOT_ASSIGNED));
-            of_commit.offsets.push((TopicPartition::new(topic, named.partition), offset.offset));
-            of_commit.partitions.push(offset);
+            let OffsetToCommit { partition: named_partition, .. } = &offset;
+            let local_id =
+                self.local_ids_where(|assigned| self.name_of(assigned).as_ref() == Some(named_partition)).first().copied();
+            let topic = self.metadata.id_of(&named_partition.topic).ok_or(ErrorCode::UnknownTopicOrPartition)?;
+            to_commit.local_ids.push(local_id.unwrap_or(NOT_ASSIGNED));
+            to_commit.offsets.push((TopicPartition::new(topic, named_partition.partition), offset.offset));
+            to_commit.partitions.push(offset);
         }
-        self.invoke_commit(of_commit, waiter, cx)
+        self.invoke_commit(to_commit, waiter, cx)
     }
 
     /// Returns the current partition positions for a transactional offset commit.
@@ -252,60 +253,60 @@ impl KafkaConsumer {
     /// Synchronously commits a single offset for one partition.
     pub(in crate::client) fn commit_one(
         &mut self,
-        number: u32,
+        local_id: u32,
         offset: Offset,
         epoch: LeaderEpoch,
         cx: &mut Context<'_>,
     ) -> Option<CommitId> {
-        self.commit(&[PositionToCommit { number, offset, leader_epoch: Some(epoch) }], CommitWaiter::Application, cx)
+        self.commit(&[PositionToCommit { local_id, offset, leader_epoch: Some(epoch) }], CommitWaiter::Application, cx)
     }
 
     fn commit(&mut self, positions: &[PositionToCommit], waiter: CommitWaiter, cx: &mut Context<'_>) -> Option<CommitId> {
-        let mut of_commit = CommittedPartitions::default();
-        for PositionToCommit { number, offset, leader_epoch } in positions.iter().copied() {
-            let Some(assigned) = self.assigned.get(&number) else { continue };
+        let mut to_commit = CommittedPartitions::default();
+        for PositionToCommit { local_id, offset, leader_epoch } in positions.iter().copied() {
+            let Some(assigned) = self.assigned.get(&local_id) else { continue };
             let (Some(partition), Some(topic)) = (assigned.partition, self.metadata.name(assigned.topic)) else { continue };
-            of_commit.partition_numbers.push(number);
-            of_commit.offsets.push((partition, offset));
+            to_commit.local_ids.push(local_id);
+            to_commit.offsets.push((partition, offset));
             let partition = NamedPartition { topic: topic.to_owned(), partition: assigned.index };
             let metadata = assigned.stored.as_ref().map(|stored| stored.metadata.clone()).unwrap_or_default();
-            of_commit.partitions.push(OffsetToCommit { partition, offset, leader_epoch, metadata });
+            to_commit.partitions.push(OffsetToCommit { partition, offset, leader_epoch, metadata });
         }
-        if of_commit.partitions.is_empty() {
+        if to_commit.partitions.is_empty() {
             return None;
         }
-        self.invoke_commit(of_commit, waiter, cx).ok()
+        self.invoke_commit(to_commit, waiter, cx).ok()
     }
 
     /// Queues a commit, or returns an error if the consumer cannot commit in its current state.
     fn invoke_commit(
         &mut self,
-        of_commit: CommittedPartitions,
+        to_commit: CommittedPartitions,
         waiter: CommitWaiter,
         cx: &mut Context<'_>,
     ) -> Result<CommitId, ErrorCode> {
         let group = self.group.as_ref().ok_or(ErrorCode::InvalidGroupId)?;
-        let CommittedPartitions { partition_numbers, offsets, partitions } = of_commit;
+        let CommittedPartitions { local_ids, offsets, partitions } = to_commit;
         let MemberEpoch { member, epoch } = group.member_epoch();
-        let facts = Arc::new(CommitFacts { group: group.identity.group.clone(), member, epoch, offsets });
-        cx.emit(ClientFact::CommitInvoked { commit: facts.clone() });
+        let details = Arc::new(CommitFacts { group: group.identity.group.clone(), member, epoch, offsets });
+        cx.emit(ClientFact::CommitInvoked { commit: details.clone() });
         if let Err(code) = self.may_commit() {
-            cx.emit(ClientFact::CommitAnswered { commit: facts, code: Some(code) });
+            cx.emit(ClientFact::CommitAnswered { commit: details, code: Some(code) });
             return Err(code);
         }
         let id = self.commits.next;
         self.commits.next = CommitId(id.0.wrapping_add(1));
         let deadline = cx.mono().plus(self.commit_timeout(waiter));
         let commit = PendingCommit {
-            facts,
-            partition_numbers,
+            details,
+            local_ids,
             partitions,
             waiter,
             deadline,
             is_in_flight: false,
             is_backing_off: false,
             failures: 0,
-            trail: cx.trail(),
+            causal_context: cx.causal_context(),
         };
         self.commits.pending.insert(id, commit);
         self.update_commit_timer(cx);
@@ -328,7 +329,7 @@ impl KafkaConsumer {
             ProtocolMember::Classic(member) => match member.state {
                 JoinState::Stable => Ok(()),
                 // A service commits in its rebalance listener, which a cooperative member calls after the group has become stable.
-                JoinState::Synced(..) if self.notices.is_some() => Ok(()),
+                JoinState::Synced(..) if self.notifications.is_some() => Ok(()),
                 JoinState::Joining | JoinState::Assigning(..) | JoinState::Syncing | JoinState::Synced(..) => {
                     Err(ErrorCode::RebalanceInProgress)
                 }
@@ -353,7 +354,7 @@ impl KafkaConsumer {
         let is_waiting_member_commit = |commit: &PendingCommit| commit.waiter == CommitWaiter::Member && !commit.is_in_flight;
         let mut empty = Vec::new();
         for (id, commit) in self.commits.pending.iter_mut().filter(|(_, commit)| is_waiting_member_commit(commit)) {
-            commit.retain_partitions(|number| assigned.contains_key(&number));
+            commit.retain_partitions(|local_id| assigned.contains_key(&local_id));
             if commit.partitions.is_empty() {
                 empty.push(*id);
             }
@@ -366,7 +367,7 @@ impl KafkaConsumer {
     /// Sends the commits that are due, using the current member ID and epoch.
     pub(super) fn send_commits(&mut self, cx: &mut Context<'_>) {
         self.drop_lost_partitions(cx);
-        let Some(group) = self.group.as_mut().filter(|group| group.reachable().is_some()) else { return };
+        let Some(group) = self.group.as_mut().filter(|group| group.available_coordinator().is_some()) else { return };
         let MemberEpoch { member, epoch } = group.member_epoch();
         let (group_id, instance) = (group.identity.group.clone(), group.identity.instance.clone());
         let is_due = |commit: &PendingCommit| !commit.is_in_flight && !commit.is_backing_off;
@@ -382,7 +383,7 @@ impl KafkaConsumer {
         for id in due {
             let Some(commit) = self.commits.pending.get_mut(&id) else { continue };
             commit.is_in_flight = true;
-            update_identity(&mut commit.facts, &member, epoch);
+            update_identity(&mut commit.details, &member, epoch);
             let request = OffsetCommitRequest {
                 group: group_id.clone(),
                 epoch,
@@ -390,7 +391,7 @@ impl KafkaConsumer {
                 instance: instance.clone(),
                 partitions: commit.partitions.clone(),
             };
-            cx.resume(commit.trail);
+            cx.resume(commit.causal_context);
             let timeout = self.setup.config.request_timeout;
             self.send_to_coordinator(request.into(), GroupRequest::Commit(id), timeout, cx);
         }
@@ -398,7 +399,13 @@ impl KafkaConsumer {
     }
 
     /// Handles an OffsetCommit response.
-    pub(super) fn apply_committed(&mut self, from: BrokerId, id: CommitId, response: &OffsetCommitResponse, cx: &mut Context<'_>) {
+    pub(super) fn handle_commit_response(
+        &mut self,
+        from: BrokerId,
+        id: CommitId,
+        response: &OffsetCommitResponse,
+        cx: &mut Context<'_>,
+    ) {
         // An error for any partition fails the whole commit. A retry resends all partitions, which is harmless because the offsets
         // are unchanged.
         let Some(code) = response.partitions.iter().find_map(|(_, error)| *error) else {
@@ -409,12 +416,12 @@ impl KafkaConsumer {
             .commits
             .pending
             .get(&id)
-            .map(|commit| MemberEpoch { member: commit.facts.member.clone(), epoch: commit.facts.epoch });
+            .map(|commit| MemberEpoch { member: commit.details.member.clone(), epoch: commit.details.epoch });
         match code {
             // Kafka also rediscovers the coordinator after a timeout, because the broker may have lost the coordinator role and be
             // unable to replicate the commit.
             ErrorCode::NotCoordinator | ErrorCode::CoordinatorNotAvailable | ErrorCode::RequestTimedOut => {
-                self.forget_coordinator(from, cx);
+                self.handle_not_coordinator(from, cx);
             }
             ErrorCode::RebalanceInProgress
             | ErrorCode::IllegalGeneration
@@ -433,17 +440,17 @@ impl KafkaConsumer {
     /// Handles a commit that failed or whose response was lost. Retries the commit if it is synchronous and the error is retriable.
     pub(super) fn retry_or_fail_commit(&mut self, id: CommitId, code: ErrorCode, cx: &mut Context<'_>) {
         let backoff = self.backoff;
-        let speaks_consumer_protocol = self.consumer_member().is_some();
+        let uses_consumer_protocol = self.consumer_member().is_some();
         let Some(commit) = self.commits.pending.get_mut(&id) else { return };
         // Under the consumer protocol, a member does not retry its pre-revocation commit if the topic was deleted. If the topic
         // were recreated, a retry could commit the old position and make the group skip the new topic's first records.
         let is_deleted =
-            code == ErrorCode::UnknownTopicOrPartition && commit.waiter == CommitWaiter::Member && speaks_consumer_protocol;
+            code == ErrorCode::UnknownTopicOrPartition && commit.waiter == CommitWaiter::Member && uses_consumer_protocol;
         // STALE_MEMBER_EPOCH means that the epoch was bumped while the commit was in flight. The retry uses the new epoch, unless
         // the member was fenced (`CommitRequestManager`).
         let is_retriable = (code.is_retriable() || code == ErrorCode::StaleMemberEpoch) && !is_deleted;
-        let is_waited_for = matches!(commit.waiter, CommitWaiter::Application | CommitWaiter::Member);
-        if !is_waited_for || !is_retriable || cx.mono() >= commit.deadline {
+        let is_awaited = matches!(commit.waiter, CommitWaiter::Application | CommitWaiter::Member);
+        if !is_awaited || !is_retriable || cx.mono() >= commit.deadline {
             self.complete_commit(id, Some(code), cx);
             return;
         }
@@ -452,9 +459,13 @@ impl KafkaConsumer {
         commit.failures = commit.failures.saturating_add(1);
         // A classic member uses a fixed backoff to retry its pre-rebalance commit (`ConsumerCoordinator.onJoinPrepare`). With
         // exponential backoff, a late retry could succeed against a recreated topic with the same name.
-        let is_even = commit.waiter == CommitWaiter::Member && !speaks_consumer_protocol;
-        let wait = if is_even { self.setup.config.retry_backoff } else { backoff.after(commit.failures, Reason::Commit, cx) };
-        self.timers.set(ClientTimer::Group(GroupTimer::Commit), cx.mono().plus(wait), cx.trail());
+        let uses_fixed_backoff = commit.waiter == CommitWaiter::Member && !uses_consumer_protocol;
+        let delay = if uses_fixed_backoff {
+            self.setup.config.retry_backoff
+        } else {
+            backoff.delay_after(commit.failures, RetryKind::Commit, cx)
+        };
+        self.timers.set(ClientTimer::Group(GroupTimer::Commit), cx.mono().plus(delay), cx.causal_context());
         self.update_commit_timer(cx);
     }
 
@@ -462,9 +473,10 @@ impl KafkaConsumer {
     pub(super) fn time_out_commits(&mut self, code: ErrorCode, cx: &mut Context<'_>) {
         let now = cx.mono();
         // An in-flight commit completes only when its response arrives or its connection closes.
-        let is_over = |commit: &PendingCommit| !commit.is_in_flight && commit.deadline <= now;
-        let over: Vec<CommitId> = self.commits.pending.iter().filter(|(_, commit)| is_over(commit)).map(|(id, _)| *id).collect();
-        for id in over {
+        let is_expired = |commit: &PendingCommit| !commit.is_in_flight && commit.deadline <= now;
+        let expired: Vec<CommitId> =
+            self.commits.pending.iter().filter(|(_, commit)| is_expired(commit)).map(|(id, _)| *id).collect();
+        for id in expired {
             self.complete_commit(id, Some(code), cx);
         }
         self.update_commit_timer(cx);
@@ -473,7 +485,7 @@ impl KafkaConsumer {
     /// Fails all pending commits, because the process is exiting and will not receive their responses.
     pub(super) fn abandon_commits(&mut self, cx: &mut Context<'_>) {
         for commit in std::mem::take(&mut self.commits.pending).into_values() {
-            cx.emit(ClientFact::CommitAnswered { commit: commit.facts, code: Some(ErrorCode::NetworkException) });
+            cx.emit(ClientFact::CommitAnswered { commit: commit.details, code: Some(ErrorCode::NetworkException) });
         }
         self.update_commit_timer(cx);
     }
@@ -481,10 +493,10 @@ impl KafkaConsumer {
     fn complete_commit(&mut self, id: CommitId, code: Option<ErrorCode>, cx: &mut Context<'_>) {
         let Some(commit) = self.commits.pending.remove(&id) else { return };
         self.notify_commit(&commit, code);
-        cx.emit(ClientFact::CommitAnswered { commit: commit.facts, code });
+        cx.emit(ClientFact::CommitAnswered { commit: commit.details, code });
         self.update_commit_timer(cx);
         match commit.waiter {
-            CommitWaiter::Application => self.answered_commits.push((id, code)),
+            CommitWaiter::Application => self.completed_commits.push((id, code)),
             CommitWaiter::AutoCommit if code.is_some_and(ErrorCode::is_retriable) => {
                 self.schedule_auto_commit_in(self.setup.config.retry_backoff, cx);
             }
@@ -495,11 +507,11 @@ impl KafkaConsumer {
 
     /// Marks a user program's stored offsets as committed, and notifies the program of the result if the commit was asynchronous.
     fn notify_commit(&mut self, commit: &PendingCommit, code: Option<ErrorCode>) {
-        if self.notices.is_none() {
+        if self.notifications.is_none() {
             return;
         }
-        for (number, committed) in commit.partition_numbers.iter().zip(&commit.partitions) {
-            let Some(assigned) = self.assigned.get_mut(number) else { continue };
+        for (local_id, committed) in commit.local_ids.iter().zip(&commit.partitions) {
+            let Some(assigned) = self.assigned.get_mut(local_id) else { continue };
             if code.is_none() {
                 assigned.service.committed = Some(committed.offset);
             }
@@ -507,10 +519,11 @@ impl KafkaConsumer {
                 stored.is_forced &= code.is_some();
             }
         }
-        let is_hidden = commit.waiter == CommitWaiter::Async && self.notices.as_ref().is_some_and(|it| it.hides_async_commits);
+        let is_hidden = commit.waiter == CommitWaiter::Async
+            && self.notifications.as_ref().is_some_and(|notifications| notifications.hides_async_commits);
         if commit.waiter != CommitWaiter::Application && !is_hidden {
             let offsets = commit.partitions.iter().map(|committed| (committed.partition.clone(), committed.offset)).collect();
-            self.notify(|| ConsumerNotice::Committed(offsets, code));
+            self.notify(|| ConsumerNotification::Committed(offsets, code));
         }
     }
 
@@ -520,21 +533,21 @@ impl KafkaConsumer {
         match waiting.map(|commit| commit.deadline).min() {
             None => self.timers.cancel(timer),
             Some(at) if self.timers.due(&timer) == Some(at) => {}
-            Some(at) => self.timers.set(timer, at, cx.trail()),
+            Some(at) => self.timers.set(timer, at, cx.causal_context()),
         }
     }
 }
 
 /// Updates a commit's member ID and epoch, which may have changed since the commit was started.
-fn update_identity(facts: &mut Arc<CommitFacts>, member: &MemberId, epoch: i32) {
-    if facts.member != *member || facts.epoch != epoch {
-        let facts = Arc::make_mut(facts);
-        facts.member.clone_from(member);
-        facts.epoch = epoch;
+fn update_identity(details: &mut Arc<CommitFacts>, member: &MemberId, epoch: i32) {
+    if details.member != *member || details.epoch != epoch {
+        let details = Arc::make_mut(details);
+        details.member.clone_from(member);
+        details.epoch = epoch;
     }
 }
 
-fn retain_marked<T>(all: &mut Vec<T>, kept: &[bool]) {
-    let mut is_kept = kept.iter();
-    all.retain(|_| is_kept.next().is_none_or(|is_kept| *is_kept));
+fn retain_marked<T>(items: &mut Vec<T>, retain_mask: &[bool]) {
+    let mut is_kept = retain_mask.iter();
+    items.retain(|_| is_kept.next().is_none_or(|is_kept| *is_kept));
 }

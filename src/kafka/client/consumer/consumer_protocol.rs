@@ -13,7 +13,7 @@ use super::rebalance::RemovalReason;
 use crate::client::connection::{ClientTimer, GroupTimer};
 use crate::client::consumer::commits::CommitId;
 use crate::client::membership::consumer_protocol::{ConsumerMember, HeartbeatFields, MembershipState};
-use crate::client::membership::{GroupRequest, JoinedGroup, ProtocolMember, own_member_id};
+use crate::client::membership::{GroupRequest, JoinedGroup, ProtocolMember, generate_member_id};
 use tribunal_model::context::Context;
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::ClientFact;
@@ -35,7 +35,7 @@ impl KafkaConsumer {
             Some(client) => &format!("{}-{}-{client}", self.setup.name, self.setup.process),
             None => &self.setup.name,
         };
-        let id = own_member_id(name, cx.incarnation());
+        let id = generate_member_id(name, cx.incarnation());
         if let Some(member) = self.consumer_member() {
             member.id = id;
             member.become_joining();
@@ -66,20 +66,20 @@ impl KafkaConsumer {
     fn reconcile(&mut self, cx: &mut Context<'_>) {
         let Some(member) = self.consumer_member() else { return };
         let (target, last_commit) = (member.target.clone(), member.last_commit);
-        let named = |partition: &TopicPartition| {
+        let named_partition = |partition: &TopicPartition| {
             let topic = self.metadata.name_of(partition.topic)?.to_owned();
             Some(NamedPartition { topic, partition: partition.partition })
         };
-        let assignment: Vec<NamedPartition> = target.iter().filter_map(named).collect();
+        let assignment: Vec<NamedPartition> = target.iter().filter_map(named_partition).collect();
         let is_pending_revocation = |partition| target.binary_search(&partition).is_err();
-        let to_revoke = self.numbers_of(|assigned| assigned.partition.is_none_or(is_pending_revocation));
+        let to_revoke = self.local_ids_where(|assigned| assigned.partition.is_none_or(is_pending_revocation));
         if assignment.len() < target.len() {
             // Request metadata for the unknown topics, but reconcile the partitions of the known topics now
             // (`findResolvableAssignmentAndTriggerMetadataUpdate`).
             self.metadata.request_update();
             let owned = self.owned_names();
             // The member has nothing to reconcile or acknowledge until new metadata arrives (KAFKA-20145).
-            if to_revoke.is_empty() && assignment.iter().all(|named| owned.contains(named)) {
+            if to_revoke.is_empty() && assignment.iter().all(|named_partition| owned.contains(named_partition)) {
                 return;
             }
         }
@@ -89,25 +89,25 @@ impl KafkaConsumer {
         if !self.may_revoke(&to_revoke) {
             return;
         }
-        if !to_revoke.is_empty() && last_commit.is_none() && self.auto_commits() {
+        if !to_revoke.is_empty() && last_commit.is_none() && self.is_auto_commit_enabled() {
             let commit = self.commit_positions(CommitWaiter::Member, cx);
-            self.note_member_commit(commit);
+            self.set_member_commit(commit);
         }
         let commit = self.consumer_member().and_then(|member| member.last_commit);
         // The next owner starts at the committed offset, so the member keeps the partitions until the commit completes.
         if commit.is_some_and(|commit| self.commits.is_pending(commit)) {
             return;
         }
-        self.note_member_commit(None);
+        self.set_member_commit(None);
         self.release(&to_revoke, RemovalReason::Revoked, cx);
-        self.take(&assignment, cx);
+        self.add_assigned(&assignment, cx);
         self.schedule_auto_commit(cx);
         if let Some(member) = self.consumer_member() {
             member.state = MembershipState::Acknowledging;
         }
     }
 
-    fn note_member_commit(&mut self, commit: Option<CommitId>) {
+    fn set_member_commit(&mut self, commit: Option<CommitId>) {
         if let Some(member) = self.consumer_member() {
             member.last_commit = commit;
         }
@@ -118,9 +118,10 @@ impl KafkaConsumer {
         let timer = ClientTimer::Group(GroupTimer::Heartbeat);
         let is_backing_off = self.timers.due(&ClientTimer::Group(GroupTimer::Rejoin)).is_some();
         let is_early = self.timers.due(&timer).is_some();
-        let is_due =
-            |member: &ConsumerMember| member.is_alive() && !member.is_heartbeat_in_flight && (!is_early || member.is_urgent());
-        let is_reachable = self.group.as_ref().is_some_and(|group| group.reachable().is_some());
+        let is_due = |member: &ConsumerMember| {
+            member.should_heartbeat() && !member.is_heartbeat_in_flight && (!is_early || member.should_heartbeat_now())
+        };
+        let is_reachable = self.group.as_ref().is_some_and(|group| group.available_coordinator().is_some());
         if is_backing_off || !is_reachable || !self.consumer_member().is_some_and(|member| is_due(member)) {
             return;
         }
@@ -130,7 +131,7 @@ impl KafkaConsumer {
         };
         let request = member.heartbeat(identity, fields);
         let interval = member.interval;
-        self.timers.set(timer, cx.mono().plus(interval), cx.trail());
+        self.timers.set(timer, cx.mono().plus(interval), cx.causal_context());
         let timeout = self.setup.config.request_timeout;
         let is_sent = self.send_to_coordinator(request.into(), GroupRequest::ConsumerHeartbeat, timeout, cx);
         assert!(is_sent, "the coordinator was just checked to be reachable");
@@ -148,11 +149,11 @@ impl KafkaConsumer {
         let ProtocolMember::Consumer(member) = &mut group.member else { return };
         member.is_heartbeat_in_flight = false;
         // The member was fenced or left the group while the heartbeat was in flight.
-        if !member.is_alive() {
+        if !member.should_heartbeat() {
             return;
         }
         if let Some(code) = response.error {
-            self.handle_heartbeat_refusal(from, code, cx);
+            self.handle_heartbeat_error(from, code, cx);
             return;
         }
         member.failures = 0;
@@ -161,14 +162,18 @@ impl KafkaConsumer {
         // (`AbstractHeartbeatRequestManager`).
         let has_new_interval = std::mem::replace(&mut member.interval, response.heartbeat_interval) != response.heartbeat_interval;
         if has_new_interval {
-            self.timers.set(ClientTimer::Group(GroupTimer::Heartbeat), cx.mono().plus(response.heartbeat_interval), cx.trail());
+            self.timers.set(
+                ClientTimer::Group(GroupTimer::Heartbeat),
+                cx.mono().plus(response.heartbeat_interval),
+                cx.causal_context(),
+            );
         }
         let is_new = member.epoch != response.epoch;
         member.epoch = response.epoch;
         // The coordinator includes the assignment only if it has changed since the last response (KIP-848).
         match &response.assignment {
             Some(target) => {
-                member.follow_target(target, &owned);
+                member.set_target(target, &owned);
             }
             None if member.state == MembershipState::Joining => member.state = MembershipState::Stable,
             None => {}
@@ -183,7 +188,7 @@ impl KafkaConsumer {
         }
     }
 
-    fn handle_heartbeat_refusal(&mut self, from: BrokerId, code: ErrorCode, cx: &mut Context<'_>) {
+    fn handle_heartbeat_error(&mut self, from: BrokerId, code: ErrorCode, cx: &mut Context<'_>) {
         let Some(group) = &mut self.group else { return };
         let id = group.identity.group.clone();
         let ProtocolMember::Consumer(member) = &mut group.member else { return };
@@ -206,7 +211,7 @@ impl KafkaConsumer {
                 }
             }
             // Send the next heartbeat as soon as the new coordinator is known, without a backoff.
-            ErrorCode::NotCoordinator | ErrorCode::CoordinatorNotAvailable => self.forget_coordinator(from, cx),
+            ErrorCode::NotCoordinator | ErrorCode::CoordinatorNotAvailable => self.handle_not_coordinator(from, cx),
             code if code.is_retriable() || code == ErrorCode::UnknownServerError => self.back_off_membership(failures, cx),
             code => self.fail_membership(code, cx),
         }

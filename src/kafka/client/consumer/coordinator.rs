@@ -7,8 +7,8 @@
 //! Source: Kafka's `AbstractCoordinator.lookupCoordinator`, `markCoordinatorUnknown` and `CoordinatorRequestManager`.
 
 use super::KafkaConsumer;
-use super::answers::ConsumerRequest;
-use crate::client::backoff::Reason;
+use super::dispatch::ConsumerRequest;
+use crate::client::backoff::RetryKind;
 use crate::client::connection::{ClientTimer, GroupTimer, QueuedRequest};
 use crate::client::membership::{Coordinator, GroupRequest};
 use tribunal_model::context::Context;
@@ -21,10 +21,11 @@ impl KafkaConsumer {
     /// Sends FindCoordinator to any broker, unless the coordinator is already known or the lookup is in flight or backing off.
     pub(super) fn find_coordinator(&mut self, cx: &mut Context<'_>) {
         let Some(group) = &mut self.group else { return };
-        if group.coordinator != Coordinator::Unknown || self.timers.due(&ClientTimer::Group(GroupTimer::Find)).is_some() {
+        if group.coordinator != Coordinator::Unknown || self.timers.due(&ClientTimer::Group(GroupTimer::FindCoordinator)).is_some()
+        {
             return;
         }
-        group.coordinator = Coordinator::Asking;
+        group.coordinator = Coordinator::Discovering;
         let request = FindCoordinatorRequest { of: CoordinatorType::Group, groups: vec![group.identity.group.clone()] };
         // Any broker can handle FindCoordinator, because every broker knows the partition leaders of `__consumer_offsets`.
         let broker = self.metadata.least_loaded_broker(&self.connections, cx);
@@ -32,7 +33,7 @@ impl KafkaConsumer {
     }
 
     /// Handles a FindCoordinator response.
-    pub(super) fn apply_coordinator(&mut self, response: &FindCoordinatorResponse, cx: &mut Context<'_>) {
+    pub(super) fn handle_find_coordinator_response(&mut self, response: &FindCoordinatorResponse, cx: &mut Context<'_>) {
         let Some(group) = &mut self.group else { return };
         let found = response.coordinators.iter().find(|(id, _)| *id == group.identity.group).map(|(_, found)| *found);
         match found.unwrap_or(Err(ErrorCode::UnknownServerError)) {
@@ -56,13 +57,13 @@ impl KafkaConsumer {
         let Some(group) = &mut self.group else { return };
         group.coordinator = Coordinator::Unknown;
         group.failures = group.failures.saturating_add(1);
-        let wait = self.backoff.after(group.failures, Reason::FindCoordinator, cx);
-        self.timers.set(ClientTimer::Group(GroupTimer::Find), cx.mono().plus(wait), cx.trail());
+        let delay = self.backoff.delay_after(group.failures, RetryKind::FindCoordinator, cx);
+        self.timers.set(ClientTimer::Group(GroupTimer::FindCoordinator), cx.mono().plus(delay), cx.causal_context());
     }
 
     /// Forgets the coordinator after the broker responds that it does not coordinate the group. A classic consumer also closes the
     /// connection, which fails its in-flight requests. Under the consumer protocol, the consumer keeps waiting for the responses.
-    pub(super) fn forget_coordinator(&mut self, broker: BrokerId, cx: &mut Context<'_>) {
+    pub(super) fn handle_not_coordinator(&mut self, broker: BrokerId, cx: &mut Context<'_>) {
         let is_classic = self.classic().is_some();
         if self.mark_coordinator_unknown(broker, cx) && is_classic {
             self.disconnect_coordinator(broker, cx);
@@ -74,24 +75,26 @@ impl KafkaConsumer {
         let Some(group) = self.group.as_mut().filter(|group| group.coordinator == Coordinator::Known(broker)) else { return false };
         group.coordinator = Coordinator::Unknown;
         // Back off before the lookup, because other brokers may still report the old coordinator.
-        let wait = self.backoff.after(1, Reason::FindCoordinator, cx);
-        self.timers.set(ClientTimer::Group(GroupTimer::Find), cx.mono().plus(wait), cx.trail());
+        let delay = self.backoff.delay_after(1, RetryKind::FindCoordinator, cx);
+        self.timers.set(ClientTimer::Group(GroupTimer::FindCoordinator), cx.mono().plus(delay), cx.causal_context());
         true
     }
 
     /// Handles the in-flight requests that were lost when the connection to a coordinator closed.
-    pub(super) fn handle_lost_coordinator(&mut self, broker: BrokerId, cx: &mut Context<'_>) {
+    pub(super) fn handle_coordinator_disconnect(&mut self, broker: BrokerId, cx: &mut Context<'_>) {
         let Some(group) = &mut self.group else { return };
-        let lost = group.connections.lost(broker, &mut self.timers, cx);
+        let lost = group.connections.disconnected(broker, &mut self.timers, cx);
         // Clear the coordinator first, so that the lost requests are not resent to the same broker.
         self.mark_coordinator_unknown(broker, cx);
         for sent in lost {
             match sent {
-                GroupRequest::Join | GroupRequest::Sync(_) | GroupRequest::Heartbeat(..) => self.handle_lost_classic(&sent, cx),
+                GroupRequest::Join | GroupRequest::Sync(_) | GroupRequest::Heartbeat(..) => {
+                    self.handle_lost_classic_request(&sent, cx)
+                }
                 GroupRequest::ConsumerHeartbeat => self.handle_lost_heartbeat(cx),
-                GroupRequest::Leave => self.handle_left(cx),
-                GroupRequest::OffsetFetch(numbers) => self.retry_offset_fetch(&numbers, cx),
-                GroupRequest::Commit(number) => self.retry_or_fail_commit(number, ErrorCode::NetworkException, cx),
+                GroupRequest::Leave => self.on_leave_complete(cx),
+                GroupRequest::OffsetFetch(local_ids) => self.retry_offset_fetch(&local_ids, cx),
+                GroupRequest::Commit(local_id) => self.retry_or_fail_commit(local_id, ErrorCode::NetworkException, cx),
             }
         }
     }
@@ -101,7 +104,7 @@ impl KafkaConsumer {
         if let Some(group) = &self.group {
             cx.close(ProcessId::Broker(broker), group.connections.purpose());
         }
-        self.handle_lost_coordinator(broker, cx);
+        self.handle_coordinator_disconnect(broker, cx);
     }
 
     /// Sends a request to the group coordinator. Returns `false` if the coordinator is unknown or unavailable.
@@ -114,7 +117,7 @@ impl KafkaConsumer {
         cx: &mut Context<'_>,
     ) -> bool {
         let Some(group) = &mut self.group else { return false };
-        let Some(broker) = group.reachable() else { return false };
+        let Some(broker) = group.available_coordinator() else { return false };
         let call = QueuedRequest { to: broker, timeout, tag: sent };
         group.connections.send_with_timeout(call, request, &mut self.timers, cx);
         true

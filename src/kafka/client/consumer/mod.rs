@@ -23,31 +23,31 @@
 //!
 //! | Topic | File |
 //! |---|---|
-//! | Dispatching responses and timers | `answers` |
-//! | Positions and fetching | `reading`, then `position`, `lookup` and `fetcher` in the parent directory |
+//! | Dispatching responses and timers | `dispatch` |
+//! | Positions and fetching | `fetch`, then `position`, `lookup` and `fetcher` in the parent directory |
 //! | Polling | `poll` |
-//! | Committed offsets | `commits`, `committed` |
+//! | Committed offsets | `commits`, `offset_fetch` |
 //! | Coordinator discovery | `coordinator` |
 //! | The classic group protocol | `classic`, then `membership/classic` |
 //! | The consumer group protocol (KIP-848) | `consumer_protocol`, then `membership/consumer_protocol` |
 //! | Assigning and revoking partitions | `subscription`, `rebalance` |
 //! | Other consumer calls | `commands` |
-//! | The parts that only services use | `notices`, `queues`, `service_assignment` |
+//! | The parts that only services use | `notifications`, `queues`, `service_assignment` |
 //!
 //! Tests: golden scripts in `tests/machines/golden/client` (`consumer_*`, `group_*`); property tests in
 //! `tests/machines/properties/consumer.rs`.
 
-mod answers;
 mod classic;
 mod commands;
 pub(super) mod commits;
-mod committed;
 mod consumer_protocol;
 mod coordinator;
-mod notices;
+mod dispatch;
+mod fetch;
+mod notifications;
+mod offset_fetch;
 pub(super) mod poll;
 mod queues;
-mod reading;
 mod rebalance;
 mod service_assignment;
 mod subscription;
@@ -56,7 +56,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use tribunal_model::sorted::SortedMap;
 
-pub use super::application::reader::Consumer;
+pub use super::application::consumer_process::Consumer;
 use super::assignor::Assign;
 use super::backoff::Backoff;
 use super::connection::{ClientTimer, Connections};
@@ -64,9 +64,9 @@ use super::membership::{GroupRequest, JoinedGroup, ProtocolMember};
 use super::metadata::{Metadata, MetadataSetup};
 use super::position::AssignedPartition;
 pub use super::setup::{ConsumerSetup, StartFrom};
-use answers::ConsumerRequest;
 use commits::{CommitId, Commits};
-pub(super) use notices::{ConsumerNotice, Notices};
+use dispatch::ConsumerRequest;
+pub(super) use notifications::{ConsumerNotification, Notifications};
 use subscription::SubscriptionState;
 use tribunal_model::config::Switch;
 use tribunal_model::context::Context;
@@ -87,7 +87,7 @@ pub(super) struct KafkaConsumer {
     /// The assigned partitions, keyed by local ID. A partition gets a new ID each time it is assigned, so that late responses from
     /// an earlier assignment are ignored.
     assigned: SortedMap<u32, AssignedPartition>,
-    next_number: u32,
+    next_local_id: u32,
     fetching: BrokerSet,
     first_to_fetch: u32,
     /// The partitions that have buffered records, in the order in which polls drain them.
@@ -101,15 +101,15 @@ pub(super) struct KafkaConsumer {
     /// `is_application_busy`.
     pub(super) is_application_busy: bool,
     /// Whether the application relies on `enable.auto.commit` for its commits.
-    pub(super) commits_by_itself: bool,
+    pub(super) uses_auto_commit: bool,
     /// Whether the application needs record values.
     pub(super) keeps_values: bool,
     /// The application's completed synchronous commits, each with its error, if any.
-    pub(super) answered_commits: Vec<(CommitId, Option<ErrorCode>)>,
+    pub(super) completed_commits: Vec<(CommitId, Option<ErrorCode>)>,
     /// Whether the process exits once the consumer has left the group.
-    ends_when_left: bool,
+    exits_after_leave: bool,
     /// The notifications for the user program that owns this consumer, or `None` if the consumer is declared in a scenario.
-    pub(super) notices: Option<Box<Notices>>,
+    pub(super) notifications: Option<Box<Notifications>>,
 }
 
 impl KafkaConsumer {
@@ -121,15 +121,15 @@ impl KafkaConsumer {
             topics: Vec::new(),
             max_age: config.metadata_max_age,
             backoff,
-            may_create: config.allow_auto_create_topics,
+            allows_auto_create: config.allow_auto_create_topics,
             tracks_topic_ids: setup.variants.topic_ids == Switch::On,
             is_busy_without_topic: true,
         });
         let mut assigned = SortedMap::new();
-        let mut next_number = 0;
+        let mut next_local_id = 0;
         for (topic, index) in &setup.assign {
-            assigned.insert(next_number, AssignedPartition::new(metadata.topic_index(topic), *index, setup.from));
-            next_number += 1;
+            assigned.insert(next_local_id, AssignedPartition::new(metadata.topic_index(topic), *index, setup.from));
+            next_local_id += 1;
         }
         Self {
             assign,
@@ -138,32 +138,33 @@ impl KafkaConsumer {
             connections: Connections::new(config.request_timeout, backoff),
             timers: Timers::default(),
             assigned,
-            next_number,
+            next_local_id,
             fetching: BrokerSet::EMPTY,
             first_to_fetch: 0,
             ready: VecDeque::new(),
-            subscription: SubscriptionState::AssignedPartition,
+            subscription: SubscriptionState::Manual,
             commits: Commits::default(),
-            group: JoinedGroup::of(config, &setup.name, backoff).map(Box::new),
+            group: JoinedGroup::from_config(config, &setup.name, backoff).map(Box::new),
             deferred_response: None,
             is_application_busy: false,
-            commits_by_itself: true,
+            uses_auto_commit: true,
             keeps_values: false,
-            answered_commits: Vec::new(),
-            ends_when_left: false,
-            notices: None,
+            completed_commits: Vec::new(),
+            exits_after_leave: false,
+            notifications: None,
             setup,
         }
     }
 
     /// Gives the consumer separate connections, so that it can share a process with other clients.
-    pub(super) fn into_client(self, number: u8) -> Self {
-        let group = self.group.map(|group| Box::new(JoinedGroup { connections: group.connections.of_service(number), ..*group }));
-        Self { connections: self.connections.of_service(number), group, ..self }
+    pub(super) fn into_client(self, client_index: u8) -> Self {
+        let group =
+            self.group.map(|group| Box::new(JoinedGroup { connections: group.connections.for_service(client_index), ..*group }));
+        Self { connections: self.connections.for_service(client_index), group, ..self }
     }
 
     /// Sends any pending requests to the group coordinator.
-    pub(super) fn send_group(&mut self, cx: &mut Context<'_>) {
+    pub(super) fn send_group_requests(&mut self, cx: &mut Context<'_>) {
         if self.group.is_none() {
             return;
         }
@@ -181,8 +182,8 @@ impl KafkaConsumer {
     }
 
     /// Sends the offset lookups, fetches and metadata requests that are due.
-    pub(super) fn send_reads_and_metadata(&mut self, cx: &mut Context<'_>) {
-        self.send_reads(cx);
+    pub(super) fn send_fetches_and_metadata(&mut self, cx: &mut Context<'_>) {
+        self.send_fetches(cx);
         self.metadata.refresh_if_due(ConsumerRequest::Metadata, &mut self.connections, &mut self.timers, cx);
     }
 }

@@ -17,28 +17,28 @@ use crate::client::position::{AssignedPartition, Buffer, RecordBody};
 use tribunal_model::context::Context;
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{ClientFact, PollFacts};
-use tribunal_model::time::Trail;
+use tribunal_model::time::CausalContext;
 
 /// The records that a poll returned for one partition.
 #[derive(Clone, Debug)]
 pub(in crate::client) struct PolledPartition {
     /// The consumer's local ID for the partition.
-    pub(in crate::client) number: u32,
+    pub(in crate::client) local_id: u32,
     pub(in crate::client) topic: String,
     pub(in crate::client) poll: Arc<PollFacts>,
     /// The record values and headers, or an empty list if the application does not need them.
     pub(in crate::client) bodies: Vec<RecordBody>,
     /// The poll event. The trace links the processing of these records to the poll that returned them.
-    pub(in crate::client) polled: Trail,
+    pub(in crate::client) poll_context: CausalContext,
 }
 
 impl KafkaConsumer {
     /// Buffers fetched records until they are polled.
-    pub(super) fn buffer_records(&mut self, number: u32, buffer: Buffer, cx: &mut Context<'_>) {
-        let Some(assigned) = self.assigned.get_mut(&number) else { return };
+    pub(super) fn buffer_records(&mut self, local_id: u32, buffer: Buffer, cx: &mut Context<'_>) {
+        let Some(assigned) = self.assigned.get_mut(&local_id) else { return };
         if !buffer.records.is_empty() {
             assigned.buffer = Some(buffer);
-            self.ready.push_back(number);
+            self.ready.push_back(local_id);
             return;
         }
         // The response contains only control batches or a corrupt batch, so it has no records for the application. Advance the
@@ -46,8 +46,8 @@ impl KafkaConsumer {
         if buffer.end.0 > assigned.offset() {
             assigned.advance(buffer.end.0, buffer.end.1);
         }
-        if buffer.is_damaged {
-            self.handle_refusal(number, ErrorCode::CorruptMessage, None, cx);
+        if buffer.is_corrupt {
+            self.handle_partition_error(local_id, ErrorCode::CorruptMessage, None, cx);
         }
     }
 
@@ -63,55 +63,55 @@ impl KafkaConsumer {
 
     /// Returns up to `max` buffered records to the application.
     pub(in crate::client) fn poll_records(&mut self, max: usize, cx: &mut Context<'_>) -> Vec<PolledPartition> {
-        self.poll_records_of(|_| true, max, cx)
+        self.poll_records_where(|_| true, max, cx)
     }
 
-    /// Like [`KafkaConsumer::poll_records`], but returns only the records of the partitions whose local IDs match `selects`.
-    pub(super) fn poll_records_of(
+    /// Like [`KafkaConsumer::poll_records`], but returns only the records of the partitions whose local IDs match `predicate`.
+    pub(super) fn poll_records_where(
         &mut self,
-        selects: impl Fn(u32) -> bool,
+        predicate: impl Fn(u32) -> bool,
         max: usize,
         cx: &mut Context<'_>,
     ) -> Vec<PolledPartition> {
         let mut remaining = max;
         let mut returned = Vec::new();
-        let mut damaged = Vec::new();
+        let mut corrupt = Vec::new();
         let mut skipped = Vec::new();
         while remaining > 0 {
-            let Some(number) = self.ready.pop_front() else { break };
+            let Some(local_id) = self.ready.pop_front() else { break };
             // Skip a partition that was unassigned or repositioned after it was queued.
-            let Some(assigned) = self.assigned.get_mut(&number).filter(|assigned| assigned.buffer.is_some()) else { continue };
-            if assigned.is_suspended() || !selects(number) {
-                skipped.push(number);
+            let Some(assigned) = self.assigned.get_mut(&local_id).filter(|assigned| assigned.buffer.is_some()) else { continue };
+            if assigned.is_suspended() || !predicate(local_id) {
+                skipped.push(local_id);
                 continue;
             }
-            let Some(TakenRecords { poll, bodies, arrived }) = take_records(assigned, remaining) else { continue };
+            let Some(TakenRecords { poll, bodies, arrival }) = take_records(assigned, remaining) else { continue };
             remaining -= poll.records.len();
-            cx.resume(arrived);
+            cx.resume(arrival);
             let cause = cx.emit(ClientFact::PollReturned { poll: Arc::clone(&poll) });
-            let polled = Trail { cause, ..arrived };
-            cx.resume(polled);
+            let poll_context = CausalContext { cause, ..arrival };
+            cx.resume(poll_context);
             let topic =
                 if self.keeps_values { self.metadata.name(assigned.topic).unwrap_or_default().to_owned() } else { String::new() };
-            returned.push(PolledPartition { number, topic, poll, bodies, polled });
+            returned.push(PolledPartition { local_id, topic, poll, bodies, poll_context });
             match &assigned.buffer {
                 // A partition's remaining records are returned before those of other partitions, in the next poll if necessary
                 // (`FetchBuffer.nextInLineFetch`).
-                Some(buffer) if !buffer.records.is_empty() => self.ready.push_front(number),
+                Some(buffer) if !buffer.records.is_empty() => self.ready.push_front(local_id),
                 Some(buffer) => {
-                    damaged.extend(buffer.is_damaged.then_some(number));
+                    corrupt.extend(buffer.is_corrupt.then_some(local_id));
                     assigned.buffer = None;
                 }
                 None => {}
             }
         }
         // Kafka differs: Kafka's consumer moves paused partitions to the end of the queue (`FetchCollector.collectFetch`).
-        for number in skipped.into_iter().rev() {
-            self.ready.push_front(number);
+        for local_id in skipped.into_iter().rev() {
+            self.ready.push_front(local_id);
         }
         // Report corruption after the loop, so that the records before the corrupt batch are returned first and are not lost.
-        for number in damaged {
-            self.handle_refusal(number, ErrorCode::CorruptMessage, None, cx);
+        for local_id in corrupt {
+            self.handle_partition_error(local_id, ErrorCode::CorruptMessage, None, cx);
         }
         returned
     }
@@ -121,7 +121,7 @@ impl KafkaConsumer {
 struct TakenRecords {
     poll: Arc<PollFacts>,
     bodies: Vec<RecordBody>,
-    arrived: Trail,
+    arrival: CausalContext,
 }
 
 /// Takes up to `max` records from a partition's buffer and advances the position. The buffer is kept even after its last record is
@@ -134,7 +134,7 @@ fn take_records(assigned: &mut AssignedPartition, max: usize) -> Option<TakenRec
     let last = records.last()?;
     // The buffer's end offset can be more than one past its last record because of control batches or compaction.
     let (position, epoch) = if buffer.records.is_empty() { buffer.end } else { (last.offset.next(), last.leader_epoch) };
-    let Buffer { partition, high_watermark, arrived, .. } = *buffer;
+    let Buffer { partition, high_watermark, arrival, .. } = *buffer;
     assigned.advance(position, epoch);
-    Some(TakenRecords { poll: Arc::new(PollFacts { partition, records, position, high_watermark }), bodies, arrived })
+    Some(TakenRecords { poll: Arc::new(PollFacts { partition, records, position, high_watermark }), bodies, arrival })
 }

@@ -12,47 +12,48 @@ use tribunal_model::protocol::NamedPartition;
 
 impl KafkaConsumer {
     /// Returns whether a partition's records belong to a queue.
-    fn feeds(&self, assigned: &AssignedPartition, queue: &ConsumerQueue) -> bool {
-        let is_named =
-            |named: &NamedPartition| named.partition == assigned.index && self.metadata.name(assigned.topic) == Some(&named.topic);
+    fn belongs_to_queue(&self, assigned: &AssignedPartition, queue: &ConsumerQueue) -> bool {
+        let is_named = |named_partition: &NamedPartition| {
+            named_partition.partition == assigned.index && self.metadata.name(assigned.topic) == Some(&named_partition.topic)
+        };
         match queue {
-            Some(named) => is_named(named),
-            None => !self.notices.iter().flat_map(|notices| &notices.split).any(is_named),
+            Some(named_partition) => is_named(named_partition),
+            None => !self.notifications.iter().flat_map(|notifications| &notifications.split_partitions).any(is_named),
         }
     }
 
     /// Returns the local IDs of the partitions that have a record or the end of the partition waiting in a queue.
-    fn waiting_in(&self, queue: &ConsumerQueue) -> Vec<u32> {
-        let has_news = |assigned: &AssignedPartition| assigned.buffer.is_some() || assigned.service.is_end_pending;
-        self.numbers_of(|assigned| has_news(assigned) && !assigned.is_suspended() && self.feeds(assigned, queue))
+    fn ready_partitions(&self, queue: &ConsumerQueue) -> Vec<u32> {
+        let is_ready = |assigned: &AssignedPartition| assigned.buffer.is_some() || assigned.service.is_eof_pending;
+        self.local_ids_where(|assigned| is_ready(assigned) && !assigned.is_suspended() && self.belongs_to_queue(assigned, queue))
     }
 
     pub(in crate::client) fn is_queue_empty(&self, queue: &ConsumerQueue) -> bool {
-        let has_notice = queue.is_none() && self.notices.iter().any(|notices| !notices.waiting.is_empty());
-        !has_notice && self.waiting_in(queue).is_empty()
+        let has_notification = queue.is_none() && self.notifications.iter().any(|notifications| !notifications.waiting.is_empty());
+        !has_notification && self.ready_partitions(queue).is_empty()
     }
 
     /// Takes the next end of a partition from a queue. The end precedes any records that were fetched after it was reached.
-    pub(in crate::client) fn poll_end(&mut self, queue: &ConsumerQueue) -> Option<(NamedPartition, Offset)> {
-        let is_pending = |number: &u32| self.assigned.get(number).is_some_and(|assigned| assigned.service.is_end_pending);
-        let number = self.waiting_in(queue).into_iter().find(is_pending)?;
-        let named = self.name_of(self.assigned.get(&number)?)?;
-        let service = &mut self.assigned.get_mut(&number)?.service;
-        service.is_end_pending = false;
-        Some((named, service.end?))
+    pub(in crate::client) fn poll_eof(&mut self, queue: &ConsumerQueue) -> Option<(NamedPartition, Offset)> {
+        let is_pending = |local_id: &u32| self.assigned.get(local_id).is_some_and(|assigned| assigned.service.is_eof_pending);
+        let local_id = self.ready_partitions(queue).into_iter().find(is_pending)?;
+        let named_partition = self.name_of(self.assigned.get(&local_id)?)?;
+        let service = &mut self.assigned.get_mut(&local_id)?.service;
+        service.is_eof_pending = false;
+        Some((named_partition, service.end?))
     }
 
     /// Takes the next record from a queue.
     pub(in crate::client) fn poll_queue(&mut self, queue: &ConsumerQueue, cx: &mut Context<'_>) -> Option<PolledPartition> {
-        let numbers = self.waiting_in(queue);
-        self.poll_records_of(|number| numbers.contains(&number), 1, cx).pop()
+        let local_ids = self.ready_partitions(queue);
+        self.poll_records_where(|local_id| local_ids.contains(&local_id), 1, cx).pop()
     }
 
     pub(in crate::client) fn statistics(&self) -> Vec<PartitionStatistics> {
         let describe = |assigned: &AssignedPartition| {
             Some(PartitionStatistics {
                 partition: self.name_of(assigned)?,
-                leader: self.metadata.leader(assigned.topic, assigned.index).map(|known| known.leader),
+                leader: self.metadata.leader(assigned.topic, assigned.index).map(|current_leader| current_leader.leader),
                 watermarks: assigned.service.watermarks,
                 stored: assigned.stored.as_ref().map(|stored| stored.offset),
                 committed: assigned.service.committed,

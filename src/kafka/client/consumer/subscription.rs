@@ -7,7 +7,7 @@
 use std::sync::Arc;
 
 use super::rebalance::RemovalReason;
-use super::{ConsumerNotice, KafkaConsumer};
+use super::{ConsumerNotification, KafkaConsumer};
 use crate::client::connection::{ClientTimer, GroupTimer};
 use crate::client::membership::classic::JoinState;
 use crate::client::membership::consumer_protocol::MembershipState;
@@ -22,7 +22,7 @@ use tribunal_model::sorted::StableSort;
 #[derive(Clone, Debug)]
 pub(super) enum SubscriptionState {
     /// The consumer has no subscription and reads only manually assigned partitions, if any.
-    AssignedPartition,
+    Manual,
     /// The consumer subscribes to the listed topics.
     Topics(Vec<String>),
     /// The consumer subscribes to all topics whose names match a regular expression.
@@ -40,7 +40,7 @@ impl KafkaConsumer {
     /// Returns whether the consumer has a subscription. A subscribed consumer is either in the group or trying to join it.
     pub(in crate::client) fn is_subscribed(&self) -> bool {
         match self.subscription {
-            SubscriptionState::AssignedPartition => false,
+            SubscriptionState::Manual => false,
             SubscriptionState::Topics(_) | SubscriptionState::Pattern { .. } => true,
         }
     }
@@ -48,22 +48,22 @@ impl KafkaConsumer {
     /// Returns the subscribed topics, including the known topics that match a pattern subscription.
     pub(super) fn subscribed_topics(&self) -> &[String] {
         match &self.subscription {
-            SubscriptionState::AssignedPartition => &[],
+            SubscriptionState::Manual => &[],
             SubscriptionState::Topics(topics) | SubscriptionState::Pattern { matching: topics, .. } => topics,
         }
     }
 
     pub(super) fn is_subscribed_to(&self, topic: &str) -> bool {
         match &self.subscription {
-            SubscriptionState::AssignedPartition => false,
+            SubscriptionState::Manual => false,
             SubscriptionState::Topics(topics) => topics.iter().any(|subscribed| subscribed == topic),
             SubscriptionState::Pattern { pattern, .. } => pattern.matches(topic),
         }
     }
 
-    pub(super) fn knows_subscribed_topics(&self) -> bool {
+    pub(super) fn has_subscription_metadata(&self) -> bool {
         match self.subscription {
-            SubscriptionState::AssignedPartition | SubscriptionState::Topics(_) => true,
+            SubscriptionState::Manual | SubscriptionState::Topics(_) => true,
             SubscriptionState::Pattern { metadata_version, .. } => metadata_version != self.metadata.version(),
         }
     }
@@ -72,7 +72,7 @@ impl KafkaConsumer {
     pub(super) fn named_topics(&self) -> Vec<String> {
         match &self.subscription {
             SubscriptionState::Topics(topics) => topics.clone(),
-            SubscriptionState::AssignedPartition | SubscriptionState::Pattern { .. } => Vec::new(),
+            SubscriptionState::Manual | SubscriptionState::Pattern { .. } => Vec::new(),
         }
     }
 
@@ -80,7 +80,7 @@ impl KafkaConsumer {
     pub(super) fn pattern_text(&self) -> String {
         match &self.subscription {
             SubscriptionState::Pattern { text, .. } => text.clone(),
-            SubscriptionState::AssignedPartition | SubscriptionState::Topics(_) => String::new(),
+            SubscriptionState::Manual | SubscriptionState::Topics(_) => String::new(),
         }
     }
 
@@ -89,16 +89,16 @@ impl KafkaConsumer {
             self.metadata.topic_index(topic);
         }
         self.metadata.set_all_topics(false);
-        self.become_subscribed(SubscriptionState::Topics(topics.clone()), topics, cx);
+        self.set_subscription(SubscriptionState::Topics(topics.clone()), topics, cx);
     }
 
     pub(in crate::client) fn subscribe_to_pattern(&mut self, text: String, cx: &mut Context<'_>) {
-        match Pattern::read(&text) {
-            Err(code) => self.report_refusal(code, cx),
+        match Pattern::compile(&text) {
+            Err(code) => self.report_membership_error(code, cx),
             Ok(pattern) => {
                 self.metadata.set_all_topics(true);
                 let (names, metadata_version) = (vec![text.clone()], self.metadata.version());
-                self.become_subscribed(
+                self.set_subscription(
                     SubscriptionState::Pattern { text, pattern, matching: Vec::new(), metadata_version },
                     names,
                     cx,
@@ -107,22 +107,22 @@ impl KafkaConsumer {
         }
     }
 
-    fn become_subscribed(&mut self, subscription: SubscriptionState, names: Vec<String>, cx: &mut Context<'_>) {
+    fn set_subscription(&mut self, subscription: SubscriptionState, names: Vec<String>, cx: &mut Context<'_>) {
         let Some(group) = &self.group else {
-            self.report_refusal(ErrorCode::InvalidGroupId, cx);
+            self.report_membership_error(ErrorCode::InvalidGroupId, cx);
             return;
         };
         let id = group.identity.group.clone();
         // Manual assignment and group assignment are mutually exclusive.
         if !self.is_subscribed() {
-            let numbers = self.numbers_of(|_| true);
-            self.remove(&numbers);
+            let local_ids = self.local_ids_where(|_| true);
+            self.remove(&local_ids);
         }
         self.subscription = subscription;
         cx.emit(ClientFact::Subscribed { group: id, topics: Arc::new(names) });
         match self.group.as_mut().map(|group| &mut group.member) {
             // If the previous join failed, try again, because the coordinator may accept the new subscription.
-            Some(ProtocolMember::Classic(member)) if member.state == JoinState::Failed => member.join_again(),
+            Some(ProtocolMember::Classic(member)) if member.state == JoinState::Failed => member.request_rejoin(),
             Some(ProtocolMember::Consumer(member))
                 if matches!(member.state, MembershipState::Unsubscribed | MembershipState::Failed) =>
             {
@@ -130,11 +130,11 @@ impl KafkaConsumer {
             }
             Some(ProtocolMember::Classic(_) | ProtocolMember::Consumer(_)) | None => {}
         }
-        self.review_subscription(cx);
+        self.refresh_subscription(cx);
     }
 
     /// Reports an error that prevents the consumer from being a group member.
-    fn report_refusal(&mut self, code: ErrorCode, cx: &mut Context<'_>) {
+    fn report_membership_error(&mut self, code: ErrorCode, cx: &mut Context<'_>) {
         let (group, member) = match &self.group {
             Some(group) => (group.identity.group.clone(), group.member_epoch().member),
             None => (GroupId::default(), MemberId::default()),
@@ -143,36 +143,36 @@ impl KafkaConsumer {
     }
 
     /// Re-evaluates the subscription after a metadata refresh, because topics may have been created or deleted.
-    pub(super) fn review_subscription(&mut self, _: &mut Context<'_>) {
+    pub(super) fn refresh_subscription(&mut self, _: &mut Context<'_>) {
         if let SubscriptionState::Pattern { pattern, matching, .. } = &mut self.subscription {
             // Patterns do not match internal topics (`exclude.internal.topics`).
-            let fits = |name: &str| !is_internal(name) && pattern.matches(name);
+            let is_match = |name: &str| !is_internal(name) && pattern.matches(name);
             let mut names: Vec<String> =
-                self.metadata.existing().filter(|(name, _)| fits(name)).map(|(name, _)| name.to_owned()).collect();
+                self.metadata.existing_topics().filter(|(name, _)| is_match(name)).map(|(name, _)| name.to_owned()).collect();
             names.stable_sort();
             *matching = names;
         }
-        self.review_membership();
+        self.rejoin_if_topics_changed();
     }
 
     /// Makes a classic member rejoin if its subscribed topics have changed since it joined. The group leader also rejoins if the
     /// topics used to compute the assignment have changed.
-    pub(super) fn review_membership(&mut self) {
+    pub(super) fn rejoin_if_topics_changed(&mut self) {
         let Some(ProtocolMember::Classic(member)) = self.group.as_mut().map(|group| &mut group.member) else { return };
         let subscribed: &[String] = match &self.subscription {
-            SubscriptionState::AssignedPartition => return,
+            SubscriptionState::Manual => return,
             SubscriptionState::Topics(topics) | SubscriptionState::Pattern { matching: topics, .. } => topics,
         };
-        let existing = || self.metadata.existing();
-        member.review(subscribed, |topic| {
+        let existing = || self.metadata.existing_topics();
+        member.rejoin_if_topics_changed(subscribed, |topic| {
             existing().find(|(name, _)| *name == topic).and_then(|(_, count)| u32::try_from(count).ok())
         });
     }
 
     /// Reports a fatal error from the coordinator to the application. The consumer loses its partitions during the next poll.
     pub(super) fn fail_membership(&mut self, code: ErrorCode, cx: &mut Context<'_>) {
-        self.report_refusal(code, cx);
-        self.notify(|| ConsumerNotice::Failed(code, None));
+        self.report_membership_error(code, cx);
+        self.notify(|| ConsumerNotification::Failed(code, None));
         match self.group.as_mut().map(|group| &mut group.member) {
             Some(ProtocolMember::Classic(member)) => member.become_failed(code),
             Some(ProtocolMember::Consumer(member)) => {
@@ -185,12 +185,12 @@ impl KafkaConsumer {
 
     /// Returns whether the consumer is subscribed and has not received a fatal membership error.
     pub(super) fn needs_membership(&self) -> bool {
-        let is_hopeful = match self.group.as_ref().map(|group| &group.member) {
+        let can_join = match self.group.as_ref().map(|group| &group.member) {
             Some(ProtocolMember::Classic(member)) => member.state != JoinState::Failed,
             Some(ProtocolMember::Consumer(member)) => member.state != MembershipState::Failed,
             None => false,
         };
-        is_hopeful && self.is_subscribed()
+        can_join && self.is_subscribed()
     }
 
     /// Starts the `max.poll.interval.ms` timer, which limits the time until the application's next poll.
@@ -198,7 +198,7 @@ impl KafkaConsumer {
         let timer = ClientTimer::Group(GroupTimer::PollInterval);
         // Only a poll resets the poll interval, so a commit between polls must not restart the timer.
         if self.is_subscribed() && self.timers.due(&timer).is_none() {
-            self.timers.set(timer, cx.mono().plus(self.setup.config.max_poll_interval), cx.trail());
+            self.timers.set(timer, cx.mono().plus(self.setup.config.max_poll_interval), cx.causal_context());
         }
     }
 
@@ -211,22 +211,22 @@ impl KafkaConsumer {
     /// Leaves the group because the application has not polled for `max.poll.interval.ms`, so that the partitions can be
     /// reassigned. The application learns during its next poll that the partitions are lost. A static member of a classic group
     /// stops sending heartbeats instead of leaving.
-    pub(super) fn handle_poll_overdue(&mut self, cx: &mut Context<'_>) {
+    pub(super) fn handle_poll_timeout(&mut self, cx: &mut Context<'_>) {
         let Some(group) = self.group.as_ref().filter(|_| self.is_subscribed()) else { return };
         // Under the consumer protocol, the background thread sleeps between heartbeats, so it detects the timeout only at the next
         // heartbeat. Under the classic protocol, the heartbeat thread checks for a poll timeout every `retry.backoff.ms`.
         let next_heartbeat = self.timers.due(&ClientTimer::Group(GroupTimer::Heartbeat)).filter(|at| *at > cx.mono());
         if let (ProtocolMember::Consumer(_), Some(at)) = (&group.member, next_heartbeat) {
-            self.timers.set(ClientTimer::Group(GroupTimer::PollInterval), at, cx.trail());
+            self.timers.set(ClientTimer::Group(GroupTimer::PollInterval), at, cx.causal_context());
             return;
         }
         cx.emit(ClientFact::PollOverdue { group: group.identity.group.clone() });
-        self.notify(|| ConsumerNotice::PollOverdue);
+        self.notify(|| ConsumerNotification::PollOverdue);
         self.send_leave(cx);
         match self.group.as_mut().map(|group| &mut group.member) {
             // Reset the member ID, because the coordinator reassigns the partitions and no longer recognizes the old ID.
-            Some(ProtocolMember::Classic(member)) => member.forget(),
-            Some(ProtocolMember::Consumer(member)) if member.is_alive() => {
+            Some(ProtocolMember::Classic(member)) => member.reset_membership(),
+            Some(ProtocolMember::Consumer(member)) if member.should_heartbeat() => {
                 member.state = MembershipState::Stale;
                 member.epoch = 0;
                 member.last_commit = None;
@@ -243,7 +243,7 @@ impl KafkaConsumer {
         let leave_heartbeat: Option<Request> = match &group.member {
             ProtocolMember::Classic(member) => member.leave(&group.identity).map(Into::into),
             // A member without an epoch has not joined the group yet.
-            ProtocolMember::Consumer(member) if member.is_alive() && member.epoch > 0 => {
+            ProtocolMember::Consumer(member) if member.should_heartbeat() && member.epoch > 0 => {
                 Some(member.leave_heartbeat(&group.identity).into())
             }
             ProtocolMember::Consumer(_) => None,
@@ -264,8 +264,8 @@ impl KafkaConsumer {
     /// Revokes all partitions and leaves the group. Returns whether a response from the coordinator is expected.
     pub(in crate::client) fn unsubscribe(&mut self, cx: &mut Context<'_>) -> bool {
         if !self.is_subscribed() {
-            let numbers = self.numbers_of(|_| true);
-            self.remove(&numbers);
+            let local_ids = self.local_ids_where(|_| true);
+            self.remove(&local_ids);
             return false;
         }
         let is_member = self.is_member();
@@ -279,14 +279,14 @@ impl KafkaConsumer {
             cx.emit(ClientFact::GroupLeft { group: group.identity.group.clone(), member });
         }
         match &mut group.member {
-            ProtocolMember::Classic(member) => member.forget(),
+            ProtocolMember::Classic(member) => member.reset_membership(),
             ProtocolMember::Consumer(member) => {
                 member.state = MembershipState::Unsubscribed;
                 member.epoch = 0;
                 member.last_commit = None;
             }
         }
-        self.subscription = SubscriptionState::AssignedPartition;
+        self.subscription = SubscriptionState::Manual;
         self.metadata.set_all_topics(false);
         for timer in [GroupTimer::Heartbeat, GroupTimer::Session, GroupTimer::Rejoin, GroupTimer::PollInterval] {
             self.timers.cancel(ClientTimer::Group(timer));

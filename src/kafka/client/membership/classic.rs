@@ -56,10 +56,10 @@ pub(in crate::client) enum JoinState {
 /// The action that the consumer must take after the coordinator rejects a membership request.
 #[must_use]
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(in crate::client) enum Consequence {
+pub(in crate::client) enum RecoveryAction {
     None,
     /// The given broker is not the group coordinator, so the consumer must rediscover the coordinator.
-    SeekCoordinator(BrokerId),
+    FindCoordinator(BrokerId),
     /// The consumer must back off before the next request. The value is the number of consecutive errors.
     BackOff(u32),
     /// The consumer with the given member ID is no longer in the group. The next poll reports its partitions as lost.
@@ -112,7 +112,7 @@ impl ClassicMembership {
     }
 
     /// Returns whether the member sends heartbeats in its current state.
-    pub(in crate::client) fn is_alive(&self) -> bool {
+    pub(in crate::client) fn should_heartbeat(&self) -> bool {
         match self.state {
             JoinState::Assigning(..) | JoinState::Syncing | JoinState::Synced(..) | JoinState::Stable => true,
             JoinState::Unjoined | JoinState::Joining | JoinState::Failed => false,
@@ -120,7 +120,7 @@ impl ClassicMembership {
     }
 
     /// Returns whether the member needs to send a JoinGroup request.
-    pub(in crate::client) fn has_to_join(&self) -> bool {
+    pub(in crate::client) fn needs_join(&self) -> bool {
         match self.state {
             JoinState::Unjoined => true,
             JoinState::Stable => self.needs_rejoin,
@@ -130,13 +130,18 @@ impl ClassicMembership {
 
     /// Requests a rejoin if the member's subscribed topics have changed. The group leader also requests a rejoin if the partition
     /// count of an assigned topic has changed.
-    pub(in crate::client) fn review(&mut self, subscribed: &[String], partitions_of: impl Fn(&str) -> Option<u32>) {
+    pub(in crate::client) fn rejoin_if_topics_changed(
+        &mut self,
+        subscribed: &[String],
+        partitions_of: impl Fn(&str) -> Option<u32>,
+    ) {
         // Skip the comparison during a rebalance, because the subscription is checked again when the assignment is applied.
         if self.state != JoinState::Stable {
             return;
         }
-        let mut planned = self.assigned_topics.iter().flatten();
-        self.needs_rejoin |= self.joined_topics != subscribed || planned.any(|(topic, count)| partitions_of(topic) != *count);
+        let mut assigned_topics = self.assigned_topics.iter().flatten();
+        self.needs_rejoin |=
+            self.joined_topics != subscribed || assigned_topics.any(|(topic, count)| partitions_of(topic) != *count);
     }
 
     /// Builds a JoinGroup request with one subscription for each configured assignor.
@@ -176,7 +181,7 @@ impl ClassicMembership {
     }
 
     /// Applies a successful JoinGroup response.
-    pub(in crate::client) fn follow_join(&mut self, response: &JoinGroupResponse) {
+    pub(in crate::client) fn apply_join_response(&mut self, response: &JoinGroupResponse) {
         self.id = response.member.clone();
         self.generation = response.generation;
         let chosen = response.protocol.as_deref();
@@ -250,76 +255,76 @@ impl ClassicMembership {
     }
 
     /// Handles an error in a JoinGroup response.
-    pub(in crate::client) fn refuse_join(&mut self, from: BrokerId, code: ErrorCode, member: &MemberId) -> Consequence {
+    pub(in crate::client) fn handle_join_error(&mut self, from: BrokerId, code: ErrorCode, member: &MemberId) -> RecoveryAction {
         if code == ErrorCode::MemberIdRequired {
             // The coordinator has assigned a member ID, and the member must now rejoin with that ID. Without this extra round trip,
             // a client that keeps losing responses would create a new member with every attempt (KIP-394).
-            self.join_again();
+            self.request_rejoin();
             self.id = member.clone();
-            return Consequence::None;
+            return RecoveryAction::None;
         }
-        self.refuse_round(from, code)
+        self.handle_rebalance_error(from, code)
     }
 
     /// Handles an error in a JoinGroup or SyncGroup response.
-    pub(in crate::client) fn refuse_round(&mut self, from: BrokerId, code: ErrorCode) -> Consequence {
-        self.join_again();
+    pub(in crate::client) fn handle_rebalance_error(&mut self, from: BrokerId, code: ErrorCode) -> RecoveryAction {
+        self.request_rejoin();
         match code {
             ErrorCode::UnknownMemberId | ErrorCode::IllegalGeneration => self.lose_membership(code),
-            ErrorCode::NotCoordinator | ErrorCode::CoordinatorNotAvailable => Consequence::SeekCoordinator(from),
+            ErrorCode::NotCoordinator | ErrorCode::CoordinatorNotAvailable => RecoveryAction::FindCoordinator(from),
             // Another rebalance has started, so rejoin without a backoff, because the other members are waiting.
-            ErrorCode::RebalanceInProgress => Consequence::None,
+            ErrorCode::RebalanceInProgress => RecoveryAction::None,
             code if code.is_retriable() || code == ErrorCode::UnknownServerError => {
                 self.failures = self.failures.saturating_add(1);
-                Consequence::BackOff(self.failures)
+                RecoveryAction::BackOff(self.failures)
             }
-            code => Consequence::Fail(code),
+            code => RecoveryAction::Fail(code),
         }
     }
 
     /// Handles an error for a request that was sent with the member ID and generation in `sent`. The error is ignored if the member
     /// ID or generation has changed since the request was sent.
-    pub(in crate::client) fn refuse_member(&mut self, sent: &MemberEpoch, code: ErrorCode) -> Consequence {
-        if *sent != self.member_epoch() || !self.is_alive() {
-            return Consequence::None;
+    pub(in crate::client) fn handle_member_error(&mut self, sent: &MemberEpoch, code: ErrorCode) -> RecoveryAction {
+        if *sent != self.member_epoch() || !self.should_heartbeat() {
+            return RecoveryAction::None;
         }
         match code {
             // The member keeps its partitions and continues to send heartbeats until the next poll. The coordinator waits up to the
             // rebalance timeout for the member to rejoin (KIP-62).
             ErrorCode::RebalanceInProgress => {
                 self.needs_rejoin = true;
-                Consequence::None
+                RecoveryAction::None
             }
             ErrorCode::IllegalGeneration | ErrorCode::UnknownMemberId => self.lose_membership(code),
             // Another consumer is using the same `group.instance.id`. The error is fatal, because the two consumers would otherwise
             // keep fencing each other (KIP-345).
-            ErrorCode::FencedInstanceId => Consequence::Fail(code),
-            _ => Consequence::None,
+            ErrorCode::FencedInstanceId => RecoveryAction::Fail(code),
+            _ => RecoveryAction::None,
         }
     }
 
-    fn lose_membership(&mut self, code: ErrorCode) -> Consequence {
-        let was = self.id.clone();
+    fn lose_membership(&mut self, code: ErrorCode) -> RecoveryAction {
+        let old_id = self.id.clone();
         // A stale generation does not invalidate the member ID. Rejoining with the same ID avoids leaving a dead member in the
         // group, which would delay the rebalance.
         if code == ErrorCode::IllegalGeneration {
-            self.forget_generation();
+            self.reset_generation();
         } else {
-            self.forget();
+            self.reset_membership();
         }
-        Consequence::Lost(was, code)
+        RecoveryAction::Lost(old_id, code)
     }
 
     /// Requests a rejoin with the same member ID and generation.
-    pub(in crate::client) fn join_again(&mut self) {
+    pub(in crate::client) fn request_rejoin(&mut self) {
         self.state = JoinState::Unjoined;
         self.needs_rejoin = true;
     }
 
     /// Resets a stale generation, which causes the member to lose its partitions. The member ID is kept because it may still be
     /// valid.
-    fn forget_generation(&mut self) {
-        self.join_again();
+    fn reset_generation(&mut self) {
+        self.request_rejoin();
         self.generation = -1;
         self.assigned_topics = None;
         self.is_prepared = false;
@@ -327,15 +332,15 @@ impl ClassicMembership {
     }
 
     /// Resets both the generation and the member ID after the consumer has lost its membership.
-    pub(in crate::client) fn forget(&mut self) {
-        self.forget_generation();
+    pub(in crate::client) fn reset_membership(&mut self) {
+        self.reset_generation();
         self.id = MemberId::default();
     }
 
     /// Moves the member to the failed state after a fatal error from the coordinator.
     pub(in crate::client) fn become_failed(&mut self, code: ErrorCode) {
         assert!(!code.is_retriable(), "a retriable error must not fail the member");
-        self.forget();
+        self.reset_membership();
         self.state = JoinState::Failed;
     }
 }

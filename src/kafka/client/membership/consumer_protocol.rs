@@ -91,7 +91,7 @@ pub(in crate::client) struct ConsumerMember {
     /// The heartbeat interval, which the coordinator sets.
     pub(in crate::client) interval: Duration,
     sent_fields: SentFields,
-    sends_all: bool,
+    sends_all_fields: bool,
     rebalance_timeout: Duration,
     rack: Option<String>,
     assignor: Option<String>,
@@ -111,7 +111,7 @@ impl ConsumerMember {
     pub(super) fn new(config: &ConsumerConfig) -> Self {
         Self {
             interval: config.heartbeat_interval,
-            sends_all: true,
+            sends_all_fields: true,
             rebalance_timeout: config.max_poll_interval,
             rack: config.client_rack.as_ref().map(|rack| rack.as_ref().clone()),
             assignor: config.group_remote_assignor.as_ref().map(|name| name.as_ref().clone()),
@@ -120,7 +120,7 @@ impl ConsumerMember {
     }
 
     /// Returns whether the member sends heartbeats in its current state.
-    pub(in crate::client) fn is_alive(&self) -> bool {
+    pub(in crate::client) fn should_heartbeat(&self) -> bool {
         match self.state {
             MembershipState::Joining | MembershipState::Reconciling | MembershipState::Acknowledging | MembershipState::Stable => {
                 true
@@ -130,7 +130,7 @@ impl ConsumerMember {
     }
 
     /// Returns whether the next heartbeat should be sent without waiting for the heartbeat interval.
-    pub(in crate::client) fn is_urgent(&self) -> bool {
+    pub(in crate::client) fn should_heartbeat_now(&self) -> bool {
         // Other members are waiting for this member's heartbeat, because the coordinator reassigns a partition only after its
         // revocation has been acknowledged.
         matches!(self.state, MembershipState::Joining | MembershipState::Acknowledging)
@@ -148,7 +148,7 @@ impl ConsumerMember {
     /// Makes the next heartbeat include all fields, because the previous heartbeat may not have arrived.
     pub(in crate::client) fn reset_sent_fields(&mut self) {
         self.sent_fields = SentFields::default();
-        self.sends_all = true;
+        self.sends_all_fields = true;
     }
 
     /// Builds the next heartbeat, which contains only the fields that have changed since the previous heartbeat.
@@ -158,20 +158,20 @@ impl ConsumerMember {
         fields: HeartbeatFields,
     ) -> ConsumerGroupHeartbeatRequest {
         let HeartbeatFields { topics, pattern, owned } = fields;
-        let sends_all = std::mem::take(&mut self.sends_all);
+        let sends_all_fields = std::mem::take(&mut self.sends_all_fields);
         let owns_target = owned == self.target;
         let request = ConsumerGroupHeartbeatRequest {
             group: identity.group.clone(),
             member: self.id.clone(),
             epoch: self.epoch,
             instance: identity.instance.clone(),
-            rack: self.rack.clone().filter(|_| sends_all),
+            rack: self.rack.clone().filter(|_| sends_all_fields),
             client: identity.client.clone(),
-            rebalance_timeout: sends_all.then_some(self.rebalance_timeout),
+            rebalance_timeout: sends_all_fields.then_some(self.rebalance_timeout),
             // The coordinator treats an omitted field as unchanged (KIP-848).
             topics: Some(topics).filter(|topics| self.sent_fields.topics.as_ref() != Some(topics)),
             pattern: Some(pattern).filter(|pattern| self.sent_fields.pattern.as_deref().unwrap_or_default() != pattern),
-            assignor: self.assignor.clone().filter(|_| sends_all),
+            assignor: self.assignor.clone().filter(|_| sends_all_fields),
             owned: Some(owned).filter(|owned| self.sent_fields.owned.as_ref() != Some(owned)),
         };
         if let Some(topics) = &request.topics {
@@ -213,7 +213,7 @@ impl ConsumerMember {
     }
 
     /// Stores a new target assignment. Returns whether the target differs from the partitions that the member owns.
-    pub(in crate::client) fn follow_target(&mut self, target: &[TopicPartition], owned: &[TopicPartition]) -> bool {
+    pub(in crate::client) fn set_target(&mut self, target: &[TopicPartition], owned: &[TopicPartition]) -> bool {
         self.target = target.to_vec();
         self.target.stable_sort();
         let is_changed = self.target != owned;

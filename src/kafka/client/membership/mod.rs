@@ -35,7 +35,7 @@ pub(super) enum Coordinator {
     /// The coordinator is unknown and will be looked up when it is needed.
     Unknown,
     /// A FindCoordinator request is in flight.
-    Asking,
+    Discovering,
     Known(BrokerId),
 }
 
@@ -95,7 +95,7 @@ pub(super) struct JoinedGroup {
 
 impl JoinedGroup {
     /// Creates the group state for a consumer. Returns `None` if `group.id` is not set.
-    pub(super) fn of(config: &ConsumerConfig, name: &str, backoff: Backoff) -> Option<Self> {
+    pub(super) fn from_config(config: &ConsumerConfig, name: &str, backoff: Backoff) -> Option<Self> {
         let identity = GroupIdentity {
             group: config.group_id.clone()?,
             instance: config.group_instance_id.clone(),
@@ -109,7 +109,7 @@ impl JoinedGroup {
             identity,
             coordinator: Coordinator::Unknown,
             failures: 0,
-            connections: Connections::to_coordinators(config.request_timeout, backoff),
+            connections: Connections::for_coordinators(config.request_timeout, backoff),
             member,
             joined: None,
             fetch_failures: 0,
@@ -117,10 +117,10 @@ impl JoinedGroup {
     }
 
     /// Returns the coordinator if it is known and available.
-    pub(super) fn reachable(&self) -> Option<BrokerId> {
+    pub(super) fn available_coordinator(&self) -> Option<BrokerId> {
         match self.coordinator {
             Coordinator::Known(broker) => Some(broker).filter(|broker| self.connections.is_available(*broker)),
-            Coordinator::Unknown | Coordinator::Asking => None,
+            Coordinator::Unknown | Coordinator::Discovering => None,
         }
     }
 
@@ -138,7 +138,7 @@ impl JoinedGroup {
 /// Generates a member ID for the consumer protocol from the consumer's name, its incarnation and a counter.
 ///
 /// Kafka differs: Kafka's consumer uses a random UUID as the member ID.
-pub(super) fn own_member_id(name: &str, incarnation: Incarnation) -> MemberId {
+pub(super) fn generate_member_id(name: &str, incarnation: Incarnation) -> MemberId {
     Arc::new(format!("{name}-{}.1", incarnation.0))
 }
 

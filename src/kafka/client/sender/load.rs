@@ -36,7 +36,7 @@ impl Sender {
     /// disabled or no partition is available, all queue lengths are reported as 0, so that the choice is uniform.
     pub(in crate::client) fn candidates(&self, topic: usize, partitions: u32, cx: &Context<'_>) -> Vec<CandidatePartition> {
         let all = || (0..partitions).map(PartitionIndex);
-        let led = || all().filter_map(|partition| Some((partition, self.metadata.leader(topic, partition)?.leader)));
+        let with_leader = || all().filter_map(|partition| Some((partition, self.metadata.leader(topic, partition)?.leader)));
         let available = |(partition, leader)| {
             let queued = self.unsent_batches(QueueId::new(topic, partition), leader, cx);
             (queued == 0 || !self.is_overdue(leader)).then_some(CandidatePartition { partition, queued })
@@ -44,10 +44,10 @@ impl Sender {
         let uniform = |partition| CandidatePartition { partition, queued: 0 };
         let mut candidates = Vec::new();
         if self.setup.config.adaptive_partitioning {
-            candidates.extend(led().filter_map(available));
+            candidates.extend(with_leader().filter_map(available));
         }
         if candidates.is_empty() {
-            candidates.extend(led().map(|(partition, _)| uniform(partition)));
+            candidates.extend(with_leader().map(|(partition, _)| uniform(partition)));
         }
         if candidates.is_empty() {
             candidates.extend(all().map(uniform));
@@ -56,29 +56,31 @@ impl Sender {
     }
 
     /// Notes that a Produce request is about to be sent to a broker.
-    pub(super) fn note_drained(&mut self, broker: BrokerId, cx: &Context<'_>) {
+    pub(super) fn record_drained(&mut self, broker: BrokerId, cx: &Context<'_>) {
         if self.has_availability_timeout() {
             // Kafka sends batches only over an established connection, whereas the simulator opens a connection by sending a
             // request. After a failure, only a response shows that the broker is available. With `acks=0`, there are no responses.
             let has_failed = self.connections.failures(broker) > 0 && self.setup.config.acks != Acks::None;
-            self.note_ready(broker, !has_failed && !self.is_connecting(broker, cx), cx.mono());
+            self.record_ready(broker, !has_failed && !self.is_connecting(broker, cx), cx.mono());
         }
     }
 
     /// Notes the brokers for which batches are ready but could not be sent.
-    pub(super) fn note_blocked(&mut self, cx: &Context<'_>) {
+    pub(super) fn record_blocked(&mut self, cx: &Context<'_>) {
         if !self.has_availability_timeout() {
             return;
         }
         let mut blocked = self.connections.in_use();
         blocked.retain(|broker| self.is_connecting(*broker, cx));
-        blocked.extend(self.ready.iter().filter_map(|queue| self.known_leader(*queue)).map(|known| known.leader));
+        blocked.extend(
+            self.ready.iter().filter_map(|queue| self.known_leader(*queue)).map(|leader_and_epoch| leader_and_epoch.leader),
+        );
         for broker in blocked {
-            self.note_ready(broker, false, cx.mono());
+            self.record_ready(broker, false, cx.mono());
         }
     }
 
-    fn note_ready(&mut self, broker: BrokerId, is_drained: bool, now: Instant) {
+    fn record_ready(&mut self, broker: BrokerId, is_drained: bool, now: Instant) {
         let wait = self.waits.entry(broker).or_insert(BrokerWait { ready_at: now, drained_at: now });
         wait.ready_at = now;
         if is_drained {

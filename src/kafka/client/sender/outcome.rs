@@ -6,9 +6,9 @@
 //!
 //! Source: Kafka's `Sender.completeBatch`, `canRetry` and `failBatch`; KIP-91, KAFKA-8350, KIP-951.
 
-use super::super::backoff::Reason;
+use super::super::backoff::RetryKind;
 use super::super::batch::{BatchKey, ProducerBatch};
-pub(super) use super::super::sequences::RetryRefusal;
+pub(super) use super::super::sequences::BatchFailure;
 use super::{Completion, Sender, SentBatch};
 use tribunal_model::context::Context;
 use tribunal_model::error::ErrorCode;
@@ -18,7 +18,7 @@ use tribunal_model::protocol::{ProduceResponse, ProducedPartition};
 use tribunal_model::time::Timestamp;
 
 impl Sender {
-    pub(super) fn apply_produced(
+    pub(super) fn handle_produce_response(
         &mut self,
         from: BrokerId,
         batches: &[SentBatch],
@@ -28,36 +28,52 @@ impl Sender {
         for (index, sent) in batches.iter().enumerate() {
             let SentBatch { queue, key, .. } = *sent;
             self.accumulator.unmute(queue);
-            let answer = response.partitions.get(index).filter(|answer| answer.partition.partition == queue.partition());
-            match answer.map(|answer| answer.result) {
+            let partition_response = response
+                .partitions
+                .get(index)
+                .filter(|partition_response| partition_response.partition.partition == queue.partition());
+            match partition_response.map(|partition_response| partition_response.result) {
                 Some(Ok(base)) => {
                     self.acknowledge_sequences(*sent);
-                    self.acknowledge(key, Some(base), Some(from), answer.and_then(|answer| answer.log_append_time), cx);
+                    self.acknowledge(
+                        key,
+                        Some(base),
+                        Some(from),
+                        partition_response.and_then(|partition_response| partition_response.log_append_time),
+                        cx,
+                    );
                 }
-                Some(Err(code)) => self.handle_refusal(key, code, answer, cx),
-                None => self.handle_refusal(key, ErrorCode::UnknownServerError, None, cx),
+                Some(Err(code)) => self.handle_batch_error(key, code, partition_response, cx),
+                None => self.handle_batch_error(key, ErrorCode::UnknownServerError, None, cx),
             }
             self.update_readiness(queue, cx);
         }
     }
 
-    fn handle_refusal(&mut self, key: BatchKey, code: ErrorCode, answer: Option<&ProducedPartition>, cx: &mut Context<'_>) {
+    fn handle_batch_error(
+        &mut self,
+        key: BatchKey,
+        code: ErrorCode,
+        partition_response: Option<&ProducedPartition>,
+        cx: &mut Context<'_>,
+    ) {
         if is_stale_metadata(code) {
             self.metadata.request_update();
         }
         // If the response identifies the new leader, the retry does not need to wait for a metadata refresh (KIP-951).
-        if let Some((partition, leader)) = answer.and_then(|answer| answer.current_leader.map(|leader| (answer.partition, leader)))
+        if let Some((partition, leader)) = partition_response
+            .and_then(|partition_response| partition_response.current_leader.map(|leader| (partition_response.partition, leader)))
         {
             self.metadata.advance_leader(partition, leader);
         }
         let acks = self.setup.config.acks;
         let Some(batch) = self.accumulator.batch(key) else { return };
-        batch.note_error(code, acks);
+        batch.record_error(code, acks);
         // Splitting can help only if the oversized batch contains more than one record. librdkafka never splits a batch.
         if code == ErrorCode::MessageTooLarge && batch.sends.len() > 1 && !self.is_librdkafka {
             self.split(key, cx);
         } else {
-            self.retry_or_give_up(key, code, cx);
+            self.retry_or_fail(key, code, cx);
         }
     }
 
@@ -71,51 +87,51 @@ impl Sender {
         let parts = self.accumulator.reenqueue_split(key, reserved, parts);
         if let Some(sequences) = &mut self.sequences {
             sequences.replace(queue, key, &parts);
-            self.accumulator.order_queue(queue, sequences.open(queue));
+            self.accumulator.sort_queue(queue, sequences.unfinished(queue));
         }
         self.update_delivery_timer();
         self.update_readiness(queue, cx);
     }
 
-    pub(super) fn retry_or_give_up(&mut self, key: BatchKey, code: ErrorCode, cx: &mut Context<'_>) {
+    pub(super) fn retry_or_fail(&mut self, key: BatchKey, code: ErrorCode, cx: &mut Context<'_>) {
         let config = &self.setup.config;
-        let is_in_time = cx.mono() < key.created.plus(config.delivery_timeout);
+        let is_before_deadline = cx.mono() < key.created.plus(config.delivery_timeout);
         let batch = self.accumulator.batch(key).expect("the caller has checked that the batch exists");
         // The first attempt does not count as a retry.
         let has_retries = batch.attempts <= config.retries;
         let queue = batch.queue;
-        let is_retried = match &mut self.sequences {
-            Some(sequences) if is_in_time && has_retries => sequences.is_retried(queue, batch, code),
-            _ => is_in_time && has_retries && code.is_retriable(),
+        let should_retry = match &mut self.sequences {
+            Some(sequences) if is_before_deadline && has_retries => sequences.should_retry(queue, batch, code),
+            _ => is_before_deadline && has_retries && code.is_retriable(),
         };
-        if !is_retried {
-            self.give_up(key, code, if has_retries { RetryRefusal::Refused } else { RetryRefusal::Exhausted }, cx);
+        if !should_retry {
+            self.fail_batch(key, code, if has_retries { BatchFailure::Rejected } else { BatchFailure::Exhausted }, cx);
             return;
         }
-        let wait = self.backoff.after(batch.attempts, Reason::Partition(queue.number()), cx);
-        batch.retry_at = Some(cx.mono().plus(wait));
+        let delay = self.backoff.delay_after(batch.attempts, RetryKind::Partition(queue.number()), cx);
+        batch.retry_at = Some(cx.mono().plus(delay));
         // Record this response, rather than the original send, as the cause of the retry.
-        batch.trail = cx.trail();
+        batch.causal_context = cx.causal_context();
         self.accumulator.reenqueue(key);
         if let Some(sequences) = &self.sequences {
-            self.accumulator.order_queue(queue, sequences.open(queue));
+            self.accumulator.sort_queue(queue, sequences.unfinished(queue));
         }
     }
 
     /// Fails all queued and in-flight batches that are older than `delivery.timeout.ms`.
     pub(super) fn expire(&mut self, cx: &mut Context<'_>) {
-        while let Some((key, trail)) = self.accumulator.oldest() {
+        while let Some((key, causal_context)) = self.accumulator.oldest() {
             if cx.mono() < key.created.plus(self.setup.config.delivery_timeout) {
                 break;
             }
-            cx.resume(trail);
+            cx.resume(causal_context);
             let batch = self.accumulator.batch(key).expect("the oldest batch exists");
             let queue = batch.queue;
             // The broker may still append a batch that is in flight.
             if batch.is_in_flight {
-                batch.note_no_response(ErrorCode::RequestTimedOut);
+                batch.mark_response_lost(ErrorCode::RequestTimedOut);
             }
-            self.give_up(key, ErrorCode::RequestTimedOut, RetryRefusal::Expired, cx);
+            self.fail_batch(key, ErrorCode::RequestTimedOut, BatchFailure::Expired, cx);
             self.update_readiness(queue, cx);
         }
         self.update_delivery_timer();
@@ -127,9 +143,9 @@ impl Sender {
             let Some(batch) = self.accumulator.batch(key).filter(|batch| batch.is_in_flight == in_flight) else { continue };
             let queue = batch.queue;
             if in_flight {
-                batch.note_no_response(ErrorCode::OperationNotAttempted);
+                batch.mark_response_lost(ErrorCode::OperationNotAttempted);
             }
-            self.give_up(key, ErrorCode::OperationNotAttempted, RetryRefusal::Expired, cx);
+            self.fail_batch(key, ErrorCode::OperationNotAttempted, BatchFailure::Expired, cx);
             self.update_readiness(queue, cx);
         }
     }
@@ -139,26 +155,26 @@ impl Sender {
         &mut self,
         key: BatchKey,
         base: Option<Offset>,
-        by: Option<BrokerId>,
+        acked_by: Option<BrokerId>,
         log_append_time: Option<Timestamp>,
         cx: &mut Context<'_>,
     ) {
         let Some(batch) = self.finish(key) else { return };
         let acks = self.setup.config.acks;
-        for (nth, sent) in (0..).zip(&batch.sends) {
-            let offset = base.map(|base| base.plus(nth));
+        for (index, sent) in (0..).zip(&batch.sends) {
+            let offset = base.map(|base| base.plus(index));
             let (partition, send, digest) = (batch.partition, sent.send, sent.digest);
-            cx.emit(ClientFact::SendAcknowledged { partition, send, acks, offset, by, digest });
-            self.note_completion(Completion { send, partition: Some(partition.partition), result: Ok(offset), log_append_time });
+            cx.emit(ClientFact::SendAcknowledged { partition, send, acks, offset, by: acked_by, digest });
+            self.record_completion(Completion { send, partition: Some(partition.partition), result: Ok(offset), log_append_time });
         }
     }
 
     /// Fails all sends in a batch. Every send that fails after entering the accumulator completes through this method.
-    pub(super) fn give_up(&mut self, key: BatchKey, code: ErrorCode, how: RetryRefusal, cx: &mut Context<'_>) {
+    pub(super) fn fail_batch(&mut self, key: BatchKey, code: ErrorCode, reason: BatchFailure, cx: &mut Context<'_>) {
         let Some(batch) = self.finish(key) else { return };
         let partition = batch.partition;
         if let Some(sequences) = &mut self.sequences {
-            sequences.fail(batch.queue, key, &batch, how, &mut self.accumulator);
+            sequences.fail(batch.queue, key, &batch, reason, &mut self.accumulator);
         }
         for sent in &batch.sends {
             let (send, digest) = (sent.send, sent.digest);
@@ -167,7 +183,7 @@ impl Sender {
             } else {
                 cx.emit(ClientFact::SendFailed { partition, send, digest, code });
             }
-            self.note_completion(Completion {
+            self.record_completion(Completion {
                 send,
                 partition: Some(partition.partition),
                 result: Err(code),

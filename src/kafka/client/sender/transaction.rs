@@ -9,7 +9,7 @@ use super::super::connection::ClientTimer;
 use super::super::queue_id::QueueId;
 use super::super::sequences::Sequences;
 use super::super::transaction::{CallResult, TransactionManager, TransactionRequest};
-use super::outcome::RetryRefusal;
+use super::outcome::BatchFailure;
 use super::{ProducerRequest, Sender};
 use tribunal_model::context::{ConsumedOffsets, Context};
 use tribunal_model::error::ErrorCode;
@@ -28,12 +28,12 @@ pub(super) struct SenderTransactions {
     /// The call that the application is blocked on.
     awaited: Option<TransactionCall>,
     /// The completed call and its error, if any. The result is kept until the application retrieves it.
-    returned: Option<(TransactionCall, Option<ErrorCode>)>,
+    completed_call: Option<(TransactionCall, Option<ErrorCode>)>,
 }
 
 impl SenderTransactions {
     pub(super) fn new(manager: TransactionManager) -> Self {
-        Self { manager, is_in_flight: false, awaited: None, returned: None }
+        Self { manager, is_in_flight: false, awaited: None, completed_call: None }
     }
 }
 
@@ -45,7 +45,7 @@ impl Sender {
 
     /// Returns the error that has failed the current transaction or the producer, if any.
     pub(in crate::client) fn transaction_error(&self) -> Option<ErrorCode> {
-        self.transactions.as_ref()?.manager.standing_error().map(|(code, _)| code)
+        self.transactions.as_ref()?.manager.current_error().map(|(code, _)| code)
     }
 
     /// Returns whether the application is blocked on a transactional call.
@@ -54,8 +54,8 @@ impl Sender {
     }
 
     /// Takes the result of the most recently completed transactional call, if there is one.
-    pub(in crate::client) fn take_returned(&mut self) -> Option<(TransactionCall, Option<ErrorCode>)> {
-        self.transactions.as_mut()?.returned.take()
+    pub(in crate::client) fn take_completed_call(&mut self) -> Option<(TransactionCall, Option<ErrorCode>)> {
+        self.transactions.as_mut()?.completed_call.take()
     }
 
     /// Starts a transactional call for the application. Returns whether the call was accepted.
@@ -67,28 +67,28 @@ impl Sender {
     ) -> bool {
         let Some(transactions) = &mut self.transactions else { return false };
         let id = transactions.manager.id.clone();
-        let called = transactions.manager.call(call, offsets);
+        let call_result = transactions.manager.call(call, offsets);
         // Do not emit a transaction event for a `send` call, because sends are reported by a different event.
-        if call != TransactionCall::Send && !matches!(called, CallResult::Illegal(_)) {
+        if call != TransactionCall::Send && !matches!(call_result, CallResult::Illegal(_)) {
             cx.emit(ClientFact::TransactionCalled { id: id.clone(), call });
         }
-        match called {
+        match call_result {
             CallResult::Done if call == TransactionCall::Send => {}
-            CallResult::Done => transactions.returned = Some((call, None)),
+            CallResult::Done => transactions.completed_call = Some((call, None)),
             CallResult::Waiting => {
                 transactions.awaited = Some(call);
-                self.timers.set(ClientTimer::Call, cx.mono().plus(self.setup.config.max_block), cx.trail());
+                self.timers.set(ClientTimer::Call, cx.mono().plus(self.setup.config.max_block), cx.causal_context());
                 if call == TransactionCall::Abort {
                     self.drop_unsent(cx);
                 }
             }
             CallResult::Failed(code) => {
-                transactions.returned = Some((call, Some(code)));
+                transactions.completed_call = Some((call, Some(code)));
                 cx.emit(ClientFact::TransactionReturned { id, call, code: Some(code) });
                 return false;
             }
             CallResult::Illegal(state) => {
-                transactions.returned = Some((call, Some(ErrorCode::InvalidTxnState)));
+                transactions.completed_call = Some((call, Some(ErrorCode::InvalidTxnState)));
                 cx.emit(ClientFact::TransactionCallRefused { id, call, state });
                 return false;
             }
@@ -99,21 +99,21 @@ impl Sender {
     /// Fails the blocked call after `max.block.ms`. The underlying operation continues in the background.
     pub(super) fn time_out_call(&mut self, cx: &mut Context<'_>) {
         let awaited = self.transactions.as_ref().and_then(|transactions| transactions.awaited);
-        self.return_call(awaited, Some(ErrorCode::RequestTimedOut), cx);
+        self.complete_call(awaited, Some(ErrorCode::RequestTimedOut), cx);
     }
 
-    fn return_call(&mut self, call: Option<TransactionCall>, code: Option<ErrorCode>, cx: &mut Context<'_>) {
+    fn complete_call(&mut self, call: Option<TransactionCall>, code: Option<ErrorCode>, cx: &mut Context<'_>) {
         let Some(transactions) = &mut self.transactions else { return };
         let Some(call) = transactions.awaited.take_if(|awaited| Some(*awaited) == call) else { return };
-        transactions.returned = Some((call, code));
+        transactions.completed_call = Some((call, code));
         self.timers.cancel(ClientTimer::Call);
         cx.emit(ClientFact::TransactionReturned { id: transactions.manager.id.clone(), call, code });
     }
 
     /// Notes that the open transaction contains a record for the given partition.
-    pub(super) fn note_in_transaction(&mut self, queue: QueueId) {
+    pub(super) fn add_to_transaction(&mut self, queue: QueueId) {
         if let Some(transactions) = &mut self.transactions {
-            transactions.manager.note_partition(queue);
+            transactions.manager.add_partition(queue);
         }
     }
 
@@ -121,7 +121,7 @@ impl Sender {
     fn drop_unsent(&mut self, cx: &mut Context<'_>) {
         let unsent: Vec<BatchKey> = self.accumulator.unsent();
         for key in unsent {
-            self.give_up(key, ErrorCode::TransactionAbortable, RetryRefusal::Exhausted, cx);
+            self.fail_batch(key, ErrorCode::TransactionAbortable, BatchFailure::Exhausted, cx);
         }
         self.update_all_readiness(cx);
     }
@@ -129,82 +129,86 @@ impl Sender {
     /// Notes that a send has failed, which prevents the current transaction from committing.
     pub(in crate::client) fn fail_transaction(&mut self, code: ErrorCode, had_sequence: bool, cx: &mut Context<'_>) {
         let Some(transactions) = &mut self.transactions else { return };
-        let failed = transactions.manager.note_failed_record(code, had_sequence);
-        self.return_call(failed, Some(code), cx);
+        let failed = transactions.manager.on_send_failed(code, had_sequence);
+        self.complete_call(failed, Some(code), cx);
     }
 
     /// Fails the batches that can no longer succeed, so that the application does not have to wait for a timeout. A fatal error
     /// fails all batches, and an abortable error fails the unsent batches (`Sender.maybeAbortBatches`,
     /// `RecordAccumulator.abortUndrainedBatches`).
-    fn drop_hopeless(&mut self, cx: &mut Context<'_>) {
-        let Some((code, is_fatal)) = self.transactions.as_ref().and_then(|known| known.manager.standing_error()) else { return };
-        let hopeless = if is_fatal { self.accumulator.unfinished() } else { self.accumulator.unsent() };
-        if hopeless.is_empty() {
+    fn fail_unsendable_batches(&mut self, cx: &mut Context<'_>) {
+        let Some((code, is_fatal)) = self.transactions.as_ref().and_then(|transactions| transactions.manager.current_error())
+        else {
+            return;
+        };
+        let unsendable = if is_fatal { self.accumulator.unfinished() } else { self.accumulator.unsent() };
+        if unsendable.is_empty() {
             return;
         }
-        for key in hopeless {
-            self.give_up(key, code, RetryRefusal::Exhausted, cx);
+        for key in unsendable {
+            self.fail_batch(key, code, BatchFailure::Exhausted, cx);
         }
         self.update_all_readiness(cx);
     }
 
     /// Sends the next transactional request unless one is already in flight. The sender must call this method at the end of every
     /// `step` call.
-    pub(super) fn settle_transaction(&mut self, cx: &mut Context<'_>) {
-        self.drop_hopeless(cx);
+    pub(super) fn send_transaction_request(&mut self, cx: &mut Context<'_>) {
+        self.fail_unsendable_batches(cx);
         let has_unfinished = self.accumulator.oldest().is_some();
         let Some(transactions) = &mut self.transactions else { return };
         if transactions.is_in_flight || self.timers.due(&ClientTimer::Transaction).is_some() {
             return;
         }
-        if transactions.manager.ends_by_itself(has_unfinished) {
+        if transactions.manager.can_skip_end_txn(has_unfinished) {
             let call = transactions.manager.complete();
-            self.return_call(call, None, cx);
+            self.complete_call(call, None, cx);
             return;
         }
-        let Some(due) = transactions.manager.next_request(has_unfinished) else { return };
+        let Some(txn_request) = transactions.manager.next_request(has_unfinished) else { return };
         transactions.is_in_flight = true;
-        let known = if due.is_for_group() { transactions.manager.group_coordinator } else { transactions.manager.coordinator };
-        match known.filter(|broker| self.connections.is_available(*broker)) {
+        let coordinator_id =
+            if txn_request.is_for_group() { transactions.manager.group_coordinator } else { transactions.manager.coordinator };
+        match coordinator_id.filter(|broker| self.connections.is_available(*broker)) {
             Some(coordinator) => {
-                if due == TransactionRequest::AddPartitions {
-                    transactions.manager.note_partitions_asked();
+                if txn_request == TransactionRequest::AddPartitions {
+                    transactions.manager.on_partitions_requested();
                 }
-                let request = self.transaction_request(due);
-                let tag = ProducerRequest::Transaction(due);
+                let request = self.transaction_request(txn_request);
+                let tag = ProducerRequest::Transaction(txn_request);
                 self.connections.send(coordinator, request, tag, &mut self.timers, cx);
             }
-            None => self.look_for_coordinator(due, cx),
+            None => self.find_coordinator(txn_request, cx),
         }
     }
 
-    fn look_for_coordinator(&mut self, due: TransactionRequest, cx: &mut Context<'_>) {
+    fn find_coordinator(&mut self, txn_request: TransactionRequest, cx: &mut Context<'_>) {
         let Some(transactions) = &self.transactions else { return };
-        let group = transactions.manager.offsets().filter(|_| due.is_for_group()).map(|offsets| offsets.group.clone());
-        let (of, key) = match group {
+        let group = transactions.manager.offsets().filter(|_| txn_request.is_for_group()).map(|offsets| offsets.group.clone());
+        let (key_type, key) = match group {
             Some(group) => (CoordinatorType::Group, group),
             None => (CoordinatorType::Transaction, transactions.manager.id.clone()),
         };
-        let request = FindCoordinatorRequest { of, groups: vec![key] };
+        let request = FindCoordinatorRequest { of: key_type, groups: vec![key] };
         let broker = self.metadata.least_loaded_broker(&self.connections, cx);
-        self.connections.send(broker, request.into(), ProducerRequest::FindCoordinator(due), &mut self.timers, cx);
+        self.connections.send(broker, request.into(), ProducerRequest::FindCoordinator(txn_request), &mut self.timers, cx);
     }
 
-    fn transaction_request(&self, due: TransactionRequest) -> Request {
+    fn transaction_request(&self, txn_request: TransactionRequest) -> Request {
         let manager = &self.transactions.as_ref().expect("only a transactional producer sends transactional requests").manager;
-        let present = self.sequences.as_ref().and_then(Sequences::identity);
-        let transaction = TransactionalProducer { id: manager.id.clone(), producer: present.unwrap_or_default() };
-        match due {
+        let current = self.sequences.as_ref().and_then(Sequences::identity);
+        let transaction = TransactionalProducer { id: manager.id.clone(), producer: current.unwrap_or_default() };
+        match txn_request {
             TransactionRequest::Init { is_new } => InitProducerIdRequest {
                 transactional_id: Some(manager.id.clone()),
                 timeout: self.setup.config.transaction_timeout,
-                present: present.filter(|_| !is_new),
+                present: current.filter(|_| !is_new),
             }
             .into(),
             TransactionRequest::AddPartitions => {
                 let topic = |queue: &QueueId| self.metadata.topic(queue.topic()).unwrap_or_default();
                 let partitions =
-                    manager.unadded().iter().map(|queue| TopicPartition::new(topic(queue), queue.partition())).collect();
+                    manager.new_partitions().iter().map(|queue| TopicPartition::new(topic(queue), queue.partition())).collect();
                 AddPartitionsToTxnRequest { transaction, partitions, is_verification: false }.into()
             }
             TransactionRequest::AddOffsets => {
@@ -213,8 +217,17 @@ impl Sender {
             }
             TransactionRequest::CommitOffsets => {
                 let ConsumedOffsets { group, epoch, member, instance, partitions } = manager.offsets().cloned().unwrap_or_default();
-                let adds_own_partitions = self.uses_old_versions();
-                TxnOffsetCommitRequest { transaction, group, epoch, member, instance, adds_own_partitions, partitions }.into()
+                let client_adds_partitions = self.uses_old_versions();
+                TxnOffsetCommitRequest {
+                    transaction,
+                    group,
+                    epoch,
+                    member,
+                    instance,
+                    adds_own_partitions: client_adds_partitions,
+                    partitions,
+                }
+                .into()
             }
             TransactionRequest::End { is_commit } => {
                 EndTxnRequest { transaction, is_commit, keeps_epoch: self.uses_old_versions() }.into()
@@ -224,14 +237,14 @@ impl Sender {
 
     pub(super) fn apply_transaction_coordinator(
         &mut self,
-        due: TransactionRequest,
+        txn_request: TransactionRequest,
         response: &FindCoordinatorResponse,
         cx: &mut Context<'_>,
     ) {
         let Some(transactions) = &mut self.transactions else { return };
         transactions.is_in_flight = false;
         match response.coordinators.first().map(|(_, found)| *found) {
-            Some(Ok(broker)) if due.is_for_group() => transactions.manager.group_coordinator = Some(broker),
+            Some(Ok(broker)) if txn_request.is_for_group() => transactions.manager.group_coordinator = Some(broker),
             Some(Ok(broker)) => transactions.manager.coordinator = Some(broker),
             Some(Err(code)) if !code.is_retriable() => self.fail_request(code, cx),
             Some(Err(_)) | None => self.retry_transaction(cx),
@@ -239,23 +252,29 @@ impl Sender {
     }
 
     /// Handles the response to a transactional request.
-    pub(super) fn apply_transaction(&mut self, from: BrokerId, due: TransactionRequest, response: &Response, cx: &mut Context<'_>) {
+    pub(super) fn handle_transaction_response(
+        &mut self,
+        from: BrokerId,
+        txn_request: TransactionRequest,
+        response: &Response,
+        cx: &mut Context<'_>,
+    ) {
         let Some(transactions) = &mut self.transactions else { return };
         transactions.is_in_flight = false;
         let error = response.facts().error;
         // The request may have become obsolete while it was in flight, because of an error or because the application aborted the
         // transaction.
-        let is_wanted = transactions.manager.next_request(false) == Some(due);
+        let is_needed = transactions.manager.next_request(false) == Some(txn_request);
         match error {
             // The coordinator has opened the transaction, so the producer must still send EndTxn. Otherwise the open transaction
             // would merge into the next transaction.
-            None if !is_wanted && matches!(due, TransactionRequest::AddPartitions | TransactionRequest::AddOffsets) => {
-                transactions.manager.note_started();
+            None if !is_needed && matches!(txn_request, TransactionRequest::AddPartitions | TransactionRequest::AddOffsets) => {
+                transactions.manager.on_started();
             }
-            _ if !is_wanted => {}
-            None => self.follow_transaction(due, response, cx),
+            _ if !is_needed => {}
+            None => self.apply_transaction_success(txn_request, response, cx),
             Some(ErrorCode::NotCoordinator | ErrorCode::CoordinatorNotAvailable | ErrorCode::RequestTimedOut) => {
-                self.forget_transaction_coordinator(from);
+                self.clear_transaction_coordinator(from);
                 self.retry_transaction(cx);
             }
             Some(code) if code.is_retriable() => self.retry_transaction(cx),
@@ -265,38 +284,38 @@ impl Sender {
         }
     }
 
-    fn follow_transaction(&mut self, due: TransactionRequest, response: &Response, cx: &mut Context<'_>) {
+    fn apply_transaction_success(&mut self, txn_request: TransactionRequest, response: &Response, cx: &mut Context<'_>) {
         let Some(transactions) = &mut self.transactions else { return };
         let manager = &mut transactions.manager;
         let mut is_done = true;
-        match (due, response) {
+        match (txn_request, response) {
             (TransactionRequest::Init { .. }, Response::InitProducerId(response)) => {
                 if let (Ok(identity), Some(sequences)) = (response.result, &mut self.sequences) {
                     sequences.begin_epoch(identity, cx);
                 }
             }
             (TransactionRequest::End { .. }, Response::EndTxn(response)) => {
-                let present = self.sequences.as_ref().and_then(Sequences::identity);
-                let next = response.result.ok().and_then(|identity| manager.next_identity(present, identity));
+                let current = self.sequences.as_ref().and_then(Sequences::identity);
+                let next = response.result.ok().and_then(|identity| manager.next_identity(current, identity));
                 if let (Some(identity), Some(sequences)) = (next, &mut self.sequences) {
                     sequences.begin_epoch(identity, cx);
                 }
-                is_done = manager.note_ended();
+                is_done = manager.on_ended();
             }
             (TransactionRequest::AddPartitions, _) => {
-                manager.note_partitions_added();
+                manager.on_partitions_added();
                 is_done = false;
             }
             (TransactionRequest::AddOffsets, _) => {
-                manager.note_offsets_added();
+                manager.on_offsets_added();
                 is_done = false;
             }
-            (TransactionRequest::CommitOffsets, _) => manager.note_offsets_sent(),
-            (due, response) => unreachable!("{due:?} received a response for API {}", response.api() as u8),
+            (TransactionRequest::CommitOffsets, _) => manager.on_offsets_sent(),
+            (txn_request, response) => unreachable!("{txn_request:?} received a response for API {}", response.api() as u8),
         }
         if is_done {
             let call = manager.complete();
-            self.return_call(call, None, cx);
+            self.complete_call(call, None, cx);
         }
         self.update_all_readiness(cx);
     }
@@ -304,7 +323,7 @@ impl Sender {
     fn fail_request(&mut self, code: ErrorCode, cx: &mut Context<'_>) {
         let Some(transactions) = &mut self.transactions else { return };
         let failed = transactions.manager.fail(code);
-        self.return_call(failed, Some(code), cx);
+        self.complete_call(failed, Some(code), cx);
         self.update_all_readiness(cx);
     }
 
@@ -313,29 +332,29 @@ impl Sender {
         if let Some(transactions) = &mut self.transactions {
             transactions.is_in_flight = false;
         }
-        self.forget_transaction_coordinator(broker);
+        self.clear_transaction_coordinator(broker);
         self.retry_transaction(cx);
     }
 
-    fn forget_transaction_coordinator(&mut self, broker: BrokerId) {
+    fn clear_transaction_coordinator(&mut self, broker: BrokerId) {
         if let Some(transactions) = &mut self.transactions {
-            transactions.manager.coordinator.take_if(|known| *known == broker);
-            transactions.manager.group_coordinator.take_if(|known| *known == broker);
+            transactions.manager.coordinator.take_if(|coordinator_id| *coordinator_id == broker);
+            transactions.manager.group_coordinator.take_if(|coordinator_id| *coordinator_id == broker);
         }
     }
 
     fn retry_transaction(&mut self, cx: &mut Context<'_>) {
         // Transactional requests use a fixed backoff, whereas Produce and Metadata requests back off exponentially
         // (`TransactionManager.retryBackoffMs`).
-        let wait = self.setup.config.retry_backoff;
-        self.timers.set(ClientTimer::Transaction, cx.mono().plus(wait), cx.trail());
+        let delay = self.setup.config.retry_backoff;
+        self.timers.set(ClientTimer::Transaction, cx.mono().plus(delay), cx.causal_context());
     }
 
     /// Simulates closing the producer and creating a new producer with the same configuration.
     pub(in crate::client) fn replace(&mut self, cx: &mut Context<'_>) {
         let unfinished: Vec<BatchKey> = self.accumulator.unfinished();
         for key in unfinished {
-            self.give_up(key, ErrorCode::ProducerFenced, RetryRefusal::Exhausted, cx);
+            self.fail_batch(key, ErrorCode::ProducerFenced, BatchFailure::Exhausted, cx);
         }
         // Close the connections, so that late responses to the old producer do not reach the new producer.
         let purpose = self.connections.purpose();
@@ -344,7 +363,7 @@ impl Sender {
         }
         let fresh = Self::new(std::sync::Arc::clone(&self.setup));
         let completions = self.completions.take();
-        let fresh = if completions.is_some() { fresh.of_application() } else { fresh };
+        let fresh = if completions.is_some() { fresh.for_application() } else { fresh };
         *self = Self { completions, metadata: self.metadata.clone(), ..fresh };
     }
 }

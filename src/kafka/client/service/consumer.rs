@@ -12,7 +12,7 @@ use crate::client::assignor::assign;
 use crate::client::consumer::commits::CommitId;
 use crate::client::consumer::commits::CommitWaiter;
 use crate::client::consumer::poll::PolledPartition;
-use crate::client::consumer::{ConsumerNotice, KafkaConsumer, Notices};
+use crate::client::consumer::{ConsumerNotification, KafkaConsumer, Notifications};
 use crate::client::setup::ConsumerSetup;
 use tribunal_model::config::{GroupProtocol, TimestampType};
 use tribunal_model::context::{
@@ -29,7 +29,7 @@ struct AwaitedCommit {
     /// The ID that the consumer assigned to the commit.
     commit: CommitId,
     /// The ID of the user program's commit call.
-    number: u32,
+    call_id: u32,
     offsets: Vec<(NamedPartition, Offset)>,
 }
 
@@ -37,14 +37,14 @@ struct AwaitedCommit {
 #[derive(Clone, Debug)]
 struct QueuedCommit {
     /// The ID of the user program's commit call, or `None` if the commit is asynchronous.
-    number: Option<u32>,
+    call_id: Option<u32>,
     offsets: Vec<OffsetToCommit>,
 }
 
 /// The progress of a consumer that is leaving its group.
 #[derive(Clone, Debug)]
-struct Departure {
-    stage: DepartureStage,
+struct PendingLeave {
+    stage: LeaveStage,
     /// The IDs of the calls that are waiting for the consumer to leave.
     calls: Vec<u32>,
     /// The topics that the service has subscribed to in the meantime.
@@ -52,7 +52,7 @@ struct Departure {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum DepartureStage {
+enum LeaveStage {
     Revoking,
     Committing,
     /// The request to leave the group has been sent.
@@ -72,7 +72,7 @@ pub(super) struct ServiceConsumer {
     queued_commits: VecDeque<QueuedCommit>,
     /// The synchronous commits that the service is waiting for.
     commits: Vec<AwaitedCommit>,
-    departure: Option<Departure>,
+    pending_leave: Option<PendingLeave>,
     /// The ID of the pending close call.
     closing: Option<u32>,
 }
@@ -81,7 +81,7 @@ impl ServiceConsumer {
     pub(super) fn new(setup: Arc<ConsumerSetup>, client: u8) -> Self {
         let mut kafka = KafkaConsumer::new(setup, assign).into_client(client);
         kafka.keeps_values = true;
-        kafka.notices = Some(Box::new(Notices::default()));
+        kafka.notifications = Some(Box::new(Notifications::default()));
         Self {
             client,
             kafka,
@@ -90,27 +90,27 @@ impl ServiceConsumer {
             watched: Vec::new(),
             queued_commits: VecDeque::new(),
             commits: Vec::new(),
-            departure: None,
+            pending_leave: None,
             closing: None,
         }
     }
 
-    fn notices(&mut self) -> &mut Notices {
-        self.kafka.notices.get_or_insert_default()
+    fn notifications(&mut self) -> &mut Notifications {
+        self.kafka.notifications.get_or_insert_default()
     }
 
     pub(super) fn configure(&mut self, settings: &LibrdkafkaSettings) {
         self.settings = Some(*settings);
-        self.notices().withholds_partitions = true;
-        self.notices().reports_end = settings.reports_end;
-        self.notices().hides_async_commits = true;
+        self.notifications().withholds_partitions = true;
+        self.notifications().reports_eof = settings.reports_end;
+        self.notifications().hides_async_commits = true;
     }
 
     pub(super) fn statistics(&self) -> Vec<PartitionStatistics> {
         self.kafka.statistics()
     }
 
-    pub(super) fn handle_call(&mut self, number: u32, call: ClientCall, cx: &mut Context<'_>) {
+    pub(super) fn handle_call(&mut self, call_id: u32, call: ClientCall, cx: &mut Context<'_>) {
         let mut code = None;
         match call {
             ClientCall::Subscribe(topics) => self.subscribe(topics, cx),
@@ -118,55 +118,55 @@ impl ServiceConsumer {
                 self.kafka.unsubscribe(cx);
             }
             ClientCall::Leave => {
-                let begun = Departure { stage: DepartureStage::Revoking, calls: Vec::new(), next_topics: None };
-                let departure = self.departure.get_or_insert(begun);
-                departure.next_topics = None;
-                return departure.calls.push(number);
+                let new_leave = PendingLeave { stage: LeaveStage::Revoking, calls: Vec::new(), next_topics: None };
+                let pending_leave = self.pending_leave.get_or_insert(new_leave);
+                pending_leave.next_topics = None;
+                return pending_leave.calls.push(call_id);
             }
             ClientCall::Assign(partitions) => {
-                let names = partitions.iter().map(|(named, _)| named.clone()).collect();
+                let names = partitions.iter().map(|(named_partition, _)| named_partition.clone()).collect();
                 self.kafka.handle_command(ConsumerCommand::Assign(names), cx);
-                for (named, to) in partitions {
-                    to.into_iter().for_each(|to| self.seek(named.clone(), to, cx));
+                for (named_partition, to) in partitions {
+                    to.into_iter().for_each(|to| self.seek(named_partition.clone(), to, cx));
                 }
             }
             ClientCall::StartConsuming(partitions) => {
-                partitions.iter().for_each(|(named, start)| self.kafka.start_consuming(named, *start, cx));
+                partitions.iter().for_each(|(named_partition, start)| self.kafka.start_consuming(named_partition, *start, cx));
             }
             ClientCall::StopConsuming(partitions) => self.kafka.stop_consuming(&partitions, cx),
             ClientCall::Seek(partition, to) => self.seek(partition, to, cx),
             ClientCall::SeekStart(partition, start) => self.kafka.seek_start(&partition, start, cx),
             ClientCall::Pause(partitions) => self.kafka.handle_command(ConsumerCommand::Pause(partitions), cx),
             ClientCall::Resume(partitions) => self.kafka.handle_command(ConsumerCommand::Resume(partitions), cx),
-            ClientCall::Poll => return self.begin_poll(None, number),
-            ClientCall::PollQueue(queue) => return self.begin_poll(queue, number),
+            ClientCall::Poll => return self.begin_poll(None, call_id),
+            ClientCall::PollQueue(queue) => return self.begin_poll(queue, call_id),
             ClientCall::CancelPoll(queue) => self.polls.retain(|(polled, _)| *polled != queue),
-            ClientCall::SplitQueue(partition) => self.notices().split.push(partition),
+            ClientCall::SplitQueue(partition) => self.notifications().split_partitions.push(partition),
             ClientCall::WatchQueue(queue) => {
                 self.watched.retain(|(watched, _)| *watched != queue);
                 let is_empty = self.kafka.is_queue_empty(&queue);
                 self.watched.push((queue, is_empty));
             }
-            ClientCall::ListenerReturned => self.notices().listener_returned(),
+            ClientCall::ListenerReturned => self.notifications().listener_returned(),
             ClientCall::Store(offsets) => self.kafka.store(&offsets),
-            ClientCall::Commit(offsets) => return self.queue_commit(Some(number), offsets),
+            ClientCall::Commit(offsets) => return self.queue_commit(Some(call_id), offsets),
             ClientCall::CommitAsync(offsets) => self.queue_commit(None, offsets),
             ClientCall::GroupMetadata => {
                 let group = self.kafka.consumed_offsets();
-                return reply(self.client, number, ClientReply::Group(group), cx);
+                return reply(self.client, call_id, ClientReply::Group(group), cx);
             }
-            ClientCall::Close => return self.close(number, cx),
+            ClientCall::Close => return self.close(call_id, cx),
             _ => code = Some(ErrorCode::InvalidRequest),
         }
         // The number 0 means that the service discards the reply.
-        if number != 0 {
-            reply(self.client, number, ClientReply::Done(code), cx);
+        if call_id != 0 {
+            reply(self.client, call_id, ClientReply::Done(code), cx);
         }
     }
 
     fn subscribe(&mut self, mut topics: Vec<String>, cx: &mut Context<'_>) {
-        if let Some(departure) = &mut self.departure {
-            departure.next_topics = Some(topics);
+        if let Some(pending_leave) = &mut self.pending_leave {
+            pending_leave.next_topics = Some(topics);
             return;
         }
         if topics.iter().any(|topic| topic.starts_with('^')) {
@@ -187,44 +187,44 @@ impl ServiceConsumer {
         self.kafka.handle_command(ConsumerCommand::Seek(Some(partition), to), cx);
     }
 
-    fn begin_poll(&mut self, queue: ConsumerQueue, number: u32) {
+    fn begin_poll(&mut self, queue: ConsumerQueue, call_id: u32) {
         self.polls.retain(|(polled, _)| *polled != queue);
-        self.polls.push((queue, number));
-        self.notices().is_overdue = false;
+        self.polls.push((queue, call_id));
+        self.notifications().is_overdue = false;
         self.kafka.end_poll_interval();
     }
 
-    fn queue_commit(&mut self, number: Option<u32>, offsets: Option<Vec<OffsetToCommit>>) {
-        self.queued_commits.push_back(QueuedCommit { number, offsets: offsets.unwrap_or_else(|| self.kafka.stored()) });
+    fn queue_commit(&mut self, call_id: Option<u32>, offsets: Option<Vec<OffsetToCommit>>) {
+        self.queued_commits.push_back(QueuedCommit { call_id, offsets: offsets.unwrap_or_else(|| self.kafka.stored_offsets()) });
     }
 
     /// Starts the queued commits in order, as long as their topics are known.
     fn start_commits(&mut self, cx: &mut Context<'_>) {
-        while let Some(QueuedCommit { number, offsets }) =
-            self.queued_commits.pop_front_if(|commit| self.kafka.knows_topics(&commit.offsets))
+        while let Some(QueuedCommit { call_id, offsets }) =
+            self.queued_commits.pop_front_if(|commit| self.kafka.has_topic_metadata(&commit.offsets))
         {
-            let named: Vec<_> = offsets.iter().map(|offset| (offset.partition.clone(), offset.offset)).collect();
-            let waiter = if number.is_some() { CommitWaiter::Application } else { CommitWaiter::Async };
+            let named_offsets: Vec<_> = offsets.iter().map(|offset| (offset.partition.clone(), offset.offset)).collect();
+            let waiter = if call_id.is_some() { CommitWaiter::Application } else { CommitWaiter::Async };
             // librdkafka returns `_NO_OFFSET` if there is nothing to commit.
             let started = if offsets.is_empty() {
                 Err(ErrorCode::OffsetNotAvailable)
             } else {
                 self.kafka.commit_offsets(offsets, waiter, cx)
             };
-            match (started, number) {
-                (Ok(commit), Some(number)) => self.commits.push(AwaitedCommit { commit, number, offsets: named }),
+            match (started, call_id) {
+                (Ok(commit), Some(call_id)) => self.commits.push(AwaitedCommit { commit, call_id, offsets: named_offsets }),
                 (Ok(_), None) => {}
-                (Err(code), Some(number)) => reply(self.client, number, ClientReply::Committed(named, Some(code)), cx),
-                (Err(_), None) if self.notices().hides_async_commits => {}
-                (Err(code), None) => self.kafka.notify(|| ConsumerNotice::Committed(named, Some(code))),
+                (Err(code), Some(call_id)) => reply(self.client, call_id, ClientReply::Committed(named_offsets, Some(code)), cx),
+                (Err(_), None) if self.notifications().hides_async_commits => {}
+                (Err(code), None) => self.kafka.notify(|| ConsumerNotification::Committed(named_offsets, Some(code))),
             }
         }
     }
 
-    fn close(&mut self, number: u32, cx: &mut Context<'_>) {
-        self.closing = Some(number);
+    fn close(&mut self, call_id: u32, cx: &mut Context<'_>) {
+        self.closing = Some(call_id);
         self.polls.clear();
-        if self.kafka.auto_commits() {
+        if self.kafka.is_auto_commit_enabled() {
             self.kafka.commit_positions(CommitWaiter::Async, cx);
         }
     }
@@ -233,19 +233,19 @@ impl ServiceConsumer {
     /// consumer has closed.
     pub(super) fn make_progress(&mut self, cx: &mut Context<'_>) -> bool {
         self.start_commits(cx);
-        self.continue_departure(cx);
+        self.continue_leave(cx);
         // A member that has exceeded `max.poll.interval.ms` rejoins only when the service polls again.
-        let is_overdue = self.notices().is_overdue;
-        if !is_overdue && self.departure.is_none() && self.closing.is_none() {
+        let is_overdue = self.notifications().is_overdue;
+        if !is_overdue && self.pending_leave.is_none() && self.closing.is_none() {
             self.kafka.poll_group(cx);
         }
-        if std::mem::take(&mut self.notices().has_unreported_loss) && self.settings.is_some() {
+        if std::mem::take(&mut self.notifications().has_unreported_loss) && self.settings.is_some() {
             notify(self.client, ClientNotice::AssignmentLost, cx);
         }
-        for (queue, number) in std::mem::take(&mut self.polls) {
+        for (queue, call_id) in std::mem::take(&mut self.polls) {
             match self.poll_once(&queue, cx) {
-                Some(polled) => reply(self.client, number, polled, cx),
-                None => self.polls.push((queue, number)),
+                Some(polled) => reply(self.client, call_id, polled, cx),
+                None => self.polls.push((queue, call_id)),
             }
         }
         if self.polls.is_empty() && !is_overdue && self.kafka.has_partitions() {
@@ -261,61 +261,61 @@ impl ServiceConsumer {
             return self.closing.is_some();
         }
         self.kafka.auto_commit(cx);
-        self.kafka.send_group(cx);
-        for (commit, code) in std::mem::take(&mut self.kafka.answered_commits) {
+        self.kafka.send_group_requests(cx);
+        for (commit, code) in std::mem::take(&mut self.kafka.completed_commits) {
             let Some(index) = self.commits.iter().position(|awaited| awaited.commit == commit) else { continue };
-            let AwaitedCommit { number, offsets, .. } = self.commits.remove(index);
-            reply(self.client, number, ClientReply::Committed(offsets, code), cx);
+            let AwaitedCommit { call_id, offsets, .. } = self.commits.remove(index);
+            reply(self.client, call_id, ClientReply::Committed(offsets, code), cx);
         }
-        self.kafka.send_reads_and_metadata(cx);
+        self.kafka.send_fetches_and_metadata(cx);
         self.leave_if_closing(cx)
     }
 
     /// Returns the next poll result, giving assignment changes and errors priority over records.
     fn poll_once(&mut self, queue: &ConsumerQueue, cx: &mut Context<'_>) -> Option<ClientReply> {
         if queue.is_none()
-            && let Some(notice) = self.kafka.next_notice()
+            && let Some(notification) = self.kafka.next_notification()
         {
-            return Some(match notice {
-                ConsumerNotice::Partitions(change, partitions) => ClientReply::Partitions(change, partitions),
-                ConsumerNotice::Failed(code, what) => ClientReply::Failed(code, what),
-                ConsumerNotice::Committed(offsets, code) => ClientReply::Committed(offsets, code),
-                ConsumerNotice::PollOverdue => ClientReply::PollOverdue,
+            return Some(match notification {
+                ConsumerNotification::Partitions(change, partitions) => ClientReply::Partitions(change, partitions),
+                ConsumerNotification::Failed(code, resource) => ClientReply::Failed(code, resource),
+                ConsumerNotification::Committed(offsets, code) => ClientReply::Committed(offsets, code),
+                ConsumerNotification::PollOverdue => ClientReply::PollOverdue,
             });
         }
-        if let Some((partition, offset)) = self.kafka.poll_end(queue) {
+        if let Some((partition, offset)) = self.kafka.poll_eof(queue) {
             return Some(ClientReply::EndOfPartition(partition, offset));
         }
         // A consumer that is leaving returns no more records, because it may already have committed for the last time.
-        let (record, timestamp_type) = self.departure.is_none().then(|| record(self.kafka.poll_queue(queue, cx)?))??;
+        let (record, timestamp_type) = self.pending_leave.is_none().then(|| record(self.kafka.poll_queue(queue, cx)?))??;
         let is_wrapped = timestamp_type == TimestampType::LogAppendTime && self.settings.is_some();
         Some(if is_wrapped { ClientReply::LogAppendTime(Box::new(record)) } else { record })
     }
 
     /// Advances a [`ClientCall::Leave`] as far as possible.
-    fn continue_departure(&mut self, cx: &mut Context<'_>) {
-        let Some(departure) = &mut self.departure else { return };
-        if departure.stage == DepartureStage::Revoking && self.kafka.may_leave() {
-            if self.kafka.auto_commits() {
+    fn continue_leave(&mut self, cx: &mut Context<'_>) {
+        let Some(pending_leave) = &mut self.pending_leave else { return };
+        if pending_leave.stage == LeaveStage::Revoking && self.kafka.may_leave() {
+            if self.kafka.is_auto_commit_enabled() {
                 self.kafka.commit_positions(CommitWaiter::AutoCommit, cx);
             }
-            departure.stage = DepartureStage::Committing;
+            pending_leave.stage = LeaveStage::Committing;
         }
-        if departure.stage == DepartureStage::Committing && !self.kafka.has_unanswered_commits() {
+        if pending_leave.stage == LeaveStage::Committing && !self.kafka.has_pending_commits() {
             self.kafka.unsubscribe(cx);
-            departure.stage = DepartureStage::Leaving;
+            pending_leave.stage = LeaveStage::Leaving;
         }
-        let has_left = |departure: &mut Departure| departure.stage == DepartureStage::Leaving && !self.kafka.is_leaving();
-        let Some(Departure { calls, next_topics, .. }) = self.departure.take_if(has_left) else { return };
-        calls.into_iter().for_each(|number| reply(self.client, number, ClientReply::Done(None), cx));
+        let has_left = |pending_leave: &mut PendingLeave| pending_leave.stage == LeaveStage::Leaving && !self.kafka.is_leaving();
+        let Some(PendingLeave { calls, next_topics, .. }) = self.pending_leave.take_if(has_left) else { return };
+        calls.into_iter().for_each(|call_id| reply(self.client, call_id, ClientReply::Done(None), cx));
         next_topics.into_iter().for_each(|topics| self.subscribe(topics, cx));
     }
 
     /// Leaves the group if the consumer is closing and its last commit has completed. Returns whether the consumer has closed.
     fn leave_if_closing(&mut self, cx: &mut Context<'_>) -> bool {
-        let Some(number) = self.closing.filter(|_| !self.kafka.has_unanswered_commits()) else { return false };
+        let Some(call_id) = self.closing.filter(|_| !self.kafka.has_pending_commits()) else { return false };
         self.kafka.unsubscribe(cx);
-        reply(self.client, number, ClientReply::Done(None), cx);
+        reply(self.client, call_id, ClientReply::Done(None), cx);
         true
     }
 
@@ -323,8 +323,8 @@ impl ServiceConsumer {
         match input {
             Input::Message(message) => self.kafka.handle_message(message, cx),
             Input::Deadline => {
-                while let Some((timer, trail)) = self.kafka.timers.pop_due(cx.mono()) {
-                    cx.resume(trail);
+                while let Some((timer, causal_context)) = self.kafka.timers.pop_due(cx.mono()) {
+                    cx.resume(causal_context);
                     self.kafka.handle_timer(timer, cx);
                 }
             }

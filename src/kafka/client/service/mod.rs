@@ -71,12 +71,12 @@ struct StatisticsTimer {
 
 /// Sends the reply to a service's call.
 fn reply(client: u8, number: u32, reply: ClientReply, cx: &mut Context<'_>) {
-    cx.hand_over(ServiceReply { client, number, reply });
+    cx.reply_to_service(ServiceReply { client, number, reply });
 }
 
 /// Sends a notice to a service.
-pub(super) fn notify(client: u8, notice: ClientNotice, cx: &mut Context<'_>) {
-    reply(client, ServiceReply::NOTICE, ClientReply::Notice(Box::new(notice)), cx);
+pub(super) fn notify(client: u8, notification: ClientNotice, cx: &mut Context<'_>) {
+    reply(client, ServiceReply::NOTICE, ClientReply::Notice(Box::new(notification)), cx);
 }
 
 impl Service {
@@ -90,8 +90,8 @@ impl Service {
         if self.clients.len() <= index {
             self.clients.resize_with(index + 1, || None);
         }
-        if let Some(place) = self.clients.get_mut(index) {
-            *place = Some(Box::new(client));
+        if let Some(slot) = self.clients.get_mut(index) {
+            *slot = Some(Box::new(client));
         }
     }
 
@@ -137,7 +137,7 @@ impl Service {
             retry_backoff: Duration::from_millis(100),
             api_timeout: Duration::from_secs(60),
         };
-        ServiceClient::Admin(Box::new(Admin::of_service(Arc::new(setup), number)), Vec::new())
+        ServiceClient::Admin(Box::new(Admin::for_service(Arc::new(setup), number)), Vec::new())
     }
 
     fn handle_call(&mut self, ServiceCall { client: number, number: call_number, call }: ServiceCall, cx: &mut Context<'_>) {
@@ -192,10 +192,12 @@ impl Service {
         });
     }
 
-    /// Forwards an input to the client specified by `only`, or to all clients if `only` is `None`.
-    fn pass_on(&mut self, input: &Input, only: Option<u8>, cx: &mut Context<'_>) {
+    /// Forwards an input to the client specified by `target_client`, or to all clients if `target_client` is `None`.
+    fn forward_input(&mut self, input: &Input, target_client: Option<u8>, cx: &mut Context<'_>) {
         for (number, client) in (0..).zip(&mut self.clients) {
-            let Some(client) = client.as_mut().filter(|_| only.is_none_or(|only| only == number)) else { continue };
+            let Some(client) = client.as_mut().filter(|_| target_client.is_none_or(|target_client| target_client == number)) else {
+                continue;
+            };
             match &mut **client {
                 ServiceClient::Producer(producer) => producer.step(input.clone(), cx),
                 ServiceClient::Consumer(consumer) => consumer.step(input.clone(), cx),
@@ -207,12 +209,12 @@ impl Service {
     /// Lets every client perform its pending work and deliver its replies.
     fn make_progress(&mut self, cx: &mut Context<'_>) {
         for (number, client) in (0..).zip(&mut self.clients) {
-            let Some(known) = client else { continue };
-            let is_closed = match &mut **known {
+            let Some(open_client) = client else { continue };
+            let is_closed = match &mut **open_client {
                 ServiceClient::Producer(producer) => producer.make_progress(cx),
                 ServiceClient::Consumer(consumer) => consumer.make_progress(cx),
                 ServiceClient::Admin(admin, calls) => {
-                    for (code, responses) in admin.take_answers() {
+                    for (code, responses) in admin.take_results() {
                         // An admin client runs commands sequentially, so the result belongs to the oldest call.
                         reply(number, calls.remove(0), ClientReply::Answered(code, responses), cx);
                     }
@@ -231,11 +233,11 @@ impl Machine for Service {
         match input {
             Input::Started => {}
             Input::Message(message) => {
-                let only = purpose(&message).and_then(Purpose::service_client);
-                self.pass_on(&Input::Message(message), only, cx);
+                let target_client = purpose(&message).and_then(Purpose::service_client);
+                self.forward_input(&Input::Message(message), target_client, cx);
             }
             Input::Deadline => {
-                self.pass_on(&Input::Deadline, None, cx);
+                self.forward_input(&Input::Deadline, None, cx);
                 self.report_statistics(cx);
             }
             Input::Heartbeat(_) => unreachable!("a client has no disk"),

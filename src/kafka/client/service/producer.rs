@@ -41,7 +41,7 @@ impl ServiceProducer {
     pub(super) fn new(setup: Arc<ProducerSetup>, client: u8) -> Self {
         Self {
             client,
-            producer: Producer::of_service(setup, client),
+            producer: Producer::for_service(setup, client),
             settings: None,
             topics: Vec::new(),
             sends: 0,
@@ -58,26 +58,26 @@ impl ServiceProducer {
         self.producer.sticky_linger = settings.sticky_linger;
     }
 
-    pub(super) fn handle_call(&mut self, number: u32, call: ClientCall, cx: &mut Context<'_>) {
+    pub(super) fn handle_call(&mut self, call_id: u32, call: ClientCall, cx: &mut Context<'_>) {
         match call {
-            ClientCall::Send { topic, record } => self.send(number, &topic, record, false, cx),
-            ClientCall::SendUnpartitioned { topic, record } => self.send(number, &topic, record, true, cx),
+            ClientCall::Send { topic, record } => self.send(call_id, &topic, record, false, cx),
+            ClientCall::SendUnpartitioned { topic, record } => self.send(call_id, &topic, record, true, cx),
             ClientCall::SetPartition(topic, partition) => self.topic(&topic).set_partition(partition),
             ClientCall::Purge { queued, in_flight } => {
                 self.purge(queued, in_flight, cx);
-                reply(self.client, number, ClientReply::Done(None), cx);
+                reply(self.client, call_id, ClientReply::Done(None), cx);
             }
-            ClientCall::Flush => self.flushes.push(number),
+            ClientCall::Flush => self.flushes.push(call_id),
             ClientCall::CountUnsent => {
                 let count = u32::try_from(self.unfinished.len()).unwrap_or(u32::MAX);
-                reply(self.client, number, ClientReply::Count(count), cx);
+                reply(self.client, call_id, ClientReply::Count(count), cx);
             }
             ClientCall::Transact(call, offsets) => {
-                self.transaction = Some(number);
+                self.transaction = Some(call_id);
                 self.producer.sender.call(call, offsets.map(|offsets| *offsets), cx);
             }
             ClientCall::Close => self.is_closed = true,
-            _ => reply(self.client, number, ClientReply::Done(Some(ErrorCode::InvalidRequest)), cx),
+            _ => reply(self.client, call_id, ClientReply::Done(Some(ErrorCode::InvalidRequest)), cx),
         }
     }
 
@@ -89,18 +89,18 @@ impl ServiceProducer {
         self.topics.get_mut(index).expect("only this method adds topics to the metadata")
     }
 
-    fn send(&mut self, number: u32, topic: &str, record: NewRecord, needs_partition: bool, cx: &mut Context<'_>) {
+    fn send(&mut self, call_id: u32, topic: &str, record: NewRecord, needs_partition: bool, cx: &mut Context<'_>) {
         let timestamp = record.timestamp.unwrap_or(cx.wall());
         // A transactional producer immediately rejects a record if no transaction is open or the transaction has failed.
         if self.producer.is_transactional() && !self.producer.sender.call(TransactionCall::Send, None, cx) {
-            let code = self.producer.sender.take_returned().and_then(|(_, code)| code).unwrap_or(ErrorCode::InvalidTxnState);
+            let code = self.producer.sender.take_completed_call().and_then(|(_, code)| code).unwrap_or(ErrorCode::InvalidTxnState);
             let sent = SentReply { partition: None, result: Err(code), timestamp };
-            return reply(self.client, number, ClientReply::Sent(sent), cx);
+            return reply(self.client, call_id, ClientReply::Sent(sent), cx);
         }
-        self.producer.sender.take_returned();
+        self.producer.sender.take_completed_call();
         self.sends += 1;
         let send = SendId(u32::from(self.client) * SENDS_PER_CLIENT + self.sends);
-        self.unfinished.insert(send, (number, timestamp));
+        self.unfinished.insert(send, (call_id, timestamp));
         // librdkafka checks the timeouts of the records that have no partition yet once per second.
         let deadline = Instant(cx.mono().plus(self.producer.setup.config.max_block).0.next_multiple_of(Duration::from_secs(1).0));
         let record = NewRecord { timestamp: Some(timestamp), ..record };
@@ -109,14 +109,14 @@ impl ServiceProducer {
 
     fn purge(&mut self, queued: bool, in_flight: bool, cx: &mut Context<'_>) {
         if queued {
-            self.topics.iter_mut().for_each(|topic| topic.refuse_all(&mut self.producer, ErrorCode::OperationNotAttempted, cx));
-            self.producer.refuse_waiting(ErrorCode::OperationNotAttempted, cx);
+            self.topics.iter_mut().for_each(|topic| topic.fail_all(&mut self.producer, ErrorCode::OperationNotAttempted, cx));
+            self.producer.fail_waiting(ErrorCode::OperationNotAttempted, cx);
         }
         for was_in_flight in [queued.then_some(false), in_flight.then_some(true)].into_iter().flatten() {
             self.producer.sender.purge(was_in_flight, cx);
             for Completion { send, .. } in self.producer.take_completions() {
-                let Some((number, _)) = self.unfinished.remove(&send) else { continue };
-                reply(self.client, number, ClientReply::Purged { was_in_flight }, cx);
+                let Some((call_id, _)) = self.unfinished.remove(&send) else { continue };
+                reply(self.client, call_id, ClientReply::Purged { was_in_flight }, cx);
             }
         }
     }
@@ -125,8 +125,8 @@ impl ServiceProducer {
     pub(super) fn make_progress(&mut self, cx: &mut Context<'_>) -> bool {
         let settings = self.settings.unwrap_or_default();
         for topic in &mut self.topics {
-            if let Some(notice) = topic.follow_metadata(&self.producer.sender, settings.topic_propagation, cx.mono()) {
-                notify(self.client, notice, cx);
+            if let Some(notification) = topic.apply_metadata(&self.producer.sender, settings.topic_propagation, cx.mono()) {
+                notify(self.client, notification, cx);
             }
             topic.release(&mut self.producer, cx);
         }
@@ -141,19 +141,19 @@ impl ServiceProducer {
             notify(self.client, ClientNotice::Transaction(state, self.producer.sender.transaction_error()), cx);
         }
         for Completion { send, partition, result, log_append_time } in self.producer.take_completions() {
-            let Some((number, timestamp)) = self.unfinished.remove(&send) else { continue };
+            let Some((call_id, timestamp)) = self.unfinished.remove(&send) else { continue };
             let sent = |timestamp| ClientReply::Sent(SentReply { partition, result, timestamp });
             let appended = log_append_time.filter(|_| self.settings.is_some());
-            reply(self.client, number, appended.map_or(sent(timestamp), |at| ClientReply::LogAppendTime(Box::new(sent(at)))), cx);
+            reply(self.client, call_id, appended.map_or(sent(timestamp), |at| ClientReply::LogAppendTime(Box::new(sent(at)))), cx);
         }
-        if let Some((_, code)) = self.producer.sender.take_returned()
-            && let Some(number) = self.transaction.take()
+        if let Some((_, code)) = self.producer.sender.take_completed_call()
+            && let Some(call_id) = self.transaction.take()
         {
-            reply(self.client, number, ClientReply::Done(code), cx);
+            reply(self.client, call_id, ClientReply::Done(code), cx);
         }
         if self.unfinished.is_empty() {
-            for number in std::mem::take(&mut self.flushes) {
-                reply(self.client, number, ClientReply::Done(None), cx);
+            for call_id in std::mem::take(&mut self.flushes) {
+                reply(self.client, call_id, ClientReply::Done(None), cx);
             }
         }
         self.is_closed

@@ -32,8 +32,8 @@ pub(super) struct ProducerTopic {
     index: usize,
     held: VecDeque<HeldRecord>,
     /// The leader of each partition, or the error with which sends fail. The value is `None` while sends must wait.
-    known: Option<Result<Vec<Option<BrokerId>>, ErrorCode>>,
-    /// The version of the metadata that `known` is based on.
+    cached_leaders: Option<Result<Vec<Option<BrokerId>>, ErrorCode>>,
+    /// The version of the metadata that `cached_leaders` is based on.
     version: u32,
     /// The time at which a Metadata response first reported that the topic does not exist.
     missing_since: Option<Instant>,
@@ -41,7 +41,7 @@ pub(super) struct ProducerTopic {
 
 impl ProducerTopic {
     pub(super) fn new(name: &str, index: usize) -> Self {
-        Self { name: name.to_owned(), index, held: VecDeque::new(), known: None, version: 0, missing_since: None }
+        Self { name: name.to_owned(), index, held: VecDeque::new(), cached_leaders: None, version: 0, missing_since: None }
     }
 
     pub(super) fn hold(&mut self, record: HeldRecord) {
@@ -56,27 +56,27 @@ impl ProducerTopic {
     }
 
     /// Applies new metadata. Returns a notice for the service if the topic has changed.
-    pub(super) fn follow_metadata(&mut self, sender: &Sender, propagation: Option<Duration>, now: Instant) -> Option<ClientNotice> {
+    pub(super) fn apply_metadata(&mut self, sender: &Sender, propagation: Option<Duration>, now: Instant) -> Option<ClientNotice> {
         let metadata = sender.metadata();
         if std::mem::replace(&mut self.version, metadata.version()) == metadata.version() {
             return None;
         }
         self.missing_since = self.missing_since.or(Some(now)).filter(|_| metadata.is_deleted(self.index));
         let is_missing = self.missing_since.zip(propagation).is_some_and(|(since, propagation)| now.since(since) >= propagation);
-        let error = metadata.refusal(self.index).or(is_missing.then_some(ErrorCode::UnknownTopicOrPartition));
+        let error = metadata.topic_error(self.index).or(is_missing.then_some(ErrorCode::UnknownTopicOrPartition));
         let leaders = |count| (0..count).map(|partition| sender.leader(self.index, PartitionIndex(partition))).collect();
-        let known = error.map(Err).or_else(|| sender.topic(self.index).map(|(_, count)| Ok(leaders(count))));
-        if known == self.known {
+        let cached_leaders = error.map(Err).or_else(|| sender.topic(self.index).map(|(_, count)| Ok(leaders(count))));
+        if cached_leaders == self.cached_leaders {
             return None;
         }
-        self.known = known;
-        Some(ClientNotice::Topic(self.name.clone(), self.known.clone()?))
+        self.cached_leaders = cached_leaders;
+        Some(ClientNotice::Topic(self.name.clone(), self.cached_leaders.clone()?))
     }
 
     /// Passes the records that no longer have to wait to the producer, and fails those that cannot be sent.
     pub(super) fn release(&mut self, producer: &mut Producer, cx: &mut Context<'_>) {
         while let Some(first) = self.held.front() {
-            let error = match &self.known {
+            let error = match &self.cached_leaders {
                 Some(Err(code)) => Some(*code),
                 Some(Ok(leaders)) if !first.needs_partition => {
                     let is_unknown = first.record.partition.is_some_and(|partition| u64::from(partition.0) >= leaders.len() as u64);
@@ -87,14 +87,14 @@ impl ProducerTopic {
             };
             let Some(HeldRecord { send, record, .. }) = self.held.pop_front() else { return };
             match error {
-                Some(code) => producer.refuse(send, code, cx),
+                Some(code) => producer.fail_send(send, code, cx),
                 None => producer.send_to(self.index, send, record, cx),
             }
         }
     }
 
-    pub(super) fn refuse_all(&mut self, producer: &mut Producer, code: ErrorCode, cx: &mut Context<'_>) {
-        self.held.drain(..).for_each(|held| producer.refuse(held.send, code, cx));
+    pub(super) fn fail_all(&mut self, producer: &mut Producer, code: ErrorCode, cx: &mut Context<'_>) {
+        self.held.drain(..).for_each(|held| producer.fail_send(held.send, code, cx));
     }
 
     pub(super) fn next_deadline(&self) -> Option<Instant> {

@@ -15,10 +15,10 @@ use tribunal_model::ids::{BrokerId, Offset, TopicPartition};
 use tribunal_model::protocol::{AcknowledgeType, SharePartitionResult};
 use tribunal_model::record::RecordBatch;
 use tribunal_model::sorted::SortedMap;
-use tribunal_model::time::{Duration, Trail};
+use tribunal_model::time::{CausalContext, Duration};
 
-const WORK: ClientTimer = ClientTimer::Application(ApplicationTimer::Processed);
-const RENEW: ClientTimer = ClientTimer::Application(ApplicationTimer::Renew);
+const WORK_TIMER: ClientTimer = ClientTimer::Application(ApplicationTimer::Processed);
+const RENEW_TIMER: ClientTimer = ClientTimer::Application(ApplicationTimer::Renew);
 
 /// An acquired offset.
 #[derive(Clone, Copy, Debug)]
@@ -42,11 +42,11 @@ enum Content {
 #[derive(Clone, Debug)]
 struct Poll {
     broker: BrokerId,
-    trail: Trail,
+    causal_context: CausalContext,
     /// The records that the application has not processed yet.
     records: VecDeque<Delivery>,
     /// The acknowledgments that have not been passed to the consumer yet.
-    done: Vec<(TopicPartition, Offset, AcknowledgeType)>,
+    pending_acks: Vec<(TopicPartition, Offset, AcknowledgeType)>,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -62,14 +62,14 @@ impl ShareApplication {
     }
 
     pub(super) fn buffer(&mut self, broker: BrokerId, deliveries: Vec<Delivery>, cx: &Context<'_>) {
-        let mut poll = Poll { broker, trail: cx.trail(), records: VecDeque::new(), done: Vec::new() };
+        let mut poll = Poll { broker, causal_context: cx.causal_context(), records: VecDeque::new(), pending_acks: Vec::new() };
         for delivery in deliveries {
             match delivery.content {
-                Content::Hidden(kind) => poll.done.push((delivery.partition, delivery.offset, kind)),
+                Content::Hidden(kind) => poll.pending_acks.push((delivery.partition, delivery.offset, kind)),
                 Content::Record | Content::Unprocessable => poll.records.push_back(delivery),
             }
         }
-        if !(poll.records.is_empty() && poll.done.is_empty()) {
+        if !(poll.records.is_empty() && poll.pending_acks.is_empty()) {
             self.buffered.push_back(poll);
         }
     }
@@ -103,10 +103,10 @@ impl ShareConsumer {
         while !self.application.is_busy() && !self.is_closing {
             let Some(poll) = self.application.buffered.pop_front() else { return };
             if poll.records.is_empty() {
-                self.acknowledge(poll.broker, poll.done, cx);
+                self.acknowledge(poll.broker, poll.pending_acks, cx);
                 continue;
             }
-            cx.resume(poll.trail);
+            cx.resume(poll.causal_context);
             let records = u32::try_from(poll.records.len()).unwrap_or(u32::MAX);
             cx.emit(ShareFact::ShareRecordsPolled { group: self.share.group.clone(), records });
             self.application.current = Some(poll);
@@ -121,7 +121,7 @@ impl ShareConsumer {
             let application = &self.setup.application;
             let time = if poll.records.is_empty() { application.per_poll } else { application.per_record };
             if time > Duration::ZERO {
-                return self.timers.set(WORK, cx.mono().plus(time), cx.trail());
+                return self.timers.set(WORK_TIMER, cx.mono().plus(time), cx.causal_context());
             }
             self.complete_work(cx);
         }
@@ -135,23 +135,23 @@ impl ShareConsumer {
     fn complete_work(&mut self, cx: &mut Context<'_>) {
         let Some(poll) = &mut self.application.current else { return };
         let Some(Delivery { partition, offset, count: delivery_count, content }) = poll.records.pop_front() else {
-            let (broker, done) = (poll.broker, std::mem::take(&mut poll.done));
+            let (broker, pending_acks) = (poll.broker, std::mem::take(&mut poll.pending_acks));
             self.application.current = None;
-            self.timers.cancel(RENEW);
-            return self.acknowledge(broker, done, cx);
+            self.timers.cancel(RENEW_TIMER);
+            return self.acknowledge(broker, pending_acks, cx);
         };
         let (group, action) = (self.share.group.clone(), self.share.on_failure);
         if content == Content::Record {
             cx.emit(ShareFact::ShareRecordProcessed { group, partition, offset, delivery_count });
-            return poll.done.push((partition, offset, AcknowledgeType::Accept));
+            return poll.pending_acks.push((partition, offset, AcknowledgeType::Accept));
         }
         cx.emit(ShareFact::ShareRecordFailed { group, partition, offset, delivery_count, action });
         match action {
-            FailureAction::Release => poll.done.push((partition, offset, AcknowledgeType::Release)),
-            FailureAction::Reject => poll.done.push((partition, offset, AcknowledgeType::Reject)),
+            FailureAction::Release => poll.pending_acks.push((partition, offset, AcknowledgeType::Release)),
+            FailureAction::Reject => poll.pending_acks.push((partition, offset, AcknowledgeType::Reject)),
             FailureAction::Restart => {
                 self.application = ShareApplication::default();
-                self.timers.cancel(RENEW);
+                self.timers.cancel(RENEW_TIMER);
                 // The leaders release the records when the connections close.
                 for broker in self.sessions.keys().copied().collect::<Vec<_>>() {
                     self.disconnect(broker, Purpose::Client, cx);
@@ -161,8 +161,8 @@ impl ShareConsumer {
     }
 
     fn schedule_renewal(&mut self, cx: &Context<'_>) {
-        if let Some(every) = self.share.renew_every {
-            self.timers.set(RENEW, cx.mono().plus(every), cx.trail());
+        if let Some(interval) = self.share.renew_every {
+            self.timers.set(RENEW_TIMER, cx.mono().plus(interval), cx.causal_context());
         }
     }
 
@@ -170,7 +170,7 @@ impl ShareConsumer {
     pub(super) fn renew_locks(&mut self, cx: &mut Context<'_>) {
         let Some(poll) = &mut self.application.current else { return };
         let renewals = poll.records.iter().map(|record| (record.partition, record.offset, AcknowledgeType::Renew));
-        let (broker, acknowledgments) = (poll.broker, poll.done.drain(..).chain(renewals).collect());
+        let (broker, acknowledgments) = (poll.broker, poll.pending_acks.drain(..).chain(renewals).collect());
         self.acknowledge(broker, acknowledgments, cx);
         self.schedule_renewal(cx);
     }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::{ShareConsumer, ShareRequest};
-use crate::client::backoff::Reason;
+use crate::client::backoff::RetryKind;
 use crate::client::connection::{ClientTimer, Connections, GroupTimer};
 use crate::client::membership::Coordinator;
 use tribunal_model::context::Context;
@@ -15,8 +15,8 @@ use tribunal_model::protocol::{
     ShareGroupHeartbeatRequest, ShareGroupHeartbeatResponse,
 };
 
-const FIND: ClientTimer = ClientTimer::Group(GroupTimer::Find);
-const HEARTBEAT: ClientTimer = ClientTimer::Group(GroupTimer::Heartbeat);
+const FIND_COORDINATOR_TIMER: ClientTimer = ClientTimer::Group(GroupTimer::FindCoordinator);
+const HEARTBEAT_TIMER: ClientTimer = ClientTimer::Group(GroupTimer::Heartbeat);
 /// The number of characters of the consumer's name in its member ID, which brokers limit to 36 characters.
 const NAME_MAX: usize = 16;
 
@@ -58,7 +58,7 @@ impl Membership {
 
 impl ShareConsumer {
     pub(super) fn send_membership_requests(&mut self, cx: &mut Context<'_>) {
-        let is_leaving = self.is_ending() && self.sessions.is_empty();
+        let is_leaving = self.is_closing_sessions() && self.sessions.is_empty();
         let membership = &mut self.membership;
         let coordinator = match membership.coordinator {
             Coordinator::Known(broker) if membership.connections.in_flight(broker) > 0 => return,
@@ -67,8 +67,8 @@ impl ShareConsumer {
             }
             // A consumer that cannot reach its coordinator exits without leaving, and its session expires.
             _ if is_leaving => return cx.exit(),
-            Coordinator::Unknown if self.timers.due(&FIND).is_none() => {
-                membership.coordinator = Coordinator::Asking;
+            Coordinator::Unknown if self.timers.due(&FIND_COORDINATOR_TIMER).is_none() => {
+                membership.coordinator = Coordinator::Discovering;
                 let request = FindCoordinatorRequest { of: CoordinatorType::Group, groups: vec![self.share.group.clone()] };
                 let broker = self.metadata.least_loaded_broker(&self.connections, cx);
                 return self.connections.send(broker, request.into(), ShareRequest::FindCoordinator, &mut self.timers, cx);
@@ -77,7 +77,7 @@ impl ShareConsumer {
         };
         if is_leaving {
             membership.epoch = SHARE_FINAL_EPOCH;
-        } else if self.timers.due(&HEARTBEAT).is_some() {
+        } else if self.timers.due(&HEARTBEAT_TIMER).is_some() {
             return;
         }
         let request = ShareGroupHeartbeatRequest {
@@ -90,7 +90,7 @@ impl ShareConsumer {
         membership.connections.send(coordinator, request.into(), (), &mut self.timers, cx);
     }
 
-    pub(super) fn apply_coordinator(&mut self, response: &FindCoordinatorResponse, cx: &mut Context<'_>) {
+    pub(super) fn handle_find_coordinator_response(&mut self, response: &FindCoordinatorResponse, cx: &mut Context<'_>) {
         match response.coordinators.first().map(|(_, found)| *found) {
             Some(Ok(broker)) => self.membership.coordinator = Coordinator::Known(broker),
             found => {
@@ -104,17 +104,17 @@ impl ShareConsumer {
 
     pub(super) fn retry_find_coordinator(&mut self, cx: &mut Context<'_>) {
         self.membership.coordinator = Coordinator::Unknown;
-        self.back_off(FIND, Reason::FindCoordinator, cx);
+        self.back_off(FIND_COORDINATOR_TIMER, RetryKind::FindCoordinator, cx);
     }
 
-    pub(super) fn handle_lost_coordinator(&mut self, broker: BrokerId, cx: &mut Context<'_>) {
-        self.membership.connections.lost(broker, &mut self.timers, cx);
+    pub(super) fn handle_coordinator_disconnect(&mut self, broker: BrokerId, cx: &mut Context<'_>) {
+        self.membership.connections.disconnected(broker, &mut self.timers, cx);
         if self.membership.coordinator == Coordinator::Known(broker) {
             self.retry_find_coordinator(cx);
         }
     }
 
-    pub(super) fn apply_heartbeat(&mut self, response: ShareGroupHeartbeatResponse, cx: &mut Context<'_>) {
+    pub(super) fn handle_heartbeat_response(&mut self, response: ShareGroupHeartbeatResponse, cx: &mut Context<'_>) {
         let membership = &mut self.membership;
         match response.error {
             _ if membership.epoch == SHARE_FINAL_EPOCH => {}
@@ -123,7 +123,7 @@ impl ShareConsumer {
                 if let Some(assignment) = response.assignment {
                     membership.assignment = assignment;
                 }
-                self.timers.set(HEARTBEAT, cx.mono().plus(response.heartbeat_interval), cx.trail());
+                self.timers.set(HEARTBEAT_TIMER, cx.mono().plus(response.heartbeat_interval), cx.causal_context());
             }
             Some(ErrorCode::NotCoordinator | ErrorCode::CoordinatorNotAvailable) => self.retry_find_coordinator(cx),
             Some(code) => {
@@ -132,7 +132,7 @@ impl ShareConsumer {
                     (membership.epoch, membership.assignment) = (SHARE_INITIAL_EPOCH, Vec::new());
                 }
                 self.report(code, cx);
-                self.back_off(HEARTBEAT, Reason::Membership, cx);
+                self.back_off(HEARTBEAT_TIMER, RetryKind::Membership, cx);
             }
         }
     }
@@ -143,10 +143,10 @@ impl ShareConsumer {
         }
     }
 
-    fn back_off(&mut self, timer: ClientTimer, reason: Reason, cx: &mut Context<'_>) {
+    fn back_off(&mut self, timer: ClientTimer, reason: RetryKind, cx: &mut Context<'_>) {
         self.membership.is_full_request = true;
         self.membership.failures = self.membership.failures.saturating_add(1);
-        let wait = self.backoff.after(self.membership.failures, reason, cx);
-        self.timers.set(timer, cx.mono().plus(wait), cx.trail());
+        let delay = self.backoff.delay_after(self.membership.failures, reason, cx);
+        self.timers.set(timer, cx.mono().plus(delay), cx.causal_context());
     }
 }

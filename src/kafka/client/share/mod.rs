@@ -90,7 +90,7 @@ impl ShareConsumer {
             topics: setup.subscribe.clone(),
             max_age: config.metadata_max_age,
             backoff,
-            may_create: config.allow_auto_create_topics,
+            allows_auto_create: config.allow_auto_create_topics,
             tracks_topic_ids: true,
             is_busy_without_topic: true,
         });
@@ -100,7 +100,7 @@ impl ShareConsumer {
             metadata,
             connections: Connections::new(config.request_timeout, backoff),
             timers: Timers::default(),
-            membership: Membership::new(Connections::to_coordinators(config.request_timeout, backoff)),
+            membership: Membership::new(Connections::for_coordinators(config.request_timeout, backoff)),
             sessions: SortedMap::new(),
             application: ShareApplication::default(),
             is_closing: false,
@@ -111,39 +111,41 @@ impl ShareConsumer {
     fn handle_message(&mut self, message: Message, cx: &mut Context<'_>) {
         match message {
             Message::Response { from, purpose, correlation, response } if purpose.is_for_coordinator() => {
-                let sent = self.membership.connections.answered(broker(from), correlation, &mut self.timers, cx);
+                let sent = self.membership.connections.complete_request(broker(from), correlation, &mut self.timers, cx);
                 if let (Some(()), Response::ShareGroupHeartbeat(response)) = (sent, response) {
-                    self.apply_heartbeat(response, cx);
+                    self.handle_heartbeat_response(response, cx);
                 }
             }
             Message::Response { from, correlation, response, .. } => {
                 let from = broker(from);
-                if self.connections.answered(from, correlation, &mut self.timers, cx).is_none() {
+                if self.connections.complete_request(from, correlation, &mut self.timers, cx).is_none() {
                     return;
                 }
                 match response {
                     Response::Metadata(response) => self.metadata.apply(from, &response, cx),
-                    Response::FindCoordinator(response) => self.apply_coordinator(&response, cx),
-                    Response::ShareFetch(response) => self.apply_session(from, response.error, response.partitions, cx),
-                    Response::ShareAcknowledge(response) => self.apply_session(from, response.error, response.partitions, cx),
+                    Response::FindCoordinator(response) => self.handle_find_coordinator_response(&response, cx),
+                    Response::ShareFetch(response) => self.handle_session_response(from, response.error, response.partitions, cx),
+                    Response::ShareAcknowledge(response) => {
+                        self.handle_session_response(from, response.error, response.partitions, cx)
+                    }
                     other => unreachable!("a share consumer does not send API {}", other.api() as u8),
                 }
             }
             Message::Disconnected { from, purpose } | Message::Unconnected { from, purpose } => {
-                self.handle_lost(broker(from), purpose, cx);
+                self.handle_disconnect(broker(from), purpose, cx);
             }
             Message::Request { from, .. } => unreachable!("{from} sent a request to a share consumer"),
         }
     }
 
-    fn handle_lost(&mut self, broker: BrokerId, purpose: Purpose, cx: &mut Context<'_>) {
+    fn handle_disconnect(&mut self, broker: BrokerId, purpose: Purpose, cx: &mut Context<'_>) {
         if purpose.is_for_coordinator() {
-            return self.handle_lost_coordinator(broker, cx);
+            return self.handle_coordinator_disconnect(broker, cx);
         }
         self.metadata.request_update();
-        for request in self.connections.lost(broker, &mut self.timers, cx) {
+        for request in self.connections.disconnected(broker, &mut self.timers, cx) {
             match request {
-                ShareRequest::Metadata => self.metadata.lost(cx),
+                ShareRequest::Metadata => self.metadata.handle_lost_request(cx),
                 ShareRequest::FindCoordinator => self.retry_find_coordinator(cx),
                 ShareRequest::Session => {}
             }
@@ -153,12 +155,12 @@ impl ShareConsumer {
 
     fn disconnect(&mut self, broker: BrokerId, purpose: Purpose, cx: &mut Context<'_>) {
         cx.close(ProcessId::Broker(broker), purpose);
-        self.handle_lost(broker, purpose, cx);
+        self.handle_disconnect(broker, purpose, cx);
     }
 
     fn handle_deadlines(&mut self, cx: &mut Context<'_>) {
-        while let Some((timer, trail)) = self.timers.pop_due(cx.mono()) {
-            cx.resume(trail);
+        while let Some((timer, causal_context)) = self.timers.pop_due(cx.mono()) {
+            cx.resume(causal_context);
             match timer {
                 ClientTimer::Request(broker) => self.disconnect(broker, Purpose::Client, cx),
                 ClientTimer::Reconnect(broker) => self.connections.reconnect(broker),
@@ -173,7 +175,7 @@ impl ShareConsumer {
     }
 
     /// Returns whether the application has finished and the consumer is closing its sessions.
-    fn is_ending(&self) -> bool {
+    fn is_closing_sessions(&self) -> bool {
         self.is_closing && !self.application.is_busy()
     }
 }

@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use super::application::{Delivery, deliveries};
 use super::{ShareConsumer, ShareRequest};
-use crate::client::backoff::Reason;
+use crate::client::backoff::RetryKind;
 use crate::client::connection::ClientTimer;
 use tribunal_model::config::AcquireMode;
 use tribunal_model::context::Context;
@@ -108,48 +108,48 @@ impl ShareConsumer {
 
     /// Returns the assigned partitions by leader, and requests new metadata if a leader is unknown.
     fn partitions_by_leader(&mut self) -> SortedMap<BrokerId, SortedSet<TopicPartition>> {
-        let mut led: SortedMap<BrokerId, SortedSet<TopicPartition>> = SortedMap::new();
+        let mut by_leader: SortedMap<BrokerId, SortedSet<TopicPartition>> = SortedMap::new();
         for partition in self.membership.assignment.iter().copied() {
             let topic = (0..self.metadata.topic_count()).find(|index| self.metadata.topic(*index) == Some(partition.topic));
             match topic.and_then(|topic| self.metadata.leader(topic, partition.partition)) {
-                Some(leader) => drop(led.entry(leader.leader).or_default().insert(partition)),
+                Some(leader) => drop(by_leader.entry(leader.leader).or_default().insert(partition)),
                 None if self.metadata.is_waiting() => {}
                 None => self.metadata.request_update(),
             }
         }
-        led
+        by_leader
     }
 
     pub(super) fn send_session_requests(&mut self, cx: &mut Context<'_>) {
         let is_polling = !self.application.is_busy() && !self.is_closing;
-        let mut led = if is_polling { self.partitions_by_leader() } else { SortedMap::new() };
-        let brokers: SortedSet<BrokerId> = self.sessions.keys().chain(led.keys()).copied().collect();
+        let mut by_leader = if is_polling { self.partitions_by_leader() } else { SortedMap::new() };
+        let brokers: SortedSet<BrokerId> = self.sessions.keys().chain(by_leader.keys()).copied().collect();
         for broker in brokers.iter().copied() {
             let session = self.sessions.get(&broker);
             if !self.connections.is_available(broker) || session.is_some_and(|session| session.in_flight.is_some()) {
                 continue;
             }
             let has_acknowledgments = session.is_some_and(|session| !session.unsent.is_empty());
-            let wanted = led.remove(&broker).filter(|_| self.timers.due(&backoff_timer(broker)).is_none());
-            let request = match wanted {
-                Some(wanted) => self.fetch_request(broker, wanted),
-                None if has_acknowledgments || self.is_ending() => self.acknowledge_request(broker),
+            let to_fetch = by_leader.remove(&broker).filter(|_| self.timers.due(&backoff_timer(broker)).is_none());
+            let request = match to_fetch {
+                Some(to_fetch) => self.fetch_request(broker, to_fetch),
+                None if has_acknowledgments || self.is_closing_sessions() => self.acknowledge_request(broker),
                 None => continue,
             };
             self.connections.send(broker, request, ShareRequest::Session, &mut self.timers, cx);
         }
     }
 
-    fn fetch_request(&mut self, broker: BrokerId, wanted: SortedSet<TopicPartition>) -> Request {
+    fn fetch_request(&mut self, broker: BrokerId, to_fetch: SortedSet<TopicPartition>) -> Request {
         let (session, config) = (self.sessions.entry(broker).or_default(), &self.setup.config);
         let mut partitions = session.take_acknowledgments();
         // A partition with acknowledgments is added to the session, so it must be removed again unless it is still wanted.
-        let known: SortedSet<TopicPartition> = session.partitions.iter().chain(partitions.keys()).copied().collect();
-        for partition in wanted.difference(&known) {
+        let in_session: SortedSet<TopicPartition> = session.partitions.iter().chain(partitions.keys()).copied().collect();
+        for partition in to_fetch.difference(&in_session) {
             partitions.insert(*partition, Vec::new());
         }
-        let forgotten = known.difference(&wanted).copied().collect();
-        session.partitions = wanted;
+        let forgotten = in_session.difference(&to_fetch).copied().collect();
+        session.partitions = to_fetch;
         ShareFetchRequest {
             group: self.share.group.clone(),
             member: self.membership.member.clone(),
@@ -171,9 +171,9 @@ impl ShareConsumer {
     }
 
     fn acknowledge_request(&mut self, broker: BrokerId) -> Request {
-        let is_ending = self.is_ending();
+        let is_closing = self.is_closing_sessions();
         let session = self.sessions.entry(broker).or_default();
-        if is_ending {
+        if is_closing {
             session.epoch = SHARE_FINAL_EPOCH;
         }
         let partitions = session.take_acknowledgments();
@@ -185,7 +185,7 @@ impl ShareConsumer {
     }
 
     /// Handles a ShareFetch or ShareAcknowledge response.
-    pub(super) fn apply_session(
+    pub(super) fn handle_session_response(
         &mut self,
         from: BrokerId,
         error: Option<ErrorCode>,
@@ -219,8 +219,8 @@ impl ShareConsumer {
             records.extend(deliveries(&result, &self.setup));
         }
         if has_error {
-            let wait = self.backoff.after(1, Reason::Partition(u32::from(from.0)), cx);
-            self.timers.set(backoff_timer(from), cx.mono().plus(wait), cx.trail());
+            let delay = self.backoff.delay_after(1, RetryKind::Partition(u32::from(from.0)), cx);
+            self.timers.set(backoff_timer(from), cx.mono().plus(delay), cx.causal_context());
         }
         self.application.buffer(from, records, cx);
     }

@@ -8,7 +8,7 @@
 
 use std::sync::Arc;
 
-use super::partition::assert_sound;
+use super::partition::assert_invariants;
 use super::{BrokerImage, MetadataImage, TopicImage, index_of};
 use crate::controller::records::{
     BrokerRegistered, ConfigRecord, FeatureLevelRecord, MetadataRecord, NewPartition, NewTopicRecord, OfflineReplicasRecord,
@@ -115,10 +115,10 @@ impl MetadataImage {
                 }
             }
             MetadataRecord::Credential(change) => {
-                let (all, key) = (Arc::make_mut(&mut self.credentials), (change.user.clone(), change.mechanism));
+                let (credentials, key) = (Arc::make_mut(&mut self.credentials), (change.user.clone(), change.mechanism));
                 let before = match change.credential {
-                    Some(credential) => all.insert(key, credential),
-                    None => all.remove(&key),
+                    Some(credential) => credentials.insert(key, credential),
+                    None => credentials.remove(&key),
                 };
                 Change::CredentialChanged { change: change.clone(), is_replaced: before.is_some() }
             }
@@ -142,7 +142,7 @@ impl MetadataImage {
 
     fn apply_registration_change(&mut self, record: RegistrationChange) -> Change {
         let RegistrationChange { broker, epoch, fenced, in_controlled_shutdown } = record;
-        let before = self.registered(broker, epoch);
+        let before = self.registered_broker(broker, epoch);
         let was_fenced = before.fenced;
         self.set_broker(broker, BrokerImage { fenced, in_controlled_shutdown, ..before });
         match (was_fenced, fenced) {
@@ -154,13 +154,13 @@ impl MetadataImage {
     }
 
     fn apply_offline_replicas(&mut self, record: &OfflineReplicasRecord) -> Change {
-        let before = self.registered(record.broker, record.epoch);
+        let before = self.registered_broker(record.broker, record.epoch);
         let offline = Arc::new(record.partitions.iter().copied().collect());
         self.set_broker(record.broker, BrokerImage { offline, ..before });
         Change::ReplicasOffline(record.broker)
     }
 
-    fn registered(&self, broker: BrokerId, epoch: BrokerEpoch) -> BrokerImage {
+    fn registered_broker(&self, broker: BrokerId, epoch: BrokerEpoch) -> BrokerImage {
         let before = self.broker(broker).expect("a broker must be registered before its registration changes");
         assert_eq!(before.epoch, epoch, "a registration change must match the current broker epoch");
         before.clone()
@@ -189,8 +189,8 @@ impl MetadataImage {
         self.names.remove(&removed.name);
         let partitions = self.partitions.remove(&topic).unwrap_or_default();
         let index = Arc::make_mut(&mut self.index);
-        for (number, facts) in (0..).map(PartitionIndex).zip(partitions.iter()) {
-            index.update(TopicPartition::new(topic, number), Some(facts), None);
+        for (number, partition_state) in (0..).map(PartitionIndex).zip(partitions.iter()) {
+            index.update(TopicPartition::new(topic, number), Some(partition_state), None);
         }
         Change::TopicDeleted { topic, partitions: removed.partitions }
     }
@@ -200,7 +200,7 @@ impl MetadataImage {
         let image = Arc::make_mut(self.topics.get_mut(&topic).expect("a topic must be created before its partitions"));
         assert_eq!(partition, PartitionIndex(image.partitions), "partitions must be created once and in index order");
         image.partitions += 1;
-        assert_sound(&record.facts);
+        assert_invariants(&record.facts);
         Arc::make_mut(self.partitions.entry(topic).or_default()).push(Arc::clone(&record.facts));
         Arc::make_mut(&mut self.index).update(record.partition, None, Some(&record.facts));
         Change::PartitionCreated(record.partition, Arc::clone(&record.facts))
@@ -208,14 +208,14 @@ impl MetadataImage {
 
     fn apply_partition_change(&mut self, record: &PartitionChange) -> Change {
         let partition = record.partition;
-        let shelf = self.partitions.get_mut(&partition.topic).map(Arc::make_mut);
-        let facts = shelf.and_then(|partitions| partitions.get_mut(index_of(partition.partition)));
-        let facts = facts.expect("a partition must exist before it is changed");
-        let (before, now) = (Arc::clone(facts), Arc::new(record.applied_to(facts)));
-        assert_sound(&now);
-        *facts = Arc::clone(&now);
-        Arc::make_mut(&mut self.index).update(partition, Some(&before), Some(&now));
-        Change::PartitionChanged { partition, before, now }
+        let topic_partitions = self.partitions.get_mut(&partition.topic).map(Arc::make_mut);
+        let partition_state = topic_partitions.and_then(|partitions| partitions.get_mut(index_of(partition.partition)));
+        let partition_state = partition_state.expect("a partition must exist before it is changed");
+        let (before, current) = (Arc::clone(partition_state), Arc::new(record.applied_to(partition_state)));
+        assert_invariants(&current);
+        *partition_state = Arc::clone(&current);
+        Arc::make_mut(&mut self.index).update(partition, Some(&before), Some(&current));
+        Change::PartitionChanged { partition, before, now: current }
     }
 
     fn apply_config(&mut self, record: &ConfigRecord) -> Change {

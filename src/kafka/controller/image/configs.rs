@@ -35,9 +35,9 @@ impl MetadataImage {
             ConfigResource::Topic(name) => self.topic_by_name(name).map(|topic| &topic.config),
             ConfigResource::Broker(_) | ConfigResource::Cluster | ConfigResource::Group(_) | ConfigResource::Quota(_) => None,
         };
-        let of_topic = topic.into_iter().flatten().map(|(key, value)| (key.as_str(), value.as_str()));
-        let of_server = self.configs.get(resource).into_iter().flatten();
-        of_topic.chain(of_server.map(|(key, value)| (key.as_str(), value.as_str())))
+        let topic_entries = topic.into_iter().flatten().map(|(key, value)| (key.as_str(), value.as_str()));
+        let server_entries = self.configs.get(resource).into_iter().flatten();
+        topic_entries.chain(server_entries.map(|(key, value)| (key.as_str(), value.as_str())))
     }
 
     /// Validates the share group settings that a group would have after the given changes, in which `None` removes a key. Returns
@@ -64,18 +64,20 @@ impl MetadataImage {
     #[must_use]
     pub fn dynamic_config(&self, broker: BrokerId) -> SortedMap<&str, (&str, ConfigSource)> {
         let mut layers = SortedMap::new();
-        let own = ConfigResource::Broker(broker);
+        let broker_resource = ConfigResource::Broker(broker);
         // Apply the per-broker values last, because they override the cluster-wide values (KIP-226).
-        for (resource, source) in [(&ConfigResource::Cluster, ConfigSource::DynamicDefault), (&own, ConfigSource::DynamicBroker)] {
+        for (resource, source) in
+            [(&ConfigResource::Cluster, ConfigSource::DynamicDefault), (&broker_resource, ConfigSource::DynamicBroker)]
+        {
             layers.extend(self.config_of(resource).map(|(key, value)| (key, (value, source))));
         }
         layers
     }
 
-    /// Returns a broker's effective configuration by applying the cluster-wide and per-broker dynamic values on top of `file`.
+    /// Returns a broker's effective configuration by applying the cluster-wide and per-broker dynamic values on top of `static_config`.
     #[must_use]
-    pub fn broker_config(&self, broker: BrokerId, file: &BrokerConfig) -> BrokerConfig {
-        let mut config = file.clone();
+    pub fn broker_config(&self, broker: BrokerId, static_config: &BrokerConfig) -> BrokerConfig {
+        let mut config = static_config.clone();
         for (key, (value, _)) in self.dynamic_config(broker).into_iter().filter(|(key, _)| !known::AUTHORIZER.contains(key)) {
             // Ignore errors, because `set` rejects topic defaults and keys that the simulator does not model.
             let _ = config.set(key, value);
@@ -83,11 +85,11 @@ impl MetadataImage {
         config
     }
 
-    /// Returns a server's topic defaults by applying the cluster-wide dynamic values on top of `file`. If `broker` is given, that
+    /// Returns a server's topic defaults by applying the cluster-wide dynamic values on top of `static_config`. If `broker` is given, that
     /// broker's dynamic values are applied last.
     #[must_use]
-    pub fn topic_defaults(&self, file: &TopicConfig, broker: Option<BrokerId>) -> TopicConfig {
-        let mut config = file.clone();
+    pub fn topic_defaults(&self, static_config: &TopicConfig, broker: Option<BrokerId>) -> TopicConfig {
+        let mut config = static_config.clone();
         if self.configs.is_empty() {
             return config;
         }

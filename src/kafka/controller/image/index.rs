@@ -16,19 +16,21 @@ pub(super) struct Index {
     /// For each broker, the partitions whose ISR or ELR (KIP-966) includes that broker.
     members: SortedMap<BrokerId, SortedSet<TopicPartition>>,
     /// The number of partitions that each broker leads.
-    leads: SortedMap<BrokerId, usize>,
+    leader_counts: SortedMap<BrokerId, usize>,
     leaderless: SortedSet<TopicPartition>,
     /// The partitions that are not led by their preferred leader.
-    displaced: SortedSet<TopicPartition>,
+    imbalanced: SortedSet<TopicPartition>,
     with_elr: SortedSet<TopicPartition>,
 }
 
 impl Index {
-    /// Updates the indexes after a partition change. `before` is `None` for a new partition, and `now` is `None` for a deleted
+    /// Updates the indexes after a partition change. `before` is `None` for a new partition, and `current` is `None` for a deleted
     /// partition.
-    pub(super) fn update(&mut self, partition: TopicPartition, before: Option<&PartitionFacts>, now: Option<&PartitionFacts>) {
-        let members = |facts: Option<&PartitionFacts>| facts.map_or_else(Default::default, |facts| facts.isr.union(facts.elr));
-        let (old, new) = (members(before), members(now));
+    pub(super) fn update(&mut self, partition: TopicPartition, before: Option<&PartitionFacts>, current: Option<&PartitionFacts>) {
+        let members = |partition_state: Option<&PartitionFacts>| {
+            partition_state.map_or_else(Default::default, |partition_state| partition_state.isr.union(partition_state.elr))
+        };
+        let (old, new) = (members(before), members(current));
         if old != new {
             for removed in old.iter().filter(|broker| !new.contains(*broker)) {
                 self.members.entry(removed).or_default().remove(&partition);
@@ -38,26 +40,34 @@ impl Index {
             }
             self.members.retain(|_, partitions| !partitions.is_empty());
         }
-        recount(&mut self.leads, before.and_then(|facts| facts.leader), now.and_then(|facts| facts.leader));
-        keep(&mut self.leaderless, partition, now.is_some_and(|facts| facts.leader.is_none()));
-        keep(&mut self.displaced, partition, now.is_some_and(|facts| facts.leader != preferred(facts)));
-        keep(&mut self.with_elr, partition, now.is_some_and(|facts| !facts.elr.is_empty()));
+        update_counts(
+            &mut self.leader_counts,
+            before.and_then(|partition_state| partition_state.leader),
+            current.and_then(|partition_state| partition_state.leader),
+        );
+        set_membership(&mut self.leaderless, partition, current.is_some_and(|partition_state| partition_state.leader.is_none()));
+        set_membership(
+            &mut self.imbalanced,
+            partition,
+            current.is_some_and(|partition_state| partition_state.leader != preferred(partition_state)),
+        );
+        set_membership(&mut self.with_elr, partition, current.is_some_and(|partition_state| !partition_state.elr.is_empty()));
     }
 
     pub(super) fn members(&self, broker: BrokerId) -> impl Iterator<Item = TopicPartition> {
         self.members.get(&broker).into_iter().flatten().copied()
     }
 
-    pub(super) fn leads_anything(&self, broker: BrokerId) -> bool {
-        self.leads.contains_key(&broker)
+    pub(super) fn has_leaderships(&self, broker: BrokerId) -> bool {
+        self.leader_counts.contains_key(&broker)
     }
 
     pub(super) fn leaderless(&self) -> impl Iterator<Item = TopicPartition> {
         self.leaderless.iter().copied()
     }
 
-    pub(super) fn displaced(&self) -> impl Iterator<Item = TopicPartition> {
-        self.displaced.iter().copied()
+    pub(super) fn imbalanced(&self) -> impl Iterator<Item = TopicPartition> {
+        self.imbalanced.iter().copied()
     }
 
     pub(super) fn with_elr(&self) -> impl Iterator<Item = TopicPartition> {
@@ -65,15 +75,15 @@ impl Index {
     }
 }
 
-fn preferred(facts: &PartitionFacts) -> Option<BrokerId> {
-    facts.replicas.first().copied()
+fn preferred(partition_state: &PartitionFacts) -> Option<BrokerId> {
+    partition_state.replicas.first().copied()
 }
 
-fn recount(counts: &mut SortedMap<BrokerId, usize>, before: Option<BrokerId>, now: Option<BrokerId>) {
-    if before == now {
+fn update_counts(counts: &mut SortedMap<BrokerId, usize>, before: Option<BrokerId>, current: Option<BrokerId>) {
+    if before == current {
         return;
     }
-    if let Some(broker) = now {
+    if let Some(broker) = current {
         *counts.entry(broker).or_insert(0) += 1;
     }
     if let Some(broker) = before {
@@ -85,7 +95,7 @@ fn recount(counts: &mut SortedMap<BrokerId, usize>, before: Option<BrokerId>, no
     }
 }
 
-fn keep(set: &mut SortedSet<TopicPartition>, partition: TopicPartition, belongs: bool) {
+fn set_membership(set: &mut SortedSet<TopicPartition>, partition: TopicPartition, belongs: bool) {
     if belongs {
         set.insert(partition);
     } else {

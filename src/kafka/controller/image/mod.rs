@@ -186,9 +186,10 @@ impl MetadataImage {
 
     /// Returns all partitions, sorted by topic ID and partition index.
     pub fn partitions(&self) -> impl Iterator<Item = (TopicPartition, &Arc<PartitionFacts>)> {
-        let of_topic =
-            |topic: TopicId| self.partitions_of(topic).map(move |(index, facts)| (TopicPartition::new(topic, index), facts));
-        self.partitions.keys().copied().flat_map(of_topic)
+        let topic_partitions = |topic: TopicId| {
+            self.partitions_of(topic).map(move |(index, partition_state)| (TopicPartition::new(topic, index), partition_state))
+        };
+        self.partitions.keys().copied().flat_map(topic_partitions)
     }
 
     /// Returns the total number of partitions across all topics.
@@ -219,8 +220,8 @@ impl MetadataImage {
     }
 
     /// Returns the partitions that are not led by their preferred leader.
-    pub fn displaced(&self) -> impl Iterator<Item = TopicPartition> {
-        self.index.displaced()
+    pub fn imbalanced(&self) -> impl Iterator<Item = TopicPartition> {
+        self.index.imbalanced()
     }
 
     /// Returns the partitions that have eligible leader replicas (KIP-966).
@@ -230,8 +231,8 @@ impl MetadataImage {
 
     /// Returns whether `broker` leads at least one partition.
     #[must_use]
-    pub fn leads_anything(&self, broker: BrokerId) -> bool {
-        self.index.leads_anything(broker)
+    pub fn has_leaderships(&self, broker: BrokerId) -> bool {
+        self.index.has_leaderships(broker)
     }
 
     /// Returns whether a broker's replica of a partition is in a failed log directory.

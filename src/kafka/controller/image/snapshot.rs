@@ -56,9 +56,9 @@ impl MetadataImage {
         for topic in self.topics() {
             let (name, config) = (topic.name.clone(), topic.config.clone());
             records.push(MetadataRecord::Topic(NewTopicRecord { name, id: topic.id, config }));
-            for (index, facts) in self.partitions_of(topic.id) {
-                let (partition, facts) = (TopicPartition::new(topic.id, index), Arc::clone(facts));
-                records.push(MetadataRecord::Partition(NewPartition { partition, facts }));
+            for (index, partition_state) in self.partitions_of(topic.id) {
+                let (partition, partition_state) = (TopicPartition::new(topic.id, index), Arc::clone(partition_state));
+                records.push(MetadataRecord::Partition(NewPartition { partition, facts: partition_state }));
             }
         }
         for (resource, keys) in &self.configs {
@@ -129,21 +129,21 @@ impl MetadataImage {
     }
 
     fn broker_changes(&self, old: &Self, changes: &mut Vec<Change>) {
-        for (broker, now) in self.brokers() {
+        for (broker, current) in self.brokers() {
             // A different broker epoch means a new incarnation, so the old state does not apply.
-            let before = old.broker(broker).filter(|before| before.epoch == now.epoch);
+            let before = old.broker(broker).filter(|before| before.epoch == current.epoch);
             if before.is_none() {
                 changes.push(Change::BrokerRegistered(broker));
             }
-            let was = before.map_or((true, false), |before| (before.fenced, before.in_controlled_shutdown));
-            match (was, (now.fenced, now.in_controlled_shutdown)) {
-                (was, is) if was == is => {}
+            let old_state = before.map_or((true, false), |before| (before.fenced, before.in_controlled_shutdown));
+            match (old_state, (current.fenced, current.in_controlled_shutdown)) {
+                (old_state, new_state) if old_state == new_state => {}
                 ((false, _), (true, _)) => changes.push(Change::BrokerFenced(broker)),
                 ((true, _), (false, false)) | ((true, true), (false, true)) => changes.push(Change::BrokerUnfenced(broker)),
                 (_, (_, true)) => changes.push(Change::BrokerShuttingDown(broker)),
                 (_, (_, false)) => changes.push(Change::BrokerUnfenced(broker)),
             }
-            if before.map_or(!now.offline.is_empty(), |before| before.offline != now.offline) {
+            if before.map_or(!current.offline.is_empty(), |before| before.offline != current.offline) {
                 changes.push(Change::ReplicasOffline(broker));
             }
         }
@@ -151,16 +151,16 @@ impl MetadataImage {
 
     fn partition_changes(&self, topic: TopicId, old: &Self, changes: &mut Vec<Change>) {
         let before: &[_] = old.partitions.get(&topic).map_or(&[], |partitions| partitions.as_slice());
-        let now: &[_] = self.partitions.get(&topic).map_or(&[], |partitions| partitions.as_slice());
-        for (number, facts) in now.iter().enumerate() {
+        let current: &[_] = self.partitions.get(&topic).map_or(&[], |partitions| partitions.as_slice());
+        for (number, partition_state) in current.iter().enumerate() {
             let index = u32::try_from(number).expect("a partition index fits in a u32");
             let partition = TopicPartition::new(topic, PartitionIndex(index));
             match before.get(number) {
-                None => changes.push(Change::PartitionCreated(partition, Arc::clone(facts))),
-                Some(before) if before == facts => {}
+                None => changes.push(Change::PartitionCreated(partition, Arc::clone(partition_state))),
+                Some(before) if before == partition_state => {}
                 Some(before) => {
-                    let (before, now) = (Arc::clone(before), Arc::clone(facts));
-                    changes.push(Change::PartitionChanged { partition, before, now });
+                    let (before, current) = (Arc::clone(before), Arc::clone(partition_state));
+                    changes.push(Change::PartitionChanged { partition, before, now: current });
                 }
             }
         }

@@ -205,7 +205,7 @@ record_fields!(OfflineReplicasRecord { broker, epoch, partitions });
 impl PartitionChange {
     /// Creates a change that modifies no fields, for use as a starting point.
     #[must_use]
-    pub fn nothing(partition: TopicPartition) -> Self {
+    pub fn empty(partition: TopicPartition) -> Self {
         let (leader, isr, elr, last_known_elr) = (NewLeader::Same, None, None, None);
         Self { partition, leader, isr, elr, last_known_elr, replicas: None, adding: None, removing: None }
     }
@@ -268,8 +268,8 @@ impl MetadataRecord {
                 why: format!("{} unexpected bytes follow the last field", input.len()),
             });
         }
-        let impossible = record.brokers().find(|broker| broker.0 > BrokerId::MAX);
-        match impossible {
+        let invalid_broker = record.brokers().find(|broker| broker.0 > BrokerId::MAX);
+        match invalid_broker {
             Some(broker) => {
                 Err(StorageError::Corrupt { what: "metadata record", why: format!("{broker} is not a valid broker ID") })
             }
@@ -280,7 +280,7 @@ impl MetadataRecord {
     /// Returns the broker IDs that need a range check. Broker sets such as the ISR are skipped, because they can hold only valid
     /// IDs.
     fn brokers(&self) -> impl Iterator<Item = BrokerId> {
-        let (one, replicas): (Option<BrokerId>, &[BrokerId]) = match self {
+        let (single_broker, replicas): (Option<BrokerId>, &[BrokerId]) = match self {
             Self::RegisterBroker(record) => (Some(record.broker), &[]),
             Self::BrokerRegistrationChange(record) => (Some(record.broker), &[]),
             Self::Topic(_) | Self::RemoveTopic(_) | Self::FeatureLevel(_) | Self::TopicIdsGiven(_) | Self::NoOp => (None, &[]),
@@ -291,7 +291,7 @@ impl MetadataRecord {
             Self::ProducerIds(record) => (Some(record.broker), &[]),
             Self::OfflineReplicas(record) => (Some(record.broker), &[]),
         };
-        one.into_iter().chain(replicas.iter().copied())
+        single_broker.into_iter().chain(replicas.iter().copied())
     }
 }
 

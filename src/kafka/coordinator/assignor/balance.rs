@@ -21,13 +21,13 @@ use tribunal_model::ids::{TopicId, TopicPartition};
 const WORK_MAX: usize = 10_000_000;
 /// The factor by which the cost of an uneven assignment is multiplied. The factor exceeds the combined cost of all partition moves,
 /// so balance always takes priority.
-const BALANCE: i64 = 1 << 24;
+const IMBALANCE_WEIGHT: i64 = 1 << 24;
 
 /// Returns each member's partition count per topic, in the member order of `spec`. `owned` lists the partitions that each member
 /// currently owns and still subscribes to.
 pub(super) fn counts(spec: &AssignmentSpec, owned: &[Vec<TopicPartition>]) -> Vec<SortedMap<TopicId, u32>> {
-    let mut flow = FlowNetwork::of(spec, owned);
-    flow.assign_free();
+    let mut flow = FlowNetwork::from_spec(spec, owned);
+    flow.assign_unowned();
     flow.balance_by_single_moves();
     flow.cancel_cycles();
     flow.counts()
@@ -52,24 +52,24 @@ struct FlowNetwork {
 }
 
 impl FlowNetwork {
-    fn of(spec: &AssignmentSpec, owned: &[Vec<TopicPartition>]) -> Self {
-        let mut had: SortedMap<(usize, TopicId), u32> = SortedMap::new();
+    fn from_spec(spec: &AssignmentSpec, owned: &[Vec<TopicPartition>]) -> Self {
+        let mut owned_counts: SortedMap<(usize, TopicId), u32> = SortedMap::new();
         for (member, owned) in owned.iter().enumerate() {
             for partition in owned {
-                *had.entry((member, partition.topic)).or_default() += 1;
+                *owned_counts.entry((member, partition.topic)).or_default() += 1;
             }
         }
         let mut flow = Self { pairs: Vec::new(), topics: Vec::new(), loads: vec![0; spec.members.len()] };
         for (index, (topic, (partitions, members))) in spec.subscribed_topics().into_iter().enumerate() {
             let first = flow.pairs.len();
-            let mut free = partitions;
+            let mut unowned = partitions;
             for member in members {
-                let count = had.get(&(member, topic)).copied().unwrap_or(0);
-                free -= count;
+                let count = owned_counts.get(&(member, topic)).copied().unwrap_or(0);
+                unowned -= count;
                 flow.add_load(member, count);
                 flow.pairs.push(MemberTopic { member, topic: index, owned: count, count });
             }
-            flow.topics.push((topic, (first..flow.pairs.len()).collect(), free));
+            flow.topics.push((topic, (first..flow.pairs.len()).collect(), unowned));
         }
         flow
     }
@@ -90,14 +90,14 @@ impl FlowNetwork {
         self.pairs.get(index).copied().expect("the pair index is in range")
     }
 
-    fn give(&mut self, index: usize) {
+    fn assign_one(&mut self, index: usize) {
         let pair = self.pairs.get_mut(index).expect("the pair index is in range");
         pair.count += 1;
         let member = pair.member;
         *self.load_mut(member) += 1;
     }
 
-    fn take(&mut self, index: usize) {
+    fn release_one(&mut self, index: usize) {
         let pair = self.pairs.get_mut(index).expect("the pair index is in range");
         pair.count -= 1;
         let member = pair.member;
@@ -105,16 +105,16 @@ impl FlowNetwork {
     }
 
     /// Assigns each unowned partition to the least loaded subscriber of its topic.
-    fn assign_free(&mut self) {
+    fn assign_unowned(&mut self) {
         let mut topics = std::mem::take(&mut self.topics);
         let mut order: Vec<&mut (TopicId, Vec<usize>, u32)> = topics.iter_mut().collect();
         // Assign the topics with the fewest subscribers first. If such a topic came last, its few subscribers might already hold
         // many partitions that other members could have taken.
         order.stable_sort_by_key(|(_, pairs, _)| pairs.len());
-        for (_, pairs, free) in order {
-            for _ in 0..std::mem::take(free) {
-                let least = pairs.iter().copied().min_by_key(|index| self.load(self.pair(*index).member));
-                self.give(least.expect("a subscribed topic has a subscriber"));
+        for (_, pairs, unowned) in order {
+            for _ in 0..std::mem::take(unowned) {
+                let least_loaded = pairs.iter().copied().min_by_key(|index| self.load(self.pair(*index).member));
+                self.assign_one(least_loaded.expect("a subscribed topic has a subscriber"));
             }
         }
         self.topics = topics;
@@ -128,8 +128,8 @@ impl FlowNetwork {
             has_moved = false;
             for (_, pairs, _) in &topics {
                 while let Some((from, to)) = self.single_move(pairs) {
-                    self.take(from);
-                    self.give(to);
+                    self.release_one(from);
+                    self.assign_one(to);
                     has_moved = true;
                 }
             }
@@ -152,9 +152,9 @@ impl FlowNetwork {
         {
             for edge in cycle {
                 match edge {
-                    ResidualEdge::Gives(index) => self.take(index),
-                    ResidualEdge::Gets(index) => self.give(index),
-                    ResidualEdge::Gains(_) | ResidualEdge::Loses(_) => {}
+                    ResidualEdge::Release(index) => self.release_one(index),
+                    ResidualEdge::Receive(index) => self.assign_one(index),
+                    ResidualEdge::IncreaseLoad(_) | ResidualEdge::DecreaseLoad(_) => {}
                 }
             }
         }
@@ -171,18 +171,18 @@ impl FlowNetwork {
     }
 }
 
-/// An edge of the residual graph, along which one partition can move. `Gives` and `Gets` hold the index of a member-topic pair,
-/// while `Gains` and `Loses` hold the index of a member.
+/// An edge of the residual graph, along which one partition can move. `Release` and `Receive` hold the index of a member-topic pair,
+/// while `IncreaseLoad` and `DecreaseLoad` hold the index of a member.
 #[derive(Clone, Copy)]
 enum ResidualEdge {
     /// An edge from a member to a topic: the member releases a partition.
-    Gives(usize),
+    Release(usize),
     /// An edge from a topic to a member: the member receives a partition.
-    Gets(usize),
+    Receive(usize),
     /// An edge from a member to the sink, which increases the member's load by one.
-    Gains(usize),
+    IncreaseLoad(usize),
     /// An edge from the sink to a member, which decreases the member's load by one.
-    Loses(usize),
+    DecreaseLoad(usize),
 }
 
 /// A Bellman-Ford search that starts from all nodes simultaneously. Any cycle in the resulting parent pointers has negative cost.
@@ -205,15 +205,15 @@ impl<'a> NegativeCycleSearch<'a> {
                 // Releasing a previously owned partition counts as a move and costs 1. Returning a partition to its previous owner
                 // undoes a move and costs -1.
                 if pair.count > 0 {
-                    has_relaxed |= self.relax(ResidualEdge::Gives(index), i64::from(pair.count <= pair.owned));
+                    has_relaxed |= self.relax(ResidualEdge::Release(index), i64::from(pair.count <= pair.owned));
                 }
-                has_relaxed |= self.relax(ResidualEdge::Gets(index), -i64::from(pair.count < pair.owned));
+                has_relaxed |= self.relax(ResidualEdge::Receive(index), -i64::from(pair.count < pair.owned));
             }
             for (member, load) in self.flow.loads.iter().enumerate() {
                 // The sum of squared loads grows by (load + 1)² - load² or shrinks by load² - (load - 1)².
-                has_relaxed |= self.relax(ResidualEdge::Gains(member), BALANCE * (2 * i64::from(*load) + 1));
+                has_relaxed |= self.relax(ResidualEdge::IncreaseLoad(member), IMBALANCE_WEIGHT * (2 * i64::from(*load) + 1));
                 if *load > 0 {
-                    has_relaxed |= self.relax(ResidualEdge::Loses(member), -BALANCE * (2 * i64::from(*load) - 1));
+                    has_relaxed |= self.relax(ResidualEdge::DecreaseLoad(member), -IMBALANCE_WEIGHT * (2 * i64::from(*load) - 1));
                 }
             }
             *work += 2 * (self.flow.pairs.len() + self.flow.loads.len());
@@ -226,25 +226,25 @@ impl<'a> NegativeCycleSearch<'a> {
         }
     }
 
-    fn ends(&self, edge: ResidualEdge) -> (usize, usize) {
+    fn endpoints(&self, edge: ResidualEdge) -> (usize, usize) {
         let members = self.flow.loads.len();
         let sink = members + self.flow.topics.len();
         match edge {
-            ResidualEdge::Gives(index) => {
+            ResidualEdge::Release(index) => {
                 let pair = self.flow.pair(index);
                 (pair.member, members + pair.topic)
             }
-            ResidualEdge::Gets(index) => {
+            ResidualEdge::Receive(index) => {
                 let pair = self.flow.pair(index);
                 (members + pair.topic, pair.member)
             }
-            ResidualEdge::Gains(member) => (member, sink),
-            ResidualEdge::Loses(member) => (sink, member),
+            ResidualEdge::IncreaseLoad(member) => (member, sink),
+            ResidualEdge::DecreaseLoad(member) => (sink, member),
         }
     }
 
     fn relax(&mut self, edge: ResidualEdge, cost: i64) -> bool {
-        let (from, to) = self.ends(edge);
+        let (from, to) = self.endpoints(edge);
         let Some((reached, _)) = self.nodes.get(from).copied() else { return false };
         match self.nodes.get_mut(to) {
             Some(node) if reached + cost < node.0 => {
@@ -270,7 +270,7 @@ impl<'a> NegativeCycleSearch<'a> {
                     break;
                 }
                 *seen = start;
-                node = self.ends(*edge).0;
+                node = self.endpoints(*edge).0;
             }
         }
         None
@@ -281,7 +281,7 @@ impl<'a> NegativeCycleSearch<'a> {
         let mut node = last;
         while let Some((_, Some(edge))) = self.nodes.get(node) {
             cycle.push(*edge);
-            node = self.ends(*edge).0;
+            node = self.endpoints(*edge).0;
             if node == last {
                 break;
             }

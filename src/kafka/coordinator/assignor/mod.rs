@@ -36,7 +36,7 @@ pub enum Assignor {
 impl Assignor {
     /// Returns the assignor with the given name, as used in `group.consumer.assignors` and `group.remote.assignor`.
     #[must_use]
-    pub fn named(name: &str) -> Option<Self> {
+    pub fn from_name(name: &str) -> Option<Self> {
         match name {
             "uniform" => Some(Self::Uniform),
             "range" => Some(Self::Range),
@@ -61,8 +61,8 @@ impl Assignor {
             *votes.entry(name).or_default() += 1;
         }
         // `max_by_key` returns the last of several equal elements, so iterate in reverse to prefer the first configured assignor.
-        let known = configured.0.iter().rev().filter_map(|name| Self::named(name));
-        known.max_by_key(|assignor| votes.get(assignor.name()).copied()).unwrap_or(Self::Uniform)
+        let supported = configured.0.iter().rev().filter_map(|name| Self::from_name(name));
+        supported.max_by_key(|assignor| votes.get(assignor.name()).copied()).unwrap_or(Self::Uniform)
     }
 
     /// Computes a sorted list of partitions for each member, in the order of `spec.members`.

@@ -16,14 +16,14 @@ use tribunal_model::ids::{PartitionIndex, TopicId, TopicPartition};
 
 /// Implements [`super::Assignor::assign`] for the `range` assignor.
 pub(super) fn assign(spec: &AssignmentSpec) -> Vec<Vec<TopicPartition>> {
-    let mut plan = vec![Vec::new(); spec.members.len()];
+    let mut assignment = vec![Vec::new(); spec.members.len()];
     for (topic, (count, members)) in spec.subscribed_topics() {
-        assign_topic(spec, topic, SubscribedTopic { count, members: &members }, &mut plan);
+        assign_topic(spec, topic, SubscribedTopic { count, members: &members }, &mut assignment);
     }
-    for share in &mut plan {
-        share.stable_sort();
+    for member_partitions in &mut assignment {
+        member_partitions.stable_sort();
     }
-    plan
+    assignment
 }
 
 /// A topic's partition count and its subscribers, given as member indices.
@@ -35,24 +35,24 @@ struct SubscribedTopic<'a> {
 
 /// Assigns the partitions of one topic. Each subscriber keeps its existing partitions up to its quota, and the remaining partitions
 /// go in order to the subscribers below their quota.
-fn assign_topic(spec: &AssignmentSpec, topic: TopicId, shared: SubscribedTopic<'_>, plan: &mut [Vec<TopicPartition>]) {
-    let readers = u32::try_from(shared.members.len()).expect("the group size fits in a u32 (group.consumer.max.size)");
-    let quota = shared.count.checked_div(readers).expect("a subscribed topic has a subscriber");
-    let mut extras = shared.count % readers;
-    let mut free: SortedSet<PartitionIndex> = (0..shared.count).map(PartitionIndex).collect();
+fn assign_topic(spec: &AssignmentSpec, topic: TopicId, subscribed: SubscribedTopic<'_>, assignment: &mut [Vec<TopicPartition>]) {
+    let subscriber_count = u32::try_from(subscribed.members.len()).expect("the group size fits in a u32 (group.consumer.max.size)");
+    let quota = subscribed.count.checked_div(subscriber_count).expect("a subscribed topic has a subscriber");
+    let mut extras = subscribed.count % subscriber_count;
+    let mut unassigned: SortedSet<PartitionIndex> = (0..subscribed.count).map(PartitionIndex).collect();
     let mut unfilled = Vec::new();
-    for index in shared.members.iter().copied() {
-        let (Some(member), Some(share)) = (spec.members.get(index), plan.get_mut(index)) else { continue };
+    for index in subscribed.members.iter().copied() {
+        let (Some(member), Some(member_partitions)) = (spec.members.get(index), assignment.get_mut(index)) else { continue };
         let mut kept = 0;
-        for owned in member.owned.iter().filter(|owned| owned.topic == topic && free.contains(&owned.partition)) {
+        for owned in member.owned.iter().filter(|owned| owned.topic == topic && unassigned.contains(&owned.partition)) {
             // To avoid moving partitions, assign the leftover partitions to members that already own more than the quota.
             if kept < quota || (kept == quota && extras > 0) {
                 kept += 1;
-                share.push(*owned);
+                member_partitions.push(*owned);
             }
         }
-        for owned in share.iter().filter(|owned| owned.topic == topic) {
-            free.remove(&owned.partition);
+        for owned in member_partitions.iter().filter(|owned| owned.topic == topic) {
+            unassigned.remove(&owned.partition);
         }
         if kept > quota {
             extras -= 1;
@@ -63,11 +63,11 @@ fn assign_topic(spec: &AssignmentSpec, topic: TopicId, shared: SubscribedTopic<'
     for (index, missing) in unfilled {
         let extra = u32::from(extras > 0);
         extras -= extra;
-        let Some(share) = plan.get_mut(index) else { continue };
+        let Some(member_partitions) = assignment.get_mut(index) else { continue };
         for _ in 0..missing + extra {
-            let next = free.pop_first().expect("the quotas add up to all partitions");
-            share.push(TopicPartition::new(topic, next));
+            let next = unassigned.pop_first().expect("the quotas add up to all partitions");
+            member_partitions.push(TopicPartition::new(topic, next));
         }
     }
-    assert!(free.is_empty(), "every partition of a subscribed topic is assigned");
+    assert!(unassigned.is_empty(), "every partition of a subscribed topic is assigned");
 }

@@ -15,24 +15,26 @@ pub(in crate::coordinator) fn assign(partitions: &[TopicPartition], previous: &[
     if partitions.is_empty() || members == 0 {
         return vec![Vec::new(); members];
     }
-    let sharing = members.div_ceil(partitions.len());
-    let slots_before = |member: usize| (sharing * partitions.len() * member).div_ceil(members);
+    let members_per_partition = members.div_ceil(partitions.len());
+    let slots_before = |member: usize| (members_per_partition * partitions.len() * member).div_ceil(members);
     let quota = |member: usize| slots_before(member + 1) - slots_before(member);
-    let mut vacancies = vec![sharing; partitions.len()];
+    let mut vacancies = vec![members_per_partition; partitions.len()];
     let mut assigned: Vec<Vec<TopicPartition>> = vec![Vec::new(); members];
-    for (member, (own, previous)) in assigned.iter_mut().zip(previous).enumerate() {
+    for (member, (member_partitions, previous)) in assigned.iter_mut().zip(previous).enumerate() {
         for partition in *previous {
             let vacant = partitions.binary_search(partition).ok().and_then(|index| vacancies.get_mut(index));
-            if let Some(vacant) = vacant.filter(|vacant| **vacant > 0 && own.len() < quota(member)) {
+            if let Some(vacant) = vacant.filter(|vacant| **vacant > 0 && member_partitions.len() < quota(member)) {
                 *vacant -= 1;
-                own.push(*partition);
+                member_partitions.push(*partition);
             }
         }
     }
     for (partition, vacant) in partitions.iter().zip(vacancies) {
-        let has_room = |(member, own): &(usize, &mut Vec<TopicPartition>)| own.len() < quota(*member) && !own.contains(partition);
-        for (_, own) in assigned.iter_mut().enumerate().filter(has_room).take(vacant) {
-            own.push(*partition);
+        let has_room = |(member, member_partitions): &(usize, &mut Vec<TopicPartition>)| {
+            member_partitions.len() < quota(*member) && !member_partitions.contains(partition)
+        };
+        for (_, member_partitions) in assigned.iter_mut().enumerate().filter(has_room).take(vacant) {
+            member_partitions.push(*partition);
         }
     }
     assigned

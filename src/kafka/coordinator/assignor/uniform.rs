@@ -17,25 +17,25 @@ use tribunal_model::ids::{PartitionIndex, TopicId, TopicPartition};
 
 /// Implements [`super::Assignor::assign`] for the `uniform` assignor.
 pub(super) fn assign(spec: &AssignmentSpec) -> Vec<Vec<TopicPartition>> {
-    let mut free = Free::of(spec);
-    let owned = retained(spec, &mut free);
-    let mut plan = if spec.is_homogeneous() {
-        assign_equally(owned, free)
+    let mut unassigned = UnassignedPartitions::from_spec(spec);
+    let owned = retained(spec, &mut unassigned);
+    let mut assignment = if spec.is_homogeneous() {
+        assign_equally(owned, unassigned)
     } else {
         let counts = balance::counts(spec, &owned);
-        assign_by_counts(owned, &counts, free)
+        assign_by_counts(owned, &counts, unassigned)
     };
-    for share in &mut plan {
-        share.stable_sort();
+    for member_partitions in &mut assignment {
+        member_partitions.stable_sort();
     }
-    plan
+    assignment
 }
 
 /// The partitions that have not been assigned yet.
-struct Free(SortedMap<TopicId, SortedSet<PartitionIndex>>);
+struct UnassignedPartitions(SortedMap<TopicId, SortedSet<PartitionIndex>>);
 
-impl Free {
-    fn of(spec: &AssignmentSpec) -> Self {
+impl UnassignedPartitions {
+    fn from_spec(spec: &AssignmentSpec) -> Self {
         Self(
             spec.subscribed_topics()
                 .into_iter()
@@ -45,7 +45,7 @@ impl Free {
     }
 
     fn take(&mut self, partition: TopicPartition) -> bool {
-        self.0.get_mut(&partition.topic).is_some_and(|free| free.remove(&partition.partition))
+        self.0.get_mut(&partition.topic).is_some_and(|unassigned| unassigned.remove(&partition.partition))
     }
 
     fn put_back(&mut self, partition: TopicPartition) {
@@ -57,40 +57,42 @@ impl Free {
     }
 }
 
-/// Returns each member's current partitions in the topics that it still subscribes to, and removes those partitions from `free`. If
+/// Returns each member's current partitions in the topics that it still subscribes to, and removes those partitions from `unassigned`. If
 /// two members claim a partition, the first member keeps it.
-fn retained(spec: &AssignmentSpec, free: &mut Free) -> Vec<Vec<TopicPartition>> {
+fn retained(spec: &AssignmentSpec, unassigned: &mut UnassignedPartitions) -> Vec<Vec<TopicPartition>> {
     let mut owned = Vec::with_capacity(spec.members.len());
     for member in &spec.members {
         let subscribed = member.owned.iter().copied().filter(|owned| member.topics.binary_search(&owned.topic).is_ok());
-        owned.push(subscribed.filter(|owned| free.take(*owned)).collect());
+        owned.push(subscribed.filter(|owned| unassigned.take(*owned)).collect());
     }
     owned
 }
 
 /// Balances members with identical subscriptions by moving partitions from members above the quota to members below the quota.
-fn assign_equally(mut owned: Vec<Vec<TopicPartition>>, mut free: Free) -> Vec<Vec<TopicPartition>> {
-    let total = free.len() + owned.iter().map(Vec::len).sum::<usize>();
+fn assign_equally(mut owned: Vec<Vec<TopicPartition>>, mut unassigned: UnassignedPartitions) -> Vec<Vec<TopicPartition>> {
+    let total = unassigned.len() + owned.iter().map(Vec::len).sum::<usize>();
     let Some(quota) = total.checked_div(owned.len()) else { return owned };
     let mut extras = total % owned.len();
     let mut has_extra = vec![false; owned.len()];
-    for (share, has_extra) in owned.iter_mut().zip(&mut has_extra) {
+    for (member_partitions, has_extra) in owned.iter_mut().zip(&mut has_extra) {
         // To avoid moving partitions, assign the leftover partitions to members that already own more than the quota.
-        if share.len() > quota && extras > 0 {
+        if member_partitions.len() > quota && extras > 0 {
             extras -= 1;
             *has_extra = true;
         }
-        for given_up in share.drain((quota + usize::from(*has_extra)).min(share.len())..) {
-            free.put_back(given_up);
+        for revoked in member_partitions.drain((quota + usize::from(*has_extra)).min(member_partitions.len())..) {
+            unassigned.put_back(revoked);
         }
     }
-    let mut rest =
-        free.0.into_iter().flat_map(|(topic, free)| free.into_iter().map(move |index| TopicPartition::new(topic, index)));
-    for (share, has_extra) in owned.iter_mut().zip(has_extra) {
+    let mut rest = unassigned
+        .0
+        .into_iter()
+        .flat_map(|(topic, unassigned)| unassigned.into_iter().map(move |index| TopicPartition::new(topic, index)));
+    for (member_partitions, has_extra) in owned.iter_mut().zip(has_extra) {
         let gets_extra = !has_extra && extras > 0;
         extras -= usize::from(gets_extra);
-        let missing = quota + usize::from(has_extra || gets_extra) - share.len();
-        share.extend(rest.by_ref().take(missing));
+        let missing = quota + usize::from(has_extra || gets_extra) - member_partitions.len();
+        member_partitions.extend(rest.by_ref().take(missing));
     }
     assert!(rest.next().is_none(), "every partition of a subscribed topic is assigned");
     owned
@@ -101,30 +103,31 @@ fn assign_equally(mut owned: Vec<Vec<TopicPartition>>, mut free: Free) -> Vec<Ve
 fn assign_by_counts(
     owned: Vec<Vec<TopicPartition>>,
     counts: &[SortedMap<TopicId, u32>],
-    mut free: Free,
+    mut unassigned: UnassignedPartitions,
 ) -> Vec<Vec<TopicPartition>> {
-    let mut plan = Vec::with_capacity(owned.len());
-    for (share, counts) in owned.into_iter().zip(counts) {
+    let mut assignment = Vec::with_capacity(owned.len());
+    for (member_partitions, counts) in owned.into_iter().zip(counts) {
         let mut missing = counts.clone();
-        let (kept, given_up): (Vec<_>, Vec<_>) = share.into_iter().partition(|partition| match missing.get_mut(&partition.topic) {
-            Some(left @ 1..) => {
-                *left -= 1;
-                true
-            }
-            Some(0) | None => false,
-        });
-        given_up.into_iter().for_each(|partition| free.put_back(partition));
-        plan.push((kept, missing));
+        let (kept, revoked): (Vec<_>, Vec<_>) =
+            member_partitions.into_iter().partition(|partition| match missing.get_mut(&partition.topic) {
+                Some(left @ 1..) => {
+                    *left -= 1;
+                    true
+                }
+                Some(0) | None => false,
+            });
+        revoked.into_iter().for_each(|partition| unassigned.put_back(partition));
+        assignment.push((kept, missing));
     }
-    let taken = plan.into_iter().map(|(mut share, missing)| {
+    let taken = assignment.into_iter().map(|(mut member_partitions, missing)| {
         for (topic, missing) in missing {
-            let free = free.0.entry(topic).or_default();
+            let unassigned = unassigned.0.entry(topic).or_default();
             for _ in 0..missing {
-                let next = free.pop_first().expect("the counts for a topic add up to its partition count");
-                share.push(TopicPartition::new(topic, next));
+                let next = unassigned.pop_first().expect("the counts for a topic add up to its partition count");
+                member_partitions.push(TopicPartition::new(topic, next));
             }
         }
-        share
+        member_partitions
     });
     taken.collect()
 }

@@ -126,7 +126,9 @@ impl ShareGroup {
         now: Instant,
     ) -> Result<Arc<ShareMember>, ErrorCode> {
         let mut member = match self.members.get(&request.member) {
-            Some(known) if [SHARE_INITIAL_EPOCH, known.epoch, known.previous_epoch].contains(&request.epoch) => (**known).clone(),
+            Some(existing) if [SHARE_INITIAL_EPOCH, existing.epoch, existing.previous_epoch].contains(&request.epoch) => {
+                (**existing).clone()
+            }
             Some(_) => return Err(ErrorCode::FencedMemberEpoch),
             None if request.epoch == SHARE_INITIAL_EPOCH => ShareMember::default(),
             None => return Err(ErrorCode::UnknownMemberId),
@@ -174,8 +176,12 @@ impl ShareGroup {
 
     /// Returns the partitions of the subscribed topics, in sorted order.
     pub fn subscribed_partitions(&self) -> impl Iterator<Item = TopicPartition> {
-        let of_topic = |(topic, count): &(TopicId, u32)| (0..*count).zip(std::iter::repeat(*topic));
-        self.metadata.topics.iter().flat_map(of_topic).map(|(index, topic)| TopicPartition::new(topic, PartitionIndex(index)))
+        let topic_partitions = |(topic, count): &(TopicId, u32)| (0..*count).zip(std::iter::repeat(*topic));
+        self.metadata
+            .topics
+            .iter()
+            .flat_map(topic_partitions)
+            .map(|(index, topic)| TopicPartition::new(topic, PartitionIndex(index)))
     }
 
     pub fn is_initialized(&self, partition: &TopicPartition) -> bool {
@@ -196,9 +202,9 @@ impl ShareGroup {
     fn assign(&mut self, topics: &TopicsView) {
         let partitions: Vec<TopicPartition> =
             self.subscribed_partitions().filter(|partition| self.is_initialized(partition)).collect();
-        let is_uniform = self.members.values().zip(self.members.values().skip(1)).all(|(one, next)| one.topics == next.topics);
+        let is_uniform = self.members.values().zip(self.members.values().skip(1)).all(|(left, next)| left.topics == next.topics);
         let mut targets: SortedMap<MemberId, Vec<TopicPartition>> = SortedMap::new();
-        for pool in partitions.chunk_by(|one, next| is_uniform || one.topic == next.topic) {
+        for pool in partitions.chunk_by(|left, next| is_uniform || left.topic == next.topic) {
             let topic = pool.first().and_then(|partition| topics.name(partition.topic));
             let subscribers =
                 self.members.iter().filter(|(_, member)| member.topics.iter().any(|name| Some(name.as_str()) == topic));
@@ -223,7 +229,7 @@ impl ShareGroup {
     }
 
     pub fn describe(&self, topics: &TopicsView) -> DescribedGroup {
-        let named = |partitions: &[TopicPartition]| partitions.iter().filter_map(|partition| topics.named(*partition)).collect();
+        let to_named = |partitions: &[TopicPartition]| partitions.iter().filter_map(|partition| topics.named(*partition)).collect();
         let members = self.members.iter().map(|(id, member)| DescribedMember {
             member: id.clone(),
             instance: None,
@@ -231,8 +237,8 @@ impl ShareGroup {
             epoch: member.epoch,
             topics: member.topics.clone(),
             subscription: None,
-            assignment: named(&member.assigned),
-            target: named(&member.target),
+            assignment: to_named(&member.assigned),
+            target: to_named(&member.target),
         });
         let (state, epoch) = (self.state(), self.metadata.epoch);
         DescribedGroup { kind: GroupKind::Share, state, epoch, assignor: ASSIGNOR.to_owned(), members: members.collect() }

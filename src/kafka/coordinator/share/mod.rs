@@ -21,7 +21,7 @@ mod state;
 use std::sync::Arc;
 
 use super::context::CoordinatorContext;
-use super::runtime::{self, Loaded, PendingReply, Runtime, RuntimeTimer};
+use super::runtime::{self, LoadStatus, PendingReply, Runtime, RuntimeTimer};
 use crate::replica::Partition;
 pub use state::coordinator_key;
 use state::{ShareShard, ShareWrite, StateRecord};
@@ -52,22 +52,22 @@ impl ShareCoordinator {
     pub fn become_leader(&mut self, partition: TopicPartition, epoch: LeaderEpoch, ctx: &mut CoordinatorContext<'_, '_>) {
         if !self.runtime.coordinates(partition, epoch) {
             self.resign(partition, ctx);
-            self.runtime.begin(partition, epoch, ShareShard::default(), ctx);
+            self.runtime.begin_load(partition, epoch, ShareShard::default(), ctx);
         }
     }
 
     /// Unloads a partition of `__share_group_state` after its leader or leader epoch has changed.
     pub fn resign(&mut self, partition: TopicPartition, ctx: &mut CoordinatorContext<'_, '_>) {
-        let Some((_, lost)) = self.runtime.release(partition) else { return };
-        for reply in lost.into_iter().filter_map(|write| write.on_commit.reply) {
+        let Some((_, abandoned)) = self.runtime.unload(partition) else { return };
+        for reply in abandoned.into_iter().filter_map(|write| write.on_commit.reply) {
             ctx.reply(reply.reply_to, reply.request.refused(ErrorCode::NotCoordinator));
         }
         ctx.emit(ShareFact::ShareCoordinatorUnloaded { partition });
     }
 
     pub fn handle_deadline(&mut self, ctx: &mut CoordinatorContext<'_, '_>) {
-        while let Some((timer, trail)) = self.runtime.timers.pop_due(ctx.mono()) {
-            ctx.resume(trail);
+        while let Some((timer, causal_context)) = self.runtime.timers.pop_due(ctx.mono()) {
+            ctx.resume(causal_context);
             match timer {
                 RuntimeTimer::Load(index) => {
                     if let Some(topic) = ctx.image.topic_by_name(SHARE_STATE_TOPIC) {
@@ -86,9 +86,9 @@ impl ShareCoordinator {
 
     fn load(&mut self, partition: TopicPartition, ctx: &mut CoordinatorContext<'_, '_>) {
         match self.runtime.load(partition, ctx) {
-            Loaded::Partly => {}
-            Loaded::Unreadable => self.resign(partition, ctx),
-            Loaded::Whole => {
+            LoadStatus::InProgress => {}
+            LoadStatus::Unreadable => self.resign(partition, ctx),
+            LoadStatus::Complete => {
                 let Some(shard) = self.runtime.shards.get(&partition.partition) else { return };
                 let share_partitions = u32::try_from(shard.states.len()).unwrap_or(u32::MAX);
                 ctx.emit(ShareFact::ShareCoordinatorLoaded { partition, epoch: shard.epoch, share_partitions });
@@ -100,7 +100,7 @@ impl ShareCoordinator {
     /// partition advances.
     pub fn complete_committed_writes(&mut self, partition: TopicPartition, ctx: &mut CoordinatorContext<'_, '_>) {
         let Some(high_watermark) = ctx.partitions.get(partition).map(Partition::high_watermark) else { return };
-        for number in self.runtime.committed(partition, high_watermark) {
+        for number in self.runtime.committed_writes(partition, high_watermark) {
             let Some(ShareWrite { fact, reply }) = self.runtime.take_committed(number, ctx).map(|write| write.on_commit) else {
                 continue;
             };
@@ -127,7 +127,7 @@ impl ShareCoordinator {
         let key = key_of(request).expect("the router passes only requests for the share coordinator");
         let (topic, partitions) = ctx.topics.topic(SHARE_STATE_TOPIC).ok_or(ErrorCode::NotCoordinator)?;
         let shard_id = TopicPartition::new(topic, offsets_partition(&coordinator_key(key), partitions));
-        self.runtime.serves(shard_id.partition)?;
+        self.runtime.ensure_active(shard_id.partition)?;
         if ctx.image.partition(key.partition).is_none() && !matches!(request, Request::DeleteShareGroupState(_)) {
             return Err(ErrorCode::UnknownTopicOrPartition);
         }
@@ -162,8 +162,8 @@ impl ShareCoordinator {
             }
         }
         let end = ctx.partitions.get(shard_id).ok_or(ErrorCode::NotCoordinator)?.log().end_offset();
-        let fact = record.and_then(|record| fact_of(key, record));
-        self.runtime.park(shard_id, end, ShareWrite { fact, reply }, ctx.config.share_write_timeout, ctx);
+        let fact = record.and_then(|record| record_fact(key, record));
+        self.runtime.delay_until_committed(shard_id, end, ShareWrite { fact, reply }, ctx.config.share_write_timeout, ctx);
         self.complete_committed_writes(shard_id, ctx);
         Ok(())
     }
@@ -171,7 +171,7 @@ impl ShareCoordinator {
     /// Deletes the state of all share partitions of a deleted topic.
     pub fn delete_topic(&mut self, topic: TopicId, ctx: &mut CoordinatorContext<'_, '_>) {
         let Some((state_topic, _)) = ctx.topics.topic(SHARE_STATE_TOPIC) else { return };
-        let keys = self.runtime.served().flat_map(|(index, shard)| shard.states.keys().map(move |key| (index, key.clone())));
+        let keys = self.runtime.active_shards().flat_map(|(index, shard)| shard.states.keys().map(move |key| (index, key.clone())));
         for (index, key) in keys.filter(|(_, key)| key.partition.topic == topic).collect::<Vec<_>>() {
             // State that remains after a failed write is harmless, because topic IDs are never reused.
             let _ = self.write(TopicPartition::new(state_topic, index), &key, Some(StateRecord::Tombstone), None, ctx);
@@ -232,7 +232,7 @@ fn decide(request: &Request, state: Option<&ShareState>) -> Result<(Option<State
     })
 }
 
-fn fact_of(key: &SharePartitionKey, record: StateRecord) -> Option<ShareFact> {
+fn record_fact(key: &SharePartitionKey, record: StateRecord) -> Option<ShareFact> {
     let (group, partition) = (key.group.clone(), key.partition);
     match record {
         StateRecord::Snapshot(state) => Some(ShareFact::ShareStateInitialized { group, partition, start: state.start }),
@@ -252,7 +252,7 @@ mod tests {
     use tribunal_model::protocol::{ReadShareGroupStateRequest, WriteShareGroupStateRequest};
 
     #[test]
-    fn requests_with_an_old_leader_epoch_or_state_epoch_are_fenced() {
+    fn fences_stale_leader_or_state_epoch() {
         let key = SharePartitionKey { group: Arc::default(), partition: TopicPartition::new(TopicId(1), PartitionIndex(0)) };
         let state = |epoch, state_epoch| ShareState { leader_epoch: LeaderEpoch(epoch), state_epoch, ..ShareState::default() };
         let error_of = |request: Request| decide(&request, Some(&state(2, 2))).err();

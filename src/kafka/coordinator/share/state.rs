@@ -111,7 +111,10 @@ fn combine(old: &[StateBatch], new: &[StateBatch], start: Offset) -> Vec<StateBa
         let covering = [old, new].into_iter().filter_map(|list| list.get(list.partition_point(|batch| batch.last < first)));
         let winner = covering.filter(|batch| batch.first <= first).map(|batch| (batch.delivery_count, batch.state)).max();
         let (Some((delivery_count, state)), Some(last)) = (winner, end.previous()) else { continue };
-        match combined.last_mut().filter(|it| it.last.next() == first && (it.delivery_count, it.state) == (delivery_count, state)) {
+        match combined
+            .last_mut()
+            .filter(|tail| tail.last.next() == first && (tail.delivery_count, tail.state) == (delivery_count, state))
+        {
             Some(previous) => previous.last = last,
             None => combined.push(StateBatch { first, last, state, delivery_count }),
         }

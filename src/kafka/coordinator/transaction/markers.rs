@@ -21,11 +21,11 @@ use tribunal_model::time::Duration;
 ///
 /// Kafka differs: Kafka's coordinator resends rejected markers immediately. This can cause hundreds of retries if the coordinator
 /// has older metadata than the leader.
-const RETRY_AFTER: Duration = Duration::from_millis(50);
+const RETRY_BACKOFF: Duration = Duration::from_millis(50);
 
 /// The markers that a transaction is still waiting for.
 #[derive(Clone, Debug)]
-pub(super) struct AwaitedMarkers {
+pub(super) struct PendingMarkers {
     /// The leader epoch in which this broker coordinates the transaction.
     epoch: LeaderEpoch,
     shard: TopicPartition,
@@ -34,7 +34,7 @@ pub(super) struct AwaitedMarkers {
     unsent: SortedSet<TopicPartition>,
 }
 
-impl AwaitedMarkers {
+impl PendingMarkers {
     pub(super) fn is_missing(&self, partition: TopicPartition) -> bool {
         self.missing.contains(&partition)
     }
@@ -44,43 +44,43 @@ impl TransactionCoordinator {
     /// Starts sending the markers for a transaction whose commit or abort decision has been committed.
     pub(super) fn begin_markers(&mut self, shard: TopicPartition, id: &TransactionalId, ctx: &mut CoordinatorContext<'_, '_>) {
         let Some(epoch) = self.runtime.shards.get(&shard.partition).map(|shard| shard.epoch) else { return };
-        let Some(now) = self.entry(shard, id).and_then(|entry| entry.now.as_ref()) else { return };
-        let missing: SortedSet<TopicPartition> = now.facts.partitions.iter().copied().collect();
-        self.awaited.insert(id.clone(), AwaitedMarkers { epoch, shard, unsent: missing.clone(), missing });
+        let Some(txn) = self.entry(shard, id).and_then(|entry| entry.current.as_ref()) else { return };
+        let missing: SortedSet<TopicPartition> = txn.facts.partitions.iter().copied().collect();
+        self.pending_markers.insert(id.clone(), PendingMarkers { epoch, shard, unsent: missing.clone(), missing });
         self.send_markers(id, ctx);
     }
 
     /// Sends the markers that are not already in flight, or completes the transaction if no markers are missing.
     pub(super) fn send_markers(&mut self, id: &TransactionalId, ctx: &mut CoordinatorContext<'_, '_>) {
-        let Some(awaited) = self.awaited.get_mut(id) else { return };
+        let Some(pending_markers) = self.pending_markers.get_mut(id) else { return };
         let mut by_leader: SortedMap<BrokerId, Vec<TopicPartition>> = SortedMap::new();
-        for partition in std::mem::take(&mut awaited.unsent) {
+        for partition in std::mem::take(&mut pending_markers.unsent) {
             match ctx.image.partition(partition) {
                 // A partition whose topic was deleted needs no marker.
                 None => {
-                    awaited.missing.remove(&partition);
+                    pending_markers.missing.remove(&partition);
                 }
-                Some(facts) => match facts.leader {
+                Some(partition_state) => match partition_state.leader {
                     Some(leader) => by_leader.entry(leader).or_default().push(partition),
                     None => {
-                        awaited.unsent.insert(partition);
+                        pending_markers.unsent.insert(partition);
                     }
                 },
             }
         }
-        let (epoch, shard, has_unsent) = (awaited.epoch, awaited.shard, !awaited.unsent.is_empty());
-        if awaited.missing.is_empty() {
+        let (epoch, shard, has_unsent) = (pending_markers.epoch, pending_markers.shard, !pending_markers.unsent.is_empty());
+        if pending_markers.missing.is_empty() {
             self.complete(shard, id, ctx);
             return;
         }
-        let known = self.runtime.shards.get(&shard.partition).and_then(|shard| shard.transactions.get(id)?.now.as_ref());
-        let Some(now) = known.filter(|now| now.facts.state.is_prepared()) else { return };
+        let entry = self.runtime.shards.get(&shard.partition).and_then(|shard| shard.transactions.get(id)?.current.as_ref());
+        let Some(txn) = entry.filter(|txn| txn.facts.state.is_prepared()) else { return };
         for (leader, partitions) in by_leader {
             let marker = TransactionMarker {
-                producer: now.producer(),
-                is_commit: now.facts.state.is_commit() == Some(true),
+                producer: txn.producer(),
+                is_commit: txn.facts.state.is_commit() == Some(true),
                 coordinator_epoch: i32::try_from(epoch.0).unwrap_or(i32::MAX),
-                is_epoch_newer: now.has_newer_markers,
+                is_epoch_newer: txn.has_newer_markers,
                 partitions,
             };
             ctx.markers.push((leader, MarkerToSend { id: id.clone(), shard, epoch, marker }));
@@ -91,56 +91,56 @@ impl TransactionCoordinator {
     }
 
     fn retry_markers(&mut self, id: &TransactionalId, ctx: &CoordinatorContext<'_, '_>) {
-        self.runtime.timers.set(TransactionTimer::Markers(id.clone()), ctx.mono().plus(RETRY_AFTER), ctx.trail());
+        self.runtime.timers.set(TransactionTimer::Markers(id.clone()), ctx.mono().plus(RETRY_BACKOFF), ctx.causal_context());
     }
 
     /// Handles a WriteTxnMarkers response. If the connection was lost, `results` contains the connection error for every partition.
-    pub fn handle_marker_answer(
+    pub fn handle_marker_response(
         &mut self,
         sent: &MarkerToSend,
         results: &[(TopicPartition, Option<ErrorCode>)],
         ctx: &mut CoordinatorContext<'_, '_>,
     ) {
-        let Some(awaited) = self.awaited.get_mut(&sent.id) else { return };
-        if awaited.epoch != sent.epoch {
+        let Some(pending_markers) = self.pending_markers.get_mut(&sent.id) else { return };
+        if pending_markers.epoch != sent.epoch {
             // This response belongs to an earlier coordinator epoch and does not apply to the current markers. Before the fix for
             // KAFKA-16352, Kafka also stopped waiting for the current markers, which left the transaction stuck in its prepared
             // state.
             if !ctx.variants.marker_terms.is_on() {
-                self.awaited.remove(&sent.id);
+                self.pending_markers.remove(&sent.id);
             }
             return;
         }
-        let mut is_refused = false;
+        let mut is_rejected = false;
         for (partition, error) in results {
             match error {
                 None => {
-                    awaited.missing.remove(partition);
+                    pending_markers.missing.remove(partition);
                 }
                 // The partition has already seen a newer producer epoch or a marker from a newer coordinator.
-                Some(ErrorCode::InvalidProducerEpoch | ErrorCode::TransactionCoordinatorFenced) => is_refused = true,
+                Some(ErrorCode::InvalidProducerEpoch | ErrorCode::TransactionCoordinatorFenced) => is_rejected = true,
                 Some(_) => {
-                    awaited.unsent.insert(*partition);
+                    pending_markers.unsent.insert(*partition);
                 }
             }
         }
-        if is_refused {
-            self.awaited.remove(&sent.id);
-        } else if !awaited.unsent.is_empty() {
+        if is_rejected {
+            self.pending_markers.remove(&sent.id);
+        } else if !pending_markers.unsent.is_empty() {
             self.retry_markers(&sent.id, ctx);
-        } else if awaited.missing.is_empty() {
-            let shard = awaited.shard;
+        } else if pending_markers.missing.is_empty() {
+            let shard = pending_markers.shard;
             self.complete(shard, &sent.id, ctx);
         }
     }
 
     /// Marks the transaction as complete after all of its markers have been written. Schedules a retry if the write fails.
     fn complete(&mut self, shard: TopicPartition, id: &TransactionalId, ctx: &mut CoordinatorContext<'_, '_>) {
-        let Some(entry) = self.entry(shard, id).filter(|entry| !entry.is_changing) else { return };
-        let Some(now) = entry.now.as_ref().filter(|now| now.facts.state.is_prepared()) else { return };
-        let completed = now.completed(ctx.wall());
+        let Some(entry) = self.entry(shard, id).filter(|entry| !entry.has_pending_transition) else { return };
+        let Some(txn) = entry.current.as_ref().filter(|txn| txn.facts.state.is_prepared()) else { return };
+        let completed = txn.completed(ctx.wall());
         if self.write(shard, id, Some(completed), None, ctx).is_ok() {
-            self.awaited.remove(id);
+            self.pending_markers.remove(id);
         } else {
             self.retry_markers(id, ctx);
         }

@@ -33,7 +33,7 @@
 //! | Stored records | [`records`] |
 //!
 //! Tests: state transitions in `tests/machines/units/coordinator_transaction_state.rs`; behavior recorded from Apache Kafka in
-//! `tests/runs/transactions_as_kafka.rs`. The simulator also checks the invariants when `scenarios/chaos/transactions.toml` runs.
+//! `tests/runs/transaction_parity.rs`. The simulator also checks the invariants when `scenarios/chaos/transactions.toml` runs.
 
 mod markers;
 pub mod records;
@@ -49,7 +49,7 @@ use tribunal_model::ids::{LeaderEpoch, TopicPartition};
 use tribunal_model::protocol::TransactionMarker;
 
 use super::runtime::Runtime;
-use markers::AwaitedMarkers;
+use markers::PendingMarkers;
 use writes::TransactionShard;
 
 /// The transaction coordinator of one broker.
@@ -58,7 +58,7 @@ pub struct TransactionCoordinator {
     /// The partitions of `__transaction_state` that this broker leads.
     runtime: Runtime<TransactionShard>,
     /// The prepared transactions that are still waiting for markers.
-    awaited: SortedMap<TransactionalId, AwaitedMarkers>,
+    pending_markers: SortedMap<TransactionalId, PendingMarkers>,
 }
 
 /// A transaction marker to send to one broker, covering the partitions that the broker leads.

@@ -87,12 +87,12 @@ impl Transaction {
             started: None,
         };
         let fresh = Self { facts: facts(producer), next_id: None, updated: now, has_newer_markers: false, ..self.clone() };
-        let present = request.present.map(|present| present.epoch);
-        if is_exhausted(producer.epoch) && present.is_none_or(|epoch| epoch == producer.epoch) {
+        let expected = request.present.map(|expected| expected.epoch);
+        if is_exhausted(producer.epoch) && expected.is_none_or(|epoch| epoch == producer.epoch) {
             let facts = facts(ProducerIdentity { id: new_id()?, epoch: ProducerEpoch::default() });
-            return Ok(Self { facts, previous_epoch: present, previous_id: Some(producer.id), ..fresh });
+            return Ok(Self { facts, previous_epoch: expected, previous_id: Some(producer.id), ..fresh });
         }
-        let previous_epoch = match present {
+        let previous_epoch = match expected {
             // A new producer instance bumps the epoch, which fences the previous instance.
             None => None,
             Some(epoch) if epoch == producer.epoch => Some(epoch),
@@ -106,8 +106,8 @@ impl Transaction {
 
     /// Returns whether a recovering producer has sent either the current producer ID or a previous ID that ran out of epochs.
     #[must_use]
-    pub fn knows(&self, present: ProducerIdentity) -> bool {
-        present.id == self.producer().id || (Some(present.id) == self.previous_id && is_exhausted(present.epoch))
+    pub fn is_valid_producer_id(&self, expected: ProducerIdentity) -> bool {
+        expected.id == self.producer().id || (Some(expected.id) == self.previous_id && is_exhausted(expected.epoch))
     }
 
     /// Returns the state after adding partitions, starting a transaction if none is open. Returns `None` if the open transaction
@@ -127,7 +127,7 @@ impl Transaction {
     }
 
     /// Decides how to handle a producer's commit or abort. Under transaction version 2, the caller must first ensure that the
-    /// previous transaction's markers are written (see `TransactionCoordinator::refuse_while_changing`).
+    /// previous transaction's markers are written (see `TransactionCoordinator::ensure_no_pending_transition`).
     ///
     /// Fails with INVALID_PRODUCER_ID_MAPPING, PRODUCER_FENCED, CONCURRENT_TRANSACTIONS, INVALID_TXN_STATE or an error from
     /// `new_id`.
@@ -139,45 +139,46 @@ impl Transaction {
         new_id: impl FnOnce() -> Result<ProducerId, ErrorCode>,
         now: Timestamp,
     ) -> Result<EndDecision, ErrorCode> {
-        let (own, state) = (self.producer(), self.facts.state);
+        let (current, state) = (self.producer(), self.facts.state);
         let is_version_2 = rules == TransactionRules::Version2;
         // Check whether the producer is retrying after a lost response, in which case the coordinator has already bumped the
         // producer's epoch.
-        let is_next_id = Some(producer.id) == self.previous_id && is_exhausted(producer.epoch) && own.epoch.0 == 0;
-        let is_repeated = is_version_2 && (is_next_id || own.epoch.0 == producer.epoch.0 + 1);
-        if own.id != producer.id && !is_next_id {
+        let is_next_id = Some(producer.id) == self.previous_id && is_exhausted(producer.epoch) && current.epoch.0 == 0;
+        let is_repeated = is_version_2 && (is_next_id || current.epoch.0 == producer.epoch.0 + 1);
+        if current.id != producer.id && !is_next_id {
             return Err(ErrorCode::InvalidProducerIdMapping);
         }
-        let is_present = own.epoch == producer.epoch;
+        let is_current = current.epoch == producer.epoch;
         let is_valid = match state {
-            TransactionState::Empty | TransactionState::Ongoing => is_present,
-            _ => is_present || is_repeated,
+            TransactionState::Empty | TransactionState::Ongoing => is_current,
+            _ => is_current || is_repeated,
         };
         if !is_valid {
             return Err(ErrorCode::ProducerFenced);
         }
-        let has_same_end = state.is_commit() == Some(is_commit);
+        let has_same_result = state.is_commit() == Some(is_commit);
         match state {
             TransactionState::Ongoing => {}
-            TransactionState::PrepareCommit | TransactionState::PrepareAbort if has_same_end => {
+            TransactionState::PrepareCommit | TransactionState::PrepareAbort if has_same_result => {
                 return Err(ErrorCode::ConcurrentTransactions);
             }
             // In transaction version 2, the producer epoch shows whether a request is a retry or ends an empty transaction. In
             // earlier transaction versions, the epoch does not change, so the coordinator treats a late request from an earlier
             // transaction as a retry.
-            _ if has_same_end && (is_repeated || !is_version_2) => return Ok(EndDecision::AlreadyEnded(own)),
+            _ if has_same_result && (is_repeated || !is_version_2) => return Ok(EndDecision::AlreadyEnded(current)),
             // A producer may abort an empty transaction, because after a failed send it cannot know whether the partition leader
             // has added the partition to the transaction.
             _ if is_version_2 && !is_commit && !is_repeated && !state.is_prepared() => {}
             _ => return Err(ErrorCode::InvalidTxnState),
         }
-        let next_id = if is_version_2 && is_exhausted(own.epoch) { Some(new_id()?) } else { None };
+        let next_id = if is_version_2 && is_exhausted(current.epoch) { Some(new_id()?) } else { None };
         Ok(EndDecision::Prepare(Box::new(Self { next_id, ..self.prepared(is_commit, is_version_2, now) })))
     }
 
     fn prepared(&self, is_commit: bool, is_version_2: bool, now: Timestamp) -> Self {
-        let own = self.producer();
-        let (producer, previous_epoch) = if is_version_2 { (own.bumped(), Some(own.epoch)) } else { (own, self.previous_epoch) };
+        let current = self.producer();
+        let (producer, previous_epoch) =
+            if is_version_2 { (current.bumped(), Some(current.epoch)) } else { (current, self.previous_epoch) };
         let state = if is_commit { TransactionState::PrepareCommit } else { TransactionState::PrepareAbort };
         let started = self.facts.started.or(Some(now));
         let facts = TransactionFacts { producer, state, started, ..self.facts.clone() };
@@ -220,7 +221,7 @@ impl Transaction {
     pub fn completed(&self, now: Timestamp) -> Self {
         let is_commit = self.facts.state == TransactionState::PrepareCommit;
         let state = if is_commit { TransactionState::CompleteCommit } else { TransactionState::CompleteAbort };
-        let producer = self.after_end();
+        let producer = self.next_producer();
         let facts = TransactionFacts { producer, state, partitions: Vec::new(), ..self.facts.clone() };
         let previous_id = self.next_id.map(|_| self.producer().id).or(self.previous_id);
         Self { facts, previous_id, next_id: None, updated: now, ..self.clone() }
@@ -228,7 +229,7 @@ impl Transaction {
 
     /// Returns the producer ID and epoch for the next transaction.
     #[must_use]
-    pub fn after_end(&self) -> ProducerIdentity {
+    pub fn next_producer(&self) -> ProducerIdentity {
         self.next_id.map_or(self.producer(), |id| ProducerIdentity { id, epoch: ProducerEpoch::default() })
     }
 }

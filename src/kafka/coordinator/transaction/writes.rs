@@ -16,12 +16,12 @@ use super::TransactionCoordinator;
 use super::records;
 use super::state::Transaction;
 use crate::coordinator::context::CoordinatorContext;
-use crate::coordinator::runtime::{self, Loaded, ParkedWrite, PendingReply, RuntimeTimer, ShardState};
+use crate::coordinator::runtime::{self, DelayedWrite, LoadStatus, PendingReply, RuntimeTimer, ShardState};
 use tribunal_model::error::{ErrorCode, StorageError};
 use tribunal_model::event::{TransactionFact, TransactionalId, offsets_partition};
 use tribunal_model::ids::{LeaderEpoch, PartitionIndex, TopicPartition};
 use tribunal_model::record::RecordBatch;
-use tribunal_model::time::{Instant, Trail};
+use tribunal_model::time::{CausalContext, Instant};
 
 /// The transactions stored in one partition of `__transaction_state`.
 #[derive(Clone, Debug, Default)]
@@ -32,9 +32,9 @@ pub(super) struct TransactionShard {
 #[derive(Clone, Debug, Default)]
 pub(super) struct TransactionEntry {
     /// The committed state of the transactional ID, or `None` while its first record is being written.
-    pub(super) now: Option<Transaction>,
+    pub(super) current: Option<Transaction>,
     /// Whether a state change is being written.
-    pub(super) is_changing: bool,
+    pub(super) has_pending_transition: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -46,7 +46,7 @@ pub(super) enum TransactionTimer {
     /// Fires when the coordinator should retry sending markers or recording the transaction's completion.
     Markers(TransactionalId),
     /// Fires when the coordinator should check for timed-out transactions.
-    TimeOut,
+    Timeout,
     /// Fires when the coordinator should check for expired transactional IDs.
     Expiry,
 }
@@ -55,7 +55,7 @@ impl From<RuntimeTimer> for TransactionTimer {
     fn from(timer: RuntimeTimer) -> Self {
         match timer {
             RuntimeTimer::Load(partition) => Self::Load(partition),
-            RuntimeTimer::Commit(number) => Self::Commit(number),
+            RuntimeTimer::Commit(write_id) => Self::Commit(write_id),
         }
     }
 }
@@ -76,9 +76,9 @@ impl ShardState for TransactionShard {
     fn replay(&mut self, batch: &RecordBatch) -> Result<(), StorageError> {
         for record in &batch.records {
             let key = record.key.as_ref().ok_or(StorageError::Truncated("transaction record"))?;
-            let (id, now) = records::decode(key, record.value.as_ref())?;
-            if now.is_some() {
-                self.transactions.insert(id, TransactionEntry { now, is_changing: false });
+            let (id, current) = records::decode(key, record.value.as_ref())?;
+            if current.is_some() {
+                self.transactions.insert(id, TransactionEntry { current, has_pending_transition: false });
             } else {
                 self.transactions.remove(&id);
             }
@@ -105,7 +105,7 @@ impl TransactionCoordinator {
             return;
         }
         self.resign(partition, ctx);
-        if !self.runtime.begin(partition, epoch, TransactionShard::default(), ctx) {
+        if !self.runtime.begin_load(partition, epoch, TransactionShard::default(), ctx) {
             return;
         }
         self.schedule_checks(ctx);
@@ -114,12 +114,12 @@ impl TransactionCoordinator {
     /// Unloads the transactions in a partition of `__transaction_state` after its leader or leader epoch has changed. The next
     /// coordinator completes any prepared transactions.
     pub fn resign(&mut self, partition: TopicPartition, ctx: &mut CoordinatorContext<'_, '_>) {
-        let Some((shard, lost)) = self.runtime.release(partition) else { return };
-        for write in lost {
-            refuse(write.on_commit.reply, write.trail, ErrorCode::NotCoordinator, ctx);
+        let Some((shard, abandoned)) = self.runtime.unload(partition) else { return };
+        for write in abandoned {
+            reject(write.on_commit.reply, write.causal_context, ErrorCode::NotCoordinator, ctx);
         }
         for id in shard.transactions.keys() {
-            self.awaited.remove(id);
+            self.pending_markers.remove(id);
             self.runtime.timers.cancel(TransactionTimer::Markers(id.clone()));
         }
         ctx.emit(TransactionFact::TransactionsUnloaded { partition });
@@ -135,7 +135,7 @@ impl TransactionCoordinator {
         }
         let (topic, partitions) = ctx.transactions_topic.ok_or(ErrorCode::CoordinatorNotAvailable)?;
         let partition = Self::partition_for(id, partitions);
-        self.runtime.serves(partition).map(|()| TopicPartition::new(topic, partition))
+        self.runtime.ensure_active(partition).map(|()| TopicPartition::new(topic, partition))
     }
 
     pub(super) fn entry(&self, shard: TopicPartition, id: &TransactionalId) -> Option<&TransactionEntry> {
@@ -154,9 +154,15 @@ impl TransactionCoordinator {
         ctx: &mut CoordinatorContext<'_, '_>,
     ) -> Result<(), ErrorCode> {
         let end = runtime::append(shard, [records::encode(id, next.as_ref())], ctx)?;
-        let known = self.runtime.shards.get_mut(&shard.partition).expect("only the partition's coordinator writes to it");
-        known.transactions.entry(id.clone()).or_default().is_changing = true;
-        self.runtime.park(shard, end, TransactionChange { id: id.clone(), next, reply }, ctx.config.request_timeout, ctx);
+        let shard_state = self.runtime.shards.get_mut(&shard.partition).expect("only the partition's coordinator writes to it");
+        shard_state.transactions.entry(id.clone()).or_default().has_pending_transition = true;
+        self.runtime.delay_until_committed(
+            shard,
+            end,
+            TransactionChange { id: id.clone(), next, reply },
+            ctx.config.request_timeout,
+            ctx,
+        );
         self.complete_committed_writes(shard, ctx);
         Ok(())
     }
@@ -165,8 +171,8 @@ impl TransactionCoordinator {
     /// `__transaction_state` partition advances.
     pub fn complete_committed_writes(&mut self, shard: TopicPartition, ctx: &mut CoordinatorContext<'_, '_>) {
         let Some(high_watermark) = ctx.partitions.get(shard).map(crate::replica::Partition::high_watermark) else { return };
-        for number in self.runtime.committed(shard, high_watermark) {
-            if let Some(write) = self.runtime.take_committed(number, ctx) {
+        for write_id in self.runtime.committed_writes(shard, high_watermark) {
+            if let Some(write) = self.runtime.take_committed(write_id, ctx) {
                 self.apply(write, ctx);
             }
         }
@@ -175,16 +181,16 @@ impl TransactionCoordinator {
         }
     }
 
-    fn apply(&mut self, write: ParkedWrite<TransactionChange>, ctx: &mut CoordinatorContext<'_, '_>) {
-        let ParkedWrite { partition: shard, on_commit: TransactionChange { id, next, reply }, .. } = write;
-        let Some(known) = self.runtime.shards.get_mut(&shard.partition) else { return };
+    fn apply(&mut self, write: DelayedWrite<TransactionChange>, ctx: &mut CoordinatorContext<'_, '_>) {
+        let DelayedWrite { partition: shard, on_commit: TransactionChange { id, next, reply }, .. } = write;
+        let Some(shard_state) = self.runtime.shards.get_mut(&shard.partition) else { return };
         let Some(next) = next else {
-            known.transactions.remove(&id);
+            shard_state.transactions.remove(&id);
             ctx.emit(TransactionFact::TransactionalIdExpired { id });
             return;
         };
         let facts = next.facts.clone();
-        known.transactions.insert(id.clone(), TransactionEntry { now: Some(next), is_changing: false });
+        shard_state.transactions.insert(id.clone(), TransactionEntry { current: Some(next), has_pending_transition: false });
         let is_prepared = facts.state.is_prepared();
         ctx.emit(TransactionFact::TransactionChanged { id: id.clone(), now: Arc::new(facts) });
         // The outcome is now durable, so the producer does not need to wait for the markers.
@@ -198,12 +204,12 @@ impl TransactionCoordinator {
 
     /// Discards a change that was not committed in time, so that the coordinator can serve the next request for the transactional
     /// ID. Otherwise the ID would be blocked for as long as the partition has too few replicas.
-    pub(super) fn time_out_write(&mut self, number: u64, ctx: &mut CoordinatorContext<'_, '_>) {
-        let Some(ParkedWrite { partition, trail, on_commit, .. }) = self.runtime.writes.remove(&number) else { return };
+    pub(super) fn time_out_write(&mut self, write_id: u64, ctx: &mut CoordinatorContext<'_, '_>) {
+        let Some(DelayedWrite { partition, causal_context, on_commit, .. }) = self.runtime.writes.remove(&write_id) else { return };
         let TransactionChange { id, next, reply } = on_commit;
         if let Some(shard) = self.runtime.shards.get_mut(&partition.partition) {
             match shard.transactions.get_mut(&id) {
-                Some(entry) if entry.now.is_some() => entry.is_changing = false,
+                Some(entry) if entry.current.is_some() => entry.has_pending_transition = false,
                 _ => drop(shard.transactions.remove(&id)),
             }
         }
@@ -211,24 +217,25 @@ impl TransactionCoordinator {
         if reply.is_none() && next.is_some() {
             self.begin_markers(partition, &id, ctx);
         }
-        refuse(reply, trail, ErrorCode::CoordinatorNotAvailable, ctx);
+        reject(reply, causal_context, ErrorCode::CoordinatorNotAvailable, ctx);
     }
 
     /// Loads the next chunk of a partition's log, and starts serving its transactions once the whole log is replayed and committed.
     pub(super) fn load(&mut self, shard_id: TopicPartition, ctx: &mut CoordinatorContext<'_, '_>) {
         match self.runtime.load(shard_id, ctx) {
-            Loaded::Partly => return,
-            Loaded::Unreadable => return self.resign(shard_id, ctx),
-            Loaded::Whole => {}
+            LoadStatus::InProgress => return,
+            LoadStatus::Unreadable => return self.resign(shard_id, ctx),
+            LoadStatus::Complete => {}
         }
         let Some(shard) = self.runtime.shards.get(&shard_id.partition) else { return };
         let transactions = u32::try_from(shard.transactions.len()).unwrap_or(u32::MAX);
-        let is_prepared = |entry: &TransactionEntry| entry.now.as_ref().is_some_and(|now| now.facts.state.is_prepared());
+        let is_prepared =
+            |entry: &TransactionEntry| entry.current.as_ref().is_some_and(|current| current.facts.state.is_prepared());
         let prepared = shard.transactions.iter().filter(|(_, entry)| is_prepared(entry)).map(|(id, _)| id.clone());
         let prepared: Vec<_> = prepared.collect();
         ctx.emit(TransactionFact::TransactionsLoaded { partition: shard_id, epoch: shard.epoch, transactions });
-        for (id, now) in shard.transactions.iter().filter_map(|(id, entry)| Some((id, entry.now.as_ref()?))) {
-            ctx.emit(TransactionFact::TransactionLoaded { id: id.clone(), now: Arc::new(now.facts.clone()) });
+        for (id, current) in shard.transactions.iter().filter_map(|(id, entry)| Some((id, entry.current.as_ref()?))) {
+            ctx.emit(TransactionFact::TransactionLoaded { id: id.clone(), now: Arc::new(current.facts.clone()) });
         }
         // Complete the transactions that a previous coordinator prepared, even though some partitions may already have their
         // markers.
@@ -238,9 +245,9 @@ impl TransactionCoordinator {
     }
 }
 
-fn refuse(reply: Option<PendingReply>, trail: Trail, code: ErrorCode, ctx: &mut CoordinatorContext<'_, '_>) {
+fn reject(reply: Option<PendingReply>, causal_context: CausalContext, code: ErrorCode, ctx: &mut CoordinatorContext<'_, '_>) {
     if let Some(reply) = reply {
-        ctx.resume(trail);
+        ctx.resume(causal_context);
         ctx.reply(reply.reply_to, reply.request.refused(code));
     }
 }

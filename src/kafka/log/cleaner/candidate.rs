@@ -33,8 +33,8 @@ pub struct Candidate {
 impl Candidate {
     /// Compares two cleanable logs by their dirty ratio (dirty bytes divided by total bytes).
     #[must_use]
-    pub fn compare_dirt(&self, other: &Self) -> Ordering {
-        let cross = |one: &Self, two: &Self| u128::from(one.cleanable_bytes) * u128::from(two.total_bytes);
+    pub fn compare_dirty_ratio(&self, other: &Self) -> Ordering {
+        let cross = |left: &Self, right: &Self| u128::from(left.cleanable_bytes) * u128::from(right.total_bytes);
         cross(self, other).cmp(&cross(other, self))
     }
 }
@@ -45,29 +45,30 @@ impl PartitionLog {
         if !self.config.cleanup_policy.compact || self.is_fenced() {
             return None;
         }
-        let first_dirty = self.first_dirty_now();
+        let first_dirty = self.first_dirty_offset();
         let end = self.first_uncleanable(first_dirty, high_watermark, now, disk);
-        let clean_bytes = size_of(self.closed_between(self.start_of_all(), first_dirty));
-        let cleanable_bytes = size_of(self.closed_between(first_dirty.min(end), end));
+        let clean_bytes = total_size(self.closed_between(self.first_segment_base(), first_dirty));
+        let cleanable_bytes = total_size(self.closed_between(first_dirty.min(end), end));
         let total_bytes = clean_bytes + cleanable_bytes;
         let is_dirty = self.config.min_cleanable_dirty_ratio.is_exceeded_by(cleanable_bytes, total_bytes);
-        let is_worth_it = cleanable_bytes > 0 && (is_dirty || self.is_overdue(first_dirty, now));
-        is_worth_it.then_some(Candidate { partition: self.partition(), first_dirty, end, cleanable_bytes, total_bytes })
+        let needs_cleaning = cleanable_bytes > 0 && (is_dirty || self.is_overdue(first_dirty, now));
+        needs_cleaning.then_some(Candidate { partition: self.partition(), first_dirty, end, cleanable_bytes, total_bytes })
     }
 
     /// Returns the offset at which the previous cleaning pass ended, or the log start offset if that offset is no longer within the
     /// log.
-    fn first_dirty_now(&self) -> Offset {
-        let known = self.first_dirty.filter(|first| (self.start..=self.end_offset()).contains(first));
-        known.unwrap_or(self.start)
+    fn first_dirty_offset(&self) -> Offset {
+        let checkpointed = self.first_dirty.filter(|first| (self.start..=self.end_offset()).contains(first));
+        checkpointed.unwrap_or(self.start)
     }
 
     /// Returns the base offset of the first segment that must not be cleaned.
     fn first_uncleanable(&self, first_dirty: Offset, high_watermark: Offset, now: Timestamp, disk: &mut dyn Disk) -> Offset {
         let lag = self.config.min_compaction_lag;
-        let is_young = |segment: &&Segment| segment.age_mark(disk) > now.minus(lag);
-        let young = if lag == Duration::ZERO { None } else { self.closed_from(first_dirty).find(is_young).map(Segment::base) };
-        let bound = young.unwrap_or(self.active.base()).min(high_watermark).min(self.active.base()).max(first_dirty);
+        let is_recent = |segment: &&Segment| segment.retention_timestamp(disk) > now.minus(lag);
+        let first_recent =
+            if lag == Duration::ZERO { None } else { self.closed_from(first_dirty).find(is_recent).map(Segment::base) };
+        let bound = first_recent.unwrap_or(self.active.base()).min(high_watermark).min(self.active.base()).max(first_dirty);
         // The cleanable range excludes the segment that contains `bound` and all later segments.
         self.closed_from(bound).next().map_or(self.active.base(), Segment::base)
     }
@@ -78,14 +79,14 @@ impl PartitionLog {
         if lag == Duration::MAX {
             return false;
         }
-        let firsts = self.closed_from(first_dirty).filter_map(|segment| segment.batches().first());
+        let first_batches = self.closed_from(first_dirty).filter_map(|segment| segment.batches().first());
         // Ignore batches that have no timestamp (`LogCleanerManager.maxCompactionDelay`).
-        let oldest = firsts.map(|batch| batch.max_timestamp).filter(|first| first.0 > 0).min();
+        let oldest = first_batches.map(|batch| batch.max_timestamp).filter(|first| first.0 > 0).min();
         oldest.is_some_and(|oldest| oldest < now.minus(lag))
     }
 
     /// Returns the base offset of the oldest segment, which may be below the log start offset.
-    pub(in crate::log) fn start_of_all(&self) -> Offset {
+    pub(in crate::log) fn first_segment_base(&self) -> Offset {
         self.segments().next().map_or(self.start, Segment::base)
     }
 
@@ -101,6 +102,6 @@ impl PartitionLog {
     }
 }
 
-fn size_of<'a>(segments: impl Iterator<Item = &'a Segment>) -> u64 {
+fn total_size<'a>(segments: impl Iterator<Item = &'a Segment>) -> u64 {
     segments.map(|segment| u64::from(segment.size())).sum()
 }

@@ -13,7 +13,7 @@ use tribunal_model::ids::Offset;
 
 /// The offset range and sizes of a segment, which determine how it is grouped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Sized {
+pub(super) struct SegmentSize {
     /// The base offset of the segment.
     pub(super) base: Offset,
     /// The base offset of the next segment.
@@ -25,29 +25,29 @@ pub(super) struct Sized {
 }
 
 /// Divides the segments into groups to merge. Each group is returned as a list of base offsets.
-pub(super) fn group(segments: &[Sized], config: &TopicConfig) -> Vec<Vec<Offset>> {
-    let mut runs: Vec<(Sized, Vec<Offset>)> = Vec::new();
+pub(super) fn group(segments: &[SegmentSize], config: &TopicConfig) -> Vec<Vec<Offset>> {
+    let mut groups: Vec<(SegmentSize, Vec<Offset>)> = Vec::new();
     for segment in segments {
-        match runs.last_mut().filter(|(so_far, _)| fits(so_far, segment, config)) {
-            Some((so_far, run)) => {
-                so_far.bytes += segment.bytes;
-                so_far.index_bytes.0 += segment.index_bytes.0;
-                so_far.index_bytes.1 += segment.index_bytes.1;
+        match groups.last_mut().filter(|(accumulated, _)| fits(accumulated, segment, config)) {
+            Some((accumulated, run)) => {
+                accumulated.bytes += segment.bytes;
+                accumulated.index_bytes.0 += segment.index_bytes.0;
+                accumulated.index_bytes.1 += segment.index_bytes.1;
                 run.push(segment.base);
             }
-            None => runs.push((*segment, vec![segment.base])),
+            None => groups.push((*segment, vec![segment.base])),
         }
     }
-    runs.into_iter().map(|(_, run)| run).collect()
+    groups.into_iter().map(|(_, run)| run).collect()
 }
 
-fn fits(so_far: &Sized, next: &Sized, config: &TopicConfig) -> bool {
-    let spans = next.end.previous().map_or(0, |last| last.since(so_far.base));
-    so_far.bytes + next.bytes <= config.segment_bytes
-        && so_far.index_bytes.0 + next.index_bytes.0 <= config.segment_index_bytes
-        && so_far.index_bytes.1 + next.index_bytes.1 <= config.segment_index_bytes
+fn fits(accumulated: &SegmentSize, next: &SegmentSize, config: &TopicConfig) -> bool {
+    let offset_span = next.end.previous().map_or(0, |last| last.since(accumulated.base));
+    accumulated.bytes + next.bytes <= config.segment_bytes
+        && accumulated.index_bytes.0 + next.index_bytes.0 <= config.segment_index_bytes
+        && accumulated.index_bytes.1 + next.index_bytes.1 <= config.segment_index_bytes
         // An empty segment adds no index entries, so its distance from the base offset of the segment group does not matter.
-        && (next.bytes == 0 || spans <= u64::from(i32::MAX.cast_unsigned()))
+        && (next.bytes == 0 || offset_span <= u64::from(i32::MAX.cast_unsigned()))
 }
 
 #[cfg(test)]
@@ -55,46 +55,46 @@ mod tests {
     use super::*;
     use tribunal_model::config::Profile;
 
-    fn runs(sizes: &[(u64, u64, u64)]) -> Vec<Vec<u64>> {
+    fn groups(sizes: &[(u64, u64, u64)]) -> Vec<Vec<u64>> {
         let config = TopicConfig { segment_bytes: 100, ..TopicConfig::of(Profile::Fast) };
-        let sized = |(base, end, bytes): &(u64, u64, u64)| Sized {
+        let segment_sizes = |(base, end, bytes): &(u64, u64, u64)| SegmentSize {
             base: Offset(*base),
             end: Offset(*end),
             bytes: *bytes,
             index_bytes: (8, 12),
         };
-        let segments: Vec<Sized> = sizes.iter().map(sized).collect();
+        let segments: Vec<SegmentSize> = sizes.iter().map(segment_sizes).collect();
         group(&segments, &config).into_iter().map(|run| run.into_iter().map(|base| base.0).collect()).collect()
     }
 
     #[test]
-    fn neighbours_are_grouped_while_they_fit_a_segment() {
+    fn groups_adjacent_segments_up_to_segment_size() {
         let small = [(0, 10, 40), (10, 20, 60), (20, 30, 1), (30, 40, 200), (40, 50, 5), (50, 60, 95)];
-        assert_eq!(runs(&small), [vec![0, 10], vec![20], vec![30], vec![40, 50]]);
+        assert_eq!(groups(&small), [vec![0, 10], vec![20], vec![30], vec![40, 50]]);
     }
 
     #[test]
-    fn a_run_spans_no_more_offsets_than_an_index_entry_can_name() {
-        let most = u64::from(i32::MAX.cast_unsigned());
-        assert_eq!(runs(&[(0, 10, 4), (10, most + 1, 4)]), [vec![0, 10]]);
-        assert_eq!(runs(&[(0, 10, 4), (10, most + 2, 4)]), [vec![0], vec![10]]);
-        assert_eq!(runs(&[(0, 10, 4), (10, most + 2, 0)]), [vec![0, 10]], "an empty segment has no entries");
+    fn group_span_is_limited_by_relative_offset() {
+        let max_span = u64::from(i32::MAX.cast_unsigned());
+        assert_eq!(groups(&[(0, 10, 4), (10, max_span + 1, 4)]), [vec![0, 10]]);
+        assert_eq!(groups(&[(0, 10, 4), (10, max_span + 2, 4)]), [vec![0], vec![10]]);
+        assert_eq!(groups(&[(0, 10, 4), (10, max_span + 2, 0)]), [vec![0, 10]], "an empty segment has no entries");
     }
 
     #[test]
-    fn neighbours_are_grouped_while_their_indexes_fit_an_index() {
+    fn groups_adjacent_segments_up_to_index_size() {
         let config = TopicConfig { segment_bytes: 100, segment_index_bytes: 24, ..TopicConfig::of(Profile::Fast) };
-        let runs = |index_bytes: [(u64, u64); 3]| {
+        let groups = |index_bytes: [(u64, u64); 3]| {
             let numbered = index_bytes.into_iter().zip(0_u64..);
-            let sized = numbered.map(|(index_bytes, number)| Sized {
+            let segment_sizes = numbered.map(|(index_bytes, number)| SegmentSize {
                 base: Offset(10 * number),
                 end: Offset(10 * number + 10),
                 bytes: 1,
                 index_bytes,
             });
-            group(&sized.collect::<Vec<_>>(), &config).into_iter().map(|run| run.len()).collect::<Vec<_>>()
+            group(&segment_sizes.collect::<Vec<_>>(), &config).into_iter().map(|run| run.len()).collect::<Vec<_>>()
         };
-        assert_eq!(runs([(8, 12), (16, 12), (8, 0)]), [2, 1], "three entries of eight bytes fit the offset index");
-        assert_eq!(runs([(8, 12), (8, 12), (0, 12)]), [2, 1], "two of twelve the time index");
+        assert_eq!(groups([(8, 12), (16, 12), (8, 0)]), [2, 1], "three entries of eight bytes fit the offset index");
+        assert_eq!(groups([(8, 12), (8, 12), (0, 12)]), [2, 1], "two of twelve the time index");
     }
 }

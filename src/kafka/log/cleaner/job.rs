@@ -24,7 +24,7 @@ use tribunal_model::sorted::{SortedMap, SortedSet};
 
 use super::CleanerRules;
 use super::candidate::Candidate;
-use super::group::{Sized, group};
+use super::group::{SegmentSize, group};
 use super::map::OffsetMap;
 use super::run::{CleaningInput, VerifiedBatch};
 use crate::log::PartitionLog;
@@ -33,16 +33,16 @@ use tribunal_model::context::Context;
 use tribunal_model::error::StorageError;
 use tribunal_model::event::LogFact;
 use tribunal_model::ids::{Offset, ProducerId, TopicPartition};
-use tribunal_model::record::{each_record, unpack};
+use tribunal_model::record::{decompress_batch, each_record};
 use tribunal_model::time::Timestamp;
 
 /// The state of an ongoing cleaning pass.
 #[derive(Clone, Debug)]
 pub struct Cleaning {
-    plan: Candidate,
+    candidate: Candidate,
     rules: CleanerRules,
     /// The number of times that the log had been truncated when the cleaning pass began.
-    cuts: u64,
+    truncations: u64,
     map: OffsetMap,
     phase: CleaningPhase,
     /// With `tombstone-clock = segment-mtime`, the cleaner retains tombstones in segments that were modified after this time.
@@ -55,9 +55,9 @@ pub struct Cleaning {
 enum CleaningPhase {
     /// The base offsets of the segments that have not been read into the offset map yet.
     Mapping(VecDeque<Offset>),
-    Running {
+    Rewriting {
         /// The groups of adjacent segments that have not been cleaned yet.
-        runs: VecDeque<Vec<Offset>>,
+        segment_groups: VecDeque<Vec<Offset>>,
         /// The last offset of each producer's last batch.
         producers: SortedMap<ProducerId, Offset>,
         /// The producers that have an open transaction in the part of the log that has been cleaned so far.
@@ -81,16 +81,20 @@ pub enum Progress {
 impl Cleaning {
     /// Starts cleaning a log.
     #[must_use]
-    pub fn begin(plan: Candidate, rules: CleanerRules, log: &PartitionLog, cx: &mut Context<'_>) -> Self {
-        assert_eq!(plan.partition, log.partition(), "the cleaning plan must belong to this log");
-        cx.emit(LogFact::CleaningStarted { partition: plan.partition, first_dirty: plan.first_dirty, end: plan.end });
-        let dirty = log.closed_between(plan.first_dirty, plan.end).map(crate::log::segment::Segment::base).collect();
-        let last_clean = log.closed_between(log.start_of_all(), plan.first_dirty).last();
+    pub fn begin(candidate: Candidate, rules: CleanerRules, log: &PartitionLog, cx: &mut Context<'_>) -> Self {
+        assert_eq!(candidate.partition, log.partition(), "the cleaning plan must belong to this log");
+        cx.emit(LogFact::CleaningStarted {
+            partition: candidate.partition,
+            first_dirty: candidate.first_dirty,
+            end: candidate.end,
+        });
+        let dirty = log.closed_between(candidate.first_dirty, candidate.end).map(crate::log::segment::Segment::base).collect();
+        let last_clean = log.closed_between(log.first_segment_base(), candidate.first_dirty).last();
         let mtime_horizon = last_clean.map_or(Timestamp(0), |segment| segment.modified(cx).minus(log.config.delete_retention));
         Self {
-            plan,
+            candidate,
             rules,
-            cuts: log.cuts,
+            truncations: log.truncations,
             map: OffsetMap::new(rules.map_keys),
             phase: CleaningPhase::Mapping(dirty),
             mtime_horizon,
@@ -101,18 +105,18 @@ impl Cleaning {
 
     #[must_use]
     pub fn partition(&self) -> TopicPartition {
-        self.plan.partition
+        self.candidate.partition
     }
 
     /// Performs the next step of the cleaning pass. If a disk operation fails, fences the log and returns the error.
     pub fn step(&mut self, log: &mut PartitionLog, cx: &mut Context<'_>) -> Result<Progress, StorageError> {
         // After a truncation, the offsets selected for cleaning may hold different records.
-        if log.cuts != self.cuts || log.is_fenced() || !log.config.cleanup_policy.compact {
+        if log.truncations != self.truncations || log.is_fenced() || !log.config.cleanup_policy.compact {
             return Ok(Progress::Aborted);
         }
         match self.try_step(log, cx) {
-            Err(why @ (StorageError::Corrupt { .. } | StorageError::Truncated(_))) => {
-                cx.emit(LogFact::CleaningFailed { partition: self.plan.partition, why: Arc::new(why.to_string()) });
+            Err(error @ (StorageError::Corrupt { .. } | StorageError::Truncated(_))) => {
+                cx.emit(LogFact::CleaningFailed { partition: self.candidate.partition, why: Arc::new(error.to_string()) });
                 Ok(Progress::Failed)
             }
             done => done,
@@ -126,24 +130,24 @@ impl Cleaning {
                     Some(base) => self.map_segment(log, base, cx)?,
                     None => true,
                 };
-                let is_over = matches!(&self.phase, CleaningPhase::Mapping(bases) if bases.is_empty());
-                if is_full || is_over {
-                    let (runs, producers) = (self.runs(log), log.last_of_producers());
-                    self.phase = CleaningPhase::Running { runs, producers, in_transaction: SortedSet::new() };
+                let is_finished = matches!(&self.phase, CleaningPhase::Mapping(bases) if bases.is_empty());
+                if is_full || is_finished {
+                    let (segment_groups, producers) = (self.segment_groups(log), log.last_offsets_by_producer());
+                    self.phase = CleaningPhase::Rewriting { segment_groups, producers, in_transaction: SortedSet::new() };
                 }
                 Ok(Progress::Continues)
             }
-            CleaningPhase::Running { runs, producers, in_transaction } => {
-                let Some(run) = runs.pop_front() else { return Ok(self.finish(log, cx)) };
+            CleaningPhase::Rewriting { segment_groups, producers, in_transaction } => {
+                let Some(run) = segment_groups.pop_front() else { return Ok(self.finish(log, cx)) };
                 let mut input = CleaningInput {
                     map: &self.map,
                     producers,
                     in_transaction,
                     rules: &self.rules,
-                    end: self.plan.end,
+                    end: self.candidate.end,
                     mtime_horizon: self.mtime_horizon,
                 };
-                let (before, after) = log.clean_run(&run, &mut input, cx)?;
+                let (before, after) = log.clean_segments(&run, &mut input, cx)?;
                 self.bytes_before += before;
                 self.bytes_after += after;
                 Ok(Progress::Continues)
@@ -157,14 +161,15 @@ impl Cleaning {
     /// segments. In that mode, a segment that has more offsets than the map can hold also results in [`StorageError::Corrupt`].
     fn map_segment(&mut self, log: &PartitionLog, base: Offset, cx: &mut Context<'_>) -> Result<bool, StorageError> {
         let Some(segment) = log.segments_from(base).next().filter(|segment| segment.base() == base) else { return Ok(false) };
-        let (from, end) = (self.plan.first_dirty.max(log.start_offset()), segment.end());
+        let (from, end) = (self.candidate.first_dirty.max(log.start_offset()), segment.end());
         if self.rules.partial_map == Switch::Off && end.since(base) > self.map.remaining() {
-            let (offsets, room) = (end.since(base), self.rules.map_keys);
-            if offsets <= room {
+            let (offsets, capacity) = (end.since(base), self.rules.map_keys);
+            if offsets <= capacity {
                 return Ok(true); // The segment will fit into the offset map in the next cleaning pass.
             }
-            let why = format!("the segment at offset {base} has {offsets} offsets, but the offset map holds only {room} keys");
-            return Err(StorageError::Corrupt { what: "cleaning", why });
+            let reason =
+                format!("the segment at offset {base} has {offsets} offsets, but the offset map holds only {capacity} keys");
+            return Err(StorageError::Corrupt { what: "cleaning", why: reason });
         }
         for stored in segment.batches_from(from) {
             let VerifiedBatch { header, bytes: batch } = segment.read_verified(stored, cx)?;
@@ -172,7 +177,7 @@ impl Cleaning {
             // key could collide with the key of a data record (KAFKA-14055). Aborted records are skipped too, because they must not
             // supersede committed records.
             if !header.attributes.is_control() && !log.is_aborted(&header) {
-                let unpacked = unpack(&header, &batch)?;
+                let unpacked = decompress_batch(&header, &batch)?;
                 let mut fits = true;
                 each_record(&header, &unpacked, |record| {
                     // The first batch may start before the first dirty offset.
@@ -197,19 +202,19 @@ impl Cleaning {
 
     /// Returns the end offset of this cleaning pass: the offset after the last record in the offset map.
     fn end(&self) -> Offset {
-        self.map.latest().map_or(self.plan.first_dirty, Offset::next).max(self.plan.first_dirty)
+        self.map.latest().map_or(self.candidate.first_dirty, Offset::next).max(self.candidate.first_dirty)
     }
 
     /// Divides the segments into groups to merge. The groups include the clean part of the log, because newer records may have
     /// superseded records in that part.
-    fn runs(&self, log: &PartitionLog) -> VecDeque<Vec<Offset>> {
-        let sized = |segment: &crate::log::segment::Segment| Sized {
+    fn segment_groups(&self, log: &PartitionLog) -> VecDeque<Vec<Offset>> {
+        let to_size = |segment: &crate::log::segment::Segment| SegmentSize {
             base: segment.base(),
             end: segment.end(),
             bytes: u64::from(segment.size()),
             index_bytes: segment.index_bytes(),
         };
-        let segments: Vec<Sized> = log.closed_between(log.start_of_all(), self.end()).map(sized).collect();
+        let segments: Vec<SegmentSize> = log.closed_between(log.first_segment_base(), self.end()).map(to_size).collect();
         group(&segments, &log.config).into()
     }
 
@@ -218,14 +223,14 @@ impl Cleaning {
         assert!(end <= log.end_offset(), "cleaned segments must be within the log");
         log.first_dirty = Some(end);
         let (bytes_before, bytes_after) = (self.bytes_before, self.bytes_after);
-        cx.emit(LogFact::CleaningFinished { partition: self.plan.partition, end, bytes_before, bytes_after });
+        cx.emit(LogFact::CleaningFinished { partition: self.candidate.partition, end, bytes_before, bytes_after });
         Progress::Finished
     }
 }
 
 impl PartitionLog {
     /// Returns the last offset of each producer's last batch.
-    fn last_of_producers(&self) -> SortedMap<ProducerId, Offset> {
-        self.segments().flat_map(|segment| segment.produced().iter().map(|batch| (batch.id, batch.last))).collect()
+    fn last_offsets_by_producer(&self) -> SortedMap<ProducerId, Offset> {
+        self.segments().flat_map(|segment| segment.producer_batches().iter().map(|batch| (batch.id, batch.last))).collect()
     }
 }

@@ -17,20 +17,20 @@ use tribunal_model::ids::Offset;
 /// The offset map for one cleaning pass.
 #[derive(Clone, Debug)]
 pub(super) struct OffsetMap {
-    newest: SortedMap<Bytes, Offset>,
-    most_keys: u64,
+    offsets: SortedMap<Bytes, Offset>,
+    max_keys: u64,
     latest: Option<Offset>,
 }
 
 impl OffsetMap {
-    /// Creates an empty map that can hold `most_keys` keys. The capacity is always at least one.
-    pub(super) fn new(most_keys: u64) -> Self {
-        Self { newest: SortedMap::new(), most_keys: most_keys.max(1), latest: None }
+    /// Creates an empty map that can hold `max_keys` keys. The capacity is always at least one.
+    pub(super) fn new(max_keys: u64) -> Self {
+        Self { offsets: SortedMap::new(), max_keys: max_keys.max(1), latest: None }
     }
 
     /// Returns the number of additional keys that the map can hold.
     pub(super) fn remaining(&self) -> u64 {
-        self.most_keys.saturating_sub(self.newest.len() as u64)
+        self.max_keys.saturating_sub(self.offsets.len() as u64)
     }
 
     /// Stores `offset` as the latest offset of `key`. Returns `false` if the map is full, even if it already contains the key.
@@ -39,7 +39,7 @@ impl OffsetMap {
             return false;
         }
         assert!(self.latest.is_none_or(|latest| latest < offset), "records must be added in offset order");
-        self.newest.insert(key, offset);
+        self.offsets.insert(key, offset);
         self.latest = Some(offset);
         true
     }
@@ -55,8 +55,8 @@ impl OffsetMap {
     }
 
     /// Returns the latest offset of `key`.
-    pub(super) fn newest(&self, key: &[u8]) -> Option<Offset> {
-        self.newest.get(key).copied()
+    pub(super) fn get(&self, key: &[u8]) -> Option<Offset> {
+        self.offsets.get(key).copied()
     }
 }
 
@@ -65,14 +65,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_newest_offset_of_a_key_is_kept_until_there_is_no_room() {
+    fn keeps_latest_offset_per_key_until_full() {
         let mut map = OffsetMap::new(2);
         let key = |name: &'static str| Bytes::from_static(name.as_bytes());
         assert!(map.put(key("a"), Offset(3)));
         assert!(map.put(key("a"), Offset(4)));
         assert!(map.put(key("b"), Offset(6)));
         assert!(!map.put(key("a"), Offset(7)), "it is full: not even a key that it knows is taken");
-        assert_eq!((map.newest(b"a"), map.newest(b"b"), map.newest(b"c")), (Some(Offset(4)), Some(Offset(6)), None));
+        assert_eq!((map.get(b"a"), map.get(b"b"), map.get(b"c")), (Some(Offset(4)), Some(Offset(6)), None));
         assert_eq!(map.latest(), Some(Offset(6)));
         map.advance(Offset(9));
         map.advance(Offset(8));

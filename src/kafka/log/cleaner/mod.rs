@@ -38,7 +38,7 @@
 //! | `run` | choosing the records and batches to retain |
 //! | `swap` | recovering from a crash during a segment swap |
 //!
-//! Tests: golden scripts in `tests/machines/golden/cleaner`, `tests/machines/log_keeping.rs`; property tests in
+//! Tests: golden scripts in `tests/machines/golden/cleaner`, `tests/machines/log_cleanup.rs`; property tests in
 //! `tests/machines/properties/cleaner.rs`; comparisons with Apache Kafka in `tests/machines/cleaning_vectors.rs`.
 
 mod candidate;

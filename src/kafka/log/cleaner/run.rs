@@ -30,15 +30,15 @@ use bytes::{Bytes, BytesMut};
 use super::CleanerRules;
 use super::map::OffsetMap;
 use crate::log::PartitionLog;
-use crate::log::producers::Produced;
-use crate::log::reading::is_another;
+use crate::log::producers::BatchMetadata;
+use crate::log::reading::is_different_batch;
 use crate::log::segment::{Segment, StoredBatch};
 use tribunal_model::config::TombstoneClock;
 use tribunal_model::context::{Context, Disk};
 use tribunal_model::error::StorageError;
 use tribunal_model::event::{CleanedFacts, CleaningReason, LogFact};
 use tribunal_model::ids::{Offset, ProducerId};
-use tribunal_model::record::clean::{BatchRule, SeenRecord, clean, keep_until};
+use tribunal_model::record::clean::{BatchRetention, SeenRecord, clean, with_delete_horizon};
 use tribunal_model::record::{BatchHeader, verify};
 use tribunal_model::time::Timestamp;
 
@@ -80,28 +80,28 @@ impl PartitionLog {
     ///
     /// Tests: `tests/machines/golden/cleaner/the_newest_value_of_each_key_stays.script`,
     /// `tests/machines/golden/cleaner/a_tombstone_stays_until_its_delete_horizon.script`.
-    pub(super) fn clean_run(
+    pub(super) fn clean_segments(
         &mut self,
         bases: &[Offset],
         input: &mut CleaningInput<'_>,
         cx: &mut Context<'_>,
     ) -> Result<(u64, u64), StorageError> {
         let Some(positions) = self.positions_of(bases) else { return Ok((0, 0)) };
-        let run: Vec<Arc<Segment>> = self.closed.get(positions.clone()).unwrap_or_default().to_vec();
-        let (Some(first), Some(last)) = (run.first(), run.last()) else { return Ok((0, 0)) };
+        let segments: Vec<Arc<Segment>> = self.closed.get(positions.clone()).unwrap_or_default().to_vec();
+        let (Some(first), Some(last)) = (segments.first(), segments.last()) else { return Ok((0, 0)) };
         // The new segment contains old records, so its file inherits the modification time of the last old segment.
         let modified = last.modified(cx);
         // Do not treat a corrupt batch as a disk failure. The log stays in use but is no longer cleaned.
-        let new = match self.write_new(&run, first.base()..last.end(), input, cx) {
-            Err(why @ (StorageError::Corrupt { .. } | StorageError::Truncated(_))) => return Err(why),
-            other => self.fencing(other, cx)?,
+        let new = match self.write_cleaned_segment(&segments, first.base()..last.end(), input, cx) {
+            Err(error @ (StorageError::Corrupt { .. } | StorageError::Truncated(_))) => return Err(error),
+            other => self.fence_on_error(other, cx)?,
         };
         let (before, after) = (new.facts.bytes_before, new.facts.bytes_after);
         // When a fetch response lists an aborted transaction, the consumer skips that producer's records until it sees the marker.
         // If the marker has been removed, the consumer would skip all of the producer's later records.
-        Arc::make_mut(&mut self.producers).forget_markers(&new.facts.dropped.iter().map(|(offset, _)| *offset).collect::<Vec<_>>());
+        Arc::make_mut(&mut self.producers).remove_markers(&new.facts.dropped.iter().map(|(offset, _)| *offset).collect::<Vec<_>>());
         let swapped = self.swap_in(positions, new, modified, cx);
-        self.fencing(swapped, cx)?;
+        self.fence_on_error(swapped, cx)?;
         Ok((before, after))
     }
 
@@ -113,15 +113,15 @@ impl PartitionLog {
         Some(first..last + 1)
     }
 
-    fn write_new(
+    fn write_cleaned_segment(
         &self,
-        run: &[Arc<Segment>],
+        segments: &[Arc<Segment>],
         offsets: Range<Offset>,
         input: &mut CleaningInput<'_>,
         cx: &mut Context<'_>,
     ) -> Result<NewSegment, StorageError> {
         let Range { start: base, end } = offsets;
-        let segment = Segment::cleaned(self.location.folder(), base, cx.wall());
+        let segment = Segment::cleaned(self.location.partition_dir(), base, cx.wall());
         segment.delete(cx)?; // Remove any files left by an earlier attempt.
         segment.create(cx)?;
         let facts = CleanedFacts {
@@ -132,22 +132,22 @@ impl PartitionLog {
             kept: 0,
             dropped: Vec::new(),
             horizons: Vec::new(),
-            bytes_before: run.iter().map(|segment| u64::from(segment.size())).sum(),
+            bytes_before: segments.iter().map(|segment| u64::from(segment.size())).sum(),
             bytes_after: 0,
         };
         let mut new = NewSegment { segment, unwritten: BytesMut::new(), facts };
-        for old in run {
-            let mtime_keeps = match input.rules.tombstone_clock {
+        for old in segments {
+            let retain_by_mtime = match input.rules.tombstone_clock {
                 TombstoneClock::BatchHorizon => None,
                 TombstoneClock::SegmentMtime => Some(old.modified(cx) > input.mtime_horizon),
             };
             for stored in old.batches() {
                 let batch = old.read_verified(stored, cx)?;
-                self.clean_batch(&batch, mtime_keeps, input, &mut new, cx)?;
+                self.clean_batch(&batch, retain_by_mtime, input, &mut new, cx)?;
             }
         }
         new.write(cx)?;
-        new.segment.note_closed();
+        new.segment.close_in_memory();
         new.facts.bytes_after = u64::from(new.segment.size());
         assert_eq!(new.segment.end(), end, "the cleaner must retain at least the header of a run's last batch");
         Ok(new)
@@ -156,36 +156,37 @@ impl PartitionLog {
     fn clean_batch(
         &self,
         batch: &VerifiedBatch,
-        mtime_keeps: Option<bool>,
+        retain_by_mtime: Option<bool>,
         input: &mut CleaningInput<'_>,
         new: &mut NewSegment,
         cx: &mut Context<'_>,
     ) -> Result<(), StorageError> {
         let VerifiedBatch { header, bytes: batch } = batch;
         let now = cx.wall();
-        let is_due = match mtime_keeps {
-            Some(keeps) => !keeps,
+        let is_past_horizon = match retain_by_mtime {
+            Some(retain) => !retain,
             None => header.delete_horizon().is_some_and(|horizon| now >= horizon),
         };
         // A tombstone's delete horizon is set when the tombstone survives its first cleaning pass. Consumers then have
         // `delete.retention.ms` to read the tombstone after the older records with its key are gone (KIP-534).
-        let horizon = mtime_keeps.is_none().then(|| now.plus(self.config.delete_retention));
-        let rule = if self.starts_epoch(header, input) { BatchRule::KeepEmptied } else { batch_rule(header, new.facts.end, input) };
+        let horizon = retain_by_mtime.is_none().then(|| now.plus(self.config.delete_retention));
+        let rule =
+            if self.starts_epoch(header, input) { BatchRetention::KeepEmptied } else { batch_rule(header, new.facts.end, input) };
         // If `keeps_horizons` is off, the cleaner ignores the stored delete horizon, treats the batch as never cleaned and assigns
         // a new horizon.
         let old = if input.rules.keeps_horizons.is_on() { *header } else { header.without_delete_horizon() };
         let is_control = header.attributes.is_control();
-        let has_batches = note_transaction(header, input);
+        let has_batches = track_transaction(header, input);
         let is_empty_transaction = is_control && !has_batches;
-        if is_empty_transaction && !is_due && header.count > 0 {
+        if is_empty_transaction && !is_past_horizon && header.count > 0 {
             // The transaction marker gets a delete horizon, just like a tombstone. The delay gives a consumer that has read part of
             // the transaction enough time to reach the marker.
             new.facts.kept += old.count;
             let Some(horizon) = horizon.filter(|_| !old.attributes.has_delete_horizon()) else {
-                return self.keep(batch, new, input, cx);
+                return self.retain_batch(batch, new, input, cx);
             };
             new.facts.horizons.push((old.base_offset, horizon));
-            return self.keep(&keep_until(&old, batch, horizon)?, new, input, cx);
+            return self.retain_batch(&with_delete_horizon(&old, batch, horizon)?, new, input, cx);
         }
         let dropped = &mut new.facts.dropped;
         let is_aborted = self.is_aborted(header);
@@ -194,19 +195,19 @@ impl PartitionLog {
                 dropped.extend(is_empty_transaction.then_some((record.offset, CleaningReason::Tombstone)));
                 return !is_empty_transaction;
             }
-            let newest = record.key.and_then(|key| input.map.newest(key));
-            let superseded = (input.rules.why_dropped)(record, newest, input.map.latest(), is_due);
-            let why = if is_aborted { Some(CleaningReason::Aborted) } else { superseded };
-            dropped.extend(why.map(|why| (record.offset, why)));
-            why.is_none()
+            let newest = record.key.and_then(|key| input.map.get(key));
+            let superseded = (input.rules.why_dropped)(record, newest, input.map.latest(), is_past_horizon);
+            let reason = if is_aborted { Some(CleaningReason::Aborted) } else { superseded };
+            dropped.extend(reason.map(|reason| (record.offset, reason)));
+            reason.is_none()
         })?;
         new.facts.kept += cleaned.kept;
         new.facts.horizons.extend(cleaned.new_horizon.map(|horizon| (header.base_offset, horizon)));
-        cleaned.bytes.map_or(Ok(()), |bytes| self.keep(&bytes, new, input, cx))
+        cleaned.bytes.map_or(Ok(()), |bytes| self.retain_batch(&bytes, new, input, cx))
     }
 
     /// Appends a batch to the new segment.
-    fn keep(
+    fn retain_batch(
         &self,
         bytes: &Bytes,
         new: &mut NewSegment,
@@ -214,7 +215,7 @@ impl PartitionLog {
         cx: &mut Context<'_>,
     ) -> Result<(), StorageError> {
         let header = BatchHeader::parse(bytes)?;
-        new.segment.add(&header, Produced::of(&header, bytes), self.config.index_interval_bytes);
+        new.segment.add(&header, BatchMetadata::from_batch(&header, bytes), self.config.index_interval_bytes);
         new.unwritten.extend_from_slice(bytes);
         if new.unwritten.len() as u64 >= input.rules.buffer_bytes { new.write(cx) } else { Ok(()) }
     }
@@ -245,16 +246,16 @@ impl PartitionLog {
         segment.set_modified(modified, cx)?;
         // Mark the log as sparse (allowed to have offset gaps) before removing any records. Otherwise recovery would mistake the
         // gaps for lost batches.
-        self.become_sparse(cx)?;
-        segment.announce_swap(cx)?;
-        self.location.sync_folder(cx)?;
+        self.mark_sparse(cx)?;
+        segment.begin_swap(cx)?;
+        self.location.sync_partition_dir(cx)?;
         cx.emit(LogFact::SegmentCleaned { cleaned: Arc::new(facts) }); // Recovery can now complete the swap.
         let at = positions.start;
-        self.set_aside(positions, cx)?;
+        self.schedule_deletion(positions, cx)?;
         // Make the removal of the old file names durable before the new segment takes one of those names.
-        self.location.sync_folder(cx)?;
+        self.location.sync_partition_dir(cx)?;
         segment.complete_swap(cx)?;
-        self.location.sync_folder(cx)?;
+        self.location.sync_partition_dir(cx)?;
         segment.probe_indexes(self.partition(), cx);
         Arc::make_mut(&mut self.closed).insert(at, Arc::new(segment));
         Ok(())
@@ -264,7 +265,7 @@ impl PartitionLog {
 impl NewSegment {
     fn write(&mut self, disk: &mut dyn Disk) -> Result<(), StorageError> {
         let batches = self.unwritten.split().freeze();
-        if batches.is_empty() { Ok(()) } else { self.segment.write_noted(batches, disk) }
+        if batches.is_empty() { Ok(()) } else { self.segment.write_registered(batches, disk) }
     }
 }
 
@@ -275,7 +276,7 @@ impl Segment {
     pub(super) fn read_verified(&self, stored: &StoredBatch, disk: &mut dyn Disk) -> Result<VerifiedBatch, StorageError> {
         let bytes = self.read(stored, disk)?;
         let header = verify(&bytes)?;
-        if is_another(stored, &bytes) {
+        if is_different_batch(stored, &bytes) {
             return Err(StorageError::Corrupt {
                 what: "batch",
                 why: format!("the batch does not start at the expected offset {}", stored.base),
@@ -290,20 +291,20 @@ impl Segment {
 ///
 /// If the cleaner removed the marker before the transaction's empty batches, those batches would reopen the transaction at the next
 /// restart. The transaction would then never end.
-fn note_transaction(header: &BatchHeader, input: &mut CleaningInput<'_>) -> bool {
+fn track_transaction(header: &BatchHeader, input: &mut CleaningInput<'_>) -> bool {
     let Some(producer) = header.producer_id.filter(|_| header.attributes.is_transactional()) else { return false };
     if header.attributes.is_control() { input.in_transaction.remove(&producer) } else { input.in_transaction.insert(producer) }
 }
 
 /// Decides whether to retain the header of a batch whose records have all been removed.
-fn batch_rule(header: &BatchHeader, run_end: Offset, input: &CleaningInput<'_>) -> BatchRule {
+fn batch_rule(header: &BatchHeader, group_end: Offset, input: &CleaningInput<'_>) -> BatchRetention {
     let last = header.last_offset();
     // A producer's last batch holds its last sequence number, which the leader needs to detect duplicates.
     let is_last_of_producer = header.producer_id.is_some_and(|producer| input.producers.get(&producer) == Some(&last));
     // Keep the header of the last batch in the cleaned range, because that header records where the range ends. If the range
     // extends to the end of the log, the header also preserves the log end offset.
-    let ends_something = last.next() == run_end || last.next() == input.end;
-    if is_last_of_producer || ends_something { BatchRule::KeepEmptied } else { BatchRule::DropEmptied }
+    let is_at_boundary = last.next() == group_end || last.next() == input.end;
+    if is_last_of_producer || is_at_boundary { BatchRetention::KeepEmptied } else { BatchRetention::DropEmptied }
 }
 
 /// The signature of [`why_dropped`].

@@ -27,46 +27,48 @@ use crate::log::segment::{Segment, complete_swap};
 use tribunal_model::context::{Context, Disk};
 use tribunal_model::error::StorageError;
 use tribunal_model::event::LogFact;
-use tribunal_model::files::{FileName, Part};
+use tribunal_model::files::{FileName, SegmentFile};
 use tribunal_model::ids::Offset;
 use tribunal_model::record::{batches_of, verify};
 
 /// Completes or rolls back interrupted swaps, and deletes the files of unfinished or removed segments. Returns an error if a disk
 /// operation fails.
 pub(in crate::log) fn finish_swaps(location: LogLocation, cx: &mut Context<'_>) -> Result<(), StorageError> {
-    let names = cx.list(location.folder());
-    let swaps: Vec<Offset> =
-        names.iter().filter_map(|name| if let FileName::Swap(Part::Batches, base) = name { Some(*base) } else { None }).collect();
+    let names = cx.list(location.partition_dir());
+    let swaps: Vec<Offset> = names
+        .iter()
+        .filter_map(|name| if let FileName::Swap(SegmentFile::Batches, base) = name { Some(*base) } else { None })
+        .collect();
     for base in &swaps {
         finish(location, *base, &names, cx)?;
     }
-    let is_unannounced = |name: &FileName| matches!(name, FileName::Swap(_, base) if !swaps.contains(base));
-    let is_stray = |name: &FileName| matches!(name, FileName::Cleaned(..) | FileName::Removed(..)) || is_unannounced(name);
+    let is_orphan_swap = |name: &FileName| matches!(name, FileName::Swap(_, base) if !swaps.contains(base));
+    let is_stray = |name: &FileName| matches!(name, FileName::Cleaned(..) | FileName::Removed(..)) || is_orphan_swap(name);
     let strays: Vec<FileName> = names.into_iter().filter(is_stray).collect();
     for name in &strays {
         cx.delete(location.file(*name))?;
     }
-    if swaps.is_empty() && strays.is_empty() { Ok(()) } else { location.sync_folder(cx) }
+    if swaps.is_empty() && strays.is_empty() { Ok(()) } else { location.sync_partition_dir(cx) }
 }
 
 fn finish(location: LogLocation, base: Offset, names: &[FileName], cx: &mut Context<'_>) -> Result<(), StorageError> {
-    let folder = location.folder();
-    let end = end_of(location, base, cx)?;
-    let are_old_there = names.contains(&FileName::Segment(base));
-    let was_completed = end.is_some() || !are_old_there;
+    let dir = location.partition_dir();
+    let end = swap_end_offset(location, base, cx)?;
+    let old_segments_exist = names.contains(&FileName::Segment(base));
+    let was_completed = end.is_some() || !old_segments_exist;
     if was_completed {
         // The old segments cover the same offset range as the new segment.
         let is_old = |old: &Offset| *old >= base && end.is_none_or(|end| *old == base || *old < end);
         let old = names.iter().filter_map(|name| name.segment_base()).filter(|old| end.is_some() && is_old(old));
         for old in old {
-            Segment::new(folder, old, cx.wall()).delete(cx)?;
+            Segment::new(dir, old, cx.wall()).delete(cx)?;
         }
-        location.sync_folder(cx)?;
-        complete_swap(folder, base, cx)?;
+        location.sync_partition_dir(cx)?;
+        complete_swap(dir, base, cx)?;
     } else {
         // Delete the log file first. If the broker crashes after deleting the log file, the next recovery deletes the orphaned
         // index files.
-        for part in Part::ALL.into_iter().rev() {
+        for part in SegmentFile::ALL.into_iter().rev() {
             cx.delete(location.file(FileName::Swap(part, base)))?;
         }
     }
@@ -75,8 +77,8 @@ fn finish(location: LogLocation, base: Offset, names: &[FileName], cx: &mut Cont
 }
 
 /// Returns the end offset of a `.swap` segment, or `None` if the segment is corrupt.
-fn end_of(location: LogLocation, base: Offset, cx: &mut Context<'_>) -> Result<Option<Offset>, StorageError> {
-    let file = location.file(FileName::Swap(Part::Batches, base));
+fn swap_end_offset(location: LogLocation, base: Offset, cx: &mut Context<'_>) -> Result<Option<Offset>, StorageError> {
+    let file = location.file(FileName::Swap(SegmentFile::Batches, base));
     let length = cx.len(file).unwrap_or(0);
     let bytes = cx.read(file, 0, length)?;
     let mut end = base;

@@ -5,7 +5,7 @@ use bytes::Bytes;
 use super::{FileNames, Segment};
 use tribunal_model::context::Disk;
 use tribunal_model::error::StorageError;
-use tribunal_model::files::{FileName, FilePath, Folder, Part};
+use tribunal_model::files::{DirectoryPath, FileName, FilePath, SegmentFile};
 use tribunal_model::ids::Offset;
 use tribunal_model::time::Timestamp;
 
@@ -19,26 +19,26 @@ impl Segment {
 
     /// Renames the segment's files to mark them as deleted. The log file is renamed first, so that a crash cannot leave a log file
     /// without its indexes. Returns an error if [`Disk::rename`] fails.
-    pub(in crate::log) fn set_aside(&self, disk: &mut dyn Disk) -> Result<(), StorageError> {
-        for part in Part::ALL.into_iter().rev() {
-            rename_if_there(self.folder, part.of(self.base), FileName::Removed(part, self.base), disk)?;
+    pub(in crate::log) fn mark_deleted(&self, disk: &mut dyn Disk) -> Result<(), StorageError> {
+        for part in SegmentFile::ALL.into_iter().rev() {
+            rename_if_exists(self.dir, part.file_name(self.base), FileName::Removed(part, self.base), disk)?;
         }
         Ok(())
     }
 
     /// Renames the files of a cleaned segment to `*.swap`, so that recovery would complete the swap after a crash. Returns an error
     /// if [`Disk::rename`] fails.
-    pub(in crate::log) fn announce_swap(&self, disk: &mut dyn Disk) -> Result<(), StorageError> {
+    pub(in crate::log) fn begin_swap(&self, disk: &mut dyn Disk) -> Result<(), StorageError> {
         assert_eq!(self.file_names, FileNames::Cleaned, "only a cleaned segment can be swapped in");
-        for part in Part::ALL {
-            rename_if_there(self.folder, FileName::Cleaned(part, self.base), FileName::Swap(part, self.base), disk)?;
+        for part in SegmentFile::ALL {
+            rename_if_exists(self.dir, FileName::Cleaned(part, self.base), FileName::Swap(part, self.base), disk)?;
         }
         Ok(())
     }
 
     /// Renames the segment's `*.swap` files to their final names. Returns an error if [`Disk::rename`] fails.
     pub(in crate::log) fn complete_swap(&mut self, disk: &mut dyn Disk) -> Result<(), StorageError> {
-        complete_swap(self.folder, self.base, disk)?;
+        complete_swap(self.dir, self.base, disk)?;
         self.file_names = FileNames::Live;
         Ok(())
     }
@@ -62,38 +62,38 @@ impl Segment {
 
     /// Returns the path of the log file.
     pub(in crate::log) fn file(&self) -> FilePath {
-        self.part(Part::Batches)
+        self.part(SegmentFile::Batches)
     }
 
     pub(super) fn offset_index_file(&self) -> FilePath {
-        self.part(Part::OffsetIndex)
+        self.part(SegmentFile::OffsetIndex)
     }
 
     pub(super) fn time_index_file(&self) -> FilePath {
-        self.part(Part::TimeIndex)
+        self.part(SegmentFile::TimeIndex)
     }
 
-    fn part(&self, part: Part) -> FilePath {
+    fn part(&self, part: SegmentFile) -> FilePath {
         let name = match self.file_names {
-            FileNames::Live => part.of(self.base),
+            FileNames::Live => part.file_name(self.base),
             FileNames::Cleaned => FileName::Cleaned(part, self.base),
         };
-        self.folder.file(name)
+        self.dir.file(name)
     }
 }
 
 /// Renames a segment's `*.swap` files to their final names. The log file is renamed last. Returns an error if [`Disk::rename`]
 /// fails.
-pub(in crate::log) fn complete_swap(folder: Folder, base: Offset, disk: &mut dyn Disk) -> Result<(), StorageError> {
-    for part in Part::ALL {
-        rename_if_there(folder, FileName::Swap(part, base), part.of(base), disk)?;
+pub(in crate::log) fn complete_swap(dir: DirectoryPath, base: Offset, disk: &mut dyn Disk) -> Result<(), StorageError> {
+    for part in SegmentFile::ALL {
+        rename_if_exists(dir, FileName::Swap(part, base), part.file_name(base), disk)?;
     }
     Ok(())
 }
 
-fn rename_if_there(folder: Folder, from: FileName, to: FileName, disk: &mut dyn Disk) -> Result<(), StorageError> {
-    let from = folder.file(from);
-    if disk.len(from).is_some() { disk.rename(from, folder.file(to)) } else { Ok(()) }
+fn rename_if_exists(dir: DirectoryPath, from: FileName, to: FileName, disk: &mut dyn Disk) -> Result<(), StorageError> {
+    let from = dir.file(from);
+    if disk.len(from).is_some() { disk.rename(from, dir.file(to)) } else { Ok(()) }
 }
 
 fn is_stale(file: FilePath, expected: &[u8], disk: &mut dyn Disk) -> Result<bool, StorageError> {

@@ -3,7 +3,7 @@
 use super::*;
 
 #[test]
-fn a_record_has_one_holder_and_each_delivery_is_counted() {
+fn record_has_one_holder_and_each_delivery_is_counted() {
     assert_eq!(
         violated_after(|cluster| [("a", 1), ("b", 2)].into_iter().for_each(|(member, count)| acquire(cluster, member, 0, count))),
         ["share-one-holder"]
@@ -18,7 +18,7 @@ fn a_record_has_one_holder_and_each_delivery_is_counted() {
 }
 
 #[test]
-fn the_new_state_of_a_record_matches_the_reason_and_the_delivery_count_limit() {
+fn record_state_matches_reason_and_delivery_limit() {
     use RecordState::{Acknowledged, Archived, Available};
     use SettleReason::{Accepted, Rejected, Released, SessionClosed};
     let cases = [
@@ -28,16 +28,16 @@ fn the_new_state_of_a_record_matches_the_reason_and_the_delivery_count_limit() {
         (Released, 1, Archived),
         (SessionClosed, 2, Available),
     ];
-    for (why, limit, expected) in cases {
+    for (reason, limit, expected) in cases {
         for state in [Acknowledged, Archived, Available] {
-            let is_violated = breaks_a_lock_rule(|cluster| start_settling(cluster, "a", why, state, limit));
-            assert_eq!(is_violated, state != expected, "{why:?} with limit {limit} as {state:?}");
+            let is_violated = breaks_a_lock_rule(|cluster| start_settling(cluster, "a", reason, state, limit));
+            assert_eq!(is_violated, state != expected, "{reason:?} with limit {limit} as {state:?}");
         }
     }
 }
 
 #[test]
-fn only_the_holder_can_renew_or_end_a_lock() {
+fn only_holder_can_renew_or_end_lock() {
     for member in ["a", "b"] {
         assert_eq!(breaks_a_lock_rule(|cluster| renew(cluster, member)), member != "a");
         let close = |cluster: &mut Cluster| start_settling(cluster, member, SettleReason::SessionClosed, RecordState::Available, 5);
@@ -46,7 +46,7 @@ fn only_the_holder_can_renew_or_end_a_lock() {
 }
 
 #[test]
-fn a_lock_does_not_expire_early() {
+fn lock_does_not_expire_early() {
     let expires_after = |millis: u64, drift_ppm: i32, is_renewed: bool| {
         breaks_a_lock_rule(|cluster| {
             cluster.push(b(1), WorldFact::ClockSet { offset_us: 0, drift_ppm });
@@ -64,7 +64,7 @@ fn a_lock_does_not_expire_early() {
 }
 
 #[test]
-fn a_lock_does_not_expire_while_its_acknowledgment_is_being_stored() {
+fn lock_does_not_expire_while_its_acknowledgment_is_being_stored() {
     for has_failed in [false, true] {
         let is_violated = breaks_a_lock_rule(|cluster| {
             start_settling(cluster, "a", SettleReason::Accepted, RecordState::Acknowledged, 5);
@@ -79,7 +79,7 @@ fn a_lock_does_not_expire_while_its_acknowledgment_is_being_stored() {
 }
 
 #[test]
-fn a_fenced_leader_delivers_no_more_records() {
+fn fenced_leader_delivers_no_more_records() {
     for code in [ErrorCode::CoordinatorNotAvailable, ErrorCode::NotLeaderOrFollower] {
         let is_violated = breaks_a_lock_rule(|cluster| {
             fail_settling(cluster, code);
@@ -90,7 +90,7 @@ fn a_fenced_leader_delivers_no_more_records() {
 }
 
 #[test]
-fn a_lock_does_not_outlast_its_duration_unless_the_leader_is_paused_or_slow() {
+fn lock_expires_on_time_unless_leader_is_slow() {
     let is_late = |before: fn(&mut Cluster), after: fn(&mut Cluster)| {
         breaks_a_lock_rule(|cluster| {
             before(cluster);
@@ -110,22 +110,22 @@ fn a_lock_does_not_outlast_its_duration_unless_the_leader_is_paused_or_slow() {
 }
 
 #[test]
-fn a_closed_session_releases_its_records_immediately() {
-    for (closed, why, is_violated) in
+fn closed_session_releases_its_records_immediately() {
+    for (closed, reason, is_violated) in
         [("a", SettleReason::SessionClosed, false), ("a", SettleReason::LockExpired, true), ("b", SettleReason::LockExpired, false)]
     {
         let events = |cluster: &mut Cluster| {
             let member = Arc::new(closed.to_owned());
             cluster.push(b(1), ShareFact::ShareSessionClosed { group: group(), partition: ORDERS, member });
             cluster.wait(Duration::from_secs(1));
-            start_settling(cluster, "a", why, RecordState::Available, 5);
+            start_settling(cluster, "a", reason, RecordState::Available, 5);
         };
-        assert_eq!(breaks_a_lock_rule(events), is_violated, "{why:?} after the session of {closed} closed");
+        assert_eq!(breaks_a_lock_rule(events), is_violated, "{reason:?} after the session of {closed} closed");
     }
 }
 
 #[test]
-fn an_acknowledgment_is_invalid_only_if_the_member_does_not_hold_all_of_its_records() {
+fn ack_is_invalid_only_for_records_not_held() {
     let is_violated = |last: u64, code: ErrorCode| {
         breaks_a_lock_rule(|cluster| {
             let (member, ranges) = (Arc::new("a".to_owned()), Arc::new(vec![(Offset(0), Offset(last))]));
@@ -138,14 +138,14 @@ fn an_acknowledgment_is_invalid_only_if_the_member_does_not_hold_all_of_its_reco
 }
 
 #[test]
-fn a_lock_ends_only_with_a_write_that_has_the_delivery_count() {
+fn lock_ends_only_with_write_that_has_delivery_count() {
     assert!(!breaks_a_lock_rule(|cluster| release(cluster, 0, 1)));
     assert!(breaks_a_lock_rule(|cluster| release(cluster, 0, 2)));
     assert!(breaks_a_lock_rule(|cluster| settle(cluster, "a", 0)));
 }
 
 #[test]
-fn a_broker_that_was_a_follower_must_load_the_state_again_in_its_new_epoch() {
+fn former_follower_reloads_state_in_new_epoch() {
     for (reloaded_in, is_violated) in [(None, true), (Some(0), true), (Some(2), false)] {
         let events = |cluster: &mut Cluster| {
             cluster.elect(2);

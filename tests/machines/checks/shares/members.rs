@@ -10,29 +10,29 @@ fn fail(cluster: &mut Cluster, offset: u64, action: FailureAction) {
 }
 
 #[test]
-fn the_application_handles_each_acquired_delivery_at_most_once() {
+fn application_handles_each_acquired_delivery_at_most_once() {
     let violated = |handled: &[(u64, u16)]| {
         violated_after(|cluster| {
             acquire(cluster, "a", 0, 1);
             handled.iter().for_each(|(offset, count)| process(cluster, *offset, *count));
         })
     };
-    assert_eq!(violated(&[(0, 1)]), NOTHING);
+    assert_eq!(violated(&[(0, 1)]), NO_VIOLATIONS);
     for wrong in [&[(1, 1)][..], &[(0, 2)], &[(0, 1), (0, 1)]] {
         assert_eq!(violated(wrong), ["share-one-holder"], "{wrong:?}");
     }
 }
 
 #[test]
-fn a_poll_does_not_exceed_a_strict_record_limit() {
+fn poll_does_not_exceed_strict_record_limit() {
     let violated =
         |records| violated_after(|cluster| _ = cluster.push(CONSUMER, ShareFact::ShareRecordsPolled { group: group(), records }));
-    assert_eq!(violated(2), NOTHING);
+    assert_eq!(violated(2), NO_VIOLATIONS);
     assert_eq!(violated(3), ["share-one-holder"]);
 }
 
 #[test]
-fn the_leader_applies_the_decision_of_the_application() {
+fn leader_applies_decision_of_application() {
     use SettleReason::{Accepted, Gap, Rejected, Released};
     let states = [
         (Accepted, RecordState::Acknowledged),
@@ -41,7 +41,7 @@ fn the_leader_applies_the_decision_of_the_application() {
         (Gap, RecordState::Archived),
     ];
     for decision in [None, Some(Accepted), Some(Released), Some(Rejected)] {
-        for (why, state) in states {
+        for (reason, state) in states {
             let violated = violated_after(|cluster| {
                 acquire(cluster, "a", 0, 1);
                 match decision {
@@ -50,21 +50,21 @@ fn the_leader_applies_the_decision_of_the_application() {
                     Some(_) => fail(cluster, 0, FailureAction::Reject),
                     None => {}
                 }
-                start_settling(cluster, "a", why, state, 5);
+                start_settling(cluster, "a", reason, state, 5);
             });
             // A consumer releases a corrupt batch without passing it to the application.
-            let expected: &[&str] = match why {
-                _ if why == decision.unwrap_or(Released) => &[],
+            let expected: &[&str] = match reason {
+                _ if reason == decision.unwrap_or(Released) => &[],
                 Released => &["share-no-redelivery"],
                 _ => &["share-start-offset"],
             };
-            assert_eq!(violated, expected, "{decision:?} applied as {why:?}");
+            assert_eq!(violated, expected, "{decision:?} applied as {reason:?}");
         }
     }
 }
 
 #[test]
-fn a_consumer_passes_all_records_of_a_response_to_its_application() {
+fn consumer_passes_all_records_of_response_to_its_application() {
     let violated = |first_poll: fn(&mut Cluster)| {
         violated_after(|cluster| {
             acquire_two(cluster, 1);
@@ -73,15 +73,15 @@ fn a_consumer_passes_all_records_of_a_response_to_its_application() {
             process(cluster, 2, 1);
         })
     };
-    assert_eq!(violated(|cluster| (0..2).for_each(|offset| process(cluster, offset, 1))), NOTHING);
-    assert_eq!(violated(|_| {}), NOTHING, "the response may have been lost");
-    assert_eq!(violated(|cluster| fail(cluster, 0, FailureAction::Restart)), NOTHING);
+    assert_eq!(violated(|cluster| (0..2).for_each(|offset| process(cluster, offset, 1))), NO_VIOLATIONS);
+    assert_eq!(violated(|_| {}), NO_VIOLATIONS, "the response may have been lost");
+    assert_eq!(violated(|cluster| fail(cluster, 0, FailureAction::Restart)), NO_VIOLATIONS);
     assert_eq!(violated(|cluster| process(cluster, 0, 1)), ["share-completes"]);
     assert_eq!(violated(|cluster| process(cluster, 1, 1)), ["share-completes"]);
 }
 
 #[test]
-fn every_acknowledgment_has_a_result() {
+fn every_acknowledgment_has_result() {
     let succeeded = |offset| {
         let ranges = Arc::new(vec![(Offset(offset), Offset(offset))]);
         ShareFact::ShareAcknowledgmentSucceeded { group: group(), partition: ORDERS, ranges }

@@ -7,8 +7,8 @@ mod stored_state;
 
 use std::sync::Arc;
 
-use super::testing::{CONSUMER, Cluster, NOTHING, ORDERS, b, named};
-use tribunal::check::{Promises, Status};
+use super::testing::{CONSUMER, Cluster, NO_VIOLATIONS, ORDERS, b, find_result};
+use tribunal::check::{Guarantees, Status};
 use tribunal::error::ErrorCode;
 use tribunal::event::{Acks, GroupId, SettleReason, ShareFact, WorldFact};
 use tribunal::ids::{LeaderEpoch, Offset};
@@ -19,7 +19,7 @@ fn group() -> GroupId {
     Arc::new("workers".to_owned())
 }
 
-fn acknowledged(offset: u64) -> Arc<Vec<StateBatch>> {
+fn acknowledged_state(offset: u64) -> Arc<Vec<StateBatch>> {
     state(offset, RecordState::Acknowledged, 1)
 }
 
@@ -28,7 +28,7 @@ fn state(offset: u64, state: RecordState, delivery_count: u16) -> Arc<Vec<StateB
 }
 
 /// Creates a partition with three records, and a share consumer that polls at most two records at a time.
-fn subscribed() -> Cluster {
+fn subscribed_cluster() -> Cluster {
     let mut cluster = Cluster::new();
     cluster.produce(3, Acks::All);
     let topics = Arc::new(vec!["orders".to_owned()]);
@@ -37,8 +37,8 @@ fn subscribed() -> Cluster {
 }
 
 /// Creates a partition with three records, which b1 serves to a share group that has one running consumer.
-fn serving() -> Cluster {
-    let mut cluster = subscribed();
+fn serving_cluster() -> Cluster {
+    let mut cluster = subscribed_cluster();
     cluster.push(b(1), ShareFact::ShareStateInitialized { group: group(), partition: ORDERS, start: Some(Offset(0)) });
     load(&mut cluster, 0, Arc::default());
     cluster
@@ -49,19 +49,19 @@ fn load(cluster: &mut Cluster, start: u64, batches: Arc<Vec<StateBatch>>) {
     cluster.push(b(1), ShareFact::SharePartitionLoaded { group: group(), partition: ORDERS, epoch, start, batches });
 }
 
-pub(super) fn acquired(member: &str, offset: u64, delivery_count: u16, is_read_committed: bool) -> ShareFact {
+pub(super) fn acquired_fact(member: &str, offset: u64, delivery_count: u16, is_read_committed: bool) -> ShareFact {
     let records = Arc::new(vec![AcquiredRecords { first: Offset(offset), last: Offset(offset), delivery_count }]);
     let (member, lock) = (Arc::new(member.to_owned()), Duration::from_secs(1));
     ShareFact::RecordsAcquired { group: group(), partition: ORDERS, member, client: CONSUMER, records, lock, is_read_committed }
 }
 
 fn acquire(cluster: &mut Cluster, member: &str, offset: u64, delivery_count: u16) {
-    cluster.push(b(1), acquired(member, offset, delivery_count, false));
+    cluster.push(b(1), acquired_fact(member, offset, delivery_count, false));
 }
 
 /// Locks offsets 0 and 1 for member `a` in one acquisition.
 fn acquire_two(cluster: &mut Cluster, delivery_count: u16) {
-    let mut fact = acquired("a", 0, delivery_count, false);
+    let mut fact = acquired_fact("a", 0, delivery_count, false);
     if let ShareFact::RecordsAcquired { records, .. } = &mut fact {
         Arc::make_mut(records).iter_mut().for_each(|range| range.last = Offset(1));
     }
@@ -74,51 +74,55 @@ fn process(cluster: &mut Cluster, offset: u64, delivery_count: u16) {
 }
 
 /// Starts a write for a record that member `a` holds.
-fn write(cluster: &mut Cluster, why: SettleReason, batches: Arc<Vec<StateBatch>>) {
+fn write(cluster: &mut Cluster, reason: SettleReason, batches: Arc<Vec<StateBatch>>) {
     let member = Arc::new("a".to_owned());
-    cluster.push(b(1), ShareFact::SettlingStarted { group: group(), partition: ORDERS, member, why, delivery_limit: 5, batches });
+    cluster.push(
+        b(1),
+        ShareFact::SettlingStarted { group: group(), partition: ORDERS, member, why: reason, delivery_limit: 5, batches },
+    );
 }
 
 /// Acquires and processes a record, and starts the write that accepts it.
 fn start_accepting(cluster: &mut Cluster, offset: u64) {
     acquire(cluster, "a", offset, 1);
     process(cluster, offset, 1);
-    write(cluster, SettleReason::Accepted, acknowledged(offset));
+    write(cluster, SettleReason::Accepted, acknowledged_state(offset));
 }
 
 /// Ends the lock of member `a` on a record, and stores the record as available.
 fn release(cluster: &mut Cluster, offset: u64, delivery_count: u16) {
-    let (why, batches) = (SettleReason::Released, state(offset, RecordState::Available, delivery_count));
-    write(cluster, why, batches.clone());
+    let (reason, batches) = (SettleReason::Released, state(offset, RecordState::Available, delivery_count));
+    write(cluster, reason, batches.clone());
     cluster
         .push(b(2), ShareFact::ShareStateStored { group: group(), partition: ORDERS, start: Offset(0), batches: batches.clone() });
     cluster.push(
         b(1),
-        ShareFact::RecordsSettled { group: group(), partition: ORDERS, member: Arc::new("a".to_owned()), why, batches },
+        ShareFact::RecordsSettled { group: group(), partition: ORDERS, member: Arc::new("a".to_owned()), why: reason, batches },
     );
 }
 
 fn store(cluster: &mut Cluster, offset: u64) {
     cluster.push(
         b(2),
-        ShareFact::ShareStateStored { group: group(), partition: ORDERS, start: Offset(0), batches: acknowledged(offset) },
+        ShareFact::ShareStateStored { group: group(), partition: ORDERS, start: Offset(0), batches: acknowledged_state(offset) },
     );
 }
 
 fn settle(cluster: &mut Cluster, member: &str, offset: u64) {
-    let (member, why, batches) = (Arc::new(member.to_owned()), SettleReason::Accepted, acknowledged(offset));
-    cluster.push(b(1), ShareFact::RecordsSettled { group: group(), partition: ORDERS, member, why, batches });
+    let (member, reason, batches) = (Arc::new(member.to_owned()), SettleReason::Accepted, acknowledged_state(offset));
+    cluster.push(b(1), ShareFact::RecordsSettled { group: group(), partition: ORDERS, member, why: reason, batches });
 }
 
 /// Starts a write for the first delivery of offset 0.
-fn start_settling(cluster: &mut Cluster, member: &str, why: SettleReason, state: RecordState, delivery_limit: u16) {
+fn start_settling(cluster: &mut Cluster, member: &str, reason: SettleReason, state: RecordState, delivery_limit: u16) {
     let batches = Arc::new(vec![StateBatch { first: Offset(0), last: Offset(0), state, delivery_count: 1 }]);
     let member = Arc::new(member.to_owned());
-    cluster.push(b(1), ShareFact::SettlingStarted { group: group(), partition: ORDERS, member, why, delivery_limit, batches });
+    cluster
+        .push(b(1), ShareFact::SettlingStarted { group: group(), partition: ORDERS, member, why: reason, delivery_limit, batches });
 }
 
 fn fail_settling(cluster: &mut Cluster, code: ErrorCode) {
-    cluster.push(b(1), ShareFact::SettlingFailed { group: group(), partition: ORDERS, code, batches: acknowledged(0) });
+    cluster.push(b(1), ShareFact::SettlingFailed { group: group(), partition: ORDERS, code, batches: acknowledged_state(0) });
 }
 
 fn renew(cluster: &mut Cluster, member: &str) {
@@ -132,7 +136,7 @@ fn expire(cluster: &mut Cluster) {
 
 /// Returns whether the given events violate `share-one-holder` after member `a` has locked offset 0 for one second.
 fn breaks_a_lock_rule(events: impl FnOnce(&mut Cluster)) -> bool {
-    let mut cluster = serving();
+    let mut cluster = serving_cluster();
     acquire(&mut cluster, "a", 0, 1);
     events(&mut cluster);
     cluster.violated().contains(&"share-one-holder")
@@ -153,7 +157,7 @@ fn accept(cluster: &mut Cluster, offset: u64) {
 
 /// Returns the checks that are violated after the given events.
 fn violated_after(events: impl FnOnce(&mut Cluster)) -> Vec<&'static str> {
-    let mut cluster = serving();
+    let mut cluster = serving_cluster();
     events(&mut cluster);
     cluster.violated()
 }
@@ -161,43 +165,43 @@ fn violated_after(events: impl FnOnce(&mut Cluster)) -> Vec<&'static str> {
 /// Ends the run after a quiet period, which begins when a crashed broker has restarted.
 fn finish(cluster: &mut Cluster) {
     cluster.crash(3);
-    cluster.come_back(3);
+    cluster.restart_and_rejoin(3);
     cluster.wait(Duration::from_secs(20));
     cluster.finish();
 }
 
 #[test]
-fn a_valid_history_exercises_and_passes_every_share_check() {
-    let mut cluster = serving();
+fn valid_history_exercises_and_passes_every_share_check() {
+    let mut cluster = serving_cluster();
     (0..3).for_each(|offset| accept(&mut cluster, offset));
     advance(&mut cluster, 3);
     finish(&mut cluster);
-    let results = cluster.judge(Promises::default());
+    let results = cluster.evaluate(Guarantees::default());
     for check in ["share-one-holder", "share-no-redelivery", "share-start-offset", "share-completes"] {
-        assert_eq!(named(&results, check).status, Status::Ok, "{check}");
+        assert_eq!(find_result(&results, check).status, Status::Ok, "{check}");
     }
 }
 
 #[test]
-fn a_leader_must_not_skip_a_readable_record() {
-    for why in [SettleReason::Gap, SettleReason::Aborted] {
+fn leader_must_not_skip_readable_record() {
+    for reason in [SettleReason::Gap, SettleReason::Aborted] {
         let skipped = |cluster: &mut Cluster| {
             let batch = StateBatch { first: Offset(0), last: Offset(0), state: RecordState::Archived, delivery_count: 0 };
             let (member, batches) = (Arc::default(), Arc::new(vec![batch]));
-            cluster.push(b(1), ShareFact::RecordsSettled { group: group(), partition: ORDERS, member, why, batches });
+            cluster.push(b(1), ShareFact::RecordsSettled { group: group(), partition: ORDERS, member, why: reason, batches });
         };
         assert_eq!(violated_after(skipped), ["share-start-offset"]);
     }
 }
 
 #[test]
-fn a_leader_delivers_only_committed_records() {
-    assert_eq!(violated_after(|cluster| acquire(cluster, "a", 2, 1)), NOTHING);
+fn leader_delivers_only_committed_records() {
+    assert_eq!(violated_after(|cluster| acquire(cluster, "a", 2, 1)), NO_VIOLATIONS);
     assert_eq!(violated_after(|cluster| acquire(cluster, "a", 3, 1)), ["share-start-offset"]);
 }
 
 #[test]
-fn the_start_offset_must_not_pass_a_record_in_flight() {
+fn start_offset_must_not_pass_record_in_flight() {
     let passed = |cluster: &mut Cluster| {
         acquire(cluster, "b", 0, 1);
         accept(cluster, 1);
@@ -208,7 +212,7 @@ fn the_start_offset_must_not_pass_a_record_in_flight() {
 }
 
 #[test]
-fn a_group_that_never_finishes_a_record_is_stalled() {
+fn group_that_never_finishes_record_is_stalled() {
     let stalled = |cluster: &mut Cluster| {
         accept(cluster, 0);
         advance(cluster, 1);

@@ -11,7 +11,7 @@ pub(in super::super) fn configure(cluster: &mut Cluster, key: &str, value: &str)
 }
 
 #[test]
-fn a_lock_has_the_configured_duration() {
+fn lock_has_configured_duration() {
     for (millis, is_violated) in [("1000", false), ("2000", true)] {
         let events = |cluster: &mut Cluster| {
             configure(cluster, "share.record.lock.duration.ms", millis);
@@ -22,7 +22,7 @@ fn a_lock_has_the_configured_duration() {
 }
 
 #[test]
-fn a_record_is_archived_at_the_configured_limit() {
+fn record_is_archived_at_configured_limit() {
     for (limit, is_violated) in [("2", true), ("3", false)] {
         let events = |cluster: &mut Cluster| {
             configure(cluster, "share.delivery.count.limit", limit);
@@ -35,7 +35,7 @@ fn a_record_is_archived_at_the_configured_limit() {
 }
 
 #[test]
-fn the_last_delivery_of_a_record_contains_only_that_record() {
+fn last_delivery_of_record_contains_only_that_record() {
     for (limit, is_violated) in [("3", true), ("4", false)] {
         let violated = violated_after(|cluster| {
             configure(cluster, "share.delivery.count.limit", limit);
@@ -50,10 +50,10 @@ fn the_last_delivery_of_a_record_contains_only_that_record() {
 }
 
 #[test]
-fn the_first_start_offset_follows_the_reset_policy() {
+fn first_start_offset_follows_reset_policy() {
     for (policy, expected) in [(Some("earliest"), 0), (Some("latest"), 3), (None, 3)] {
         for start in [0, 1, 3] {
-            let mut cluster = subscribed();
+            let mut cluster = subscribed_cluster();
             if let Some(policy) = policy {
                 configure(&mut cluster, "share.auto.offset.reset", policy);
             }

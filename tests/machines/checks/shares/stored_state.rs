@@ -1,10 +1,10 @@
 //! The rules for the state that the share coordinator stores and that a new leader loads.
 
 use super::*;
-use tribunal::check::KafkaFault;
+use tribunal::check::KnownKafkaBug;
 
 #[test]
-fn only_a_record_without_a_stored_acknowledgment_may_be_delivered_again_after_a_failover() {
+fn failover_redelivers_only_without_stored_ack() {
     let redelivered = |is_stored: bool| {
         violated_after(|cluster| {
             if is_stored {
@@ -16,12 +16,12 @@ fn only_a_record_without_a_stored_acknowledgment_may_be_delivered_again_after_a_
             acquire(cluster, "b", 0, 1);
         })
     };
-    assert_eq!(redelivered(false), NOTHING);
+    assert_eq!(redelivered(false), NO_VIOLATIONS);
     assert_eq!(redelivered(true), ["share-no-redelivery"]);
 }
 
 #[test]
-fn a_later_delivery_replaces_a_stored_acknowledgment_only_if_that_write_was_reported_as_failed() {
+fn redelivery_replaces_stored_ack_only_after_failed_write() {
     let redelivered = |is_confirmed: bool, delivery_count: u16| {
         violated_after(|cluster| {
             start_accepting(cluster, 0);
@@ -32,9 +32,9 @@ fn a_later_delivery_replaces_a_stored_acknowledgment_only_if_that_write_was_repo
                 fail_settling(cluster, ErrorCode::CoordinatorNotAvailable);
                 cluster.wait(Duration::from_secs(1));
                 expire(cluster);
-                let (member, why, batches) =
+                let (member, reason, batches) =
                     (Arc::new("a".to_owned()), SettleReason::LockExpired, state(0, RecordState::Available, 1));
-                cluster.push(b(1), ShareFact::RecordsSettled { group: group(), partition: ORDERS, member, why, batches });
+                cluster.push(b(1), ShareFact::RecordsSettled { group: group(), partition: ORDERS, member, why: reason, batches });
                 acquire(cluster, "a", 0, 2);
                 release(cluster, 0, 2);
             }
@@ -43,13 +43,13 @@ fn a_later_delivery_replaces_a_stored_acknowledgment_only_if_that_write_was_repo
             acquire(cluster, "b", 0, delivery_count + 1);
         })
     };
-    assert_eq!(redelivered(false, 2), NOTHING);
+    assert_eq!(redelivered(false, 2), NO_VIOLATIONS);
     assert_eq!(redelivered(false, 1), ["share-no-redelivery"]);
     assert_eq!(redelivered(true, 2), ["share-no-redelivery"]);
 }
 
 #[test]
-fn an_acknowledgment_must_be_stored_before_it_takes_effect() {
+fn acknowledgment_must_be_stored_before_it_takes_effect() {
     let unstored = |cluster: &mut Cluster| {
         start_accepting(cluster, 0);
         settle(cluster, "a", 0);
@@ -58,7 +58,7 @@ fn an_acknowledgment_must_be_stored_before_it_takes_effect() {
 }
 
 #[test]
-fn a_member_receives_a_successful_response_only_for_a_stored_acknowledgment() {
+fn ack_succeeds_only_if_stored() {
     for is_stored in [false, true] {
         let violated = violated_after(|cluster| {
             acquire(cluster, "a", 0, 1);
@@ -73,7 +73,7 @@ fn a_member_receives_a_successful_response_only_for_a_stored_acknowledgment() {
 }
 
 #[test]
-fn a_write_that_a_replaced_leader_sends_after_its_successor_has_loaded_must_fail() {
+fn write_from_replaced_leader_must_fail() {
     for is_sent_first in [false, true] {
         let violated = violated_after(|cluster| {
             let send = |cluster: &mut Cluster| start_settling(cluster, "a", SettleReason::Accepted, RecordState::Acknowledged, 5);
@@ -100,7 +100,7 @@ fn fail_over(cluster: &mut Cluster, batches: Arc<Vec<StateBatch>>) {
 }
 
 #[test]
-fn a_new_leader_loads_the_stored_delivery_count() {
+fn new_leader_loads_stored_delivery_count() {
     let violated = |loaded: Option<u16>| {
         violated_after(|cluster| {
             for count in [1, 2] {
@@ -110,25 +110,25 @@ fn a_new_leader_loads_the_stored_delivery_count() {
             fail_over(cluster, loaded.map(|count| state(0, RecordState::Available, count)).unwrap_or_default());
         })
     };
-    assert_eq!(violated(Some(2)), NOTHING);
+    assert_eq!(violated(Some(2)), NO_VIOLATIONS);
     for wrong in [None, Some(1), Some(3)] {
         assert_eq!(violated(wrong), ["share-no-redelivery"], "{wrong:?}");
     }
 }
 
 #[test]
-fn a_new_leader_loads_only_final_states_that_were_written() {
+fn new_leader_loads_only_final_states_that_were_written() {
     for offset in [0, 1] {
         let violated = violated_after(|cluster| {
             start_accepting(cluster, 0);
-            fail_over(cluster, acknowledged(offset));
+            fail_over(cluster, acknowledged_state(offset));
         });
         assert_eq!(violated, if offset == 0 { &[][..] } else { &["share-start-offset"] });
     }
 }
 
 #[test]
-fn the_stored_start_offset_does_not_pass_the_start_offset_of_the_leader() {
+fn stored_start_offset_does_not_pass_start_offset_of_leader() {
     let ahead = |cluster: &mut Cluster| {
         let (start, batches) = (Offset(1), Arc::default());
         cluster.push(b(2), ShareFact::ShareStateStored { group: group(), partition: ORDERS, start, batches });
@@ -137,8 +137,8 @@ fn the_stored_start_offset_does_not_pass_the_start_offset_of_the_leader() {
 }
 
 /// Accepts offset 0, requests a change of the state if `is_by_operator` is set, and then initializes the state again.
-fn initialized_again(is_by_operator: Option<bool>) -> Cluster {
-    let mut cluster = serving();
+fn reinitialized_cluster(is_by_operator: Option<bool>) -> Cluster {
+    let mut cluster = serving_cluster();
     accept(&mut cluster, 0);
     if let Some(is_by_operator) = is_by_operator {
         cluster.push(b(3), ShareFact::ShareStateRequested { group: group(), partition: ORDERS, is_by_operator });
@@ -148,26 +148,26 @@ fn initialized_again(is_by_operator: Option<bool>) -> Cluster {
 }
 
 #[test]
-fn only_an_operator_may_discard_stored_acknowledgments() {
+fn only_operator_may_discard_stored_acknowledgments() {
     let result = |is_by_operator| {
-        let mut cluster = initialized_again(is_by_operator);
+        let mut cluster = reinitialized_cluster(is_by_operator);
         load(&mut cluster, 0, Arc::default());
         acquire(&mut cluster, "a", 0, 1);
-        let results = cluster.judge(Promises::default());
-        (cluster.violated().contains(&"share-no-redelivery"), named(&results, "share-no-redelivery").known)
+        let results = cluster.evaluate(Guarantees::default());
+        (cluster.violated().contains(&"share-no-redelivery"), find_result(&results, "share-no-redelivery").known)
     };
     assert_eq!(result(Some(true)), (false, None));
     assert_eq!(result(Some(false)), (true, None));
-    assert_eq!(result(None), (false, Some(KafkaFault::LateShareInitialization)));
+    assert_eq!(result(None), (false, Some(KnownKafkaBug::LateShareInitialization)));
 }
 
 #[test]
-fn records_that_a_second_initialization_skips_are_a_known_bug_only_if_its_request_was_late() {
+fn reinitialization_skip_is_known_bug_only_if_late() {
     let result = |is_by_operator| {
-        let mut cluster = initialized_again(is_by_operator);
+        let mut cluster = reinitialized_cluster(is_by_operator);
         load(&mut cluster, 3, Arc::default());
-        (cluster.violated(), named(&cluster.judge(Promises::default()), "share-start-offset").known)
+        (cluster.violated(), find_result(&cluster.evaluate(Guarantees::default()), "share-start-offset").known)
     };
     assert_eq!(result(Some(false)), (vec!["share-start-offset"], None));
-    assert_eq!(result(None), (vec![], Some(KafkaFault::LateShareInitialization)));
+    assert_eq!(result(None), (vec![], Some(KnownKafkaBug::LateShareInitialization)));
 }

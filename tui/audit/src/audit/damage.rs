@@ -2,13 +2,13 @@
 
 use std::collections::BTreeSet;
 
-use tribunal::check::Account;
+use tribunal::check::ClientSummary;
 use tribunal::time::Duration;
 use tribunal::trial::Trial;
 use tribunal_console::problem::Problem;
 
 use super::failures::Failure;
-use super::subject::{AuditedCluster, read};
+use super::subject::{AuditedCluster, parse_scenario};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Damage {
@@ -47,7 +47,7 @@ impl Damage {
 }
 
 #[derive(Clone, Debug)]
-pub(super) struct Measured {
+pub(super) struct Measurement {
     /// The value for each kind of damage, in the order of [`Damage::ALL`].
     values: [u64; 6],
     /// Whether the failure had an effect and every client worked at some time, so that the absence of damage means something.
@@ -57,17 +57,17 @@ pub(super) struct Measured {
     pub lossy_topics: BTreeSet<String>,
 }
 
-impl Measured {
-    pub fn of(&self, damage: Damage) -> u64 {
+impl Measurement {
+    pub fn amount(&self, damage: Damage) -> u64 {
         self.values.get(damage as usize).copied().unwrap_or(0)
     }
 }
 
 impl AuditedCluster {
-    pub fn measure(&self, failure: Failure, seed: u64) -> Result<Measured, Problem> {
+    pub fn measure(&self, failure: Failure, seed: u64) -> Result<Measurement, Problem> {
         let plan = self.plan(failure, seed);
-        let scenario = read(&plan.table)?;
-        let outcome = Trial::of(&scenario).keep_trace(false).with_client_summary().run(seed);
+        let scenario = parse_scenario(&plan.table)?;
+        let outcome = Trial::new(&scenario).keep_trace(false).with_client_summary().run(seed);
         if let Some(message) = &outcome.summary.failed_assertion {
             let help = format!("this is a bug in Tribunal; to audit the other failures, add --skip {}", failure.name());
             return Err(Problem::with_help(
@@ -75,7 +75,7 @@ impl AuditedCluster {
                 help,
             ));
         }
-        let Account { producers, readers, duplicates, .. } = outcome.account.unwrap_or_default();
+        let ClientSummary { producers, readers, duplicates, .. } = outcome.account.unwrap_or_default();
         let lost = producers.iter().map(|it| {
             (&it.client, it.lost.iter().map(|missing| missing.records).sum::<u64>() + it.never_stored + it.stored_and_lost)
         });
@@ -97,11 +97,11 @@ impl AuditedCluster {
         ];
         let effect = outcome.summary.faults.first().map(|fault| fault.effect);
         let restarts = if failure == Failure::RollingRestart { scenario.cluster.servers().count() as u64 } else { 0 };
-        let has_fired = effect.is_none_or(|effect| !effect.is_nothing() && effect.started >= restarts);
+        let has_fired = effect.is_none_or(|effect| !effect.is_empty() && effect.started >= restarts);
         let has_written = write_stall.unwrap_or_default().plus(self.seconds(5)) < plan.load_time;
         let is_valid =
             has_fired && has_written && !producers.is_empty() && !readers.is_empty() && readers.iter().all(|it| it.received > 0);
         let lossy_topics = lost.filter(|(_, records)| *records > 0).filter_map(|(client, _)| topic_of(client)).collect();
-        Ok(Measured { values, is_valid, has_lag: plan.has_lag, acknowledged: outcome.counts.acked, lossy_topics })
+        Ok(Measurement { values, is_valid, has_lag: plan.has_lag, acknowledged: outcome.counts.acked, lossy_topics })
     }
 }

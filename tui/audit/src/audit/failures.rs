@@ -14,18 +14,18 @@ use tribunal::time::Duration;
 use tribunal_console::problem::Problem;
 
 use super::Setting;
-use super::subject::{AuditedCluster, Subject, effective_config, nested, tables};
+use super::subject::{AuditedCluster, Subject, effective_config, nested_table, tables};
 
 /// The times of a run in seconds, for Kafka's real timeouts.
 const CLIENTS_START: u64 = 4;
 /// The consumer groups need time to form. With `auto.offset.reset=latest`, they would skip any earlier record.
-const LOAD_FROM: u64 = 14;
+const LOAD_START: u64 = 14;
 const FAILURE_AT: u64 = 21;
 /// The outage is longer than the 45 s of a consumer's session timeout, so a failover ends well before the repair does.
 const OUTAGE: u64 = 60;
 const POWER_OUTAGE: u64 = 10;
 const LOAD_AFTER_REPAIR: u64 = 5;
-const SETTLING: u64 = 15;
+const SETTLE_TIME: u64 = 15;
 
 const RUNS_MIN: usize = 12;
 const BURST_RECORDS: u64 = 24;
@@ -59,14 +59,14 @@ impl Failure {
     /// Returns the name on the command line.
     #[must_use]
     pub fn name(self) -> &'static str {
-        self.words().0
+        self.name_and_title().0
     }
 
     pub(super) fn title(self) -> &'static str {
-        self.words().1
+        self.name_and_title().1
     }
 
-    fn words(self) -> (&'static str, &'static str) {
+    fn name_and_title(self) -> (&'static str, &'static str) {
         match self {
             Self::None => ("none", "Nothing fails"),
             Self::BrokerCrash => ("broker-crash", "A broker crashes"),
@@ -92,7 +92,7 @@ pub(super) struct PlannedRun {
 /// A leader and the followers that can fall out of its ISR while it still accepts writes.
 type Lag = (BrokerId, Vec<BrokerId>);
 
-fn time(duration: Duration) -> String {
+fn format_duration(duration: Duration) -> String {
     format!("{}us", duration.0)
 }
 
@@ -101,14 +101,14 @@ fn names<T: ToString>(processes: impl IntoIterator<Item = T>) -> Vec<String> {
 }
 
 /// Returns the item that a seed selects.
-fn in_turn<T: Clone>(items: &[T], seed: u64) -> Option<T> {
+fn pick_by_seed<T: Clone>(items: &[T], seed: u64) -> Option<T> {
     items.get(usize::try_from(seed.checked_rem(items.len() as u64)?).ok()?).cloned()
 }
 
 impl Subject {
     /// Returns the text of the scenario for one run of an audit.
     pub fn scenario_text(&self, settings: &[Setting], failure: Failure, seed: u64) -> Result<String, Problem> {
-        let cluster = self.with(settings)?;
+        let cluster = self.with_settings(settings)?;
         if !cluster.allows(failure) {
             return Err(Problem::with_help(
                 "the brokers have no racks, so no rack can be lost",
@@ -162,7 +162,7 @@ impl AuditedCluster {
 
     pub fn plan(&self, failure: Failure, seed: u64) -> PlannedRun {
         let may_lag = matches!(failure, Failure::BrokerCrash | Failure::DiskLoss | Failure::PowerLoss);
-        let lag = in_turn(&self.lags(), seed / 3).filter(|_| may_lag && seed % 3 == 2);
+        let lag = pick_by_seed(&self.lags(), seed / 3).filter(|_| may_lag && seed % 3 == 2);
         // The offset moves the failure relative to heartbeats, commits and checkpoints.
         let start = self.after_start(FAILURE_AT).plus(Duration(seed.wrapping_mul(self.seconds(37).0 / 100) % self.seconds(5).0));
         // A leader removes a follower from the ISR after at most 1.5 times `replica.lag.time.max.ms`.
@@ -176,10 +176,10 @@ impl AuditedCluster {
             _ => OUTAGE,
         });
         let victim =
-            lag.as_ref().map(|(leader, _)| *leader).or(in_turn(&self.leaders(), if may_lag { seed - seed / 3 } else { seed }));
+            lag.as_ref().map(|(leader, _)| *leader).or(pick_by_seed(&self.leaders(), if may_lag { seed - seed / 3 } else { seed }));
         let mut faults = self.faults(failure, seed, victim.unwrap_or_default(), lag.as_ref(), (at, outage));
         if let Some((leader, followers)) = &lag {
-            let (at, from, to, lasts) = (time(start), names(followers), leader.to_string(), time(lag_time));
+            let (at, from, to, lasts) = (format_duration(start), names(followers), leader.to_string(), format_duration(lag_time));
             faults.push(toml! { at = at loss = { from = from, to = to, percent = 100, api = "fetch" } heal-after = lasts });
         }
         let until = at.plus(outage).plus(self.seconds(LOAD_AFTER_REPAIR));
@@ -187,13 +187,13 @@ impl AuditedCluster {
         self.add_load(&mut table, at, until);
         let (name, duration, seed) = (
             format!("audit-{}", failure.name()),
-            time(until.plus(self.seconds(SETTLING))),
+            format_duration(until.plus(self.seconds(SETTLE_TIME))),
             i64::try_from(seed).unwrap_or(i64::MAX),
         );
         let story =
             format!("{}{}.", failure.title(), if lag.is_some() { " after followers have fallen out of the ISR" } else { "" });
         table.extend(toml! { name = name story = story duration = duration seed = seed faults = faults });
-        PlannedRun { table, has_lag: lag.is_some(), load_time: Duration(until.0 - self.after_start(LOAD_FROM).0) }
+        PlannedRun { table, has_lag: lag.is_some(), load_time: Duration(until.0 - self.after_start(LOAD_START).0) }
     }
 
     /// Returns the faults of a run. The first fault is the failure itself.
@@ -209,17 +209,17 @@ impl AuditedCluster {
         let is_running =
             |server: &ProcessId| !matches!(server, ProcessId::Broker(id) if cluster.initial_broker_ids().all(|other| other != *id));
         let servers: Vec<ProcessId> = cluster.servers().filter(is_running).collect();
-        let (at, lasts, leader) = (time(start), time(outage), victim.to_string());
+        let (at, lasts, leader) = (format_duration(start), format_duration(outage), victim.to_string());
         let fault = match failure {
             Failure::None => return Vec::new(),
             Failure::BrokerCrash => toml! { at = at crash = leader restart-after = lasts },
             Failure::DiskLoss => toml! { at = at replace-disk = leader restart-after = lasts },
             Failure::RollingRestart => {
-                let pause = time(self.seconds(2));
+                let pause = format_duration(self.seconds(2));
                 toml! { at = at rolling-restart = true pause-between = pause }
             }
             Failure::RackLoss => {
-                let rack = in_turn(&cluster.all_racks(), seed);
+                let rack = pick_by_seed(&cluster.all_racks(), seed);
                 let lost = names(servers.iter().filter(|server| cluster.rack_of(**server) == rack.as_deref()));
                 toml! { at = at replace-disk = lost restart-after = lasts }
             }
@@ -239,7 +239,7 @@ impl AuditedCluster {
                     self.scenario.consumers.iter().filter(move |it| it.setup.config.group_id == group).map(|it| &it.setup.name)
                 };
                 let victims =
-                    names(groups.into_iter().filter_map(|group| in_turn(&members(group.clone()).collect::<Vec<_>>(), seed)));
+                    names(groups.into_iter().filter_map(|group| pick_by_seed(&members(group.clone()).collect::<Vec<_>>(), seed)));
                 toml! { at = at crash = victims restart-after = lasts }
             }
         };
@@ -253,31 +253,36 @@ impl AuditedCluster {
         let (late, early): (Vec<&ProcessId>, Vec<&ProcessId>) = servers.iter().partition(is_late);
         let groups = [(early, POWER_OUTAGE), (late, POWER_OUTAGE * 3)].into_iter().filter(|(group, _)| !group.is_empty());
         let fault = |(group, seconds)| {
-            let (at, group, lasts) = (time(start), names::<&ProcessId>(Vec::into_iter(group)), time(self.seconds(seconds)));
+            let (at, group, lasts) =
+                (format_duration(start), names::<&ProcessId>(Vec::into_iter(group)), format_duration(self.seconds(seconds)));
             toml! { at = at power-off = group restart-after = lasts }
         };
         groups.map(fault).collect()
     }
 
     fn add_load(&self, table: &mut Table, failure: Duration, until: Duration) {
-        let (from, until, rate) =
-            (time(self.after_start(LOAD_FROM)), time(until), i64::try_from(1_000_000 / self.seconds(1).0).unwrap_or(1));
+        let (from, until, rate) = (
+            format_duration(self.after_start(LOAD_START)),
+            format_duration(until),
+            i64::try_from(1_000_000 / self.seconds(1).0).unwrap_or(1),
+        );
         let load = toml! { from = from until = until rate = rate };
         let record = |number: u64| {
-            let at = time(Duration(failure.0.saturating_sub((BURST_RECORDS - number) * BURST_INTERVAL.0)));
+            let at = format_duration(Duration(failure.0.saturating_sub((BURST_RECORDS - number) * BURST_INTERVAL.0)));
             let (key, value) = (format!("k{}", number % 16), format!("burst-{number}"));
             toml! { at = at key = key value = value }
         };
         let burst: Vec<Table> = (0..BURST_RECORDS).map(record).collect();
         for list in ["producers", "consumers"] {
-            tables(table, list).for_each(|client| _ = client.insert("start".to_owned(), time(self.seconds(CLIENTS_START)).into()));
+            tables(table, list)
+                .for_each(|client| _ = client.insert("start".to_owned(), format_duration(self.seconds(CLIENTS_START)).into()));
         }
         for producer in tables(table, "producers") {
             producer.extend([("load".to_owned(), load.clone().into()), ("send".to_owned(), burst.clone().into())]);
         }
         // Processing takes time, so that a consumer can crash between processing a record and committing its offset.
         for consumer in tables(table, "consumers") {
-            nested(consumer, "processing").entry("per-record").or_insert("3ms".into());
+            nested_table(consumer, "processing").entry("per-record").or_insert("3ms".into());
         }
     }
 }

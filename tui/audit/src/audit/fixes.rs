@@ -11,7 +11,7 @@ use tribunal::config::{AutoOffsetReset, ConsumerConfig, GroupProtocol, ProducerC
 use tribunal::event::Acks;
 use tribunal::protocol::NewTopic;
 use tribunal::scenario::ConsumerSpec;
-use tribunal::scenario::Promise;
+use tribunal::scenario::ProcessingGuarantee;
 
 use super::damage::Damage;
 use super::subject::{AuditedCluster, Subject, effective_config};
@@ -55,24 +55,24 @@ fn settings_of(changes: &[Change]) -> Vec<Setting> {
 
 impl FixSearch<'_> {
     pub fn run(&self, cluster: &AuditedCluster) -> Option<Fix> {
-        let mut all = Candidates { cluster }.for_damage(self.damage);
-        all.retain(|change| !change.settings.is_empty() && self.prepare(std::slice::from_ref(change)).is_some());
+        let mut candidates = Candidates { cluster }.for_damage(self.damage);
+        candidates.retain(|change| !change.settings.is_empty() && self.prepare(std::slice::from_ref(change)).is_some());
         let (worst, seed) = self.row.worst(self.damage);
-        let (mut witnesses, mut best) = (vec![seed], None::<Fix>);
+        let (mut worst_seeds, mut best) = (vec![seed], None::<Fix>);
         for _ in 0..ROUNDS_MAX {
-            let Some((reachable, _)) = self.worst_with(&all, witnesses.iter().copied()) else { break };
+            let Some((reachable, _)) = self.worst_with(&candidates, worst_seeds.iter().copied()) else { break };
             // A change that removes only a small part of the damage is not worth reporting.
             if reachable > self.limit && reachable > worst / 4 * 3 {
                 break;
             }
             let goal = self.limit.max(reachable + reachable / 10);
-            let mut changes = all.clone();
-            for index in (0..all.len()).rev() {
-                let mut fewer = changes.clone();
-                fewer.remove(index);
-                let is_enough = |seed: &u64| self.worst_with(&fewer, [*seed].into_iter()).is_some_and(|(value, _)| value <= goal);
-                if !fewer.is_empty() && witnesses.iter().rev().all(is_enough) {
-                    changes = fewer;
+            let mut changes = candidates.clone();
+            for index in (0..candidates.len()).rev() {
+                let mut reduced = changes.clone();
+                reduced.remove(index);
+                let is_enough = |seed: &u64| self.worst_with(&reduced, [*seed].into_iter()).is_some_and(|(value, _)| value <= goal);
+                if !reduced.is_empty() && worst_seeds.iter().rev().all(is_enough) {
+                    changes = reduced;
                 }
             }
             let runs = self.row.runs.len();
@@ -87,16 +87,16 @@ impl FixSearch<'_> {
                     runs,
                 });
             }
-            if remaining <= goal || witnesses.contains(&seed) {
+            if remaining <= goal || worst_seeds.contains(&seed) {
                 break;
             }
-            witnesses.push(seed);
+            worst_seeds.push(seed);
         }
         best
     }
 
     fn prepare(&self, changes: &[Change]) -> Option<AuditedCluster> {
-        self.subject.with(&[self.settings, &settings_of(changes)].concat()).ok()
+        self.subject.with_settings(&[self.settings, &settings_of(changes)].concat()).ok()
     }
 
     /// Returns the largest damage with these changes, and its seed. A run in which the changes break the cluster, or trade a lesser
@@ -106,8 +106,8 @@ impl FixSearch<'_> {
         let may_lose = self.damage == Damage::Lost || self.row.worst(Damage::Lost).0 > 0;
         let value = |seed: u64| {
             let run = cluster.measure(self.row.failure, seed).ok();
-            let run = run.filter(|run| run.is_valid && (may_lose || run.of(Damage::Lost) == 0));
-            (run.map_or(u64::MAX / 2, |run| run.of(self.damage)), seed)
+            let run = run.filter(|run| run.is_valid && (may_lose || run.amount(Damage::Lost) == 0));
+            (run.map_or(u64::MAX / 2, |run| run.amount(self.damage)), seed)
         };
         seeds.map(value).max()
     }
@@ -119,18 +119,18 @@ struct Candidates<'c> {
 }
 
 /// Returns the setting `key=value` for the selected names, written with `*` if all names are selected.
-fn for_some<'n>(word: &str, names: impl Iterator<Item = (&'n str, bool)>, key: &str, value: &str) -> Vec<Setting> {
+fn settings_for_selected<'n>(section: &str, names: impl Iterator<Item = (&'n str, bool)>, key: &str, value: &str) -> Vec<Setting> {
     let names: BTreeSet<(&str, bool)> = names.collect();
     let selected = names.iter().filter(|(_, is_selected)| *is_selected).map(|(name, _)| *name);
     let selected = if names.iter().all(|(_, is_selected)| *is_selected) { vec!["*"] } else { selected.collect() };
-    selected.into_iter().map(|name| (format!("{word}.{name}.{key}"), value.to_owned())).collect()
+    selected.into_iter().map(|name| (format!("{section}.{name}.{key}"), value.to_owned())).collect()
 }
 
 fn change(description: impl Into<String>, settings: Vec<Setting>) -> Change {
     Change { description: description.into(), settings }
 }
 
-fn single(is_needed: bool, key: &str, value: impl Display) -> Vec<Setting> {
+fn setting_if(is_needed: bool, key: &str, value: impl Display) -> Vec<Setting> {
     Vec::from_iter(is_needed.then(|| (key.to_owned(), value.to_string())))
 }
 
@@ -145,7 +145,7 @@ impl Candidates<'_> {
         let latest = Release::latest();
         let upgrade = change(
             format!("upgrade to Kafka {latest}"),
-            single(self.cluster.scenario.cluster.release.is_some_and(|own| own < latest), "kafka", latest),
+            setting_if(self.cluster.scenario.cluster.release.is_some_and(|release| release < latest), "kafka", latest),
         );
         match damage {
             Damage::Lost => [durable, redundant, vec![upgrade, flush]].concat(),
@@ -158,7 +158,7 @@ impl Candidates<'_> {
 
     fn topics(&self, key: &str, value: &str, needs: impl Fn(&NewTopic, &TopicConfig) -> bool) -> Vec<Setting> {
         let scenario = &self.cluster.scenario;
-        for_some(
+        settings_for_selected(
             "topic",
             scenario.topics.iter().map(|it| (it.name.as_str(), needs(it, &effective_config(scenario, it)))),
             key,
@@ -176,20 +176,25 @@ impl Candidates<'_> {
             .flatten()
             .filter_map(|it| it.get("id")?.as_str());
         let config_of = |id: &str| {
-            let named = |name: &str| self.cluster.scenario.producers.iter().find(|it| it.setup.name == name);
-            named(id).or_else(|| named(&format!("{id}-1"))).map(|it| &it.setup.config)
+            let find_producer = |name: &str| self.cluster.scenario.producers.iter().find(|it| it.setup.name == name);
+            find_producer(id).or_else(|| find_producer(&format!("{id}-1"))).map(|it| &it.setup.config)
         };
-        for_some("producer", ids.map(|id| (id, config_of(id).is_some_and(&needs))), key, value)
+        settings_for_selected("producer", ids.map(|id| (id, config_of(id).is_some_and(&needs))), key, value)
     }
 
     fn consumers(&self, key: &str, value: &str, needs: impl Fn(&ConsumerSpec, &ConsumerConfig) -> bool) -> Vec<Setting> {
         let all = self.cluster.scenario.consumers.iter();
-        for_some("consumer", all.map(|it| (it.crew.as_deref().unwrap_or(&it.setup.name), needs(it, &it.setup.config))), key, value)
+        settings_for_selected(
+            "consumer",
+            all.map(|it| (it.crew.as_deref().unwrap_or(&it.setup.name), needs(it, &it.setup.config))),
+            key,
+            value,
+        )
     }
 
     /// Adds the brokers that three replicas need. Returns nothing if no other setting needs them.
     fn with_three_brokers(&self, description: &str, settings: Vec<Setting>) -> Change {
-        let brokers = single(!settings.is_empty() && self.cluster.scenario.cluster.brokers < 3, "brokers", 3);
+        let brokers = setting_if(!settings.is_empty() && self.cluster.scenario.cluster.brokers < 3, "brokers", 3);
         change(format!("{description}{}", if brokers.is_empty() { "" } else { ", on three brokers" }), [brokers, settings].concat())
     }
 
@@ -226,17 +231,22 @@ impl Candidates<'_> {
         let (cluster, config) = (&scenario.cluster, &scenario.cluster.config);
         let has_transactions = scenario.producers.iter().any(|it| it.setup.config.transactional_id.is_some());
         let internal = [
-            single(config.offsets_topic_replication < 3, "offsets.topic.replication.factor", 3),
-            single(has_transactions && config.transactions_topic_replication < 3, "transaction.state.log.replication.factor", 3),
+            setting_if(config.offsets_topic_replication < 3, "offsets.topic.replication.factor", 3),
+            setting_if(
+                has_transactions && config.transactions_topic_replication < 3,
+                "transaction.state.log.replication.factor",
+                3,
+            ),
         ];
         let racks: BTreeSet<&String> = cluster.racks.iter().collect();
         let rack_of = |broker: &tribunal::ids::BrokerId| cluster.rack_of(tribunal::ids::ProcessId::Broker(*broker));
-        let is_crowded =
-            |topic: &&NewTopic| topic.assignment.iter().any(|replicas| super::placement::most_in_one_rack(replicas, rack_of) > 1);
-        let placed_again =
+        let is_crowded = |topic: &&NewTopic| {
+            topic.assignment.iter().any(|replicas| super::placement::max_replicas_per_rack(replicas, rack_of) > 1)
+        };
+        let reassign =
             |topic: &NewTopic| (format!("topic.{}.replication-factor", topic.name), topic.replication_factor.max(3).to_string());
-        let more_racks = single((1..3).contains(&racks.len()), "racks", 3);
-        let crowded = scenario.topics.iter().filter(|topic| !more_racks.is_empty() || is_crowded(topic)).map(placed_again);
+        let more_racks = setting_if((1..3).contains(&racks.len()), "racks", 3);
+        let crowded = scenario.topics.iter().filter(|topic| !more_racks.is_empty() || is_crowded(topic)).map(reassign);
         let spread = self.with_three_brokers(
             "spread the servers and each partition's replicas over three racks",
             more_racks.iter().cloned().chain(crowded).collect(),
@@ -244,7 +254,7 @@ impl Candidates<'_> {
         vec![
             self.with_three_brokers("use a replication factor of 3 for the topics", self.three_replicas()),
             self.with_three_brokers("use a replication factor of 3 for the internal topics", internal.concat()),
-            change("run three controllers", single(cluster.voters < 3, "controllers", 3)),
+            change("run three controllers", setting_if(cluster.voters < 3, "controllers", 3)),
             spread,
         ]
     }
@@ -265,7 +275,7 @@ impl Candidates<'_> {
             [manual, self.consumers("processing.commit", mode, |it, _| needs(it))].concat()
         };
         if damage == Damage::Reprocessed {
-            let settings = commit("each", &|it| it.promise != Promise::ExactlyOnce);
+            let settings = commit("each", &|it| it.promise != ProcessingGuarantee::ExactlyOnce);
             return vec![change("commit after each record (the record in progress can still be processed twice)", settings)];
         }
         let earliest =
@@ -274,7 +284,7 @@ impl Candidates<'_> {
             change("set auto.offset.reset=earliest on the consumers", earliest),
             change(
                 "commit only after the records are processed",
-                commit("after", &|it| it.promise == Promise::AtMostOnce || it.setup.application.hands_over),
+                commit("after", &|it| it.promise == ProcessingGuarantee::AtMostOnce || it.setup.application.hands_over),
             ),
         ]
     }
@@ -291,7 +301,8 @@ impl Candidates<'_> {
         };
         let relaxed =
             |topic: &NewTopic| (format!("topic.{}.min.insync.replicas", topic.name), (topic.replication_factor - 1).to_string());
-        let on = |key: &str, value: &str, whom: &str, settings| change(format!("set {key}={value} on the {whom}"), settings);
+        let describe =
+            |key: &str, value: &str, target: &str, settings| change(format!("set {key}={value} on the {target}"), settings);
         let (request, setup, lag) = ("request.timeout.ms", "socket.connection.setup.timeout.max.ms", "replica.lag.time.max.ms");
         let setups = [
             self.producers(setup, &short_ms, |it| it.connection_setup_timeout_max > short),
@@ -303,22 +314,22 @@ impl Candidates<'_> {
                 "set min.insync.replicas one below the replication factor",
                 scenario.topics.iter().filter(is_strict).map(relaxed).collect(),
             ),
-            on(request, &short_ms, "producers", self.producers(request, &short_ms, |it| it.request_timeout > short)),
-            on(request, &short_ms, "consumers", self.consumers(request, &short_ms, |_, it| it.request_timeout > short)),
-            on(
+            describe(request, &short_ms, "producers", self.producers(request, &short_ms, |it| it.request_timeout > short)),
+            describe(request, &short_ms, "consumers", self.consumers(request, &short_ms, |_, it| it.request_timeout > short)),
+            describe(
                 classic,
                 &session_ms,
                 "consumers",
                 self.consumers(classic, &session_ms, |_, it| is_classic(it) && it.session_timeout > session),
             ),
-            on(
+            describe(
                 new,
                 &session_ms,
                 "brokers",
-                single(has_new_protocol && config.group_consumer_session_timeout > session, new, &session_ms),
+                setting_if(has_new_protocol && config.group_consumer_session_timeout > session, new, &session_ms),
             ),
-            on(setup, &short_ms, "clients", setups.concat()),
-            on(
+            describe(setup, &short_ms, "clients", setups.concat()),
+            describe(
                 "metadata.max.age.ms",
                 &short_ms,
                 "clients",
@@ -328,7 +339,7 @@ impl Candidates<'_> {
                 ]
                 .concat(),
             ),
-            on(lag, &session_ms, "brokers", single(config.replica_lag_time_max > session, lag, &session_ms)),
+            describe(lag, &session_ms, "brokers", setting_if(config.replica_lag_time_max > session, lag, &session_ms)),
         ]
     }
 }

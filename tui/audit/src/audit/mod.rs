@@ -22,7 +22,7 @@ use tribunal::trial::explore::{Plan, explore};
 use tribunal_console::problem::Problem;
 
 pub use damage::Damage;
-use damage::Measured;
+use damage::Measurement;
 pub use failures::Failure;
 use fixes::{Fix, FixSearch};
 pub use subject::Subject;
@@ -46,7 +46,7 @@ pub struct AuditOptions {
 struct Row {
     failure: Failure,
     /// The result of each run, by seed. The list is empty if the failure cannot happen in this cluster.
-    runs: Vec<Measured>,
+    runs: Vec<Measurement>,
 }
 
 impl Row {
@@ -57,7 +57,7 @@ impl Row {
 
     /// Returns the largest damage of a kind, and the first seed that has it.
     fn worst(&self, damage: Damage) -> (u64, u64) {
-        let by_seed = (0..).zip(&self.runs).map(|(seed, run)| (run.of(damage), seed));
+        let by_seed = (0..).zip(&self.runs).map(|(seed, run)| (run.amount(damage), seed));
         by_seed.max_by_key(|(value, seed)| (*value, std::cmp::Reverse(*seed))).unwrap_or((0, 0))
     }
 }
@@ -86,11 +86,11 @@ pub struct Audit {
 
 /// Runs an audit. `progress` receives the name of the current stage, and the number of its finished and of all its steps.
 pub fn audit(subject: &Subject, options: &AuditOptions, progress: &mut dyn FnMut(&str, u64, u64)) -> Result<Audit, Problem> {
-    let cluster = subject.with(&options.settings)?;
+    let cluster = subject.with_settings(&options.settings)?;
     let runs = options.runs.unwrap_or_else(|| cluster.runs_needed());
     let max_stall = options.max_stall.unwrap_or(cluster.seconds(20));
     let plan = |count: usize| {
-        let plan = Plan::of(0..count as u64);
+        let plan = Plan::from_seeds(0..count as u64);
         Plan { jobs: options.jobs.unwrap_or(plan.jobs), ..plan }
     };
     let count = |failure: Failure| if failure == Failure::None { 1 } else { runs * u64::from(cluster.allows(failure)) };
@@ -120,7 +120,7 @@ pub fn audit(subject: &Subject, options: &AuditOptions, progress: &mut dyn FnMut
         let topics: std::collections::BTreeSet<&String> =
             row.runs.iter().flat_map(|run| &run.lossy_topics).filter(|_| *damage == Damage::Lost).collect();
         let fix = FixSearch { subject, settings: &options.settings, row, damage: *damage, limit: *limit }.run(&cluster);
-        let bad_runs = row.runs.iter().filter(|run| run.of(*damage) > *limit).count();
+        let bad_runs = row.runs.iter().filter(|run| run.amount(*damage) > *limit).count();
         Finding { failure: row.failure, damage: *damage, worst, seed, bad_runs, topics: topics.into_iter().cloned().collect(), fix }
     };
     progress("fixes", 0, bad.len() as u64);

@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 use tribunal::event::counted;
 use tribunal_console::files::quoted;
-use tribunal_console::output::in_line;
+use tribunal_console::output::escape_line;
 use tribunal_console::text::wrapped;
 
 use super::{Audit, Damage, Failure, Finding, Row, Setting};
@@ -36,7 +36,7 @@ fn seconds(millis: u64) -> String {
 }
 
 /// Describes an amount of damage as a clause.
-fn clause(damage: Damage, value: u64) -> String {
+fn describe_damage(damage: Damage, value: u64) -> String {
     let records = |noun: &str| {
         format!(
             "{} {}",
@@ -55,14 +55,12 @@ fn clause(damage: Damage, value: u64) -> String {
 }
 
 /// Escapes the characters that have a meaning in Markdown. A code span keeps its backticks.
-fn escaped(text: &str) -> String {
-    let text = in_line(text);
+fn escape_markdown(text: &str) -> String {
+    let text = escape_line(text);
     let has_spans = text.matches('`').count().is_multiple_of(2);
     let part = |(index, part): (usize, &str)| match index % 2 == 1 && has_spans && !part.is_empty() {
         true => format!("`{part}`"),
-        false => {
-            part.chars().flat_map(|letter| ["\\*_[]<>|&#~!".contains(letter).then_some('\\'), Some(letter)]).flatten().collect()
-        }
+        false => part.chars().flat_map(|ch| ["\\*_[]<>|&#~!".contains(ch).then_some('\\'), Some(ch)]).flatten().collect(),
     };
     text.split('`').enumerate().map(part).collect()
 }
@@ -79,22 +77,22 @@ impl Report<'_> {
         if row.runs.is_empty() {
             return [title, "0".to_owned(), "not tested".to_owned(), "-".to_owned(), "-".to_owned(), "-".to_owned()];
         }
-        let marked = |damage: Damage, text: String| {
+        let highlight = |damage: Damage, text: String| {
             let number = (1..).zip(&self.audit.findings).find(|(_, it)| it.failure == row.failure && it.damage == damage);
             number.map_or(text.clone(), |(number, _): (u32, _)| format!("{text} [{number}]"))
         };
         let counts = |kinds: [(Damage, &str); 2]| {
             let present = kinds.into_iter().filter(|(damage, _)| row.worst(*damage).0 > 0);
             let parts: Vec<String> =
-                present.map(|(damage, word)| marked(damage, format!("{}{word}", row.worst(damage).0))).collect();
+                present.map(|(damage, suffix)| highlight(damage, format!("{}{suffix}", row.worst(damage).0))).collect();
             if parts.is_empty() { if row.tested() == 0 { "not tested" } else { "none" }.to_owned() } else { parts.join(", ") }
         };
-        let stall = |damage| marked(damage, seconds(row.worst(damage).0));
-        let (lost, twice) = (
+        let stall = |damage| highlight(damage, seconds(row.worst(damage).0));
+        let (lost, duplicated) = (
             [(Damage::Lost, ""), (Damage::Skipped, " skipped")],
             [(Damage::Duplicated, ""), (Damage::Reprocessed, " reprocessed")],
         );
-        [title, row.tested().to_string(), counts(lost), counts(twice), stall(Damage::WriteStall), stall(Damage::ReadStall)]
+        [title, row.tested().to_string(), counts(lost), counts(duplicated), stall(Damage::WriteStall), stall(Damage::ReadStall)]
     }
 
     fn legend(&self) -> String {
@@ -118,11 +116,11 @@ impl Report<'_> {
         let mut text = format!(
             "{}: {} in the worst run. This happened in {} of {}",
             finding.failure.title(),
-            clause(finding.damage, finding.worst),
+            describe_damage(finding.damage, finding.worst),
             finding.bad_runs,
             counted(measured, "run")
         );
-        if runs.iter().all(|run| run.has_lag || run.of(finding.damage) == 0) {
+        if runs.iter().all(|run| run.has_lag || run.amount(finding.damage) == 0) {
             text += ", and only after followers had fallen out of the ISR";
         }
         if !finding.topics.is_empty() {
@@ -131,7 +129,7 @@ impl Report<'_> {
         text + "."
     }
 
-    fn replay(&self, finding: &Finding) -> String {
+    fn replay_command(&self, finding: &Finding) -> String {
         format!("{} --replay {} --seed {}", self.command, finding.failure.name(), finding.seed)
     }
 
@@ -143,7 +141,7 @@ impl Report<'_> {
         let result = format!(
             "In {} with this change, {}{}",
             counted(fix.runs, "run"),
-            clause(finding.damage, fix.remaining),
+            describe_damage(finding.damage, fix.remaining),
             if fix.remaining > 0 { " at worst" } else { "" }
         );
         let only = if finding.failure == Failure::None { String::new() } else { format!(" --only {}", finding.failure.name()) };
@@ -191,7 +189,7 @@ impl Report<'_> {
                 .to_owned()
         };
         let indented = |label: &str, text: &str| {
-            let lines = wrapped(&in_line(text), COLUMNS - i32::try_from(label.len()).unwrap_or(0)).into_iter().enumerate();
+            let lines = wrapped(&escape_line(text), COLUMNS - i32::try_from(label.len()).unwrap_or(0)).into_iter().enumerate();
             lines.map(|(index, line)| format!("{:<1$}{line}", if index == 0 { label } else { "" }, label.len())).collect::<Vec<_>>()
         };
         let mut lines = vec![format!("Audit of {}", self.audit.cluster), String::new()];
@@ -200,9 +198,9 @@ impl Report<'_> {
             let (fix, command) = self.fix(finding);
             lines.push(String::new());
             lines.extend(indented(&format!("[{number}] "), &self.headline(finding)));
-            lines.push(format!("    Replay  {}", in_line(&self.replay(finding))));
+            lines.push(format!("    Replay  {}", escape_line(&self.replay_command(finding))));
             lines.extend(indented("    Fix     ", &fix));
-            lines.extend(command.map(|command| format!("            {}", in_line(&command))));
+            lines.extend(command.map(|command| format!("            {}", escape_line(&command))));
         }
         if !self.assumed.is_empty() {
             lines.extend([String::new(), "Assumed".to_owned()]);
@@ -214,31 +212,31 @@ impl Report<'_> {
 
     #[must_use]
     pub fn markdown(&self) -> String {
-        let row = |cells: [String; 6]| format!("| {} |\n", cells.map(|cell| escaped(&cell)).join(" | "));
+        let row = |cells: [String; 6]| format!("| {} |\n", cells.map(|cell| escape_markdown(&cell)).join(" | "));
         // An indented code block cannot be closed by its contents.
-        let code = |command: &str| format!("    {}\n\n", in_line(command));
+        let code = |command: &str| format!("    {}\n\n", escape_line(command));
         let mut text = format!(
             "# Audit of {}\n\n**{}**\n\n{}|{}\n",
-            escaped(&self.audit.cluster),
-            escaped(&self.conclusion()),
+            escape_markdown(&self.audit.cluster),
+            escape_markdown(&self.conclusion()),
             row(HEADINGS.map(str::to_owned)),
             "---|".repeat(6)
         );
-        text.extend(self.rows().map(|one| row(self.cells(one))));
-        text += &format!("\n{}\n\n", escaped(&self.legend()));
+        text.extend(self.rows().map(|audit_row| row(self.cells(audit_row))));
+        text += &format!("\n{}\n\n", escape_markdown(&self.legend()));
         for (number, finding) in (1..).zip(&self.audit.findings) {
             let (fix, command) = self.fix(finding);
             text += &format!(
                 "## {number}. {}\n\n{} To replay the worst run:\n\n{}",
                 finding.failure.title(),
-                escaped(&self.headline(finding)),
-                code(&self.replay(finding))
+                escape_markdown(&self.headline(finding)),
+                code(&self.replay_command(finding))
             );
-            text += &format!("**Fix:** {}\n\n{}", escaped(&fix), command.map(|command| code(&command)).unwrap_or_default());
+            text += &format!("**Fix:** {}\n\n{}", escape_markdown(&fix), command.map(|command| code(&command)).unwrap_or_default());
         }
         if !self.assumed.is_empty() {
             text += "## Assumptions\n\n";
-            text.extend(self.assumed.iter().map(|sentence| format!("* {}\n", escaped(sentence))));
+            text.extend(self.assumed.iter().map(|sentence| format!("* {}\n", escape_markdown(sentence))));
         }
         text
     }
@@ -250,7 +248,7 @@ impl Report<'_> {
                 let settings: Vec<String> = fix.settings.iter().map(|(key, value)| format!("{key}={value}")).collect();
                 json!({ "changes": fix.changes, "settings": settings, "runs": fix.runs, "remaining": fix.remaining, "complete": fix.is_complete, "command": self.fix(finding).1 })
             });
-            json!({ "kind": finding.damage.key(), "worst": finding.worst, "bad_runs": finding.bad_runs, "seed": finding.seed, "topics": finding.topics, "replay": self.replay(finding), "fix": fix })
+            json!({ "kind": finding.damage.key(), "worst": finding.worst, "bad_runs": finding.bad_runs, "seed": finding.seed, "topics": finding.topics, "replay": self.replay_command(finding), "fix": fix })
         };
         let row = |row: &Row| {
             let findings: Vec<Value> = self.audit.findings.iter().filter(|it| it.failure == row.failure).map(finding).collect();
@@ -259,8 +257,8 @@ impl Report<'_> {
                 ("runs".to_owned(), json!(row.tested())),
             ]);
             // A failure that was never tested has no figure of zero.
-            let figure = |damage: Damage| Some(row.worst(damage).0).filter(|value| *value > 0 || row.tested() > 0);
-            keys.extend(Damage::ALL.map(|damage| (damage.key().to_owned(), json!(figure(damage)))));
+            let metric = |damage: Damage| Some(row.worst(damage).0).filter(|value| *value > 0 || row.tested() > 0);
+            keys.extend(Damage::ALL.map(|damage| (damage.key().to_owned(), json!(metric(damage)))));
             keys.insert("findings".to_owned(), findings.into());
             Value::Object(keys)
         };

@@ -15,27 +15,28 @@ use tribunal::scenario::Scenario;
 use tribunal::time::Duration;
 use tribunal_console::problem::Problem;
 
-use super::placement::{most_in_one_rack, riskiest, spread};
+use super::placement::{max_replicas_per_rack, riskiest_partitions, spread_replicas};
 use super::{Setting, overrides};
 
-const KEPT: [&str; 11] =
+const RETAINED_KEYS: [&str; 11] =
     ["edition", "profile", "cluster", "servers", "variants", "network", "disk", "regions", "topics", "producers", "consumers"];
-const KEPT_OF_PRODUCERS: [&str; 6] = ["id", "topic", "count", "kafka", "config", "transactions"];
-const KEPT_OF_CONSUMERS: [&str; 9] = ["id", "count", "kafka", "config", "group", "instance", "topics", "pattern", "processing"];
+const RETAINED_PRODUCER_KEYS: [&str; 6] = ["id", "topic", "count", "kafka", "config", "transactions"];
+const RETAINED_CONSUMER_KEYS: [&str; 9] =
+    ["id", "count", "kafka", "config", "group", "instance", "topics", "pattern", "processing"];
 
 const PARTITIONS_MAX: usize = 3;
 /// The most partitions of an internal topic. An idle partition costs as much simulation time as a busy one.
 const INTERNAL_PARTITIONS_MAX: u32 = 3;
 /// A retention limit above these values cannot delete anything during a run.
-const RETENTION_MS_NOTICED: i64 = 600_000;
-const RETENTION_BYTES_NOTICED: i64 = 1 << 20;
+const RETENTION_MS_THRESHOLD: i64 = 600_000;
+const RETENTION_BYTES_THRESHOLD: i64 = 1 << 20;
 
 #[derive(Clone, Debug)]
 pub struct Subject {
     table: Table,
     /// The number of topics in the scenario.
     topics: usize,
-    assumed: Vec<String>,
+    assumptions: Vec<String>,
 }
 
 /// A subject with its settings applied and its replicas placed.
@@ -52,7 +53,7 @@ pub(super) fn tables<'t>(root: &'t mut Table, list: &str) -> impl Iterator<Item 
 }
 
 /// Returns a nested table, which is created if it is missing.
-pub(super) fn nested<'t>(table: &'t mut Table, key: &str) -> &'t mut Table {
+pub(super) fn nested_table<'t>(table: &'t mut Table, key: &str) -> &'t mut Table {
     let value = table.entry(key).or_insert_with(|| Table::new().into());
     if !value.is_table() {
         *value = Table::new().into();
@@ -64,11 +65,11 @@ pub(super) fn text<'t>(table: &'t Table, key: &str) -> &'t str {
     table.get(key).and_then(Value::as_str).unwrap_or_default()
 }
 
-fn retain(root: &mut Table, list: &str, mut keeps: impl FnMut(&mut Table) -> bool) {
+fn retain(root: &mut Table, list: &str, mut predicate: impl FnMut(&mut Table) -> bool) {
     root.get_mut(list)
         .and_then(Value::as_array_mut)
         .into_iter()
-        .for_each(|all| all.retain_mut(|it| it.as_table_mut().is_some_and(&mut keeps)));
+        .for_each(|all| all.retain_mut(|it| it.as_table_mut().is_some_and(&mut predicate)));
 }
 
 fn push(root: &mut Table, list: &str, table: Table) {
@@ -78,7 +79,7 @@ fn push(root: &mut Table, list: &str, table: Table) {
 }
 
 /// Parses a generated scenario. An error is reported without a snippet, because the user has never seen this text.
-pub(super) fn read(table: &Table) -> Result<Scenario, Problem> {
+pub(super) fn parse_scenario(table: &Table) -> Result<Scenario, Problem> {
     Scenario::read(&table.to_string(), "audit").map_err(|error| Problem::Other { message: error.message, help: error.help })
 }
 
@@ -98,21 +99,21 @@ impl Subject {
         let without_seed: Vec<&str> = scenario.text.lines().filter(|line| !is_seed(line)).collect();
         let mut table: Table =
             without_seed.join("\n").parse().map_err(|error| Problem::new(format!("{}: {error}", scenario.file)))?;
-        let mut assumed = Vec::new();
-        let left_out: Vec<&str> = ["faults", "chaos", "admin", "users", "clocks", "services", "vary"]
+        let mut assumptions = Vec::new();
+        let omitted: Vec<&str> = ["faults", "chaos", "admin", "users", "clocks", "services", "vary"]
             .into_iter()
             .filter(|key| table.contains_key(*key))
             .collect();
-        if !left_out.is_empty() {
-            assumed.push(format!("The audit leaves out these parts of the scenario: {}.", left_out.join(", ")));
+        if !omitted.is_empty() {
+            assumptions.push(format!("The audit leaves out these parts of the scenario: {}.", omitted.join(", ")));
         }
-        table.retain(|key, _| KEPT.contains(&key));
+        table.retain(|key, _| RETAINED_KEYS.contains(&key));
         table.extend([("name".to_owned(), "audit".into()), ("duration".to_owned(), "30d".into())]);
         tables(&mut table, "servers").for_each(|server| _ = server.remove("start"));
         retain(&mut table, "servers", |server| server.len() > 1);
-        let kept = representatives(scenario);
-        keep_clients(&mut table, scenario, &kept, &mut assumed);
-        retain(&mut table, "topics", |topic| kept.contains(text(topic, "name")));
+        let audited_topics = representatives(scenario);
+        keep_clients(&mut table, scenario, &audited_topics, &mut assumptions);
+        retain(&mut table, "topics", |topic| audited_topics.contains(text(topic, "name")));
         let names: BTreeSet<String> = ["producers", "consumers"]
             .into_iter()
             .flat_map(|list| table.get(list)?.as_array().cloned())
@@ -131,31 +132,32 @@ impl Subject {
                 .into_iter()
                 .for_each(|all| all.retain(|name| name.as_str().is_some_and(is_known)));
         }
-        if kept.len() < scenario.topics.len() {
-            assumed.push(format!("The audit runs {} of the scenario's {} topics, because the others differ only in settings that these failures do not involve.", kept.len(), scenario.topics.len()));
+        if audited_topics.len() < scenario.topics.len() {
+            assumptions.push(format!("The audit runs {} of the scenario's {} topics, because the others differ only in settings that these failures do not involve.", audited_topics.len(), scenario.topics.len()));
         }
-        Ok(Self { table, topics: scenario.topics.len(), assumed })
+        Ok(Self { table, topics: scenario.topics.len(), assumptions })
     }
 
     /// Returns what the audit assumed in addition to the scenario, as complete sentences.
     #[must_use]
-    pub fn assumed(&self) -> &[String] {
-        &self.assumed
+    pub fn assumptions(&self) -> &[String] {
+        &self.assumptions
     }
 
-    pub(super) fn with(&self, settings: &[Setting]) -> Result<AuditedCluster, Problem> {
+    pub(super) fn with_settings(&self, settings: &[Setting]) -> Result<AuditedCluster, Problem> {
         let mut table = self.table.clone();
         settings.iter().try_for_each(|(key, value)| overrides::apply(&mut table, key, value))?;
-        let unplaced = read(&table)?;
+        let unplaced = parse_scenario(&table)?;
         let cluster = &unplaced.cluster;
         let rack_of = |broker: &BrokerId| cluster.rack_of(ProcessId::Broker(*broker));
         let brokers: Vec<_> = cluster.initial_broker_ids().map(|broker| (broker, rack_of(&broker))).collect();
         let mut leaders = 0..;
         for (entry, topic) in tables(&mut table, "topics").zip(&unplaced.topics) {
-            let mut assignment = riskiest(&topic.assignment, PARTITIONS_MAX, rack_of);
+            let mut assignment = riskiest_partitions(&topic.assignment, PARTITIONS_MAX, rack_of);
             if assignment.is_empty() {
-                let firsts = leaders.by_ref().take(PARTITIONS_MAX.min(topic.partitions as usize));
-                assignment = firsts.map(|first| spread(&brokers, first, topic.replication_factor.into())).collect();
+                let first_replicas = leaders.by_ref().take(PARTITIONS_MAX.min(topic.partitions as usize));
+                assignment =
+                    first_replicas.map(|first| spread_replicas(&brokers, first, topic.replication_factor.into())).collect();
             }
             let ids = |replicas: Vec<BrokerId>| replicas.into_iter().map(|broker| i64::from(broker.0)).collect::<Vec<_>>();
             entry.retain(|key, _| key == "name" || key == "config");
@@ -169,10 +171,10 @@ impl Subject {
             let count = Value::from(count.min(INTERNAL_PARTITIONS_MAX));
             tables(&mut table, "servers")
                 .filter_map(|server| server.get_mut("config")?.as_table_mut())
-                .for_each(|own| _ = own.remove(key));
-            nested(nested(&mut table, "cluster"), "config").insert(key.to_owned(), count);
+                .for_each(|overrides| _ = overrides.remove(key));
+            nested_table(nested_table(&mut table, "cluster"), "config").insert(key.to_owned(), count);
         }
-        Ok(AuditedCluster { scenario: read(&table)?, table, all_topics: self.topics })
+        Ok(AuditedCluster { scenario: parse_scenario(&table)?, table, all_topics: self.topics })
     }
 }
 
@@ -187,9 +189,9 @@ fn representatives(scenario: &Scenario) -> BTreeSet<&str> {
             .or_default()
             .insert(format!("{config:?} {:?} {:?}", producer.transactions, producer.variants));
     }
-    let mut kept = BTreeSet::new();
+    let mut audited_topics = BTreeSet::new();
     for consumer in scenario.consumers.iter().map(|consumer| &consumer.setup) {
-        kept.extend(consumer.application.writes.as_ref().map(|writes| writes.topic.as_str()));
+        audited_topics.extend(consumer.application.writes.as_ref().map(|writes| writes.topic.as_str()));
         for topic in &consumer.subscribe {
             clients.entry(topic).or_default().insert(format!("{:?}", consumer.config.group_id));
         }
@@ -197,57 +199,59 @@ fn representatives(scenario: &Scenario) -> BTreeSet<&str> {
     let mut seen = BTreeSet::new();
     for topic in &scenario.topics {
         let config = effective_config(scenario, topic);
-        let noticed = |key: &str, most: i64| {
-            config.get(key).and_then(|value| value.parse::<i64>().ok()).filter(|value| (0..most).contains(value))
+        let below_threshold = |key: &str, max: i64| {
+            config.get(key).and_then(|value| value.parse::<i64>().ok()).filter(|value| (0..max).contains(value))
         };
         let retention = (
-            noticed("retention.ms", RETENTION_MS_NOTICED),
-            noticed("retention.bytes", RETENTION_BYTES_NOTICED),
-            noticed("max.message.bytes", 1 << 16),
+            below_threshold("retention.ms", RETENTION_MS_THRESHOLD),
+            below_threshold("retention.bytes", RETENTION_BYTES_THRESHOLD),
+            below_threshold("max.message.bytes", 1 << 16),
         );
         let rack_of = |broker: &BrokerId| scenario.cluster.rack_of(ProcessId::Broker(*broker));
-        let exposure = topic.assignment.iter().map(|replicas| most_in_one_rack(replicas, rack_of)).max();
+        let exposure = topic.assignment.iter().map(|replicas| max_replicas_per_rack(replicas, rack_of)).max();
         let durability = (config.min_insync_replicas, config.unclean_leader_election, config.flush_messages, config.flush_interval);
         if seen.insert((topic.replication_factor, exposure, durability, retention, clients.get(topic.name.as_str()))) {
-            kept.insert(&topic.name);
+            audited_topics.insert(&topic.name);
         }
     }
-    kept
+    audited_topics
 }
 
-/// Keeps the settings of the clients of the `kept` topics, and adds clients for the topics that have none.
-fn keep_clients(table: &mut Table, scenario: &Scenario, kept: &BTreeSet<&str>, assumed: &mut Vec<String>) {
-    let mut unwritten = kept.clone();
+/// Keeps the settings of the clients of the `audited_topics` topics, and adds clients for the topics that have none.
+fn keep_clients(table: &mut Table, scenario: &Scenario, audited_topics: &BTreeSet<&str>, assumptions: &mut Vec<String>) {
+    let mut without_producer = audited_topics.clone();
     retain(table, "producers", |producer| {
-        producer.retain(|key, _| KEPT_OF_PRODUCERS.contains(&key));
+        producer.retain(|key, _| RETAINED_PRODUCER_KEYS.contains(&key));
         // A producer that names a partition writes to the whole topic instead, because the audit selects the partitions.
-        let named = text(producer, "topic");
-        let is_topic = scenario.topics.iter().any(|topic| topic.name == named);
-        let topic = kept.get(if is_topic { named } else { named.rsplit_once('-').map_or(named, |(topic, _)| topic) }).copied();
-        topic.inspect(|topic| _ = (unwritten.remove(topic), producer.insert("topic".to_owned(), (*topic).into()))).is_some()
+        let topic_name = text(producer, "topic");
+        let is_topic = scenario.topics.iter().any(|topic| topic.name == topic_name);
+        let topic = audited_topics
+            .get(if is_topic { topic_name } else { topic_name.rsplit_once('-').map_or(topic_name, |(topic, _)| topic) })
+            .copied();
+        topic.inspect(|topic| _ = (without_producer.remove(topic), producer.insert("topic".to_owned(), (*topic).into()))).is_some()
     });
-    let mut unread = kept.clone();
+    let mut without_consumer = audited_topics.clone();
     retain(table, "consumers", |consumer| {
-        consumer.retain(|key, _| KEPT_OF_CONSUMERS.contains(&key));
+        consumer.retain(|key, _| RETAINED_CONSUMER_KEYS.contains(&key));
         let Some(topics) = consumer.get_mut("topics").and_then(Value::as_array_mut) else {
             return consumer.contains_key("pattern");
         };
-        topics.retain(|topic| topic.as_str().is_some_and(|topic| kept.contains(topic)));
-        topics.iter().filter_map(Value::as_str).for_each(|topic| _ = unread.remove(topic));
+        topics.retain(|topic| topic.as_str().is_some_and(|topic| audited_topics.contains(topic)));
+        topics.iter().filter_map(Value::as_str).for_each(|topic| _ = without_consumer.remove(topic));
         !topics.is_empty()
     });
-    if !unwritten.is_empty() {
-        assumed.push("A topic without a producer in the scenario gets an idempotent producer with `acks=all`.".to_owned());
+    if !without_producer.is_empty() {
+        assumptions.push("A topic without a producer in the scenario gets an idempotent producer with `acks=all`.".to_owned());
     }
-    for (number, topic) in (1..).zip(unwritten) {
+    for (number, topic) in (1..).zip(without_producer) {
         let id = format!("audit-producer{number}");
         push(table, "producers", toml::toml! { id = id topic = topic config = { acks = "all", "enable.idempotence" = true } });
     }
-    if !unread.is_empty() {
-        assumed.push(
+    if !without_consumer.is_empty() {
+        assumptions.push(
             "A topic without a consumer group in the scenario gets a group of two consumers with the default settings.".to_owned(),
         );
-        let topics: Vec<&str> = unread.into_iter().collect();
+        let topics: Vec<&str> = without_consumer.into_iter().collect();
         push(table, "consumers", toml::toml! { id = "audit-consumer" count = 2 group = "audit-consumers" topics = topics });
     }
 }

@@ -9,7 +9,7 @@ use tribunal::protocol::QuotaEntity;
 use tribunal::scenario::is_reserved;
 use tribunal_console::problem::Problem;
 
-use super::inventory::{ClientFile, Inventory, last};
+use super::inventory::{ClientFile, Inventory, last_entry};
 use super::notes::Notes;
 use super::settings::{self, Settings, quoted};
 use super::topics::ImportedTopic;
@@ -23,39 +23,44 @@ struct ImportedClient {
     commit: Option<&'static str>,
 }
 
-pub(super) fn text(inventory: &Inventory, topics: &[ImportedTopic], notes: &mut Notes) -> Result<String, Problem> {
+pub(super) fn to_toml(inventory: &Inventory, topics: &[ImportedTopic], notes: &mut Notes) -> Result<String, Problem> {
     let mut ids = BTreeSet::new();
     let mut text = String::new();
     let mut transactional_ids = BTreeSet::new();
-    for producer in distinct(Owner::Producer, inventory, notes)? {
+    for producer in distinct_clients(Owner::Producer, inventory, notes)? {
         text += &format!("\n# {}", producer.origin);
         for topic in topics {
-            let id = unused(
-                if topics.len() == 1 { producer.id.clone() } else { format!("{}-{}", producer.id, legal(&topic.name)) },
+            let id = unique_name(
+                if topics.len() == 1 { producer.id.clone() } else { format!("{}-{}", producer.id, sanitize_name(&topic.name)) },
                 &mut ids,
             );
-            let mut own = producer.settings.clone();
+            let mut client_settings = producer.settings.clone();
             // Producers that share a transactional ID would fence each other.
-            if let Some(setting) = own.get_mut("transactional.id") {
-                setting.entry.value = unused(setting.entry.value.clone(), &mut transactional_ids);
+            if let Some(setting) = client_settings.get_mut("transactional.id") {
+                setting.entry.value = unique_name(setting.entry.value.clone(), &mut transactional_ids);
             }
-            text += &format!("\n[[producers]]\nid = \"{id}\"\ntopic = {}\n{}", quoted(&topic.name), settings::config_line(&own));
+            text += &format!(
+                "\n[[producers]]\nid = \"{id}\"\ntopic = {}\n{}",
+                quoted(&topic.name),
+                settings::config_line(&client_settings)
+            );
             text += "load = { from = \"10s\", until = \"170s\", rate = 1 }\n";
         }
     }
     let mut groups = BTreeSet::new();
     let names: Vec<String> = topics.iter().map(|topic| quoted(&topic.name)).collect();
-    for mut consumer in distinct(Owner::Consumer, inventory, notes)? {
-        let id = unused(consumer.id, &mut ids);
-        let group = unused(consumer.settings.remove("group.id").map_or_else(|| id.clone(), |group| group.entry.value), &mut groups);
+    for mut consumer in distinct_clients(Owner::Consumer, inventory, notes)? {
+        let id = unique_name(consumer.id, &mut ids);
+        let group =
+            unique_name(consumer.settings.remove("group.id").map_or_else(|| id.clone(), |group| group.entry.value), &mut groups);
         text += &format!("\n# {}\n[[consumers]]\nid = \"{id}\"\ncount = 2\ngroup = {}\n", consumer.origin, quoted(&group));
         text += &format!("topics = [{}]\n{}", names.join(", "), settings::config_line(&consumer.settings));
-        let commits_itself = consumer.settings.get("enable.auto.commit").is_some_and(|setting| setting.canonical == "false");
-        if consumer.commit.is_none() && commits_itself {
+        let commits_manually = consumer.settings.get("enable.auto.commit").is_some_and(|setting| setting.canonical == "false");
+        if consumer.commit.is_none() && commits_manually {
             notes.assume("A consumer with `enable.auto.commit=false` commits after it has processed the records of each poll.");
         }
         text.extend(
-            consumer.commit.or(commits_itself.then_some("after")).map(|mode| format!("processing = {{ commit = \"{mode}\" }}\n")),
+            consumer.commit.or(commits_manually.then_some("after")).map(|mode| format!("processing = {{ commit = \"{mode}\" }}\n")),
         );
     }
     notes.assume("Every producer writes to every topic, and every consumer group has two members that read all topics.");
@@ -63,25 +68,26 @@ pub(super) fn text(inventory: &Inventory, topics: &[ImportedTopic], notes: &mut 
 }
 
 /// Returns one client for each distinct configuration, or a client with the defaults if the files describe none.
-fn distinct(owner: Owner, inventory: &Inventory, notes: &mut Notes) -> Result<Vec<ImportedClient>, Problem> {
+fn distinct_clients(owner: Owner, inventory: &Inventory, notes: &mut Notes) -> Result<Vec<ImportedClient>, Problem> {
     let mut clients = Vec::new();
     let mut seen = BTreeSet::new();
-    for ClientFile { place, config, commit, .. } in inventory.clients.iter().filter(|client| client.owner == owner) {
-        let own = settings::accept(owner, config, notes)?;
-        let values: Vec<_> = own.iter().map(|(name, setting)| (*name, setting.canonical.clone())).collect();
-        let named =
-            last(config, "client.id").filter(|entry| placeholder_in(&entry.value).is_none()).filter(|it| is_usable_id(&it.value));
-        named.inspect(|entry| notes.used(&entry.place, &entry.key));
+    for ClientFile { location, config, commit, .. } in inventory.clients.iter().filter(|client| client.owner == owner) {
+        let client_settings = settings::accept(owner, config, notes)?;
+        let values: Vec<_> = client_settings.iter().map(|(name, setting)| (*name, setting.canonical.clone())).collect();
+        let client_id = last_entry(config, "client.id")
+            .filter(|entry| placeholder_in(&entry.value).is_none())
+            .filter(|it| is_usable_id(&it.value));
+        client_id.inspect(|entry| notes.add_used(&entry.location, &entry.key));
         if seen.insert((values, *commit)) {
-            let id = named.map_or_else(|| owner.word().to_owned(), |entry| legal(&entry.value));
-            let origin = format!("The {} from {}.", owner.word(), tribunal_console::output::in_line(&place.file));
-            clients.push(ImportedClient { id, origin, settings: own, commit: *commit });
+            let id = client_id.map_or_else(|| owner.as_str().to_owned(), |entry| sanitize_name(&entry.value));
+            let origin = format!("The {} from {}.", owner.as_str(), tribunal_console::output::escape_line(&location.file));
+            clients.push(ImportedClient { id, origin, settings: client_settings, commit: *commit });
         }
     }
     if clients.is_empty() {
-        notes.assume(format!("No file describes a {0}, so the {0} has the defaults of the Java client.", owner.word()));
-        let origin = format!("A {} with the defaults of the Java client.", owner.word());
-        clients.push(ImportedClient { id: owner.word().to_owned(), origin, settings: Settings::new(), commit: None });
+        notes.assume(format!("No file describes a {0}, so the {0} has the defaults of the Java client.", owner.as_str()));
+        let origin = format!("A {} with the defaults of the Java client.", owner.as_str());
+        clients.push(ImportedClient { id: owner.as_str().to_owned(), origin, settings: Settings::new(), commit: None });
     }
     Ok(clients)
 }
@@ -89,16 +95,16 @@ fn distinct(owner: Owner, inventory: &Inventory, notes: &mut Notes) -> Result<Ve
 /// Returns whether a `client.id` can name a simulated client. Short words could be the names of servers or roles.
 fn is_usable_id(id: &str) -> bool {
     let is_server = id.strip_prefix(['b', 'k']).is_some_and(|rest| rest.bytes().all(|byte| byte.is_ascii_digit()));
-    id.starts_with(|letter: char| letter.is_ascii_alphabetic()) && id.len() <= 60 && !is_reserved(id) && !is_server
+    id.starts_with(|ch: char| ch.is_ascii_alphabetic()) && id.len() <= 60 && !is_reserved(id) && !is_server
 }
 
-fn legal(name: &str) -> String {
-    name.chars().map(|letter| if letter.is_ascii_alphanumeric() || letter == '_' { letter } else { '-' }).collect()
+fn sanitize_name(name: &str) -> String {
+    name.chars().map(|ch| if ch.is_ascii_alphanumeric() || ch == '_' { ch } else { '-' }).collect()
 }
 
-/// Returns `wanted`, with a number appended if the name is taken. An underscore separates the number, because `count` appends `-1`.
-fn unused(wanted: String, taken: &mut BTreeSet<String>) -> String {
-    let name = if taken.contains(&wanted) { format!("{wanted}_{}", taken.len() + 1) } else { wanted };
+/// Returns `requested`, with a number appended if the name is taken. An underscore separates the number, because `count` appends `-1`.
+fn unique_name(requested: String, taken: &mut BTreeSet<String>) -> String {
+    let name = if taken.contains(&requested) { format!("{requested}_{}", taken.len() + 1) } else { requested };
     taken.insert(name.clone());
     name
 }
@@ -108,13 +114,13 @@ fn quotas(inventory: &Inventory, notes: &mut Notes) -> Result<String, Problem> {
     for (entity, entries) in &inventory.quotas {
         for entry in entries {
             if ![QuotaEntity::PRODUCER_BYTE_RATE, QuotaEntity::CONSUMER_BYTE_RATE].contains(&&*entry.key) {
-                notes.no_effect(entry, ["request_percentage", "controller_mutation_rate"].contains(&&*entry.key));
+                notes.add_no_effect(entry, ["request_percentage", "controller_mutation_rate"].contains(&&*entry.key));
                 continue;
             }
             let rate = entry.value.parse::<f64>().ok().filter(|rate| *rate >= 1.0 && rate.is_finite());
             let rate =
-                rate.ok_or_else(|| entry.place.error(format!("`{}` is not a positive number", entry.key), "correct the value"))?;
-            notes.used(&entry.place, &entry.key);
+                rate.ok_or_else(|| entry.location.error(format!("`{}` is not a positive number", entry.key), "correct the value"))?;
+            notes.add_used(&entry.location, &entry.key);
             notes.assume("A quota applies to a simulated client whose `id` is the quota's client ID. Its user is ANONYMOUS.");
             text += &format!("\n[[admin]]\nat = \"0s\"\ndo = {}\n", quoted(&format!("set {entity} {}={rate:.0}", entry.key)));
         }

@@ -62,9 +62,9 @@ pub(super) fn resolve(inventory: &Inventory, options: &ImportOptions, notes: &mu
     let controller_racks = if is_combined { Vec::new() } else { controller_racks(&nodes, controllers, &racks, notes) };
     let ids = simulated_ids(&nodes, notes);
     let mut racks = racks.into_iter();
-    let brokers = nodes.brokers.into_iter().zip(ids).map(|((own, broker), id)| {
-        let release = broker.release.filter(|own| options.kafka.is_none() && Some(*own) != release);
-        (own, ImportedBroker { id, rack: racks.next(), release, settings: broker.settings })
+    let brokers = nodes.brokers.into_iter().zip(ids).map(|((overrides, broker), id)| {
+        let release = broker.release.filter(|overrides| options.kafka.is_none() && Some(*overrides) != release);
+        (overrides, ImportedBroker { id, rack: racks.next(), release, settings: broker.settings })
     });
     let uses_zookeeper = nodes.uses_zookeeper;
     Ok(ImportedCluster {
@@ -88,7 +88,7 @@ fn next_id(nodes: &Nodes) -> u32 {
 /// Gives each broker without an ID one of the IDs that other files mention, or else a new ID.
 fn number_brokers(nodes: &mut Nodes, notes: &mut Notes) {
     for broker in std::mem::take(&mut nodes.unnumbered) {
-        let mentioned = nodes.brokers.iter().find(|(_, known)| !known.is_described).map(|(id, _)| *id);
+        let mentioned = nodes.brokers.iter().find(|(_, candidate)| !candidate.is_described).map(|(id, _)| *id);
         let id = mentioned.unwrap_or_else(|| next_id(nodes));
         notes.assume(format!("A broker without an ID in the files is b{id}."));
         nodes.brokers.insert(id, broker);
@@ -101,16 +101,16 @@ fn shared_settings(nodes: &mut Nodes, inventory: &Inventory, notes: &mut Notes) 
     for (id, config) in &inventory.dynamic {
         settings::merge(dynamic.entry(*id).or_default(), settings::accept(Owner::Broker, config, notes)?, "the same brokers")?;
     }
-    let of_all = dynamic.remove(&None).unwrap_or_default();
+    let cluster_defaults = dynamic.remove(&None).unwrap_or_default();
     for (id, broker) in &mut nodes.brokers {
-        let mut own = dynamic.remove(&Some(*id)).unwrap_or_default();
-        broker.rack = own.remove("broker.rack").map(|setting| setting.entry).or(broker.rack.take());
-        broker.is_described |= !own.is_empty();
-        broker.settings.extend(of_all.clone().into_iter().filter(|_| broker.is_described).chain(own));
+        let mut overrides = dynamic.remove(&Some(*id)).unwrap_or_default();
+        broker.rack = overrides.remove("broker.rack").map(|setting| setting.entry).or(broker.rack.take());
+        broker.is_described |= !overrides.is_empty();
+        broker.settings.extend(cluster_defaults.clone().into_iter().filter(|_| broker.is_described).chain(overrides));
     }
     let names: BTreeSet<&'static str> = nodes.brokers.values().flat_map(|broker| broker.settings.keys().copied()).collect();
     let mut shared = std::mem::take(&mut nodes.controller_settings);
-    shared.extend(of_all);
+    shared.extend(cluster_defaults);
     for name in names {
         let values: Vec<Option<&Setting>> =
             nodes.brokers.values().filter(|it| it.is_described).map(|it| it.settings.get(name)).collect();
@@ -120,7 +120,7 @@ fn shared_settings(nodes: &mut Nodes, inventory: &Inventory, notes: &mut Notes) 
         // A simulated cluster has one set of topic defaults.
         let is_topic_default = Owner::Topic.keys().iter().any(|key| key.name == name);
         match other {
-            Some(other) if is_topic_default => return Err(settings::contradiction(&first.entry, &other.entry, "one broker")),
+            Some(other) if is_topic_default => return Err(settings::conflict_error(&first.entry, &other.entry, "one broker")),
             None if is_topic_default || !is_partial => {}
             _ => continue,
         }
@@ -131,7 +131,7 @@ fn shared_settings(nodes: &mut Nodes, inventory: &Inventory, notes: &mut Notes) 
             let choice = if is_dropped { "no broker has" } else { "all brokers have" };
             notes.assume(format!(
                 "{}: only some brokers set `{}`, and in the scenario {choice} this setting.",
-                first.entry.place, first.entry.key
+                first.entry.location, first.entry.key
             ));
         }
         shared.extend((!is_dropped).then_some((name, first)));
@@ -146,36 +146,36 @@ fn add_missing_brokers(
     options: &ImportOptions,
     notes: &mut Notes,
 ) -> Result<(), Problem> {
-    let known = nodes.brokers.len();
+    let known_count = nodes.brokers.len();
     let factor = |name: &str| shared.get(name).and_then(|setting| setting.canonical.parse::<usize>().ok());
-    let of_topics = inventory.topics.iter().filter_map(|topic| topic.replication_factor.as_ref()?.value.parse::<usize>().ok());
+    let topic_factors = inventory.topics.iter().filter_map(|topic| topic.replication_factor.as_ref()?.value.parse::<usize>().ok());
     let has_replicas = inventory.topics.iter().any(|topic| !topic.assignment.is_empty());
     // Consumer groups need three brokers, unless the configuration lowers the replication factor of the offsets topic.
-    let for_offsets = factor("offsets.topic.replication.factor").or((!has_replicas).then_some(3));
+    let offsets_factor = factor("offsets.topic.replication.factor").or((!has_replicas).then_some(3));
     let needed =
-        of_topics.chain(for_offsets).chain(factor("default.replication.factor")).chain(factor("min.insync.replicas")).max();
-    let wanted = match options.brokers.map(usize::from) {
-        Some(stated) if stated < known => {
+        topic_factors.chain(offsets_factor).chain(factor("default.replication.factor")).chain(factor("min.insync.replicas")).max();
+    let requested = match options.brokers.map(usize::from) {
+        Some(configured) if configured < known_count => {
             return Err(Problem::with_help(
-                format!("--brokers is {stated}, but the files name {known} brokers"),
+                format!("--brokers is {configured}, but the files name {known_count} brokers"),
                 "omit the option",
             ));
         }
-        Some(stated) => stated,
-        None if nodes.is_complete && known > 0 => known,
-        None => needed.unwrap_or(1).max(known),
+        Some(configured) => configured,
+        None if nodes.is_complete && known_count > 0 => known_count,
+        None => needed.unwrap_or(1).max(known_count),
     };
-    if wanted > usize::from(BrokerSet::MAX) {
+    if requested > usize::from(BrokerSet::MAX) {
         let help = "import the files of at most 63 brokers, and the topics whose replicas are on those brokers";
-        return Err(Problem::with_help(format!("the cluster has {wanted} brokers, but the limit is 63"), help));
+        return Err(Problem::with_help(format!("the cluster has {requested} brokers, but the limit is 63"), help));
     }
-    while nodes.brokers.len() < wanted {
+    while nodes.brokers.len() < requested {
         nodes.brokers.insert(next_id(nodes), Broker::default());
     }
-    if options.brokers.is_none() && !(nodes.is_complete && known > 0) {
+    if options.brokers.is_none() && !(nodes.is_complete && known_count > 0) {
         notes.assume(format!(
             "The cluster has {}, which is the fewest that the files allow. Use --brokers for another number.",
-            counted(wanted, "broker")
+            counted(requested, "broker")
         ));
     }
     if nodes.brokers.values().any(|broker| broker.is_described) && nodes.brokers.values().any(|broker| !broker.is_described) {
@@ -189,7 +189,7 @@ fn fit_internal_topics(shared: &mut Settings, brokers: usize, inventory: &Invent
     for (topic, factor_key, partitions_key) in INTERNAL_TOPICS {
         for described in inventory.topics.iter().filter(|described| described.name == topic) {
             let sizes = [(factor_key, &described.replication_factor), (partitions_key, &described.partitions)];
-            let entries: Vec<Entry> = sizes.into_iter().filter_map(|(key, entry)| Some(entry.as_ref()?.named(key))).collect();
+            let entries: Vec<Entry> = sizes.into_iter().filter_map(|(key, entry)| Some(entry.as_ref()?.with_key(key))).collect();
             shared.extend(settings::accept(Owner::Broker, &entries, notes)?);
         }
         let factor = shared.get(factor_key).and_then(|setting| setting.canonical.parse().ok()).unwrap_or(3);
@@ -200,9 +200,9 @@ fn fit_internal_topics(shared: &mut Settings, brokers: usize, inventory: &Invent
                 "`{factor_key}` is {brokers}. With the value {factor}, Kafka could not create {topic} on {}.",
                 counted(brokers, "broker")
             ));
-            let place = super::inventory::Place { file: "".into(), line: 0 };
+            let location = super::inventory::Location { file: "".into(), line: 0 };
             let canonical = brokers.to_string();
-            shared.insert(factor_key, Setting { entry: Entry::new(factor_key, &canonical, place), canonical });
+            shared.insert(factor_key, Setting { entry: Entry::new(factor_key, &canonical, location), canonical });
         }
     }
     Ok(())
@@ -210,7 +210,7 @@ fn fit_internal_topics(shared: &mut Settings, brokers: usize, inventory: &Invent
 
 /// Returns a rack name that a scenario accepts. Kafka also allows names such as `/eu/zone-a`.
 fn rack_name(name: &str) -> String {
-    name.chars().map(|letter| if letter.is_ascii_alphanumeric() || matches!(letter, '_' | '.') { letter } else { '-' }).collect()
+    name.chars().map(|ch| if ch.is_ascii_alphanumeric() || matches!(ch, '_' | '.') { ch } else { '-' }).collect()
 }
 
 /// Returns the rack of each broker, or an empty list if no broker has a rack.
@@ -227,10 +227,11 @@ fn racks(nodes: &Nodes, notes: &mut Notes) -> Vec<String> {
     nodes.brokers.iter().map(name).collect()
 }
 
-fn controller_racks(nodes: &Nodes, count: usize, of_brokers: &[String], notes: &mut Notes) -> Vec<String> {
-    let stated: Option<Vec<String>> = nodes.controllers.values().take(count).map(|rack| rack.as_deref().map(rack_name)).collect();
-    let racks: BTreeSet<&String> = of_brokers.iter().collect();
-    stated.filter(|stated| stated.len() == count).unwrap_or_else(|| {
+fn controller_racks(nodes: &Nodes, count: usize, broker_racks: &[String], notes: &mut Notes) -> Vec<String> {
+    let configured: Option<Vec<String>> =
+        nodes.controllers.values().take(count).map(|rack| rack.as_deref().map(rack_name)).collect();
+    let racks: BTreeSet<&String> = broker_racks.iter().collect();
+    configured.filter(|configured| configured.len() == count).unwrap_or_else(|| {
         if !racks.is_empty() {
             notes.assume("The controllers are spread evenly over the racks of the brokers.");
         }
@@ -239,13 +240,13 @@ fn controller_racks(nodes: &Nodes, count: usize, of_brokers: &[String], notes: &
 }
 
 fn release(nodes: &Nodes, options: &ImportOptions, notes: &mut Notes) -> Option<Release> {
-    let stated = options.kafka.or(nodes.brokers.values().filter_map(|broker| broker.release).min());
-    let last_with_zookeeper = Release::named("3.9").filter(|_| nodes.uses_zookeeper);
-    if stated.is_none() {
+    let configured = options.kafka.or(nodes.brokers.values().filter_map(|broker| broker.release).min());
+    let last_with_zookeeper = Release::from_name("3.9").filter(|_| nodes.uses_zookeeper);
+    if configured.is_none() {
         let release = last_with_zookeeper.unwrap_or_else(Release::latest);
         notes.assume(format!("The cluster runs Kafka {release}. Use --kafka for another release."));
     }
-    stated.or(last_with_zookeeper)
+    configured.or(last_with_zookeeper)
 }
 
 /// Returns the number of voters, and whether they are the first brokers.
@@ -277,10 +278,10 @@ fn simulated_ids(nodes: &Nodes, notes: &mut Notes) -> Vec<u32> {
     if id(ids.first()).zip(id(ids.last())).is_some_and(|(lowest, highest)| BrokerSet::can_span(lowest, highest)) {
         return ids;
     }
-    let pairs: Vec<String> = ids.iter().zip(1..).map(|(own, new): (_, u32)| format!("{own} is b{new}")).collect();
-    let (most, window) = (BrokerId::MAX, BrokerSet::WINDOW);
+    let pairs: Vec<String> = ids.iter().zip(1..).map(|(original, new): (_, u32)| format!("{original} is b{new}")).collect();
+    let (max, window) = (BrokerId::MAX, BrokerSet::WINDOW);
     notes.assume(format!(
-        "The brokers are renumbered, because simulated IDs are at most {most} and lie within {window} consecutive numbers: {}.",
+        "The brokers are renumbered, because simulated IDs are at most {max} and lie within {window} consecutive numbers: {}.",
         pairs.join(", ")
     ));
     (1..).take(ids.len()).collect()
@@ -292,7 +293,7 @@ impl ImportedCluster {
         self.settings.get(name)?.canonical.parse().ok()
     }
 
-    pub fn text(&self) -> String {
+    pub fn to_toml(&self) -> String {
         let list = |items: Vec<String>| format!("[{}]", items.join(", "));
         let ids: Vec<u32> = self.brokers.values().map(|broker| broker.id).collect();
         let mut text = format!("[cluster]\nbrokers = {}\n", ids.len());

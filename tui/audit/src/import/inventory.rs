@@ -11,12 +11,12 @@ use super::notes::Notes;
 
 /// A line in an input file.
 #[derive(Clone, Debug)]
-pub(super) struct Place {
+pub(super) struct Location {
     pub file: Rc<str>,
     pub line: usize,
 }
 
-impl Place {
+impl Location {
     pub fn at(&self, line: usize) -> Self {
         Self { file: Rc::clone(&self.file), line }
     }
@@ -26,7 +26,7 @@ impl Place {
     }
 }
 
-impl fmt::Display for Place {
+impl fmt::Display for Location {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}:{}", self.file, self.line)
     }
@@ -37,24 +37,24 @@ impl fmt::Display for Place {
 pub(super) struct Entry {
     pub key: String,
     pub value: String,
-    pub place: Place,
+    pub location: Location,
     /// The name of the placeholder whose default supplied the value.
-    pub default_of: Option<String>,
+    pub default_source: Option<String>,
 }
 
 impl Entry {
-    pub fn new(key: &str, value: &str, place: Place) -> Self {
-        Self { key: key.to_owned(), value: value.trim().to_owned(), place, default_of: None }
+    pub fn new(key: &str, value: &str, location: Location) -> Self {
+        Self { key: key.to_owned(), value: value.trim().to_owned(), location, default_source: None }
     }
 
     /// Returns this entry under another key.
-    pub fn named(&self, key: &str) -> Self {
+    pub fn with_key(&self, key: &str) -> Self {
         Self { key: key.to_owned(), ..self.clone() }
     }
 }
 
 /// Returns the entry for `key`. As in Java, the last of several entries wins.
-pub(super) fn last<'e>(entries: &'e [Entry], key: &str) -> Option<&'e Entry> {
+pub(super) fn last_entry<'e>(entries: &'e [Entry], key: &str) -> Option<&'e Entry> {
     entries.iter().rfind(|entry| entry.key == key)
 }
 
@@ -70,7 +70,7 @@ pub(super) struct ServerFile {
 #[derive(Clone, Debug)]
 pub(super) struct TopicFile {
     pub name: String,
-    pub place: Place,
+    pub location: Location,
     pub partitions: Option<Entry>,
     pub replication_factor: Option<Entry>,
     /// The replicas of each partition, with the preferred leader first.
@@ -79,16 +79,16 @@ pub(super) struct TopicFile {
 }
 
 impl TopicFile {
-    pub fn new(name: &str, place: Place) -> Self {
+    pub fn new(name: &str, location: Location) -> Self {
         let name = name.to_owned();
-        Self { name, place, partitions: None, replication_factor: None, assignment: BTreeMap::new(), config: Vec::new() }
+        Self { name, location, partitions: None, replication_factor: None, assignment: BTreeMap::new(), config: Vec::new() }
     }
 }
 
 #[derive(Clone, Debug)]
 pub(super) struct ClientFile {
     pub owner: Owner,
-    pub place: Place,
+    pub location: Location,
     pub config: Vec<Entry>,
     /// The value of `processing.commit` for a consumer whose framework commits the offsets.
     pub commit: Option<&'static str>,
@@ -108,7 +108,7 @@ pub(super) struct Inventory {
 
 impl Inventory {
     pub fn entries(&self) -> impl Iterator<Item = &Entry> {
-        let of_servers = self.servers.iter().map(|server| &server.config).chain(self.dynamic.iter().map(|(_, config)| config));
-        self.clients.iter().map(|client| &client.config).chain(of_servers).flatten()
+        let server_configs = self.servers.iter().map(|server| &server.config).chain(self.dynamic.iter().map(|(_, config)| config));
+        self.clients.iter().map(|client| &client.config).chain(server_configs).flatten()
     }
 }

@@ -51,20 +51,20 @@ pub fn import(files: &[PathBuf], options: &ImportOptions) -> Result<Imported, Pr
     let mut notes = std::mem::take(&mut inventory.notes);
     let cluster = cluster::resolve(&inventory, options, &mut notes)?;
     let topics = topics::resolve(&inventory, &cluster, &mut notes)?;
-    let clients = clients::text(&inventory, &topics, &mut notes)?;
+    let clients = clients::to_toml(&inventory, &topics, &mut notes)?;
     let text = format!(
         "{}\nname = \"imported\"\nedition = 2\nprofile = \"kafka\"                      # Kafka's real timeouts\nduration = \"3min\"\n\n\
          {}{}{clients}{}",
         notes.as_comment(),
-        cluster.text(),
-        topics::text(&topics),
+        cluster.to_toml(),
+        topics::to_toml(&topics),
         fault_example(&topics),
     );
     // Each value has been validated on its own, so a remaining error is a conflict between several settings.
     Scenario::read(&text, "imported").map_err(|error| {
         let culprit = inventory.entries().find(|entry| error.message.starts_with(&format!("`{}`", entry.key)));
-        let place = culprit.map_or_else(|| "the imported settings are invalid".to_owned(), |entry| entry.place.to_string());
-        Problem::with_help(format!("{place}: {}", error.message), error.help.as_deref().unwrap_or("correct one of the settings"))
+        let location = culprit.map_or_else(|| "the imported settings are invalid".to_owned(), |entry| entry.location.to_string());
+        Problem::with_help(format!("{location}: {}", error.message), error.help.as_deref().unwrap_or("correct one of the settings"))
     })?;
     Ok(Imported { text, notes })
 }

@@ -3,10 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use tribunal::event::counted;
-use tribunal_console::output::in_line;
+use tribunal_console::output::escape_line;
 use tribunal_console::text::wrapped;
 
-use super::inventory::{Entry, Place};
+use super::inventory::{Entry, Location};
 
 /// The width of the notes, without the comment marker.
 const COLUMNS: i32 = 110;
@@ -17,8 +17,8 @@ const LISTED_MAX: usize = 60;
 pub struct Notes {
     /// The notes about each file, by file name.
     files: BTreeMap<String, FileNotes>,
-    assumed: Vec<String>,
-    is_assumed: BTreeSet<String>,
+    assumptions: Vec<String>,
+    seen_assumptions: BTreeSet<String>,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -27,13 +27,13 @@ struct FileNotes {
     used: BTreeSet<String>,
     no_effect: BTreeSet<String>,
     /// The lines whose keys are not shown, because they may be a part of a password or a private key.
-    unnamed: BTreeSet<usize>,
+    redacted: BTreeSet<usize>,
 }
 
 impl FileNotes {
     fn no_effect(&self) -> Vec<String> {
-        let unnamed = (!self.unnamed.is_empty()).then(|| counted(self.unnamed.len(), "other setting"));
-        self.no_effect.difference(&self.used).cloned().chain(unnamed).collect()
+        let redacted = (!self.redacted.is_empty()).then(|| counted(self.redacted.len(), "other setting"));
+        self.no_effect.difference(&self.used).cloned().chain(redacted).collect()
     }
 }
 
@@ -46,68 +46,71 @@ pub(super) fn is_printable_key(key: &str) -> bool {
 }
 
 impl Notes {
-    fn of(&mut self, place: &Place) -> &mut FileNotes {
-        self.files.entry(place.file.to_string()).or_default()
+    fn file_notes(&mut self, location: &Location) -> &mut FileNotes {
+        self.files.entry(location.file.to_string()).or_default()
     }
 
-    pub(super) fn add_file(&mut self, place: &Place, kind: &'static str) {
-        self.of(place).kind = kind;
+    pub(super) fn add_file(&mut self, location: &Location, kind: &'static str) {
+        self.file_notes(location).kind = kind;
     }
 
-    pub(super) fn used(&mut self, place: &Place, what: &str) {
-        self.of(place).used.insert(what.to_owned());
+    pub(super) fn add_used(&mut self, location: &Location, description: &str) {
+        self.file_notes(location).used.insert(description.to_owned());
     }
 
     /// Lists something other than a setting, such as a service, as having no effect.
-    pub(super) fn ignored(&mut self, place: &Place, what: String) {
-        self.of(place).no_effect.insert(what);
+    pub(super) fn add_ignored(&mut self, location: &Location, description: String) {
+        self.file_notes(location).no_effect.insert(description);
     }
 
     /// Lists a setting as having no effect. The setting's value is never stored.
-    pub(super) fn no_effect(&mut self, entry: &Entry, is_kafka_key: bool) {
+    pub(super) fn add_no_effect(&mut self, entry: &Entry, is_kafka_key: bool) {
         if is_kafka_key || is_printable_key(&entry.key) {
-            self.ignored(&entry.place, entry.key.clone());
+            self.add_ignored(&entry.location, entry.key.clone());
         } else {
-            self.unrelated(&entry.place);
+            self.add_unrelated(&entry.location);
         }
     }
 
     /// Counts a setting that has nothing to do with Kafka.
-    pub(super) fn unrelated(&mut self, place: &Place) {
-        self.of(place).unnamed.insert(place.line);
+    pub(super) fn add_unrelated(&mut self, location: &Location) {
+        self.file_notes(location).redacted.insert(location.line);
     }
 
     pub(super) fn assume(&mut self, sentence: impl Into<String>) {
-        let sentence = in_line(&sentence.into()).into_owned();
-        if self.is_assumed.insert(sentence.clone()) {
-            self.assumed.push(sentence);
+        let sentence = escape_line(&sentence.into()).into_owned();
+        if self.seen_assumptions.insert(sentence.clone()) {
+            self.assumptions.push(sentence);
         }
     }
 
     /// Returns the assumptions as complete sentences.
     #[must_use]
-    pub fn assumed(&self) -> &[String] {
-        &self.assumed
+    pub fn assumptions(&self) -> &[String] {
+        &self.assumptions
     }
 
     /// Returns the three lists as lines of text.
     #[must_use]
     pub fn lines(&self) -> Vec<String> {
-        let listed = |names: Vec<String>| {
+        let format_list = |names: Vec<String>| {
             let rest = names.len().checked_sub(LISTED_MAX + 1).map(|rest| format!("and {} more", rest + 1));
             names.into_iter().take(LISTED_MAX).chain(rest).collect::<Vec<_>>()
         };
         let used = self.files.iter().map(|(name, file)| {
-            let names =
-                if file.used.is_empty() { "nothing".to_owned() } else { listed(file.used.iter().cloned().collect()).join(", ") };
+            let names = if file.used.is_empty() {
+                "nothing".to_owned()
+            } else {
+                format_list(file.used.iter().cloned().collect()).join(", ")
+            };
             format!("{name} ({}): {names}", file.kind)
         });
         let no_effect = self.files.iter().map(|(name, file)| (name, file.no_effect())).filter(|(_, names)| !names.is_empty());
-        let no_effect = no_effect.map(|(name, names)| format!("{name}: {}", listed(names).join(", ")));
+        let no_effect = no_effect.map(|(name, names)| format!("{name}: {}", format_list(names).join(", ")));
         let sections = [
             ("Used", used.collect()),
             ("No effect on the simulation", no_effect.collect()),
-            ("Assumed", listed(self.assumed.clone())),
+            ("Assumed", format_list(self.assumptions.clone())),
         ];
         sections.into_iter().filter(|(_, items)| !items.is_empty()).flat_map(|(title, items)| section(title, &items)).collect()
     }
@@ -121,7 +124,7 @@ impl Notes {
 /// Formats a title and a list whose items are wrapped.
 fn section(title: &str, items: &[String]) -> Vec<String> {
     let item = |item: &String| {
-        let lines = wrapped(&in_line(item), COLUMNS).into_iter().enumerate();
+        let lines = wrapped(&escape_line(item), COLUMNS).into_iter().enumerate();
         lines.map(|(index, line)| format!("  {} {line}", if index == 0 { '-' } else { ' ' })).collect::<Vec<_>>()
     };
     [title.to_owned()].into_iter().chain(items.iter().flat_map(item)).collect()

@@ -12,7 +12,7 @@ use super::notes::{Notes, is_printable_key};
 use super::variables::{Placeholder, placeholder_in};
 
 /// The simulated keys that concern authentication and authorization, which an import leaves out.
-const SECURITY: [&str; 5] = [
+const SECURITY_KEYS: [&str; 5] = [
     "authorizer.class.name",
     "super.users",
     "allow.everyone.if.no.acl.found",
@@ -21,7 +21,7 @@ const SECURITY: [&str; 5] = [
 ];
 
 /// The keys whose values are arbitrary names. Any name gives the same result.
-const NAMES: [&str; 4] = ["group.id", "group.instance.id", "transactional.id", "client.rack"];
+const NAME_VALUED_KEYS: [&str; 4] = ["group.id", "group.instance.id", "transactional.id", "client.rack"];
 
 /// The validated settings of a server, a topic or a client. A broker's topic default is stored under the name of the topic key, so
 /// that `log.retention.hours` and `log.retention.ms` are recognized as the same setting.
@@ -43,19 +43,22 @@ pub(super) fn accept(owner: Owner, entries: &[Entry], notes: &mut Notes) -> Resu
         let synonym = rank.and_then(|rank| owner.synonyms().get(rank));
         let name = owner.keys().iter().map(|key| key.name).find(|name| *name == entry.key).or(synonym.map(|synonym| synonym.topic));
         let is_single_directory = entry.key == "log.dirs" && !entry.value.contains(',');
-        let Some(name) = name.filter(|name| !SECURITY.contains(name) && !is_single_directory) else {
+        let Some(name) = name.filter(|name| !SECURITY_KEYS.contains(name) && !is_single_directory) else {
             list_unused(owner, entry, notes);
             continue;
         };
         if let Some(winner) = latest.get(entry.key.as_str()).filter(|winner| !std::ptr::eq(**winner, entry)) {
             if winner.value != entry.value {
-                notes.assume(format!("{}: `{}` is set again at {}, and that value applies.", entry.place, entry.key, winner.place));
+                notes.assume(format!(
+                    "{}: `{}` is set again at {}, and that value applies.",
+                    entry.location, entry.key, winner.location
+                ));
             }
             continue;
         }
         let (checked_as, factor) = synonym.map_or((owner, 1), |synonym| (Owner::Topic, synonym.factor));
         accepted.extend(validate(checked_as, name, factor, entry, notes)?.map(|setting| (rank, name, setting)));
-        notes.used(&entry.place, &entry.key);
+        notes.add_used(&entry.location, &entry.key);
     }
     // The later synonym takes precedence, as `log.retention.ms` does over `log.retention.hours`.
     accepted.sort_by_key(|(rank, ..)| *rank);
@@ -63,53 +66,58 @@ pub(super) fn accept(owner: Owner, entries: &[Entry], notes: &mut Notes) -> Resu
 }
 
 fn list_unused(owner: Owner, entry: &Entry, notes: &mut Notes) {
-    let Entry { key, place, .. } = entry;
+    let Entry { key, location, .. } = entry;
     let is_known = owner.names().any(|name| name == key);
-    notes.no_effect(entry, is_known);
+    notes.add_no_effect(entry, is_known);
     if key == "authorizer.class.name" && !entry.value.is_empty() {
         notes.assume("Every client is authenticated and has the permissions that it needs, because ACLs are not imported.");
     }
     if is_known && !known::is_password(key) && matches!(placeholder_in(&entry.value), Some(Placeholder::Variable(_))) {
         let sentence = format!("`{key}` has an unresolved placeholder. The key has no effect, so it needs no value.");
-        if !notes.assumed().iter().take(200).any(|known| known.starts_with(&*place.file) && known.ends_with(&sentence)) {
-            notes.assume(format!("{place}: {sentence}"));
+        if !notes
+            .assumptions()
+            .iter()
+            .take(200)
+            .any(|existing| existing.starts_with(&*location.file) && existing.ends_with(&sentence))
+        {
+            notes.assume(format!("{location}: {sentence}"));
         }
     }
     // The search for a similar key is slow, so a file with thousands of foreign keys gets no more hints than a reader can use.
-    if is_known || !is_printable_key(&key.to_lowercase()) || notes.assumed().len() > 200 {
+    if is_known || !is_printable_key(&key.to_lowercase()) || notes.assumptions().len() > 200 {
         return;
     }
     let is_simulated = |name: &str| matches!(owner.lookup(name), Lookup::Modelled(_) | Lookup::TopicDefault(_));
     let lowercase = key.to_lowercase();
-    let meant = match owner.lookup(&lowercase) {
+    let suggestion = match owner.lookup(&lowercase) {
         Lookup::Unknown(Hint::ServerName(name) | Hint::TopicName(name)) => name,
         Lookup::Unknown(Hint::Nearest(name)) if is_typo(&lowercase, name) => name,
         _ => &lowercase,
     };
-    if is_simulated(meant) {
+    if is_simulated(suggestion) {
         notes.assume(format!(
-            "{place}: `{key}` is ignored, because Kafka has no such {} key. Did you mean `{meant}`?",
-            owner.word()
+            "{location}: `{key}` is ignored, because Kafka has no such {} key. Did you mean `{suggestion}`?",
+            owner.as_str()
         ));
     }
 }
 
 /// Returns whether two keys differ only in a few adjacent letters. Keys of plugins and older releases can also resemble a key.
 fn is_typo(key: &str, name: &str) -> bool {
-    let same_start = key.bytes().zip(name.bytes()).take_while(|(one, other)| one == other).count();
-    let same_end = key.bytes().rev().zip(name.bytes().rev()).take_while(|(one, other)| one == other).count();
+    let same_start = key.bytes().zip(name.bytes()).take_while(|(a, b)| a == b).count();
+    let same_end = key.bytes().rev().zip(name.bytes().rev()).take_while(|(a, b)| a == b).count();
     key.len().max(name.len()).saturating_sub(same_start + same_end) <= 2
 }
 
 /// Returns the error for a value that still has a placeholder.
-pub(super) fn unresolved(entry: &Entry) -> Option<Problem> {
-    let Entry { key, place, .. } = entry;
+pub(super) fn placeholder_error(entry: &Entry) -> Option<Problem> {
+    let Entry { key, location, .. } = entry;
     Some(match placeholder_in(&entry.value)? {
-        Placeholder::Variable(name) => place.error(
+        Placeholder::Variable(name) => location.error(
             format!("`{key}` has the unresolved placeholder ${{{name}}}"),
             format!("pass its value with --var {name}=VALUE"),
         ),
-        Placeholder::Template => place.error(
+        Placeholder::Template => location.error(
             format!("`{key}` has a placeholder instead of a value"),
             "render the template, or write the value into the file",
         ),
@@ -117,17 +125,17 @@ pub(super) fn unresolved(entry: &Entry) -> Option<Problem> {
 }
 
 /// Parses a count, such as the number of partitions or replicas.
-pub(super) fn count(entry: &Entry, notes: &mut Notes) -> Result<u32, Problem> {
+pub(super) fn parse_count(entry: &Entry, notes: &mut Notes) -> Result<u32, Problem> {
     note_default(entry, notes);
-    let wrong = || entry.place.error(format!("`{}` is not a positive integer", entry.key), "correct the value");
-    entry.value.parse().ok().filter(|count| *count > 0).ok_or_else(|| unresolved(entry).unwrap_or_else(wrong))
+    let invalid = || entry.location.error(format!("`{}` is not a positive integer", entry.key), "correct the value");
+    entry.value.parse().ok().filter(|count| *count > 0).ok_or_else(|| placeholder_error(entry).unwrap_or_else(invalid))
 }
 
 fn note_default(entry: &Entry, notes: &mut Notes) {
-    if let Some(name) = &entry.default_of {
+    if let Some(name) = &entry.default_source {
         notes.assume(format!(
             "{}: `{}` has the default of ${{{name}}}. Use --var {name}=VALUE for another value.",
-            entry.place, entry.key
+            entry.location, entry.key
         ));
     }
 }
@@ -136,8 +144,8 @@ fn note_default(entry: &Entry, notes: &mut Notes) {
 /// simulator must use its default instead.
 fn validate(owner: Owner, name: &'static str, factor: u64, entry: &Entry, notes: &mut Notes) -> Result<Option<Setting>, Problem> {
     let mut entry = entry.clone();
-    let (key, place) = (entry.key.clone(), entry.place.clone());
-    if NAMES.contains(&name) || name == "log.dirs" {
+    let (key, location) = (entry.key.clone(), entry.location.clone());
+    if NAME_VALUED_KEYS.contains(&name) || name == "log.dirs" {
         entry.value = match name {
             "log.dirs" => {
                 (1..=entry.value.split(',').count().min(8)).map(|disk| format!("/disk{disk}")).collect::<Vec<_>>().join(",")
@@ -145,14 +153,14 @@ fn validate(owner: Owner, name: &'static str, factor: u64, entry: &Entry, notes:
             _ if placeholder_in(&entry.value).is_some() => "example".to_owned(),
             _ => entry.value,
         };
-    } else if let Some(problem) = unresolved(&entry) {
+    } else if let Some(problem) = placeholder_error(&entry) {
         return Err(problem);
     } else {
         note_default(&entry, notes);
     }
     let row = known::rows(owner).find(|row| row.name == name);
     if entry.value.is_empty() && name != "cleanup.policy" {
-        notes.assume(format!("{place}: `{key}` is empty, so its default applies."));
+        notes.assume(format!("{location}: `{key}` is empty, so its default applies."));
         return Ok(None);
     }
     let mut value = entry.value.clone();
@@ -160,34 +168,36 @@ fn validate(owner: Owner, name: &'static str, factor: u64, entry: &Entry, notes:
         let scaled = number.saturating_mul(i64::try_from(factor).unwrap_or(1));
         let kafka_low = row.and_then(|row| row.range.strip_prefix('[')?.split(',').next()?.parse::<i64>().ok());
         // The simulator has a narrower range than Kafka for a few keys. For example, it needs a backoff of at least 1 ms.
-        let is_valid_in_kafka = scaled <= high && (kafka_low.is_none_or(|least| scaled >= least) || low == -1);
+        let is_valid_in_kafka = scaled <= high && (kafka_low.is_none_or(|min| scaled >= min) || low == -1);
         value = if is_valid_in_kafka { scaled.max(low) } else { scaled }.to_string();
         if is_valid_in_kafka && scaled < low {
             let in_same_unit = owner.range(name).and(Owner::Broker.synonyms().iter().rfind(|it| it.topic == name && factor > 1));
             (entry.key, entry.value) = (in_same_unit.map_or(key.clone(), |synonym| synonym.server.to_owned()), value.clone());
             if low != -1 {
-                notes.assume(format!("{place}: `{key}` is {low}, which is the lowest value that the simulator supports."));
+                notes.assume(format!("{location}: `{key}` is {low}, which is the lowest value that the simulator supports."));
             }
         }
     }
-    let parsed = canonical(owner, name, &value).or_else(|why| {
+    let parsed = canonical(owner, name, &value).or_else(|reason| {
         // Kafka ignores the case of booleans and of most words.
         entry.value = entry.value.to_lowercase();
-        canonical(owner, name, &entry.value).map_err(|_| why)
+        canonical(owner, name, &entry.value).map_err(|_| reason)
     });
     match parsed {
         Ok(canonical) => Ok(Some(Setting { entry, canonical })),
         Err(_) if name.ends_with(".class") || name.contains("assign") => {
             notes.assume(format!(
-                "{place}: `{key}` has its default, because the simulator cannot run the class that the file names."
+                "{location}: `{key}` has its default, because the simulator cannot run the class that the file names."
             ));
             Ok(None)
         }
-        Err(why) if value.contains('#') => Err(place.error(
-            format!("`{key}` is invalid: {why}"),
+        Err(reason) if value.contains('#') => Err(location.error(
+            format!("`{key}` is invalid: {reason}"),
             "move the comment to a separate line, because Kafka reads it as a part of the value",
         )),
-        Err(why) => Err(place.error(format!("`{key}` is invalid: {why}"), "correct the value, which Kafka would also reject")),
+        Err(reason) => {
+            Err(location.error(format!("`{key}` is invalid: {reason}"), "correct the value, which Kafka would also reject"))
+        }
     }
 }
 
@@ -205,24 +215,26 @@ fn canonical(owner: Owner, key: &str, value: &str) -> Result<String, String> {
         Owner::Producer => through!(ProducerConfig),
         Owner::Consumer => through!(ConsumerConfig),
     };
-    parsed.map_err(|error| if let ConfigError::BadValue { why, .. } = error { why } else { error.to_string() })
+    parsed.map_err(|error| if let ConfigError::BadValue { why: reason, .. } = error { reason } else { error.to_string() })
 }
 
-/// Adds `more` to `settings`. Returns an error if both set a key to different values. `subject` names what they describe.
-pub(super) fn merge(settings: &mut Settings, more: Settings, subject: &str) -> Result<(), Problem> {
-    for (name, setting) in more {
-        if let Some(known) = settings.get(name).filter(|known| known.canonical != setting.canonical) {
-            return Err(contradiction(&known.entry, &setting.entry, subject));
+/// Adds `additional` to `settings`. Returns an error if both set a key to different values. `subject` names what they describe.
+pub(super) fn merge(settings: &mut Settings, additional: Settings, subject: &str) -> Result<(), Problem> {
+    for (name, setting) in additional {
+        if let Some(existing) = settings.get(name).filter(|existing| existing.canonical != setting.canonical) {
+            return Err(conflict_error(&existing.entry, &setting.entry, subject));
         }
         settings.insert(name, setting);
     }
     Ok(())
 }
 
-pub(super) fn contradiction(first: &Entry, second: &Entry, subject: &str) -> Problem {
-    let message =
-        format!("`{}` is {} for {subject}, but {} sets `{}` to {}", second.key, second.value, first.place, first.key, first.value);
-    second.place.error(message, "correct one of the values, or leave out the file that is outdated")
+pub(super) fn conflict_error(first: &Entry, second: &Entry, subject: &str) -> Problem {
+    let message = format!(
+        "`{}` is {} for {subject}, but {} sets `{}` to {}",
+        second.key, second.value, first.location, first.key, first.value
+    );
+    second.location.error(message, "correct one of the values, or leave out the file that is outdated")
 }
 
 /// Removes the settings whose values equal the defaults of every release, which keeps the scenario short.

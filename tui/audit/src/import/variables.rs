@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use super::inventory::{Entry, Place};
+use super::inventory::{Entry, Location};
 
 /// The maximum number of placeholders that are replaced in one value, which also ends circular references.
 const REPLACEMENTS_MAX: u32 = 32;
@@ -26,8 +26,8 @@ pub(super) enum Syntax {
 pub(super) struct Variables(BTreeMap<String, String>);
 
 impl Variables {
-    pub fn new(given: &[(String, String)]) -> Self {
-        Self(given.iter().cloned().collect())
+    pub fn new(values: &[(String, String)]) -> Self {
+        Self(values.iter().cloned().collect())
     }
 
     pub fn get(&self, name: &str) -> Option<&str> {
@@ -35,15 +35,15 @@ impl Variables {
     }
 
     /// Returns these variables together with `others`, which have a lower precedence.
-    pub fn or(&self, others: impl Iterator<Item = (String, String)>) -> Self {
+    pub fn with_fallbacks(&self, others: impl Iterator<Item = (String, String)>) -> Self {
         Self(others.chain(self.0.clone()).collect())
     }
 
     /// Creates an entry whose value has its placeholders replaced.
-    pub fn entry(&self, key: &str, value: &str, place: Place, syntax: Syntax) -> Entry {
-        let mut expansion = Expansion { variables: self, syntax, budget: REPLACEMENTS_MAX, default_of: None };
+    pub fn entry(&self, key: &str, value: &str, location: Location, syntax: Syntax) -> Entry {
+        let mut expansion = Expansion { variables: self, syntax, budget: REPLACEMENTS_MAX, default_source: None };
         let value = expansion.expand(value);
-        Entry { default_of: expansion.default_of, ..Entry::new(key, &value, place) }
+        Entry { default_source: expansion.default_source, ..Entry::new(key, &value, location) }
     }
 }
 
@@ -51,7 +51,7 @@ struct Expansion<'v> {
     variables: &'v Variables,
     syntax: Syntax,
     budget: u32,
-    default_of: Option<String>,
+    default_source: Option<String>,
 }
 
 impl Expansion<'_> {
@@ -63,10 +63,8 @@ impl Expansion<'_> {
             if let Some((inner, tail)) = after.strip_prefix('{').and_then(up_to_closing_brace) {
                 out += &self.replace(inner).unwrap_or_else(|| format!("${{{inner}}}"));
                 rest = tail;
-            } else if self.syntax == Syntax::Compose
-                && after.starts_with(|letter: char| letter.is_ascii_alphabetic() || letter == '_')
-            {
-                let (name, tail) = after.split_at(after.find(|letter| !is_in_name(letter)).unwrap_or(after.len()));
+            } else if self.syntax == Syntax::Compose && after.starts_with(|ch: char| ch.is_ascii_alphabetic() || ch == '_') {
+                let (name, tail) = after.split_at(after.find(|ch| !is_name_char(ch)).unwrap_or(after.len()));
                 out += &self.replace(name).unwrap_or_else(|| format!("${{{name}}}"));
                 rest = tail;
             } else {
@@ -82,8 +80,8 @@ impl Expansion<'_> {
             inner.split_once(':').map_or((inner, None), |(name, default)| (name, Some(default)))
         } else {
             let inner = inner.strip_prefix("env:").unwrap_or(inner);
-            let is_in_name = |letter: char| is_in_name(letter) || letter == '.';
-            let (name, rest) = inner.split_at(inner.find(|letter| !is_in_name(letter)).unwrap_or(inner.len()));
+            let is_name_char = |ch: char| is_name_char(ch) || ch == '.';
+            let (name, rest) = inner.split_at(inner.find(|ch| !is_name_char(ch)).unwrap_or(inner.len()));
             (name, rest.strip_prefix(":-").or(rest.strip_prefix(":=")).or(rest.strip_prefix('-')))
         };
         match self.variables.get(name) {
@@ -91,22 +89,22 @@ impl Expansion<'_> {
             Some(value) => Some(value.to_owned()),
             None => {
                 let value = self.expand(default?);
-                self.default_of = Some(name.to_owned());
+                self.default_source = Some(name.to_owned());
                 Some(value)
             }
         }
     }
 }
 
-fn is_in_name(letter: char) -> bool {
-    letter.is_ascii_alphanumeric() || letter == '_'
+fn is_name_char(ch: char) -> bool {
+    ch.is_ascii_alphanumeric() || ch == '_'
 }
 
 /// Splits the text after an opening brace at the matching closing brace.
 fn up_to_closing_brace(text: &str) -> Option<(&str, &str)> {
     let mut depth = 1_usize;
-    let end = text.find(|letter| {
-        depth = depth + usize::from(letter == '{') - usize::from(letter == '}');
+    let end = text.find(|ch| {
+        depth = depth + usize::from(ch == '{') - usize::from(ch == '}');
         depth == 0
     })?;
     Some((text.get(..end)?, text.get(end + 1..)?))
@@ -123,8 +121,7 @@ pub(super) enum Placeholder<'t> {
 pub(super) fn placeholder_in(value: &str) -> Option<Placeholder<'_>> {
     if let Some((_, rest)) = value.split_once("${") {
         let rest = rest.strip_prefix("env:").unwrap_or(rest);
-        let (name, tail) =
-            rest.split_at(rest.find(|letter| !is_in_name(letter) && !matches!(letter, '.' | '-')).unwrap_or(rest.len()));
+        let (name, tail) = rest.split_at(rest.find(|ch| !is_name_char(ch) && !matches!(ch, '.' | '-')).unwrap_or(rest.len()));
         let is_variable = !name.is_empty() && name.len() <= 100 && (tail.starts_with(['}', '?']) || tail.starts_with(":?"));
         return Some(if is_variable { Placeholder::Variable(name) } else { Placeholder::Template });
     }

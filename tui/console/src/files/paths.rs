@@ -67,7 +67,7 @@ impl CommandPaths {
     /// Like [`Self::reading`], for a command that prints nothing if it has an output file.
     #[must_use]
     pub fn silently_reading(inputs: impl IntoIterator<Item = impl AsRef<Path>>) -> Self {
-        let files = inputs.into_iter().filter(|path| path.as_ref().is_file()).filter_map(|path| FileId::of(path.as_ref()));
+        let files = inputs.into_iter().filter(|path| path.as_ref().is_file()).filter_map(|path| FileId::from_path(path.as_ref()));
         let paths = Self { owners: files.map(|file| (file, "an input of this command".to_owned())).collect() };
         #[cfg(unix)]
         let paths = paths.with_stream(io::stdin(), "standard input");
@@ -79,7 +79,7 @@ impl CommandPaths {
     fn with_stream(mut self, stream: impl std::os::fd::AsFd, name: &str) -> Self {
         let metadata = stream.as_fd().try_clone_to_owned().and_then(|stream| File::from(stream).metadata());
         if let Some(file) = metadata.ok().filter(fs::Metadata::is_file) {
-            self.owners.entry(FileId::of_metadata(&file)).or_insert_with(|| format!("the {name} of this command"));
+            self.owners.entry(FileId::from_metadata(&file)).or_insert_with(|| format!("the {name} of this command"));
         }
         self
     }
@@ -94,8 +94,8 @@ impl CommandPaths {
         for path in outputs {
             let path = path.as_ref();
             self.check_unused(option, path)?;
-            check_writable(path, kind).map_err(|why| PathError::Unwritable { path: path.to_owned(), why })?;
-            self.owners.extend(FileId::of(path).map(|file| (file, format!("also written by {option}"))));
+            check_writable(path, kind).map_err(|reason| PathError::Unwritable { path: path.to_owned(), why: reason })?;
+            self.owners.extend(FileId::from_path(path).map(|file| (file, format!("also written by {option}"))));
         }
         Ok(self)
     }
@@ -105,13 +105,13 @@ impl CommandPaths {
     pub fn writing_into(self, directory: Option<&Path>) -> Result<Self, PathError> {
         let Some(directory) = directory else { return Ok(self) };
         let existing = directory.ancestors().find(|path| path.symlink_metadata().is_ok()).unwrap_or(Path::new("."));
-        check_directory(existing).map_err(|why| PathError::Unwritable { path: directory.to_owned(), why })?;
+        check_directory(existing).map_err(|reason| PathError::Unwritable { path: directory.to_owned(), why: reason })?;
         Ok(self)
     }
 
     /// Returns an error if `path` refers to one of the declared files.
     pub fn check_unused(&self, option: &'static str, path: &Path) -> Result<(), PathError> {
-        match FileId::of(path).and_then(|file| self.owners.get(&file)) {
+        match FileId::from_path(path).and_then(|file| self.owners.get(&file)) {
             Some(owner) => Err(PathError::Conflict { option, path: path.to_owned(), owner: owner.clone() }),
             None => Ok(()),
         }
@@ -120,24 +120,24 @@ impl CommandPaths {
 
 impl FileId {
     /// Returns `None` for a device, a pipe or a directory, because writing never replaces those.
-    fn of(path: &Path) -> Option<Self> {
+    fn from_path(path: &Path) -> Option<Self> {
         match fs::metadata(path) {
             Ok(metadata) if !metadata.is_file() => None,
             #[cfg(unix)]
-            Ok(metadata) => Some(Self::of_metadata(&metadata)),
-            _ => Some(Self::Path(resolved(path))),
+            Ok(metadata) => Some(Self::from_metadata(&metadata)),
+            _ => Some(Self::Path(resolve_path(path))),
         }
     }
 
     #[cfg(unix)]
-    fn of_metadata(metadata: &fs::Metadata) -> Self {
+    fn from_metadata(metadata: &fs::Metadata) -> Self {
         use std::os::unix::fs::MetadataExt as _;
         Self::Inode { device: metadata.dev(), inode: metadata.ino() }
     }
 }
 
 /// Like [`fs::canonicalize`], but also accepts a path that does not exist yet and a symbolic link to such a path.
-fn resolved(path: &Path) -> PathBuf {
+fn resolve_path(path: &Path) -> PathBuf {
     let mut path = std::path::absolute(path).unwrap_or_else(|_| path.to_owned());
     for _ in 0..LINKS_MAX {
         let Ok(target) = fs::read_link(&path) else { break };
@@ -167,7 +167,7 @@ fn check_writable(path: &Path, kind: OutputKind) -> io::Result<()> {
         }
         Err(_) => {}
     }
-    resolved(path).parent().map_or(Ok(()), check_directory)
+    resolve_path(path).parent().map_or(Ok(()), check_directory)
 }
 
 /// Checks that a file can be created in a directory.
@@ -175,6 +175,6 @@ fn check_directory(directory: &Path) -> io::Result<()> {
     if !directory.exists() {
         return Err(io::Error::other(format!("the directory {} does not exist", directory.display())));
     }
-    let probe = super::temporary(&directory.join("probe"));
+    let probe = super::temp_path(&directory.join("probe"));
     File::create(&probe).map(drop).and_then(|()| fs::remove_file(&probe))
 }

@@ -8,14 +8,14 @@ use crate::text::wrapped;
 use tribunal::check::Status;
 use tribunal::scenario::Scenario;
 
-use super::exhibit::{Exhibit, ShownRule};
+use super::exhibit::{Exhibit, ExhibitRun};
 use crate::output;
 use crate::problem::Problem;
-use crate::source::kind_word;
+use crate::source::kind_name;
 
 pub fn print(exhibit: &Exhibit) -> Result<(), Problem> {
     let scenario = &exhibit.scenario;
-    output::line(&format!("{} · {} · seed {:#x}", exhibit.name, kind_word(scenario.kind), scenario.seed))?;
+    output::line(&format!("{} · {} · seed {:#x}", exhibit.name, kind_name(scenario.kind), scenario.seed))?;
     output::line("")?;
     for line in wrapped(&scenario.story, WIDTH) {
         output::line(&line)?;
@@ -26,11 +26,11 @@ pub fn print(exhibit: &Exhibit) -> Result<(), Problem> {
     }
     output::line("\nResults with the same seed and the same faults")?;
     output::line(&side_by_side(exhibit))?;
-    print_many(exhibit)?;
-    for shown in &exhibit.shown {
-        for wrong in shown.differences() {
-            let under = shown.rule.as_ref().map_or("original".to_owned(), |rule| format!("with {rule}"));
-            output::line(&format!("  ✗ {under}: {wrong}"))?;
+    print_seed_results(exhibit)?;
+    for run in &exhibit.shown {
+        for difference in run.differences() {
+            let variant = run.rule.as_ref().map_or("original".to_owned(), |alternative| format!("with {alternative}"));
+            output::line(&format!("  ✗ {variant}: {difference}"))?;
         }
     }
     print_loss(exhibit)?;
@@ -54,8 +54,8 @@ pub fn print(exhibit: &Exhibit) -> Result<(), Problem> {
 }
 
 /// Prints the results across many seeds, if `--seeds` was given.
-fn print_many(exhibit: &Exhibit) -> Result<(), Problem> {
-    let rows: Vec<_> = exhibit.shown.iter().filter_map(|shown| Some((title(shown), shown.many_result()?))).collect();
+fn print_seed_results(exhibit: &Exhibit) -> Result<(), Problem> {
+    let rows: Vec<_> = exhibit.shown.iter().filter_map(|run| Some((title(run), run.seed_summary()?))).collect();
     if rows.is_empty() {
         return Ok(());
     }
@@ -64,43 +64,47 @@ fn print_many(exhibit: &Exhibit) -> Result<(), Problem> {
     output::line(&table(&[titles, results]))
 }
 
-fn title(shown: &ShownRule) -> String {
-    shown.rule.clone().unwrap_or_else(|| "original".to_owned())
+fn title(run: &ExhibitRun) -> String {
+    run.rule.clone().unwrap_or_else(|| "original".to_owned())
 }
 
 /// Returns a table with one column for each run. The table has one row for each violated check and for each counter that has an
 /// expected value.
 fn side_by_side(exhibit: &Exhibit) -> String {
-    let broken: BTreeSet<&str> = exhibit.shown.iter().flat_map(|shown| shown.violated()).map(|check| check.name).collect();
-    let rows = exhibit.shown.first().map(|shown| shown.outcome.checks.as_slice()).unwrap_or_default();
+    let violated: BTreeSet<&str> = exhibit.shown.iter().flat_map(|run| run.violated()).map(|check| check.name).collect();
+    let rows = exhibit.shown.first().map(|run| run.outcome.checks.as_slice()).unwrap_or_default();
     let mut columns: Vec<Vec<String>> = vec![vec![String::new()]];
-    columns.extend(exhibit.shown.iter().map(|shown| vec![title(shown)]));
-    for row in rows.iter().filter(|row| broken.contains(row.name)) {
-        let cells = std::iter::once(row.name.to_owned()).chain(exhibit.shown.iter().map(|shown| cell(shown, row.name)));
+    columns.extend(exhibit.shown.iter().map(|run| vec![title(run)]));
+    for row in rows.iter().filter(|row| violated.contains(row.name)) {
+        let cells = std::iter::once(row.name.to_owned()).chain(exhibit.shown.iter().map(|run| cell(run, row.name)));
         for (column, cell) in columns.iter_mut().zip(cells) {
             column.push(cell);
         }
     }
     let expected = exhibit.scenario.expect.counts.iter().map(|spec| spec.count.as_str());
     for name in expected {
-        let counted = |shown: &ShownRule| shown.outcome.counts.by_name(name).unwrap_or(0).to_string();
-        let cells = std::iter::once(name.to_owned()).chain(exhibit.shown.iter().map(counted));
+        let count_for = |run: &ExhibitRun| run.outcome.counts.by_name(name).unwrap_or(0).to_string();
+        let cells = std::iter::once(name.to_owned()).chain(exhibit.shown.iter().map(count_for));
         for (column, cell) in columns.iter_mut().zip(cells) {
             column.push(cell);
         }
     }
-    if broken.is_empty() && exhibit.scenario.expect.counts.is_empty() {
-        let held = exhibit.shown.iter().map(ShownRule::result);
-        for (column, cell) in columns.iter_mut().zip(std::iter::once("all checks".to_owned()).chain(held)) {
+    if violated.is_empty() && exhibit.scenario.expect.counts.is_empty() {
+        let results = exhibit.shown.iter().map(ExhibitRun::result);
+        for (column, cell) in columns.iter_mut().zip(std::iter::once("all checks".to_owned()).chain(results)) {
             column.push(cell);
         }
     }
     table(&columns)
 }
 
-fn cell(shown: &ShownRule, name: &str) -> String {
-    let Some(check) = shown.outcome.checks.iter().find(|check| check.name == name) else { return String::new() };
-    if check.status == Status::Violated { format!("✗ violated{}", shown.place(check)) } else { check.status.label().to_owned() }
+fn cell(run: &ExhibitRun, name: &str) -> String {
+    let Some(check) = run.outcome.checks.iter().find(|check| check.name == name) else { return String::new() };
+    if check.status == Status::Violated {
+        format!("✗ violated{}", run.violation_location(check))
+    } else {
+        check.status.label().to_owned()
+    }
 }
 
 /// Formats the columns as an aligned table.
@@ -122,12 +126,14 @@ fn table(columns: &[Vec<String>]) -> String {
 
 /// Explains the violation that the scenario expects.
 fn print_loss(exhibit: &Exhibit) -> Result<(), Problem> {
-    let Some(shown) = exhibit.shown.first() else { return Ok(()) };
-    let named = &exhibit.scenario.expect.violated;
-    let Some(check) = shown.violated().into_iter().find(|check| named.iter().any(|name| name == check.name)) else { return Ok(()) };
+    let Some(run) = exhibit.shown.first() else { return Ok(()) };
+    let expected = &exhibit.scenario.expect.violated;
+    let Some(check) = run.violated().into_iter().find(|check| expected.iter().any(|name| name == check.name)) else {
+        return Ok(());
+    };
     output::line("\nThe original failure")?;
-    let again = format!("tribunal run {} --seed {:#x}", exhibit.name, shown.outcome.seed);
-    for line in shown.outcome.explain_with_command(check, Some(&again)).lines() {
+    let rerun_command = format!("tribunal run {} --seed {:#x}", exhibit.name, run.outcome.seed);
+    for line in run.outcome.explain_with_command(check, Some(&rerun_command)).lines() {
         output::line(&format!("  {line}"))?;
     }
     Ok(())
@@ -138,7 +144,7 @@ fn commands(exhibit: &Exhibit) -> Vec<String> {
     let mut commands = vec![format!("tribunal watch {name}"), format!("tribunal run {name} --rules")];
     let changed =
         |scenario: &Scenario| scenario.settings.iter().map(|(key, value)| format!(" --set {key}={value}")).collect::<String>();
-    commands.extend(exhibit.shown.iter().skip(1).map(|shown| format!("tribunal watch {name}{}", changed(&shown.scenario))));
+    commands.extend(exhibit.shown.iter().skip(1).map(|run| format!("tribunal watch {name}{}", changed(&run.scenario))));
     commands.push(format!("tribunal museum {name} --seeds 0..100"));
     commands
 }

@@ -4,7 +4,7 @@ use std::ops::{ControlFlow, Range};
 
 use serde_json::{Value, json};
 use tribunal::check::{CheckResult, Status};
-use tribunal::choice::Luck;
+use tribunal::choice::Randomness;
 use tribunal::event::counted;
 use tribunal::scenario::Allowance;
 use tribunal::scenario::{CountSpec, Expectation, Scenario};
@@ -20,10 +20,10 @@ pub struct Exhibit {
     /// The original scenario, without the settings of any `[[rules]]` alternative.
     pub scenario: Scenario,
     /// The original run, followed by one run for each alternative in `[[rules]]`.
-    pub shown: Vec<ShownRule>,
+    pub shown: Vec<ExhibitRun>,
 }
 
-pub struct ShownRule {
+pub struct ExhibitRun {
     /// The name of the alternative, or `None` for the original run.
     pub rule: Option<String>,
     /// The scenario with the alternative's settings applied.
@@ -31,11 +31,11 @@ pub struct ShownRule {
     /// The outcome of the run, including its trace.
     pub outcome: Outcome,
     /// The results across many seeds, if `--seeds` was given.
-    pub many: Option<Many>,
+    pub many: Option<SeedResults>,
 }
 
 /// The results of one scenario across many seeds.
-pub struct Many {
+pub struct SeedResults {
     /// The number of seeds with which a fault did not fire or a required check was not exercised. Such a seed neither passes nor
     /// contradicts the exhibit.
     untested: u64,
@@ -50,30 +50,30 @@ impl Exhibit {
     /// Runs the original scenario and each of its alternatives. If `seeds` is given, each run is also repeated with those seeds.
     pub fn run(name: &'static str, text: &'static str, seeds: Option<&Range<u64>>) -> Result<Self, Problem> {
         let scenario = Scenario::read(text, &format!("{name}.toml"))?;
-        let mut shown = vec![ShownRule::of(None, scenario.clone(), seeds)?];
-        for rule in &scenario.rules {
-            shown.push(ShownRule::of(Some(rule.name.clone()), scenario.with_settings(&rule.set)?, seeds)?);
+        let mut runs = vec![ExhibitRun::run(None, scenario.clone(), seeds)?];
+        for alternative in &scenario.rules {
+            runs.push(ExhibitRun::run(Some(alternative.name.clone()), scenario.with_settings(&alternative.set)?, seeds)?);
         }
-        Ok(Self { name, scenario, shown })
+        Ok(Self { name, scenario, shown: runs })
     }
 
     /// Returns whether every run met its expectations.
-    pub fn behaves(&self) -> bool {
-        self.shown.iter().all(|shown| shown.differences().is_empty())
+    pub fn meets_expectations(&self) -> bool {
+        self.shown.iter().all(|run| run.differences().is_empty())
     }
 
     /// Returns the first sentence of the exhibit's description.
     pub fn headline(&self) -> &str {
-        let story = self.scenario.story.trim();
-        story.split_once(". ").map_or(story, |(first, _)| first).trim_end_matches('.')
+        let description = self.scenario.story.trim();
+        description.split_once(". ").map_or(description, |(first, _)| first).trim_end_matches('.')
     }
 }
 
-impl ShownRule {
-    fn of(rule: Option<String>, scenario: Scenario, seeds: Option<&Range<u64>>) -> Result<Self, Problem> {
-        let outcome = Trial::of(&scenario).run(scenario.seed);
-        let many = seeds.map(|seeds| Many::of(&scenario, seeds)).transpose()?;
-        Ok(Self { rule, scenario, outcome, many })
+impl ExhibitRun {
+    fn run(alternative: Option<String>, scenario: Scenario, seeds: Option<&Range<u64>>) -> Result<Self, Problem> {
+        let outcome = Trial::new(&scenario).run(scenario.seed);
+        let seed_results = seeds.map(|seeds| SeedResults::run(&scenario, seeds)).transpose()?;
+        Ok(Self { rule: alternative, scenario, outcome, many: seed_results })
     }
 
     /// Returns the violated checks that affect the verdict.
@@ -84,35 +84,38 @@ impl ShownRule {
     /// Returns the result in one line, starting with the violation that the scenario expects.
     pub fn result(&self) -> String {
         let violated = self.violated();
-        let named = self.expectation().map(|expectation| expectation.violated.as_slice()).unwrap_or_default();
-        let measured = self.measured();
-        let mut text = match violated.iter().find(|check| named.iter().any(|name| name == check.name)) {
+        let expected = self.expectation().map(|expectation| expectation.violated.as_slice()).unwrap_or_default();
+        let counts = self.format_counts();
+        let mut text = match violated.iter().find(|check| expected.iter().any(|name| name == check.name)) {
             Some(check) => {
                 let others = violated.len() - 1;
                 let more = if others == 0 { String::new() } else { format!(" and {others} more") };
-                format!("violated: {}{}{more}", check.name, self.place(check))
+                format!("violated: {}{}{more}", check.name, self.violation_location(check))
             }
-            None if !measured.is_empty() => measured,
-            None => self.rule_result(&violated),
+            None if !counts.is_empty() => counts,
+            None => self.alternative_result(&violated),
         };
-        if let Some(many) = self.many_result() {
-            text += &format!(" · {many}");
+        if let Some(seed_results) = self.seed_summary() {
+            text += &format!(" · {seed_results}");
         }
         text
     }
 
     /// Describes how many seeds met the expectations. Returns `None` unless `--seeds` was given.
-    pub fn many_result(&self) -> Option<String> {
-        let what = if self.rule.is_some() { "passed" } else { "reproduced" };
-        self.many.as_ref().map(|many| {
-            let untested =
-                if many.untested > 0 { format!(" ({} did not reach the situation)", many.untested) } else { String::new() };
-            format!("{what} with {} of {}{untested}", many.met, counted(many.seeds, "seed"))
+    pub fn seed_summary(&self) -> Option<String> {
+        let description = if self.rule.is_some() { "passed" } else { "reproduced" };
+        self.many.as_ref().map(|seed_results| {
+            let untested = if seed_results.untested > 0 {
+                format!(" ({} did not reach the situation)", seed_results.untested)
+            } else {
+                String::new()
+            };
+            format!("{description} with {} of {}{untested}", seed_results.met, counted(seed_results.seeds, "seed"))
         })
     }
 
     /// Formats the counters that have an expected value in the scenario.
-    pub fn measured(&self) -> String {
+    pub fn format_counts(&self) -> String {
         let expected = self.expectation().map(|expectation| expectation.counts.as_slice()).unwrap_or_default();
         let count = |spec: &CountSpec| format!("{} {}", spec.count, self.outcome.counts.by_name(&spec.count).unwrap_or(0));
         expected.iter().map(count).collect::<Vec<_>>().join(", ")
@@ -120,21 +123,21 @@ impl ShownRule {
 
     /// Describes the result of running with an alternative's settings. These settings may prevent only some violations, so other
     /// checks can still fail.
-    fn rule_result(&self, violated: &[&CheckResult]) -> String {
+    fn alternative_result(&self, violated: &[&CheckResult]) -> String {
         if violated.is_empty() {
             return "passed".to_owned();
         }
         let names: Vec<_> = violated.iter().map(|check| check.name).collect();
-        let kept = self.expectation().map(|expectation| expectation.holds.join(", ")).unwrap_or_default();
-        if kept.is_empty() {
+        let passing_checks = self.expectation().map(|expectation| expectation.holds.join(", ")).unwrap_or_default();
+        if passing_checks.is_empty() {
             format!("violated: {}", names.join(", "))
         } else {
-            format!("passed: {kept}; violated: {}", names.join(", "))
+            format!("passed: {passing_checks}; violated: {}", names.join(", "))
         }
     }
 
     /// Describes where a check was first violated, for example ` at step 1432 (4.213s)`.
-    pub fn place(&self, check: &CheckResult) -> String {
+    pub fn violation_location(&self, check: &CheckResult) -> String {
         let Some(step) = check.step else { return String::new() };
         let at = self.outcome.trace.as_ref().and_then(|trace| trace.event(step)).map(|event| event.at);
         at.map_or_else(String::new, |at| format!(" at step {} ({at})", step.0))
@@ -143,13 +146,14 @@ impl ShownRule {
     /// Returns the ways in which the run differs from the scenario's expectations. With `--seeds`, an alternative must pass with
     /// every seed. The original failure does not have to occur with every seed, because random latencies may prevent it.
     pub fn differences(&self) -> Vec<String> {
-        let mut wrong = differences(&self.outcome);
+        let mut mismatches = differences(&self.outcome);
         let missed = self.outcome.summary.faults.iter().filter(|fault| !fault.is_random && fault.effect.was_missed);
-        wrong.extend(missed.map(|fault| format!("the target of this fault matched no process: {}", fault.text)));
-        if let Some(Many { first_unmet: Some((seed, what)), .. }) = self.many.as_ref().filter(|_| self.rule.is_some()) {
-            wrong.push(format!("{what}; first failing run: {}", self.command(*seed)));
+        mismatches.extend(missed.map(|fault| format!("the target of this fault matched no process: {}", fault.text)));
+        if let Some(SeedResults { first_unmet: Some((seed, description)), .. }) = self.many.as_ref().filter(|_| self.rule.is_some())
+        {
+            mismatches.push(format!("{description}; first failing run: {}", self.command(*seed)));
         }
-        wrong
+        mismatches
     }
 
     /// Returns the command that reproduces the run with `seed`.
@@ -171,9 +175,9 @@ impl ShownRule {
             .iter()
             .map(|check| json!({ "check": check.name, "step": check.step.map(|step| step.0), "detail": check.detail }))
             .collect();
-        let many = self.many.as_ref().map(|many| {
-            let first = many.first_unmet.as_ref().map(|(seed, _)| seed);
-            json!({ "seeds": many.seeds, "met": many.met, "untested": many.untested, "first_unmet": first })
+        let seed_results = self.many.as_ref().map(|seed_results| {
+            let first = seed_results.first_unmet.as_ref().map(|(seed, _)| seed);
+            json!({ "seeds": seed_results.seeds, "met": seed_results.met, "untested": seed_results.untested, "first_unmet": first })
         });
         json!({
             "rule": self.rule,
@@ -183,17 +187,17 @@ impl ShownRule {
             "met": self.outcome.met,
             "violated": violated,
             "differs": self.differences(),
-            "many": many,
+            "many": seed_results,
         })
     }
 }
 
-impl Many {
+impl SeedResults {
     /// Runs a scenario with many seeds on all cores.
-    fn of(scenario: &Scenario, seeds: &Range<u64>) -> Result<Self, Problem> {
-        let scenario = scenario.with_randomness(Luck::Seeded)?;
-        let one = |seed| {
-            let outcome = Trial::of(&scenario).keep_trace(false).run(seed);
+    fn run(scenario: &Scenario, seeds: &Range<u64>) -> Result<Self, Problem> {
+        let scenario = scenario.with_randomness(Randomness::Seeded)?;
+        let run_seed = |seed| {
+            let outcome = Trial::new(&scenario).keep_trace(false).run(seed);
             // A trigger can depend on a random choice, such as which controller is elected first.
             let failures = &outcome.verdict.failures;
             let is_untested = failures
@@ -202,20 +206,20 @@ impl Many {
                 && !failures.iter().any(FailureReason::is_violated_check);
             (is_untested, (outcome.met != Some(true)).then(|| differences(&outcome).join("; ")))
         };
-        let mut many = Self { seeds: 0, met: 0, untested: 0, first_unmet: None };
-        explore(&Plan::of(seeds.clone()), one, |seed, (is_untested, unmet)| {
-            many.seeds += 1;
-            match unmet {
-                _ if is_untested => many.untested += 1,
-                None => many.met += 1,
-                Some(what) if many.first_unmet.as_ref().is_none_or(|(first, _)| seed < *first) => {
-                    many.first_unmet = Some((seed, what));
+        let mut seed_results = Self { seeds: 0, met: 0, untested: 0, first_unmet: None };
+        explore(&Plan::from_seeds(seeds.clone()), run_seed, |seed, (is_untested, mismatch)| {
+            seed_results.seeds += 1;
+            match mismatch {
+                _ if is_untested => seed_results.untested += 1,
+                None => seed_results.met += 1,
+                Some(description) if seed_results.first_unmet.as_ref().is_none_or(|(first, _)| seed < *first) => {
+                    seed_results.first_unmet = Some((seed, description));
                 }
                 Some(_) => {}
             }
             ControlFlow::Continue(())
         });
-        Ok(many)
+        Ok(seed_results)
     }
 }
 
@@ -230,3 +234,7 @@ fn differences(outcome: &Outcome) -> Vec<String> {
 fn is_violated(check: &CheckResult) -> bool {
     check.status == Status::Violated
 }
+
+// These former names remain available for existing programs.
+#[doc(hidden)]
+pub use self::{ExhibitRun as ShownRule, SeedResults as Many};

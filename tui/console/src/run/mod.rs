@@ -1,5 +1,9 @@
 //! The report of a single run.
 
-pub mod distances;
 pub mod printer;
+pub mod region_latency;
 pub mod report;
+
+// These former names remain available for existing programs.
+#[doc(hidden)]
+pub use self::region_latency as distances;

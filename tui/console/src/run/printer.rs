@@ -3,7 +3,7 @@
 use std::io::{IsTerminal as _, Write as _};
 
 use crossterm::terminal;
-use tribunal::event::Mark;
+use tribunal::event::Symbol;
 
 use crate::output;
 use crate::problem::Problem;
@@ -21,11 +21,11 @@ pub enum Color {
 }
 
 impl Color {
-    pub fn for_mark(mark: Mark) -> Self {
+    pub fn for_mark(mark: Symbol) -> Self {
         match mark {
-            Mark::Crash | Mark::Lost | Mark::Refused => Self::Bad,
-            Mark::Fault | Mark::Cut | Mark::Clock => Self::Warning,
-            Mark::Elected | Mark::Back => Self::Good,
+            Symbol::Crash | Symbol::Lost | Symbol::Refused => Self::Bad,
+            Symbol::Fault | Symbol::Cut | Symbol::Clock => Self::Warning,
+            Symbol::Elected | Symbol::Back => Self::Good,
             _ => Self::Plain,
         }
     }
@@ -59,20 +59,20 @@ impl Printer {
 
     /// Prints `text` after `prefix`. Wrapped lines are aligned with the start of `text`.
     pub fn row(&self, color: Color, prefix: &str, text: &str) -> Result<(), Problem> {
-        let prefix = output::in_line(prefix);
-        write(color, &wrap(&format!("{prefix}{}", output::in_line(text)), self.width, prefix.chars().count()))
+        let prefix = output::escape_line(prefix);
+        write(color, &wrap(&format!("{prefix}{}", output::escape_line(text)), self.width, prefix.chars().count()))
     }
 
     /// Prints a command without wrapping it, so that the user can copy it as one line.
     pub fn command(prefix: &str, command: &str) -> Result<(), Problem> {
-        output::line(&format!("{prefix}{}", output::in_line(command)))
+        output::line(&format!("{prefix}{}", output::escape_line(command)))
     }
 }
 
 fn write(color: Color, rows: &[String]) -> Result<(), Problem> {
     // `anstream` removes the colors if the output is not a terminal or if NO_COLOR is set.
     let mut out = anstream::stdout().lock();
-    output::written(rows.iter().try_for_each(|row| match color.ansi_code() {
+    output::check_write(rows.iter().try_for_each(|row| match color.ansi_code() {
         Some(code) => writeln!(out, "{code}{row}\x1b[0m"),
         None => writeln!(out, "{row}"),
     }))
@@ -99,7 +99,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_long_line_continues_below_its_text_on_a_terminal_only() {
+    fn wraps_long_lines_only_on_terminal() {
         let line = "  Cause  With acks=1, the leader responds before any follower has the record.";
         assert_eq!(
             wrap(line, Some(50), 9),

@@ -1,18 +1,18 @@
 //! The text that `tribunal run` prints: what happened, the cause, the fix and the result.
 
 use tribunal::check::loss::Explanation;
-use tribunal::check::{CheckResult, Status, claim};
+use tribunal::check::{CheckResult, Status, check_info};
 use tribunal::event::{Acks, counted};
 use tribunal::ids::Step;
-use tribunal::scenario::{LeftOut, ProducerSpec, Scenario, ScenarioKind, embedded};
-use tribunal::trace::fold::{self, Folded, Part};
+use tribunal::scenario::{Omissions, ProducerSpec, Scenario, ScenarioKind, embedded};
+use tribunal::trace::fold::{self, CollapsedEvents, Part};
 use tribunal::trace::narration::line::line;
 use tribunal::trace::narration::timeline::{self, TimelineLine};
 use tribunal::trace::{PROGRAM, Trace};
 use tribunal::trial::Outcome;
 
-use super::distances::DistanceCosts;
 use super::printer::{Color, Printer};
+use super::region_latency::RegionLatencies;
 use crate::problem::Problem;
 use crate::{output, verdict};
 
@@ -50,16 +50,16 @@ impl RunReport<'_> {
         // A loss is explained even if the settings of the run do not guarantee durability.
         let is_loss = |check: &&CheckResult| lost > 0 && check.place.is_some() && check.step.is_some();
         let loss = LOSS_CHECKS.iter().filter_map(|name| self.outcome.check(name)).find(is_loss);
-        let explained = loss.or(violated.first().copied());
-        let explanation = explained.map(|check| self.outcome.explain_with_command(check, Some(&self.command)));
+        let main_violation = loss.or(violated.first().copied());
+        let explanation = main_violation.map(|check| self.outcome.explain_with_command(check, Some(&self.command)));
         let record = explanation.as_ref().and_then(Explanation::lost_record);
 
         let names = trace.names();
         self.print_timeline(&match record {
-            Some(record) => timeline::of_record(&trace.events, &names, &record.history),
-            None => timeline::of_run(&trace.events, &names, &self.violation_steps()),
+            Some(record) => timeline::for_record(&trace.events, &names, &record.history),
+            None => timeline::for_run(&trace.events, &names, &self.violation_steps()),
         })?;
-        if let Some((check, explanation)) = explained.zip(explanation.as_ref()) {
+        if let Some((check, explanation)) = main_violation.zip(explanation.as_ref()) {
             output::line("")?;
             self.print_problem(check, explanation, lost)?;
         }
@@ -91,10 +91,10 @@ impl RunReport<'_> {
             printer.text(Color::Faint, &format!("{events}, hash {hash:016x}, seed {seed:#x}, version {PROGRAM}"))?;
         }
         for warning in &outcome.verdict.warnings {
-            printer.row(Color::Warning, "warning: ", &output::in_line(warning))?;
+            printer.row(Color::Warning, "warning: ", &output::escape_line(warning))?;
         }
         for part in &outcome.verdict.not_tested {
-            printer.row(Color::Plain, "Not tested: ", &output::in_line(part))?;
+            printer.row(Color::Plain, "Not tested: ", &output::escape_line(part))?;
         }
         let counts = &outcome.counts;
         let pending = counts.sends.saturating_sub(counts.acked + counts.unknown + counts.failed);
@@ -129,7 +129,7 @@ impl RunReport<'_> {
         let colon = if scenario.story.is_empty() { "" } else { ":" };
         let heading = format!("{}{alternative}{colon} {}", scenario.name, scenario.story).replace('\n', " ");
         self.printer.text(Color::Plain, &heading)?;
-        self.printer.text(Color::Faint, &setup(scenario, self.outcome.seed, explains_defaults))
+        self.printer.text(Color::Faint, &describe_setup(scenario, self.outcome.seed, explains_defaults))
     }
 
     fn print_timeline(&self, lines: &[TimelineLine]) -> Result<(), Problem> {
@@ -199,23 +199,24 @@ impl RunReport<'_> {
                 &format!("\nDuplicates: the logs contain {}", counted(self.outcome.verdict.duplicate_records, "duplicate record")),
             )?;
         }
-        if let Some(costs) = DistanceCosts::of(&self.scenario.geography, Some(trace)) {
-            self.printer.text(Color::Plain, &format!("\n{}\n{}", costs.regions_text(), costs.costs_text()))?;
+        if let Some(latencies) = RegionLatencies::from_trace(&self.scenario.geography, Some(trace)) {
+            self.printer.text(Color::Plain, &format!("\n{}\n{}", latencies.regions_text(), latencies.latencies_text()))?;
         }
         Ok(())
     }
 
     /// Returns a line such as `Checks: 24 passed, 27 not applicable, 1 violated: any-ack-durable`.
     fn check_counts(&self) -> String {
-        let named = |statuses: &[Status]| -> Vec<&str> {
+        let names_with_status = |statuses: &[Status]| -> Vec<&str> {
             self.outcome.checks.iter().filter(|check| statuses.contains(&check.status)).map(|check| check.name).collect()
         };
-        let (passed, skipped) = (named(&[Status::Ok]).len(), named(&[Status::NotExercised, Status::NotPromised]).len());
+        let (passed, skipped) =
+            (names_with_status(&[Status::Ok]).len(), names_with_status(&[Status::NotExercised, Status::NotPromised]).len());
         let mut text = format!("Checks: {passed} passed, {skipped} not applicable");
-        if let at_risk @ 1.. = named(&[Status::AtRisk]).len() {
+        if let at_risk @ 1.. = names_with_status(&[Status::AtRisk]).len() {
             text += &format!(", {at_risk} at risk");
         }
-        let violated = named(&[Status::Violated]);
+        let violated = names_with_status(&[Status::Violated]);
         if !violated.is_empty() {
             text += &format!(", {} violated: {}", violated.len(), violated.join(", "));
         }
@@ -226,13 +227,13 @@ impl RunReport<'_> {
         let names = trace.names();
         let print = |event| output::line(&line(event, &names, &trace.events));
         if events != Events::Summarized {
-            return trace.events.iter().filter(|event| events == Events::All || event.is_beat()).try_for_each(print);
+            return trace.events.iter().filter(|event| events == Events::All || event.is_key_event()).try_for_each(print);
         }
         let mut hint = " (--all shows them)";
         for part in fold::fold(&trace.events, &names, &self.violation_steps(), fold::LINES) {
             match part {
                 Part::Shown(step) => trace.event(step).map_or(Ok(()), print)?,
-                Part::Folded(Folded { first, last, text, .. }) => {
+                Part::Folded(CollapsedEvents { first, last, text, .. }) => {
                     let time = trace.event(first).map(|event| event.at.to_string()).unwrap_or_default();
                     output::line(&format!("{time:>8}  {:<4} … {text}, {first} to {last}{hint}", ""))?;
                     hint = "";
@@ -252,11 +253,12 @@ impl RunReport<'_> {
                 Status::Violated => "✗",
                 Status::NotExercised | Status::NotPromised => "·",
             };
-            let guarantee = claim(check.name).map_or("", |claim| claim.sentence);
+            let guarantee = check_info(check.name).map_or("", |info| info.sentence);
             output::line(&format!("  {symbol} {:<14} {:<24} {guarantee}", check.status.label(), check.name))?;
         }
-        let print_miscount = |miscount| output::line(&format!("  ✗ {:<14} {:<24} {miscount}", Status::Violated.label(), "counts"));
-        self.outcome.miscounts.iter().try_for_each(print_miscount)
+        let print_count_mismatch =
+            |count_mismatch| output::line(&format!("  ✗ {:<14} {:<24} {count_mismatch}", Status::Violated.label(), "counts"));
+        self.outcome.miscounts.iter().try_for_each(print_count_mismatch)
     }
 
     /// Explains each violated check. If a lost record violates two checks, explain the loss only once.
@@ -277,7 +279,7 @@ impl RunReport<'_> {
 }
 
 /// Describes the cluster and the seed, followed by the settings that were chosen randomly for this seed.
-fn setup(scenario: &Scenario, seed: u64, explains_defaults: bool) -> String {
+fn describe_setup(scenario: &Scenario, seed: u64, explains_defaults: bool) -> String {
     let cluster = &scenario.cluster;
     let mut parts = vec![counted(cluster.initial_brokers(), "broker")];
     let spares = cluster.brokers - cluster.initial_brokers();
@@ -292,8 +294,8 @@ fn setup(scenario: &Scenario, seed: u64, explains_defaults: bool) -> String {
     parts.extend([format!("{} simulated", scenario.duration), format!("seed {seed:#x}")]);
     let mut lines = vec![parts.join(", ")];
 
-    let settings: Vec<_> = scenario.draws(seed).into_iter().map(|(key, value)| format!("{key}={value}")).collect();
-    let LeftOut { kinds, clients } = scenario.left_out(seed);
+    let settings: Vec<_> = scenario.sampled_settings(seed).into_iter().map(|(key, value)| format!("{key}={value}")).collect();
+    let Omissions { kinds, clients } = scenario.omissions(seed);
     let omitted: Vec<_> = kinds.into_iter().map(|kind| kind.word().to_owned()).chain(clients).collect();
     for (label, items) in [("Random settings", settings), ("Omitted with this seed", omitted)] {
         lines.extend((!items.is_empty()).then(|| format!("{label}: {}", items.join(", "))));
@@ -315,7 +317,7 @@ fn measurements(scenario: &Scenario, outcome: &Outcome) -> String {
     let counts: Vec<_> = expected.iter().map(|spec| format!("{} {}", spec.count, spec.actual(&outcome.counts))).collect();
     let counts = (!counts.is_empty()).then(|| format!("Measured: {}", counts.join(", ")));
     let idle = outcome.idle_times.iter().map(|idle| {
-        let (group, protocol, gaps) = (output::in_line(&idle.group), idle.rebalancing.word(), counted(idle.gaps, "period"));
+        let (group, protocol, gaps) = (output::escape_line(&idle.group), idle.rebalancing.as_str(), counted(idle.gaps, "period"));
         let (total, longest) = (idle.total.0 / 1_000, idle.longest.0 / 1_000);
         format!(
             "Partitions of group {group} ({protocol}) had no owner for a total of {total} ms over {gaps}; the longest period \

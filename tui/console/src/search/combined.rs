@@ -21,7 +21,7 @@ impl CombinedRuns {
     pub fn add(&mut self, mut line: Batch) -> Result<(), String> {
         let repeated: BTreeSet<u64> = line.done.intersection(&self.batch.done).copied().collect();
         if !repeated.is_empty() {
-            line = self.without(line, &repeated);
+            line = self.without_seeds(line, &repeated);
             self.repeated += repeated.len() as u64;
             self.without_totals += line.seeds;
         }
@@ -35,13 +35,13 @@ impl CombinedRuns {
     }
 
     /// Removes the `repeated` seeds and the totals from a line.
-    fn without(&self, mut line: Batch, repeated: &BTreeSet<u64>) -> Batch {
+    fn without_seeds(&self, mut line: Batch, repeated: &BTreeSet<u64>) -> Batch {
         let is_new = |seed: &u64| !repeated.contains(seed);
         line.done.retain(is_new);
         line.seeds = line.done.len() as u64;
         line.losses.retain(|loss| is_new(&loss.seed));
         line.refusing.retain(is_new);
-        line.repeats.retain(|repeats| is_new(&repeats.seed));
+        line.repeats.retain(|duplicates| is_new(&duplicates.seed));
         line.waits.retain(|wait| is_new(&wait.seed));
         // Two builds can disagree about a seed, and a passed run must not hide a failed one.
         line.failures.retain(|failure| !self.failed.contains(&failure.seed));
@@ -58,14 +58,14 @@ impl CombinedRuns {
 }
 
 /// Returns whether the sum of two batches can be computed and reported without an overflow.
-pub(super) fn can_add(one: &Batch, other: &Batch) -> bool {
+pub(super) fn can_add(a: &Batch, b: &Batch) -> bool {
     let totals = |batch: &Batch| {
         let counts = batch.counts.iter().map(|(_, count)| count);
         [batch.events, batch.turns, batch.spared.disks, batch.spared.runs].into_iter().chain(counts).collect::<Vec<_>>()
     };
-    let marks = other.marks.iter().filter_map(|(mark, (_, runs))| Some((one.marks.get(mark)?.1, *runs)));
-    let known = other.known.iter().filter_map(|(fault, (_, runs))| Some((one.known.get(fault)?.1, *runs)));
-    let repeats = other.repeats.iter().map(|repeats| (repeats.stored, repeats.read));
-    let mut pairs = totals(one).into_iter().zip(totals(other)).chain(marks).chain(known).chain(repeats);
+    let coverage_points = b.marks.iter().filter_map(|(coverage_point, (_, runs))| Some((a.marks.get(coverage_point)?.1, *runs)));
+    let known_bugs = b.known.iter().filter_map(|(fault, (_, runs))| Some((a.known.get(fault)?.1, *runs)));
+    let duplicates = b.repeats.iter().map(|duplicates| (duplicates.stored, duplicates.read));
+    let mut pairs = totals(a).into_iter().zip(totals(b)).chain(coverage_points).chain(known_bugs).chain(duplicates);
     pairs.all(|(left, right)| left.checked_add(right).is_some())
 }

@@ -10,7 +10,7 @@ use tribunal::encoding::decode;
 use tribunal::trial::batch::Batch;
 
 use super::combined::{CombinedRuns, can_add};
-use super::results::{Head, line_of, read_line};
+use super::results::{ResultsHeader, format_line, read_line};
 use crate::problem::Problem;
 use crate::stopwatch::Stopwatch;
 
@@ -25,73 +25,79 @@ pub struct ResultsFile {
     path: PathBuf,
     file: File,
     /// The results that the file already contained when it was opened.
-    former: Batch,
+    previous: Batch,
     /// The results that have not been written yet.
-    waiting: Batch,
-    since: Stopwatch,
+    pending: Batch,
+    since_last_write: Stopwatch,
 }
 
 impl ResultsFile {
     /// Creates the file, or opens it for appending if it contains results of the same search. Resuming matters because a machine
     /// can be preempted at any time. The file stays locked until the process exits, so that a second search cannot write to it.
-    pub fn open(path: &Path, head: &Head) -> Result<Self, Problem> {
+    pub fn open(path: &Path, header: &ResultsHeader) -> Result<Self, Problem> {
         let name = path.display();
-        let cannot = |error: io::Error| Problem::new(format!("cannot write {name}: {error}"));
+        let io_error = |error: io::Error| Problem::new(format!("cannot write {name}: {error}"));
         // A pipe or a device has no earlier results, and reading from it could block forever.
         let is_regular = path.is_file() || !path.exists();
-        let mut file = File::options().read(is_regular).write(true).create(true).truncate(false).open(path).map_err(cannot)?;
+        let mut file = File::options().read(is_regular).write(true).create(true).truncate(false).open(path).map_err(io_error)?;
         // Some network file systems do not support locks, and a search must still work there.
         if is_regular && matches!(file.try_lock(), Err(TryLockError::WouldBlock)) {
             let help = "wait for that search to finish, or give each search a separate file and combine them with `tribunal merge`";
             return Err(Problem::with_help(format!("another search is writing to {name}"), help));
         }
-        let mut former = CombinedRuns::default();
-        if is_regular && file.metadata().map_err(cannot)?.len() > 0 {
-            let read = read_from(&file, path, &mut former)?;
-            if !read.head.is_like(head) || read.head.shard != head.shard {
+        let mut previous = CombinedRuns::default();
+        if is_regular && file.metadata().map_err(io_error)?.len() > 0 {
+            let info = read_from(&file, path, &mut previous)?;
+            if !info.head.is_same_search(header) || info.head.shard != header.shard {
                 let help = "choose a different file, or delete the existing file";
                 return Err(Problem::with_help(format!("{name} contains the results of a different search"), help));
             }
             // The totals need room for the runs that this search adds.
-            if !can_add(&former.batch, &former.batch) {
+            if !can_add(&previous.batch, &previous.batch) {
                 return Err(Problem::new(format!("{name} is damaged: its counts are too large")));
             }
-            if read.is_utf16 {
-                let text = file.rewind().and_then(|()| io::read_to_string(decode(file)?)).map_err(cannot)?;
-                return replace(path, &text).map_err(cannot).and_then(|()| Self::open(path, head));
+            if info.is_utf16 {
+                let text = file.rewind().and_then(|()| io::read_to_string(decode(file)?)).map_err(io_error)?;
+                return replace(path, &text).map_err(io_error).and_then(|()| Self::open(path, header));
             }
-            end_last_line(&mut file, &read).map_err(cannot)?;
+            end_last_line(&mut file, &info).map_err(io_error)?;
         } else {
-            let line = serde_json::to_string(head).map_err(|error| Problem::new(error.to_string()))?;
-            file.write_all(format!("{line}\n").as_bytes()).map_err(cannot)?;
+            let line = serde_json::to_string(header).map_err(|error| Problem::new(error.to_string()))?;
+            file.write_all(format!("{line}\n").as_bytes()).map_err(io_error)?;
         }
-        Ok(Self { path: path.to_owned(), file, former: former.batch, waiting: Batch::default(), since: Stopwatch::start() })
+        Ok(Self {
+            path: path.to_owned(),
+            file,
+            previous: previous.batch,
+            pending: Batch::default(),
+            since_last_write: Stopwatch::start(),
+        })
     }
 
-    pub fn take_former(&mut self) -> Batch {
-        std::mem::take(&mut self.former)
+    pub fn take_previous(&mut self) -> Batch {
+        std::mem::take(&mut self.previous)
     }
 
     pub fn add(&mut self, last: &Batch) -> Result<(), Problem> {
-        self.waiting.add(last);
-        if self.since.elapsed().0 < INTERVAL_US && last.failures.is_empty() { Ok(()) } else { self.finish() }
+        self.pending.add(last);
+        if self.since_last_write.elapsed().0 < INTERVAL_US && last.failures.is_empty() { Ok(()) } else { self.finish() }
     }
 
     /// Writes the pending results.
     pub fn finish(&mut self) -> Result<(), Problem> {
-        self.since = Stopwatch::start();
-        let waiting = std::mem::take(&mut self.waiting);
-        if waiting.seeds == 0 {
+        self.since_last_write = Stopwatch::start();
+        let pending = std::mem::take(&mut self.pending);
+        if pending.seeds == 0 {
             return Ok(());
         }
-        let written = self.file.write_all(format!("{}\n", line_of(&waiting)).as_bytes()).and_then(|()| self.file.flush());
+        let written = self.file.write_all(format!("{}\n", format_line(&pending)).as_bytes()).and_then(|()| self.file.flush());
         written.map_err(|error| Problem::new(format!("cannot write {}: {error}", self.path.display())))
     }
 }
 
 /// Positions a UTF-8 file at the start of a new line after its last complete line.
-fn end_last_line(file: &mut File, read: &ReadResults) -> io::Result<()> {
-    file.set_len(file.metadata()?.len().saturating_sub(read.incomplete_bytes))?;
+fn end_last_line(file: &mut File, info: &ResultsInfo) -> io::Result<()> {
+    file.set_len(file.metadata()?.len().saturating_sub(info.incomplete_bytes))?;
     let mut last = [0];
     file.seek(SeekFrom::End(-1))?;
     file.read_exact(&mut last)?;
@@ -99,8 +105,8 @@ fn end_last_line(file: &mut File, read: &ReadResults) -> io::Result<()> {
 }
 
 /// The properties of a results file, apart from its runs.
-pub struct ReadResults {
-    pub head: Head,
+pub struct ResultsInfo {
+    pub head: ResultsHeader,
     pub has_runs: bool,
     /// The length of the last line if the search was stopped while writing that line, and zero otherwise.
     pub incomplete_bytes: u64,
@@ -108,47 +114,51 @@ pub struct ReadResults {
 }
 
 /// Reads a results file and adds its runs to `runs`.
-pub fn read(path: &Path, runs: &mut CombinedRuns) -> Result<ReadResults, Problem> {
+pub fn read(path: &Path, runs: &mut CombinedRuns) -> Result<ResultsInfo, Problem> {
     let file = File::open(path).map_err(|error| Problem::new(format!("cannot read {}: {error}", path.display())))?;
     read_from(&file, path, runs)
 }
 
-fn read_from(file: &File, path: &Path, runs: &mut CombinedRuns) -> Result<ReadResults, Problem> {
+fn read_from(file: &File, path: &Path, runs: &mut CombinedRuns) -> Result<ResultsInfo, Problem> {
     let name = path.display();
-    let cannot = |error: io::Error| Problem::new(format!("cannot read {name}: {error}"));
-    let other_kind = || {
+    let io_error = |error: io::Error| Problem::new(format!("cannot read {name}: {error}"));
+    let wrong_format = || {
         let help = "create a results file with `tribunal explore SCENARIO --results FILE`";
         Problem::with_help(format!("{name} is not a results file"), help)
     };
-    let input = decode(file).map_err(cannot)?;
+    let input = decode(file).map_err(io_error)?;
     let is_utf16 = input.is_utf16();
     let (mut input, mut line) = (BufReader::new(input), Vec::new());
-    let mut read: Option<ReadResults> = None;
+    let mut info: Option<ResultsInfo> = None;
     for number in 1_u64.. {
         line.clear();
-        let length = input.by_ref().take(LINE_MAX).read_until(b'\n', &mut line).map_err(cannot)? as u64;
-        let damaged = |why: String| Problem::new(format!("line {number} of {name} is damaged: {why}"));
+        let length = input.by_ref().take(LINE_MAX).read_until(b'\n', &mut line).map_err(io_error)? as u64;
+        let corrupt = |reason: String| Problem::new(format!("line {number} of {name} is damaged: {reason}"));
         let text = String::from_utf8_lossy(&line);
-        match (&mut read, text.trim()) {
+        match (&mut info, text.trim()) {
             _ if length == 0 => break,
             (_, "") => {}
             (None, text) => {
-                let head: Head = serde_json::from_str(text).map_err(|_| other_kind())?;
-                let [index, of] = head.shard;
-                if index >= of {
-                    return Err(damaged(format!("there is no shard {index}/{of}")));
+                let header: ResultsHeader = serde_json::from_str(text).map_err(|_| wrong_format())?;
+                let [index, shard_count] = header.shard;
+                if index >= shard_count {
+                    return Err(corrupt(format!("there is no shard {index}/{shard_count}")));
                 }
-                read = Some(ReadResults { head, has_runs: false, incomplete_bytes: 0, is_utf16 });
+                info = Some(ResultsInfo { head: header, has_runs: false, incomplete_bytes: 0, is_utf16 });
             }
-            (Some(read), text) => match read_line(text) {
+            (Some(info), text) => match read_line(text) {
                 Ok(batch) => {
-                    read.has_runs |= batch.seeds > 0;
-                    runs.add(batch).map_err(damaged)?;
+                    info.has_runs |= batch.seeds > 0;
+                    runs.add(batch).map_err(corrupt)?;
                 }
-                Err(_) if !line.ends_with(b"\n") && length < LINE_MAX => read.incomplete_bytes = length,
-                Err(why) => return Err(damaged(why)),
+                Err(_) if !line.ends_with(b"\n") && length < LINE_MAX => info.incomplete_bytes = length,
+                Err(reason) => return Err(corrupt(reason)),
             },
         }
     }
-    read.ok_or_else(other_kind)
+    info.ok_or_else(wrong_format)
 }
+
+// These former names remain available for existing programs.
+#[doc(hidden)]
+pub use self::ResultsInfo as ReadResults;

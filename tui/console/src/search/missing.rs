@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use tribunal::event::counted;
 use tribunal::trial::explore::Shard;
 
-use super::file::ReadResults;
+use super::file::ResultsInfo;
 
 /// The maximum number of missing seeds or shards that a sentence lists.
 const LISTED_MAX: usize = 8;
@@ -26,8 +26,8 @@ pub struct MissingRuns {
 }
 
 /// Compares what the `files` planned with the seeds that are `done`.
-pub fn missing_runs(files: &[ReadResults], done: &BTreeSet<u64>) -> MissingRuns {
-    let ranges = joined_ranges(files.iter().filter_map(|file| file.head.seeds.as_ref()).filter(|[from, to]| from < to));
+pub fn missing_runs(files: &[ResultsInfo], done: &BTreeSet<u64>) -> MissingRuns {
+    let ranges = merge_ranges(files.iter().filter_map(|file| file.head.seeds.as_ref()).filter(|[from, to]| from < to));
     let planned: u64 = ranges.iter().map(|[from, to]| to - from).sum();
     let planned_and_done: usize = ranges.iter().map(|[from, to]| done.range(from..to).count()).sum();
     let not_done = ranges.iter().flat_map(|[from, to]| *from..*to).filter(|seed| !done.contains(seed));
@@ -39,55 +39,57 @@ pub fn missing_runs(files: &[ReadResults], done: &BTreeSet<u64>) -> MissingRuns 
     }
 }
 
-fn missing_shards(files: &[ReadResults], done: &BTreeSet<u64>) -> Vec<Shard> {
+fn missing_shards(files: &[ResultsInfo], done: &BTreeSet<u64>) -> Vec<Shard> {
     // The indexes of the shards that have results, by the number of shards into which their search was divided.
     let mut present: BTreeMap<u64, BTreeSet<u64>> = BTreeMap::new();
     for file in files.iter().filter(|file| file.has_runs) {
-        let [index, of] = file.head.shard;
-        present.entry(of).or_default().insert(index);
+        let [index, shard_count] = file.head.shard;
+        present.entry(shard_count).or_default().insert(index);
     }
     let searches: BTreeSet<_> = files.iter().map(|file| (file.head.shard[1], file.head.seeds)).collect();
     let mut missing = BTreeSet::new();
     // A search that was not divided has no shards to name.
-    for (of, seeds) in searches.into_iter().filter(|(of, _)| *of > 1) {
+    for (shard_count, seeds) in searches.into_iter().filter(|(shard_count, _)| *shard_count > 1) {
         let is_missing = |index: &u64| match seeds {
             // A shard runs its seeds in ascending order. If there are more shards than seeds, the last shards are empty.
             Some([from, to]) => from.checked_add(*index).is_some_and(|first| first < to && !done.contains(&first)),
-            None => !present.iter().any(|(other_of, indexes)| covers(indexes, *other_of, Shard { index: *index, of })),
+            None => !present
+                .iter()
+                .any(|(other_count, indexes)| covers(indexes, *other_count, Shard { index: *index, of: shard_count })),
         };
-        missing.extend((0..of.min(SHARDS_MAX)).filter(is_missing).map(|index| (of, index)));
+        missing.extend((0..shard_count.min(SHARDS_MAX)).filter(is_missing).map(|index| (shard_count, index)));
     }
-    missing.into_iter().map(|(of, index)| Shard { index, of }).collect()
+    missing.into_iter().map(|(shard_count, index)| Shard { index, of: shard_count }).collect()
 }
 
-/// Returns whether the given shards out of `of` include all seeds of `shard`. For example, 1/4 and 3/4 together cover 1/2.
-fn covers(indexes: &BTreeSet<u64>, of: u64, shard: Shard) -> bool {
+/// Returns whether the given shards out of `shard_count` include all seeds of `shard`. For example, 1/4 and 3/4 together cover 1/2.
+fn covers(indexes: &BTreeSet<u64>, shard_count: u64, shard: Shard) -> bool {
     // Two shards have seeds in common if their indexes are congruent modulo the greatest common divisor of their counts.
-    let (mut divisor, mut rest) = (of, shard.of);
+    let (mut divisor, mut rest) = (shard_count, shard.of);
     while rest > 0 {
         (divisor, rest) = (rest, divisor % rest);
     }
-    (0..of / divisor).all(|number| indexes.contains(&(shard.index % divisor + number * divisor)))
+    (0..shard_count / divisor).all(|number| indexes.contains(&(shard.index % divisor + number * divisor)))
 }
 
 /// Merges seed ranges into sorted ranges that do not overlap.
-fn joined_ranges<'a>(ranges: impl Iterator<Item = &'a [u64; 2]>) -> Vec<[u64; 2]> {
+fn merge_ranges<'a>(ranges: impl Iterator<Item = &'a [u64; 2]>) -> Vec<[u64; 2]> {
     let mut sorted: Vec<[u64; 2]> = ranges.copied().collect();
     sorted.sort_unstable();
-    let mut joined: Vec<[u64; 2]> = Vec::new();
+    let mut merged: Vec<[u64; 2]> = Vec::new();
     for [from, to] in sorted {
-        match joined.last_mut() {
+        match merged.last_mut() {
             Some([_, end]) if from <= *end => *end = to.max(*end),
-            _ => joined.push([from, to]),
+            _ => merged.push([from, to]),
         }
     }
-    joined
+    merged
 }
 
 impl MissingRuns {
     /// Returns one sentence about the missing shards and one about the missing seeds, if there are any.
     pub fn sentences(&self) -> Vec<String> {
-        let list = |listed: Vec<String>, all: u64| listed.join(", ") + if all > listed.len() as u64 { ", …" } else { "" };
+        let list = |listed: Vec<String>, total: u64| listed.join(", ") + if total > listed.len() as u64 { ", …" } else { "" };
         let mut sentences = Vec::new();
         if !self.shards.is_empty() {
             let listed = self.shards.iter().take(LISTED_MAX).map(|shard| format!("{}/{}", shard.index, shard.of));

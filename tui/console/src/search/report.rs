@@ -3,9 +3,9 @@
 use crate::files::quoted;
 use tribunal::Verdict;
 use tribunal::event::counted;
-use tribunal::trial::batch::{Batch, FailureKind, Repeats};
+use tribunal::trial::batch::{Batch, Duplicates, FailureKind};
 
-use crate::output::{in_line, line};
+use crate::output::{escape_line, line};
 use crate::problem::Problem;
 use crate::verdict;
 
@@ -14,14 +14,14 @@ const NAMES_MAX: usize = 12;
 
 /// The information needed to build the command that reproduces a run.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Repeat {
+pub struct RerunCommand {
     /// The scenario's name or path, as given on the command line.
     pub scenario: String,
     /// The command-line arguments that come after the seed in the command that reproduces a run.
     pub arguments: String,
 }
 
-impl Repeat {
+impl RerunCommand {
     pub fn command(&self, seed: u64) -> String {
         format!("tribunal run {} --seed {seed:#x}{}", quoted(&self.scenario), self.arguments)
     }
@@ -30,7 +30,7 @@ impl Repeat {
 /// The text report of a search.
 pub struct SearchReport<'a> {
     pub name: &'a str,
-    pub repeat: &'a Repeat,
+    pub repeat: &'a RerunCommand,
     pub batch: &'a Batch,
     /// The number of events per second and the number of process inputs handled per second, if known.
     pub rates: Option<(u64, u64)>,
@@ -40,7 +40,7 @@ pub struct SearchReport<'a> {
 
 impl SearchReport<'_> {
     pub fn print(&self) -> Result<(), Problem> {
-        let Self { batch, repeat, .. } = *self;
+        let Self { batch, repeat: rerun, .. } = *self;
         let speed = self.rates.map(|(events, turns)| format!(" · {events} events/s, {turns} turns/s")).unwrap_or_default();
         // A loss that violates no guarantee is not a failure, so "0 failed" alone would hide it.
         let lossy = if batch.losses.is_empty() {
@@ -65,9 +65,9 @@ impl SearchReport<'_> {
                 "  quiet period after the faults: {tails} of {runs}; the checks at the end of a run count only in these"
             ))?;
         }
-        self.print_marks()?;
+        self.print_coverage()?;
         for kind in batch.kinds() {
-            let seeds = counted(number(kind.count), "seed");
+            let seeds = counted(to_u64(kind.count), "seed");
             let (check, events) = (kind.shortest.check, counted(kind.events, "event"));
             line(&match kind.kind {
                 _ if !batch.lengths.contains_key(&kind.shortest.seed) => format!("\n✗ {check} failed in every run:"),
@@ -76,39 +76,41 @@ impl SearchReport<'_> {
                 }
                 Some(_) => format!("\n✗ {seeds} failed the rule `{check}`. The shortest run has {events}:"),
             })?;
-            line(&format!("  {}", in_line(&kind.shortest.detail)))?;
-            line(&format!("  {}", repeat.command(kind.shortest.seed)))?;
+            line(&format!("  {}", escape_line(&kind.shortest.detail)))?;
+            line(&format!("  {}", rerun.command(kind.shortest.seed)))?;
         }
         self.print_losses()
     }
 
     /// Prints how many coverage points the runs reached. A coverage point that no run reached is untested.
-    fn print_marks(&self) -> Result<(), Problem> {
+    fn print_coverage(&self) -> Result<(), Problem> {
         let Self { batch, .. } = *self;
         let missing: Vec<_> = batch.unreached().collect();
-        let all = missing.len() + batch.marks.len();
-        let head = format!("  coverage points: {} of {all} reached", batch.marks.len());
+        let total = missing.len() + batch.marks.len();
+        let header = format!("  coverage points: {} of {total} reached", batch.marks.len());
         if self.has_marks {
-            line(&head)?;
-            for (mark, (first, runs)) in &batch.marks {
-                line(&format!("  {runs:>7}  {:40}  {}  (seed {first:#x})", mark.label, mark.text))?;
+            line(&header)?;
+            for (coverage_point, (first, runs)) in &batch.marks {
+                line(&format!("  {runs:>7}  {:40}  {}  (seed {first:#x})", coverage_point.label, coverage_point.text))?;
             }
-            return missing.iter().try_for_each(|mark| line(&format!("  {:>7}  {:40}  {}", "never", mark.label, mark.text)));
+            return missing.iter().try_for_each(|coverage_point| {
+                line(&format!("  {:>7}  {:40}  {}", "never", coverage_point.label, coverage_point.text))
+            });
         }
-        let names: Vec<_> = missing.iter().take(NAMES_MAX).map(|mark| mark.label).collect();
+        let names: Vec<_> = missing.iter().take(NAMES_MAX).map(|coverage_point| coverage_point.label).collect();
         let more = missing.len().saturating_sub(NAMES_MAX);
         let rest = if more > 0 { format!(" and {more} more (--coverage)") } else { String::new() };
-        let never = if names.is_empty() { String::new() } else { format!("; not reached: {}{rest}", names.join(", ")) };
-        line(&format!("{head}{never}"))
+        let unreached = if names.is_empty() { String::new() } else { format!("; not reached: {}{rest}", names.join(", ")) };
+        line(&format!("{header}{unreached}"))
     }
 
     /// Prints any data loss and other problems that did not cause a run to fail, so that "0 failed" does not hide them.
     fn print_losses(&self) -> Result<(), Problem> {
-        let Self { batch, repeat, .. } = *self;
+        let Self { batch, repeat: rerun, .. } = *self;
         let runs = |runs: u64| format!("{runs} of {}", counted(batch.seeds, "run"));
         for (fault, (first, count)) in &batch.known {
             line(&format!("\n! {} hit a {fault}. To repeat the first of these runs:", runs(*count)))?;
-            line(&format!("  {}", repeat.command(*first)))?;
+            line(&format!("  {}", rerun.command(*first)))?;
         }
         if let Some(first) = batch.spared.first {
             let disks = counted(batch.spared.disks, "disk");
@@ -118,14 +120,14 @@ impl SearchReport<'_> {
                  runs:",
                 runs(batch.spared.runs)
             ))?;
-            line(&format!("  {}", repeat.command(first)))?;
+            line(&format!("  {}", rerun.command(first)))?;
         }
         if let Some(first) = batch.refusing.first() {
-            let refusing = runs(batch.run_counts().refusing);
+            let rejecting = runs(batch.run_counts().refusing);
             line(&format!(
-                "\n! {refusing} had sends or calls that failed or never received a response. To repeat the first of these runs:"
+                "\n! {rejecting} had sends or calls that failed or never received a response. To repeat the first of these runs:"
             ))?;
-            line(&format!("  {}", repeat.command(*first)))?;
+            line(&format!("  {}", rerun.command(*first)))?;
         }
         if let Some(worst) = batch.losses.iter().rev().max_by_key(|loss| loss.records) {
             line(&format!(
@@ -133,24 +135,24 @@ impl SearchReport<'_> {
                 runs(batch.run_counts().losses),
                 worst.records
             ))?;
-            line(&format!("  {}", in_line(&worst.detail)))?;
-            line(&format!("  {}", repeat.command(worst.seed)))?;
+            line(&format!("  {}", escape_line(&worst.detail)))?;
+            line(&format!("  {}", rerun.command(worst.seed)))?;
         }
-        if let Some(worst) = batch.repeats.iter().rev().max_by_key(|repeats| repeats.stored + repeats.read) {
+        if let Some(worst) = batch.repeats.iter().rev().max_by_key(|duplicates| duplicates.stored + duplicates.read) {
             line(&format!(
                 "\n! {} had duplicated or reprocessed records. The worst run ({}):",
                 runs(batch.run_counts().repeats),
-                twice(*worst)
+                describe_duplicates(*worst)
             ))?;
-            line(&format!("  {}", repeat.command(worst.seed)))?;
+            line(&format!("  {}", rerun.command(worst.seed)))?;
         }
         if let Some(worst) = batch.waits.iter().rev().max_by_key(|wait| wait.length) {
             line(&format!(
                 "\n! {} had a client that waited for one second or longer. The longest wait:",
                 runs(batch.run_counts().waits)
             ))?;
-            line(&format!("  {}", in_line(&worst.detail)))?;
-            line(&format!("  {}", repeat.command(worst.seed)))?;
+            line(&format!("  {}", escape_line(&worst.detail)))?;
+            line(&format!("  {}", rerun.command(worst.seed)))?;
         }
         Ok(())
     }
@@ -163,12 +165,17 @@ pub fn print_verdict(verdict: &Verdict) -> Result<(), Problem> {
     line(&format!("{}.", verdict.conclusion()))
 }
 
-fn number(count: usize) -> u64 {
+fn to_u64(count: usize) -> u64 {
     u64::try_from(count).unwrap_or(u64::MAX)
 }
 
-fn twice(worst: Repeats) -> String {
+fn describe_duplicates(worst: Duplicates) -> String {
     let parts = [(worst.stored, "duplicated"), (worst.read, "reprocessed")];
-    let parts: Vec<String> = parts.iter().filter(|(count, _)| *count > 0).map(|(count, how)| format!("{count} {how}")).collect();
+    let parts: Vec<String> =
+        parts.iter().filter(|(count, _)| *count > 0).map(|(count, label)| format!("{count} {label}")).collect();
     parts.join(" and ")
 }
+
+// These former names remain available for existing programs.
+#[doc(hidden)]
+pub use self::RerunCommand as Repeat;

@@ -8,21 +8,21 @@
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 use tribunal::CLAIMS;
-use tribunal::check::{Counts, KafkaFault};
-use tribunal::marks::{MARKS, Mark};
+use tribunal::check::{Counts, KnownKafkaBug};
+use tribunal::coverage::{CoveragePoint, MARKS};
 use tribunal::scenario::Scenario;
 use tribunal::time::Duration;
-use tribunal::trial::batch::{Batch, Failure, FailureKind, Loss, Repeats, Spared, Wait};
+use tribunal::trial::batch::{Batch, Duplicates, Failure, FailureKind, Loss, ProtectedDisks, Wait};
 use tribunal::trial::verdict::{RULES, Verdict};
 
-use super::report::Repeat;
-use crate::json::of_counts;
-use crate::output::in_line;
+use super::report::RerunCommand;
+use crate::json::counts_json;
+use crate::output::escape_line;
 use crate::verdict;
 
 /// The first line of a results file, which describes the search.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Head {
+pub struct ResultsHeader {
     /// The scenario's name.
     pub explore: String,
     /// The Tribunal version. Different versions may produce different runs for the same seed.
@@ -38,36 +38,41 @@ pub struct Head {
     pub shard: [u64; 2],
 }
 
-impl Head {
-    pub fn repeat(&self) -> Repeat {
-        Repeat { scenario: in_line(&self.scenario).into_owned(), arguments: in_line(&self.arguments).into_owned() }
+impl ResultsHeader {
+    pub fn rerun(&self) -> RerunCommand {
+        RerunCommand { scenario: escape_line(&self.scenario).into_owned(), arguments: escape_line(&self.arguments).into_owned() }
     }
 
     /// Returns whether two files belong to the same search. The scenario paths and descriptions in the two files may differ.
-    pub fn is_like(&self, other: &Self) -> bool {
+    pub fn is_same_search(&self, other: &Self) -> bool {
         // Results files from earlier releases contain `--luck`, the former name of `--randomness`.
-        let arguments = |head: &Self| head.arguments.replace(" --luck ", " --randomness ");
-        let read = |head: &Self| Scenario::read(&head.text, &head.explore).ok();
-        let is_same_scenario = || read(self).zip(read(other)).is_some_and(|(one, other)| one.behaves_like(&other));
+        let arguments = |header: &Self| header.arguments.replace(" --luck ", " --randomness ");
+        let read = |header: &Self| Scenario::read(&header.text, &header.explore).ok();
+        let is_same_scenario = || read(self).zip(read(other)).is_some_and(|(this, other)| this.behaves_like(&other));
         (&self.explore, &self.version, arguments(self)) == (&other.explore, &other.version, arguments(other))
             && (self.text == other.text || is_same_scenario())
     }
 }
 
-pub fn of_failure(failure: &Failure, repeat: &Repeat) -> Value {
-    json!({ "seed": failure.seed, "check": failure.check, "detail": failure.detail, "command": repeat.command(failure.seed) })
+pub fn failure_json(failure: &Failure, rerun: &RerunCommand) -> Value {
+    json!({ "seed": failure.seed, "check": failure.check, "detail": failure.detail, "command": rerun.command(failure.seed) })
 }
 
-/// Converts the results of a batch of runs to a JSON object and adds the entries in `more`. The batch's failures are not included.
-pub fn of_batch<const N: usize>(batch: &Batch, verdict: &Verdict, repeat: &Repeat, more: [(&str, Value); N]) -> Value {
+/// Converts the results of a batch of runs to a JSON object and adds the entries in `extra`. The batch's failures are not included.
+pub fn batch_json<const N: usize>(batch: &Batch, verdict: &Verdict, rerun: &RerunCommand, extra: [(&str, Value); N]) -> Value {
     let losses = batch.losses.iter().map(
-        |loss| json!({ "seed": loss.seed, "records": loss.records, "detail": loss.detail, "command": repeat.command(loss.seed) }),
+        |loss| json!({ "seed": loss.seed, "records": loss.records, "detail": loss.detail, "command": rerun.command(loss.seed) }),
     );
-    let repeats = batch.repeats.iter().map(|it| json!({ "seed": it.seed, "stored_again": it.stored, "read_again": it.read }));
+    let duplicates = batch.repeats.iter().map(|it| json!({ "seed": it.seed, "stored_again": it.stored, "read_again": it.read }));
     let waits = batch.waits.iter().map(|wait| json!({ "seed": wait.seed, "us": wait.length.0, "detail": wait.detail }));
-    let known = batch.known.iter().map(|(fault, (first, runs))| json!({ "story": fault.story(), "seed": first, "runs": runs }));
-    let coverage = |key: fn(&Mark) -> &'static str| -> Map<_, _> {
-        batch.marks.iter().map(|(mark, (first, runs))| (key(mark).to_owned(), json!({ "seed": first, "runs": runs }))).collect()
+    let known_bugs =
+        batch.known.iter().map(|(fault, (first, runs))| json!({ "story": fault.scenario_name(), "seed": first, "runs": runs }));
+    let coverage = |key: fn(&CoveragePoint) -> &'static str| -> Map<_, _> {
+        batch
+            .marks
+            .iter()
+            .map(|(coverage_point, (first, runs))| (key(coverage_point).to_owned(), json!({ "seed": first, "runs": runs })))
+            .collect()
     };
     let mut object = json!({
         "seeds": batch.seeds,
@@ -76,48 +81,48 @@ pub fn of_batch<const N: usize>(batch: &Batch, verdict: &Verdict, repeat: &Repea
         "verdict": verdict::json(verdict),
         "losses": losses.collect::<Vec<_>>(),
         "refusing": batch.refusing,
-        "repeats": repeats.collect::<Vec<_>>(),
+        "repeats": duplicates.collect::<Vec<_>>(),
         "waits": waits.collect::<Vec<_>>(),
         "spared_disks": batch.spared.disks,
-        "known_faults": known.collect::<Vec<_>>(),
-        "coverage": coverage(|mark| mark.label),
+        "known_faults": known_bugs.collect::<Vec<_>>(),
+        "coverage": coverage(|coverage_point| coverage_point.label),
         // The `marks` JSON key repeats the coverage counts under the former names of the coverage points.
-        "marks": coverage(|mark| mark.name),
+        "marks": coverage(|coverage_point| coverage_point.name),
         "events": batch.events,
         "turns": batch.turns,
-        "counts": of_counts(&batch.counts),
+        "counts": counts_json(&batch.counts),
     });
     if let Some(entries) = object.as_object_mut() {
-        entries.extend(more.map(|(key, value)| (key.to_owned(), value)));
+        entries.extend(extra.map(|(key, value)| (key.to_owned(), value)));
     }
     object
 }
 
 /// Serializes the results of a batch of runs as one line of a results file.
-pub fn line_of(batch: &Batch) -> String {
-    let some_counts: Map<_, _> =
+pub fn format_line(batch: &Batch) -> String {
+    let nonzero_counts: Map<_, _> =
         batch.counts.iter().filter(|(_, count)| *count > 0).map(|(name, count)| (name.to_owned(), json!(count))).collect();
     let failures = batch.failures.iter().map(|it| json!([it.seed, it.check, it.detail, batch.lengths.get(&it.seed)]));
     let failure_kinds = batch.failures_with_kinds().map(|(_, kind)| kind.map(StoredKind::new));
     let losses = batch.losses.iter().map(|it| json!([it.seed, it.records, it.detail]));
     let waits = batch.waits.iter().map(|it| json!([it.seed, it.length.0, it.detail]));
-    let repeats = batch.repeats.iter().map(|it| json!([it.seed, it.stored, it.read]));
-    let known = batch.known.iter().map(|(fault, (first, runs))| json!([fault.story(), first, runs]));
-    let marks = batch.marks.iter().map(|(mark, (first, runs))| json!([mark.name, first, runs]));
+    let duplicates = batch.repeats.iter().map(|it| json!([it.seed, it.stored, it.read]));
+    let known_bugs = batch.known.iter().map(|(fault, (first, runs))| json!([fault.scenario_name(), first, runs]));
+    let coverage_points = batch.marks.iter().map(|(coverage_point, (first, runs))| json!([coverage_point.name, first, runs]));
     let mut line = json!({
         "seeds": batch.done,
         "failures": failures.collect::<Vec<_>>(),
         "failure_kinds": failure_kinds.collect::<Vec<_>>(),
         "losses": losses.collect::<Vec<_>>(),
         "waits": waits.collect::<Vec<_>>(),
-        "repeats": repeats.collect::<Vec<_>>(),
+        "repeats": duplicates.collect::<Vec<_>>(),
         "refusing": batch.refusing,
-        "known": known.collect::<Vec<_>>(),
+        "known": known_bugs.collect::<Vec<_>>(),
         "spared": [json!(batch.spared.disks), json!(batch.spared.runs), json!(batch.spared.first)],
-        "marks": marks.collect::<Vec<_>>(),
+        "marks": coverage_points.collect::<Vec<_>>(),
         "events": batch.events,
         "turns": batch.turns,
-        "counts": some_counts,
+        "counts": nonzero_counts,
         "short_tails": batch.short_tails,
     });
     if let Some(object) = line.as_object_mut() {
@@ -186,16 +191,16 @@ struct ResultsLine {
     short_tails: u64,
 }
 
-/// Parses a line written by [`line_of`].
+/// Parses a line written by [`format_line`].
 pub fn read_line(text: &str) -> Result<Batch, String> {
     let line: ResultsLine = serde_json::from_str(text).map_err(|error| error.to_string())?;
     let mut batch = Batch { done: line.seeds.iter().copied().collect(), ..Batch::default() };
     batch.seeds = batch.done.len() as u64;
     let mut kinds = line.failure_kinds.into_iter();
     for (seed, check, detail, events) in line.failures {
-        let names = CLAIMS.iter().map(|claim| claim.name).chain(RULES);
+        let names = CLAIMS.iter().map(|info| info.name).chain(RULES);
         let check = names.into_iter().find(|name| *name == check).ok_or_else(|| format!("unknown check `{check}`"))?;
-        let failure = Failure { seed, check, detail: in_line(&detail).into_owned() };
+        let failure = Failure { seed, check, detail: escape_line(&detail).into_owned() };
         match kinds.next().flatten().and_then(StoredKind::into_kind) {
             Some(kind) => batch.add_failure(failure, kind),
             None => batch.failures.push(failure),
@@ -205,19 +210,19 @@ pub fn read_line(text: &str) -> Result<Batch, String> {
     batch.failed = batch.failures.iter().map(|failure| failure.seed).collect::<std::collections::BTreeSet<_>>().len() as u64;
     batch.losses = line.losses.into_iter().map(|(seed, records, detail)| Loss { seed, records, detail }).collect();
     batch.waits = line.waits.into_iter().map(|(seed, us, detail)| Wait { seed, length: Duration(us), detail }).collect();
-    batch.repeats = line.repeats.into_iter().map(|(seed, stored, read)| Repeats { seed, stored, read }).collect();
+    batch.repeats = line.repeats.into_iter().map(|(seed, stored, read)| Duplicates { seed, stored, read }).collect();
     batch.refusing = line.refusing;
     let details = batch.losses.iter_mut().map(|loss| &mut loss.detail).chain(batch.waits.iter_mut().map(|wait| &mut wait.detail));
-    details.for_each(|detail| *detail = in_line(detail).into_owned());
-    for (story, first, runs) in line.known {
-        let fault = KafkaFault::ALL.iter().find(|fault| fault.story() == story);
-        batch.known.insert(*fault.ok_or_else(|| format!("unknown Kafka bug `{story}`"))?, (first, runs));
+    details.for_each(|detail| *detail = escape_line(detail).into_owned());
+    for (scenario_name, first, runs) in line.known {
+        let fault = KnownKafkaBug::ALL.iter().find(|fault| fault.scenario_name() == scenario_name);
+        batch.known.insert(*fault.ok_or_else(|| format!("unknown Kafka bug `{scenario_name}`"))?, (first, runs));
     }
     let (disks, runs, first) = line.spared;
-    batch.spared = Spared { disks, runs, first };
+    batch.spared = ProtectedDisks { disks, runs, first };
     for (name, first, runs) in line.marks {
-        let mark = MARKS.iter().find(|mark| mark.name == name);
-        batch.marks.insert(mark.ok_or_else(|| format!("unknown coverage point `{name}`"))?, (first, runs));
+        let coverage_point = MARKS.iter().find(|coverage_point| coverage_point.name == name);
+        batch.marks.insert(coverage_point.ok_or_else(|| format!("unknown coverage point `{name}`"))?, (first, runs));
     }
     (batch.events, batch.turns) = (line.events, line.turns);
     batch.short_tails = line.short_tails.min(batch.seeds);
@@ -228,6 +233,10 @@ pub fn read_line(text: &str) -> Result<Batch, String> {
     Ok(batch)
 }
 
+// These former names remain available for existing programs.
+#[doc(hidden)]
+pub use self::{ResultsHeader as Head, batch_json as of_batch, failure_json as of_failure, format_line as line_of};
+
 #[cfg(test)]
 mod tests {
     use tribunal::trial::batch::COUNTS;
@@ -235,23 +244,23 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_line_preserves_the_kind_of_each_failure() {
+    fn line_preserves_failure_kinds() {
         let mut batch = Batch { seeds: 2, done: [1, 2].into(), ..Batch::default() };
         let failure = |seed, check| Failure { seed, check, detail: "the same text".to_owned() };
         batch.add_failure(failure(1, "converges"), FailureKind::Violation("incomplete-isr".to_owned()));
         batch.add_failure(failure(1, COUNTS), FailureKind::WrongCount("acked".to_owned()));
         batch.add_failure(failure(1, COUNTS), FailureKind::WrongCount("reads".to_owned()));
         batch.add_failure(failure(2, "converges"), FailureKind::Violation("no-partition-leader".to_owned()));
-        let read = read_line(&line_of(&batch)).expect("the line is valid");
-        assert_eq!((&read.failures, &read.failure_kinds), (&batch.failures, &batch.failure_kinds));
-        assert_eq!(read.kinds().len(), 4);
+        let parsed = read_line(&format_line(&batch)).expect("the line is valid");
+        assert_eq!((&parsed.failures, &parsed.failure_kinds), (&batch.failures, &batch.failure_kinds));
+        assert_eq!(parsed.kinds().len(), 4);
     }
 
     #[test]
-    fn failures_in_a_line_without_kinds_are_grouped_by_check() {
+    fn groups_failures_by_check_without_kinds() {
         let line = r#"{"seeds":[1,2],"events":20,"turns":9,"failures":[[1,"converges","one",12],[2,"converges","two",8]]}"#;
-        let read = read_line(line).expect("the line is valid");
-        let [kind] = read.kinds().try_into().expect("one check failed");
-        assert_eq!((read.failed, kind.count, kind.shortest.seed), (2, 2, 2));
+        let parsed = read_line(line).expect("the line is valid");
+        let [kind] = parsed.kinds().try_into().expect("one check failed");
+        assert_eq!((parsed.failed, kind.count, kind.shortest.seed), (2, 2, 2));
     }
 }

@@ -25,9 +25,10 @@ impl AclBounds {
             let setting = (format!("user.{}.acls", self.user), acls.to_owned());
             scenario.with_settings(&[setting]).map(|scenario| self.allowed(&scenario))
         };
-        let (given, least, most) = (self.allowed(scenario), parsed(&self.at_least)?, parsed(&self.at_most)?);
-        let excess = first_not_implied(&given, &most).map(|acl| format!("the ACL \"{acl}\" grants more than the user needs"));
-        Ok(excess.or_else(|| first_not_implied(&least, &given).map(|acl| format!("your ACLs do not {acl}"))))
+        let (granted, required, permitted) = (self.allowed(scenario), parsed(&self.at_least)?, parsed(&self.at_most)?);
+        let excess =
+            first_not_implied(&granted, &permitted).map(|acl| format!("the ACL \"{acl}\" grants more than the user needs"));
+        Ok(excess.or_else(|| first_not_implied(&required, &granted).map(|acl| format!("your ACLs do not {acl}"))))
     }
 
     fn allowed(&self, scenario: &Scenario) -> Vec<Acl> {
@@ -44,5 +45,7 @@ fn first_not_implied<'a>(acls: &'a [Acl], by: &[Acl]) -> Option<&'a Acl> {
 fn implies(broad: &Acl, narrow: &Acl) -> bool {
     // A literal name such as `orders` covers the name of the prefix `orders*`, but not the longer names that the prefix matches.
     let is_literal = !broad.is_prefixed && broad.name != tribunal::security::WILDCARD;
-    broad.covers(narrow.kind, &narrow.name) && !(is_literal && narrow.is_prefixed) && broad.decides(narrow.operation)
+    broad.matches_resource(narrow.kind, &narrow.name)
+        && !(is_literal && narrow.is_prefixed)
+        && broad.matches_operation(narrow.operation)
 }

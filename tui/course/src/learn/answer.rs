@@ -21,7 +21,7 @@ const FAULTS_MAX: usize = 40;
 const REASON_MAX: usize = 500;
 
 /// The fault targets that can match more than one process.
-const CROWDS: &[&str] = &["followers(", "controllers", "voters-but-leader", "members(", "rack(", "region("];
+const MULTI_PROCESS_TARGETS: &[&str] = &["followers(", "controllers", "voters-but-leader", "members(", "rack(", "region("];
 
 /// A student's parsed answer.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -44,7 +44,7 @@ pub struct StudentAnswer {
 }
 
 /// A TOML key and its value, with their source spans.
-struct WrittenKey<'a> {
+struct SpannedEntry<'a> {
     key: &'a str,
     key_span: Range<usize>,
     value: &'a DeValue<'a>,
@@ -53,23 +53,23 @@ struct WrittenKey<'a> {
 
 /// The name and contents of a student's file, for error messages.
 #[derive(Clone, Copy)]
-pub(super) struct StudentText<'a> {
+pub(super) struct AnswerSource<'a> {
     pub(super) file: &'a str,
     pub(super) text: &'a str,
 }
 
-impl StudentText<'_> {
-    pub(super) fn mistake(self, span: &Range<usize>, message: impl Into<String>, help: impl Into<String>) -> ScenarioError {
-        let inside = |at: usize| (0..=at.min(self.text.len())).rev().find(|at| self.text.is_char_boundary(*at)).unwrap_or(0);
-        let (start, end) = (inside(span.start), inside(span.end));
+impl AnswerSource<'_> {
+    pub(super) fn error(self, span: &Range<usize>, message: impl Into<String>, help: impl Into<String>) -> ScenarioError {
+        let char_boundary = |at: usize| (0..=at.min(self.text.len())).rev().find(|at| self.text.is_char_boundary(*at)).unwrap_or(0);
+        let (start, end) = (char_boundary(span.start), char_boundary(span.end));
         let before = self.text.get(..start).unwrap_or_default();
         let line = before.matches('\n').count() + 1;
         let column = before.rsplit('\n').next().unwrap_or_default().chars().count() + 1;
-        let small = |number: usize| u32::try_from(number).unwrap_or(u32::MAX);
+        let to_u32 = |number: usize| u32::try_from(number).unwrap_or(u32::MAX);
         ScenarioError {
             file: self.file.to_owned(),
-            line: small(line),
-            column: small(column),
+            line: to_u32(line),
+            column: to_u32(column),
             span: (start, end.max(start)),
             message: message.into(),
             help: Some(help.into()).filter(|help| !help.is_empty()),
@@ -78,16 +78,16 @@ impl StudentText<'_> {
     }
 
     /// Makes a scenario parser error point to `span` in the student's file.
-    pub(super) fn moved(self, span: &Range<usize>, mistake: ScenarioError) -> ScenarioError {
-        self.mistake(span, mistake.message, mistake.help.unwrap_or_default())
+    pub(super) fn relocate_error(self, span: &Range<usize>, error: ScenarioError) -> ScenarioError {
+        self.error(span, error.message, error.help.unwrap_or_default())
     }
 }
 
 impl StudentAnswer {
-    /// Parses a student's file. `story` is the exercise's scenario, and `file` is the name to use in error messages.
+    /// Parses a student's file. `base_scenario` is the exercise's scenario, and `file` is the name to use in error messages.
     ///
     /// Returns the first error in the file, if there is one. A Rust answer is not checked until the grader compiles it.
-    pub fn read(exercise: &Exercise, story: &Scenario, file: &str, text: &str) -> Result<Self, ScenarioError> {
+    pub fn read(exercise: &Exercise, base_scenario: &Scenario, file: &str, text: &str) -> Result<Self, ScenarioError> {
         if exercise.rust.is_some() {
             return Ok(Self { code: text.to_owned(), file: file.to_owned(), ..Self::default() });
         }
@@ -95,29 +95,29 @@ impl StudentAnswer {
             let scenario = Some(shop::read(exercise, file, text)?);
             return Ok(Self { scenario, file: file.to_owned(), ..Self::default() });
         }
-        let source = StudentText { file, text };
-        let not_toml = |error: toml::de::Error| {
+        let source = AnswerSource { file, text };
+        let syntax_error = |error: toml::de::Error| {
             let message = error.message().trim();
             let help = if message.contains("duplicate key") {
                 "start each fault with a separate [[faults]] line, and write each setting only once"
             } else {
                 "put strings and times in quotes, such as \"all\" or \"1.2s\""
             };
-            source.mistake(&error.span().unwrap_or(0..0), format!("invalid TOML: {message}"), help)
+            source.error(&error.span().unwrap_or(0..0), format!("invalid TOML: {message}"), help)
         };
-        let parsed = DeTable::parse(text).map_err(not_toml)?;
+        let parsed = DeTable::parse(text).map_err(syntax_error)?;
         // Parse the text again as plain values, which can be formatted on a single line.
-        let values: toml::Table = text.parse().map_err(not_toml)?;
+        let values: toml::Table = text.parse().map_err(syntax_error)?;
         let mut answer = Self::default();
         for entry in entries(parsed.get_ref()) {
             match entry.key {
-                "set" if !exercise.may.set.is_empty() => answer.settings = settings(source, exercise, story, &entry)?,
-                "seed" if exercise.may.seed => answer.seed = Some(seed(source, &entry)?),
-                "faults" if !exercise.may.faults.is_empty() => answer.faults = faults(source, exercise, &entry, &values)?,
-                "because" => answer.because = Some(because(source, &entry)?),
-                key if exercise.may.say.as_deref() == Some(key) => answer.said = Some(said(source, &entry)?),
+                "set" if !exercise.may.set.is_empty() => answer.settings = parse_settings(source, exercise, base_scenario, &entry)?,
+                "seed" if exercise.may.seed => answer.seed = Some(parse_seed(source, &entry)?),
+                "faults" if !exercise.may.faults.is_empty() => answer.faults = parse_faults(source, exercise, &entry, &values)?,
+                "because" => answer.because = Some(parse_explanation(source, &entry)?),
+                key if exercise.may.say.as_deref() == Some(key) => answer.said = Some(parse_numeric_answer(source, &entry)?),
                 key => {
-                    return Err(source.mistake(
+                    return Err(source.error(
                         &entry.key_span,
                         format!("this exercise does not accept the key `{key}`"),
                         help_for_key(exercise, key),
@@ -125,12 +125,12 @@ impl StudentAnswer {
                 }
             }
         }
-        answer.check_faults(source, story, &parsed)?;
+        answer.check_faults(source, base_scenario, &parsed)?;
         Ok(answer)
     }
 
     /// Returns a copy of the answer with every numeric setting reduced by `by`.
-    pub(super) fn lowered(&self, by: u64) -> Self {
+    pub(super) fn reduced_by(&self, by: u64) -> Self {
         let lower =
             |value: &String| value.parse().map_or_else(|_| value.clone(), |number: u64| number.saturating_sub(by).to_string());
         Self { settings: self.settings.iter().map(|(key, value)| (key.clone(), lower(value))).collect(), ..self.clone() }
@@ -138,23 +138,28 @@ impl StudentAnswer {
 
     /// Validates each fault with the answer's settings applied, because a fault may refer to a partition that those settings
     /// create.
-    fn check_faults(&self, source: StudentText<'_>, story: &Scenario, parsed: &Spanned<DeTable<'_>>) -> Result<(), ScenarioError> {
+    fn check_faults(
+        &self,
+        source: AnswerSource<'_>,
+        base_scenario: &Scenario,
+        parsed: &Spanned<DeTable<'_>>,
+    ) -> Result<(), ScenarioError> {
         let all = entries(parsed.get_ref());
         let Some(DeValue::Array(tables)) = all.iter().find(|entry| entry.key == "faults").map(|entry| entry.value) else {
             return Ok(());
         };
-        let mut scenario = story.with_settings(&self.settings)?;
+        let mut scenario = base_scenario.with_settings(&self.settings)?;
         for (fault, table) in self.faults.iter().zip(tables.iter()) {
-            scenario = scenario.with_fault(fault).map_err(|mistake| {
+            scenario = scenario.with_fault(fault).map_err(|error| {
                 // The fault was reformatted as one line before parsing, so the error's span does not match the student's file. Find
                 // the same key or value in the student's TOML table.
-                let written = fault.get(mistake.span.0..mistake.span.1).unwrap_or_default();
+                let snippet = fault.get(error.span.0..error.span.1).unwrap_or_default();
                 let members = table.get_ref().as_table().map(entries).unwrap_or_default();
-                let is_meant = |entry: &&WrittenKey<'_>| {
-                    entry.key == written || written.trim_matches('"') == text_of(source, entry).trim_matches('"')
+                let is_match = |entry: &&SpannedEntry<'_>| {
+                    entry.key == snippet || snippet.trim_matches('"') == text_of(source, entry).trim_matches('"')
                 };
-                let span = members.iter().find(is_meant).map_or_else(|| table.span(), |entry| entry.span.clone());
-                source.moved(&span, mistake)
+                let span = members.iter().find(is_match).map_or_else(|| table.span(), |entry| entry.span.clone());
+                source.relocate_error(&span, error)
             })?;
         }
         Ok(())
@@ -162,40 +167,38 @@ impl StudentAnswer {
 }
 
 /// Returns the entries of a table in file order.
-fn entries<'a>(table: &'a DeTable<'a>) -> Vec<WrittenKey<'a>> {
+fn entries<'a>(table: &'a DeTable<'a>) -> Vec<SpannedEntry<'a>> {
     let mut entries: Vec<_> = table
         .iter()
-        .map(|(key, value)| WrittenKey { key: key.get_ref(), key_span: key.span(), value: value.get_ref(), span: value.span() })
+        .map(|(key, value)| SpannedEntry { key: key.get_ref(), key_span: key.span(), value: value.get_ref(), span: value.span() })
         .collect();
     entries.sort_by_key(|entry| entry.key_span.start);
     entries
 }
 
-fn text_of<'a>(source: StudentText<'a>, entry: &WrittenKey<'_>) -> &'a str {
+fn text_of<'a>(source: AnswerSource<'a>, entry: &SpannedEntry<'_>) -> &'a str {
     source.text.get(entry.span.clone()).unwrap_or_default()
 }
 
 fn help_for_key(exercise: &Exercise, key: &str) -> String {
-    let may = &exercise.may;
+    let allowed = &exercise.may;
     // A common error is to write a setting outside the `[set]` table.
-    if may.set.iter().any(|known| known == key || known.ends_with(&format!(".{key}"))) {
-        return format!("put settings below a [set] line, such as {:?} = …", may.set.first().map_or(key, String::as_str));
+    if allowed.set.iter().any(|known| known == key || known.ends_with(&format!(".{key}"))) {
+        return format!("put settings below a [set] line, such as {:?} = …", allowed.set.first().map_or(key, String::as_str));
     }
-    let parts = [("set", !may.set.is_empty()), ("seed", may.seed), ("faults", !may.faults.is_empty())];
-    let parts: Vec<_> = parts.into_iter().chain(may.say.as_deref().map(|key| (key, true))).collect();
+    let parts = [("set", !allowed.set.is_empty()), ("seed", allowed.seed), ("faults", !allowed.faults.is_empty())];
+    let parts: Vec<_> = parts.into_iter().chain(allowed.say.as_deref().map(|key| (key, true))).collect();
     let parts: Vec<_> = parts.iter().filter(|(_, is_allowed)| *is_allowed).map(|(name, _)| format!("`{name}`")).collect();
     format!("this exercise accepts {}", parts.join(" and "))
 }
 
-fn because(source: StudentText<'_>, entry: &WrittenKey<'_>) -> Result<String, ScenarioError> {
+fn parse_explanation(source: AnswerSource<'_>, entry: &SpannedEntry<'_>) -> Result<String, ScenarioError> {
     match entry.value {
         DeValue::String(text) if text.chars().count() <= REASON_MAX => Ok(text.split_whitespace().collect::<Vec<_>>().join(" ")),
-        DeValue::String(_) => Err(source.mistake(
-            &entry.span,
-            format!("`because` is longer than {REASON_MAX} characters"),
-            "two sentences are enough",
-        )),
-        _ => Err(source.mistake(
+        DeValue::String(_) => {
+            Err(source.error(&entry.span, format!("`because` is longer than {REASON_MAX} characters"), "two sentences are enough"))
+        }
+        _ => Err(source.error(
             &entry.span,
             "`because` must be a string",
             "for example: because = \"the leader waits for the followers\"",
@@ -203,34 +206,31 @@ fn because(source: StudentText<'_>, entry: &WrittenKey<'_>) -> Result<String, Sc
     }
 }
 
-fn whole(entry: &WrittenKey<'_>) -> Option<u64> {
+fn parse_integer(entry: &SpannedEntry<'_>) -> Option<u64> {
     let DeValue::Integer(number) = entry.value else { return None };
     u64::from_str_radix(number.as_str(), number.radix()).ok()
 }
 
-fn said(source: StudentText<'_>, entry: &WrittenKey<'_>) -> Result<u64, ScenarioError> {
-    whole(entry).ok_or_else(|| {
-        source.mistake(&entry.span, format!("`{}` must be a non-negative integer", entry.key), "write the number without quotes")
+fn parse_numeric_answer(source: AnswerSource<'_>, entry: &SpannedEntry<'_>) -> Result<u64, ScenarioError> {
+    parse_integer(entry).ok_or_else(|| {
+        source.error(&entry.span, format!("`{}` must be a non-negative integer", entry.key), "write the number without quotes")
     })
 }
 
-fn seed(source: StudentText<'_>, entry: &WrittenKey<'_>) -> Result<u64, ScenarioError> {
-    whole(entry).ok_or_else(|| source.mistake(&entry.span, "`seed` must be a non-negative integer", "for example, 7 or 0x2a17"))
+fn parse_seed(source: AnswerSource<'_>, entry: &SpannedEntry<'_>) -> Result<u64, ScenarioError> {
+    parse_integer(entry)
+        .ok_or_else(|| source.error(&entry.span, "`seed` must be a non-negative integer", "for example, 7 or 0x2a17"))
 }
 
-fn settings(
-    source: StudentText<'_>,
+fn parse_settings(
+    source: AnswerSource<'_>,
     exercise: &Exercise,
-    story: &Scenario,
-    table: &WrittenKey<'_>,
+    base_scenario: &Scenario,
+    table: &SpannedEntry<'_>,
 ) -> Result<Vec<(String, String)>, ScenarioError> {
     let DeValue::Table(given) = table.value else {
         let example = exercise.may.set.first().map_or("", String::as_str);
-        return Err(source.mistake(
-            &table.span,
-            "`set` must be a table",
-            format!("write a [set] line, followed by {example:?} = …"),
-        ));
+        return Err(source.error(&table.span, "`set` must be a table", format!("write a [set] line, followed by {example:?} = …")));
     };
     let mut settings: Vec<(String, String)> = Vec::new();
     for entry in entries(given) {
@@ -244,40 +244,40 @@ fn settings(
                     "this key is not a setting; move it above the [set] line".to_owned()
                 }
                 _ if is_split => format!("write the whole key in quotes: {:?}", all.clone().next().unwrap_or_default()),
-                Some(meant) => format!("did you mean `{meant}`?"),
+                Some(suggestion) => format!("did you mean `{suggestion}`?"),
                 None => format!("you can change {}", all.collect::<Vec<_>>().join(", ")),
             };
-            return Err(source.mistake(&entry.key_span, format!("you cannot change `{}` in this exercise", entry.key), help));
+            return Err(source.error(&entry.key_span, format!("you cannot change `{}` in this exercise", entry.key), help));
         }
         let value = match entry.value {
             DeValue::String(text) => text.to_string(),
-            DeValue::Boolean(truth) => truth.to_string(),
+            DeValue::Boolean(boolean) => boolean.to_string(),
             DeValue::Float(number) => number.as_str().to_owned(),
             // Convert to decimal, because TOML accepts forms such as 0x10 that Kafka does not.
             DeValue::Integer(number) => i64::from_str_radix(number.as_str(), number.radix())
-                .map_err(|_| source.mistake(&entry.span, "the number is too large", ""))?
+                .map_err(|_| source.error(&entry.span, "the number is too large", ""))?
                 .to_string(),
-            _ => return Err(source.mistake(&entry.span, format!("`{}` must be a string or a number", entry.key), "")),
+            _ => return Err(source.error(&entry.span, format!("`{}` must be a string or a number", entry.key), "")),
         };
         settings.push((entry.key.to_owned(), value));
         // Validate each setting together with the preceding settings, because some settings constrain each other.
-        story.with_settings(&settings).map_err(|mistake| source.moved(&entry.span, mistake))?;
+        base_scenario.with_settings(&settings).map_err(|error| source.relocate_error(&entry.span, error))?;
     }
     Ok(settings)
 }
 
-fn faults(
-    source: StudentText<'_>,
+fn parse_faults(
+    source: AnswerSource<'_>,
     exercise: &Exercise,
-    list: &WrittenKey<'_>,
+    list: &SpannedEntry<'_>,
     values: &toml::Table,
 ) -> Result<Vec<String>, ScenarioError> {
     let help = "start each fault with a `[[faults]]` line";
     let DeValue::Array(tables) = list.value else {
-        return Err(source.mistake(&list.key_span, "`faults` must be a list of tables", help));
+        return Err(source.error(&list.key_span, "`faults` must be a list of tables", help));
     };
     if tables.len() > FAULTS_MAX {
-        return Err(source.mistake(
+        return Err(source.error(
             &list.key_span,
             format!("an answer can have at most {FAULTS_MAX} faults"),
             "this exercise needs only a few faults",
@@ -287,11 +287,11 @@ fn faults(
     let kinds = exercise.may.faults.iter().map(|kind| format!("`{kind}`")).collect::<Vec<_>>().join(" or ");
     for (index, fault) in tables.iter().enumerate() {
         let DeValue::Table(table) = fault.get_ref() else {
-            return Err(source.mistake(&fault.span(), "a fault must be a table", help));
+            return Err(source.error(&fault.span(), "a fault must be a table", help));
         };
         let mut parts = Vec::new();
         if table.iter().all(|(key, _)| is_timing_key(key.get_ref())) {
-            return Err(source.mistake(&fault.span(), "this fault has no action", format!("add {kinds}")));
+            return Err(source.error(&fault.span(), "this fault has no action", format!("add {kinds}")));
         }
         for entry in entries(table) {
             check_fault(source, exercise, &kinds, &entry)?;
@@ -304,25 +304,25 @@ fn faults(
 }
 
 /// Checks that a fault is of an allowed kind and targets one process. Otherwise, a single fault could stop the whole cluster.
-fn check_fault(source: StudentText<'_>, exercise: &Exercise, kinds: &str, entry: &WrittenKey<'_>) -> Result<(), ScenarioError> {
+fn check_fault(source: AnswerSource<'_>, exercise: &Exercise, kinds: &str, entry: &SpannedEntry<'_>) -> Result<(), ScenarioError> {
     if is_timing_key(entry.key) {
         return Ok(());
     }
     if !exercise.may.faults.iter().any(|kind| kind == entry.key) {
         let help = format!("use {kinds}, with a time such as `at = \"1.2s\"`");
-        return Err(source.mistake(&entry.key_span, format!("this exercise does not allow `{}` faults", entry.key), help));
+        return Err(source.error(&entry.key_span, format!("this exercise does not allow `{}` faults", entry.key), help));
     }
     // The list in a link fault such as `cut` names the two sides of one link.
-    let is_crowd = |text: &str| CROWDS.iter().any(|role| text.trim().starts_with(role));
-    let is_one = match entry.value {
-        DeValue::String(target) => !is_crowd(target),
+    let is_multi_process = |text: &str| MULTI_PROCESS_TARGETS.iter().any(|role| text.trim().starts_with(role));
+    let is_single_process = match entry.value {
+        DeValue::String(target) => !is_multi_process(target),
         DeValue::Array(_) => FaultKind::from_key(entry.key).is_some_and(FaultKind::is_link),
         _ => true,
     };
-    if is_one {
+    if is_single_process {
         Ok(())
     } else {
-        Err(source.mistake(
+        Err(source.error(
             &entry.span,
             "in this exercise, a fault must target exactly one process",
             "add a separate fault for each process",

@@ -8,9 +8,9 @@ use tribunal::config::nearest;
 use tribunal::scenario::{Scenario, ScenarioError, embedded};
 
 use super::acls::AclBounds;
+use super::event_counter::EventCounter;
 use super::grade::first_seed;
-use super::shop::{self, ShopPiece};
-use super::tally::Tally;
+use super::shop::{self, ShopStage};
 
 /// An exercise's ID, its TOML text, and the harness source for a Rust exercise.
 type EmbeddedExercise = (&'static str, &'static str, &'static str);
@@ -19,15 +19,15 @@ type EmbeddedExercise = (&'static str, &'static str, &'static str);
 const FILES: &[EmbeddedExercise] = include!(concat!(env!("OUT_DIR"), "/exercises.rs"));
 
 /// Earlier versions of exercises, which are kept because students still have answers to them. Each file is named `ID.COURSE`, where
-/// `COURSE` is the last course version that used the file (see [`Receipt::course`](super::receipt::Receipt::course)).
-const EARLIER: &[EmbeddedExercise] = include!(concat!(env!("OUT_DIR"), "/earlier.rs"));
+/// `COURSE_VERSION` is the last course version that used the file (see [`Submission::course`](super::submission::Submission::course)).
+const EARLIER_VERSIONS: &[EmbeddedExercise] = include!(concat!(env!("OUT_DIR"), "/earlier.rs"));
 
 /// The exercises in which the student builds an online shop (see [`shop`]).
 const SHOP: &[EmbeddedExercise] = include!(concat!(env!("OUT_DIR"), "/shop.rs"));
 
 /// Replaces the `@name@` placeholders in an exercise with the numbers that the student's `salt` selects. Returns an error if the
 /// list of numbers is not valid TOML.
-fn with_numbers(text: &'static str, salt: Option<&str>) -> Result<Cow<'static, str>, toml::de::Error> {
+fn fill_placeholders(text: &'static str, salt: Option<&str>) -> Result<Cow<'static, str>, toml::de::Error> {
     let Some((_, rest)) = text.split_once("\nnumbers = ") else { return Ok(text.into()) };
     // Parse only the list of numbers, because a placeholder in place of an integer is not valid TOML.
     let list = rest.split_inclusive("\n]").next().unwrap_or(rest);
@@ -76,7 +76,7 @@ pub struct Exercise {
     /// The function to write, if this is a Rust exercise.
     pub rust: Option<RustTask>,
     /// The additional fields of an exercise that belongs to the shop project.
-    pub shop: Option<ShopPiece>,
+    pub shop: Option<ShopStage>,
     /// The initial contents of the student's file. If the exercise replaces a Kafka function, both the starter and the solution are
     /// generated from the library's source.
     #[serde(default)]
@@ -89,7 +89,7 @@ pub struct Exercise {
     pub reasoned: Vec<String>,
     /// Other answers that must fail, such as setting every value to its maximum.
     #[serde(default)]
-    pub wrong: Vec<LazyAnswer>,
+    pub wrong: Vec<WrongAnswer>,
     #[serde(default)]
     pub solution: String,
     pub hints: [String; 3],
@@ -101,7 +101,7 @@ pub struct Exercise {
 /// An answer that must fail.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
-pub struct LazyAnswer {
+pub struct WrongAnswer {
     pub answer: String,
     /// A substring that the grader's output must contain.
     pub says: String,
@@ -173,7 +173,7 @@ pub struct Goal {
     pub counts: BTreeMap<String, String>,
     /// Conditions on the number of events of a certain kind, such as `batches = "<= 320"`.
     #[serde(default)]
-    pub tallies: BTreeMap<Tally, String>,
+    pub tallies: BTreeMap<EventCounter, String>,
     #[serde(default)]
     pub values: Vec<ExpectedValue>,
     /// The time from which queries such as `partitions revoked in g1` count. Defaults to the start of the run.
@@ -234,14 +234,14 @@ impl Exercise {
     pub fn all_for(salt: Option<&str>) -> Vec<Self> {
         let built_in = |file: &EmbeddedExercise| Self::built_in(file, salt);
         let (rust, plain): (Vec<_>, Vec<_>) = FILES.iter().map(built_in).partition(|exercise| exercise.rust.is_some());
-        plain.into_iter().chain(shop::pieces(SHOP.iter().map(built_in))).chain(rust).collect()
+        plain.into_iter().chain(shop::build_stages(SHOP.iter().map(built_in))).chain(rust).collect()
     }
 
     /// Returns the earlier versions of this exercise, each with the last course version that used it. An answer written for an
     /// earlier version of the course is graded against that version's goals.
     #[must_use]
-    pub fn earlier(&self) -> Vec<(u32, Self)> {
-        let asked = |(name, text, harness): &EmbeddedExercise| {
+    pub fn earlier_versions(&self) -> Vec<(u32, Self)> {
+        let parse_version = |(name, text, harness): &EmbeddedExercise| {
             let course = name.strip_prefix(self.id)?.strip_prefix('.')?;
             let course = course
                 .parse()
@@ -251,11 +251,11 @@ impl Exercise {
             let earlier = if self.shop.is_some() { Self { goals: earlier.goals, ..self.clone() } } else { earlier };
             Some((course, earlier))
         };
-        EARLIER.iter().filter_map(asked).collect()
+        EARLIER_VERSIONS.iter().filter_map(parse_version).collect()
     }
 
     fn built_in((id, text, harness): &EmbeddedExercise, salt: Option<&str>) -> Self {
-        match with_numbers(text, salt).and_then(|text| Self::read(id, &text)) {
+        match fill_placeholders(text, salt).and_then(|text| Self::read(id, &text)) {
             Ok(exercise) => Self { salt: salt.map(str::to_owned), ..exercise }.with_harness(harness),
             Err(error) => panic!("exercises/{id}.toml: {error}"),
         }
@@ -271,7 +271,7 @@ impl Exercise {
     fn with_harness(mut self, harness: &'static str) -> Self {
         if let Some(task) = &mut self.rust {
             task.harness = harness;
-            task.clone().complete(&mut self);
+            task.clone().fill_starter_and_solution(&mut self);
         }
         self
     }
@@ -287,11 +287,11 @@ impl Exercise {
     /// If no exercise matches, returns a suggestion as the error.
     pub fn find<'a>(all: &'a [Self], name: &str) -> Result<&'a Self, String> {
         let name = name.strip_suffix(".toml").or_else(|| name.strip_suffix(".rs")).unwrap_or(name);
-        let bare = |id: &'static str| id.split_once('-').map_or(id, |(_, bare)| bare);
+        let short_name = |id: &'static str| id.split_once('-').map_or(id, |(_, short_name)| short_name);
         let chapter = || all.iter().find(|exercise| name.parse() == Ok(exercise.chapter));
-        let found = all.iter().find(|exercise| exercise.id == name || bare(exercise.id) == name).or_else(chapter);
-        found.ok_or_else(|| match nearest(name, all.iter().flat_map(|exercise| [exercise.id, bare(exercise.id)])) {
-            Some(meant) => format!("did you mean `{meant}`?"),
+        let found = all.iter().find(|exercise| exercise.id == name || short_name(exercise.id) == name).or_else(chapter);
+        found.ok_or_else(|| match nearest(name, all.iter().flat_map(|exercise| [exercise.id, short_name(exercise.id)])) {
+            Some(suggestion) => format!("did you mean `{suggestion}`?"),
             None => "run `tribunal learn` to list the exercises".to_owned(),
         })
     }
@@ -305,3 +305,7 @@ impl Exercise {
         format!("{}.{}", self.id, if self.rust.is_some() { "rs" } else { "toml" })
     }
 }
+
+// These former names remain available for existing programs.
+#[doc(hidden)]
+pub use self::WrongAnswer as LazyAnswer;

@@ -7,25 +7,29 @@
 //! Some answers are instead a Rust function (see [`rust`]) or a complete scenario (see [`shop`]).
 //!
 //! [`exercise`] parses the exercises, and [`answer`] parses the student's file. [`grade`](mod@grade) grades the answer, and
-//! [`text`] formats the result. [`progress`] and [`folder`] store the student's work. A [`receipt`] bundles the answers for a
+//! [`text`] formats the result. [`progress`] and [`answer_files`] store the student's work. A [`submission`] bundles the answers for a
 //! teacher, who regrades them.
 //!
 //! Invariant: an exercise stores no expected result. Every answer that meets the goals passes, not only the reference solution.
 
 pub mod acls;
 pub mod answer;
+pub mod answer_files;
+mod condition;
+pub mod event_counter;
 pub mod exercise;
-pub mod folder;
 pub mod grade;
 pub mod progress;
-pub mod receipt;
 pub mod rust;
 pub mod shop;
 mod steps;
-pub mod tally;
+pub mod submission;
 pub mod text;
-mod wanted;
 
 pub use answer::StudentAnswer;
 pub use exercise::Exercise;
 pub use grade::{Report, RunSpec, grade};
+
+// These former names remain available for existing programs.
+#[doc(hidden)]
+pub use self::{answer_files as folder, event_counter as tally, submission as receipt};

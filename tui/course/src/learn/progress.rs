@@ -16,12 +16,12 @@ use std::path::Path;
 
 use tribunal_console::files;
 
-use super::folder::{self, UnreadableFile};
+use super::answer_files::{self, UnreadableFile};
 
 /// The name of the progress file in the student's directory.
 pub const FILE: &str = "tribunal-learn.txt";
 
-const HEAD: &str = "# Your progress in `tribunal learn`. You can edit this file.";
+const HEADER: &str = "# Your progress in `tribunal learn`. You can edit this file.";
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct CourseProgress {
@@ -31,49 +31,49 @@ pub struct CourseProgress {
 impl CourseProgress {
     /// Reads the progress file. Returns an error if the file exists but cannot be read, in which case the caller must not overwrite
     /// it.
-    pub fn read(folder: &Path) -> Result<Self, UnreadableFile> {
-        match folder::read(&folder.join(FILE)) {
+    pub fn read(directory: &Path) -> Result<Self, UnreadableFile> {
+        match answer_files::read(&directory.join(FILE)) {
             Ok(text) => Ok(Self { lines: text.lines().map(str::to_owned).collect() }),
             Err(UnreadableFile::Missing(_)) => Ok(Self::default()),
             Err(other) => Err(other),
         }
     }
 
-    pub fn write(&self, folder: &Path) -> io::Result<()> {
-        files::replace(&folder.join(FILE), &format!("{}\n", self.lines.join("\n")))
+    pub fn write(&self, directory: &Path) -> io::Result<()> {
+        files::replace(&directory.join(FILE), &format!("{}\n", self.lines.join("\n")))
     }
 
     /// Returns the value from the last line that starts with `word id`.
-    fn value(&self, word: &str, id: &str) -> Option<&str> {
+    fn value(&self, key: &str, id: &str) -> Option<&str> {
         self.lines.iter().rev().find_map(|line| {
-            let mut words = line.split_whitespace();
-            (words.next() == Some(word) && words.next() == Some(id)).then(|| words.next().unwrap_or_default())
+            let mut tokens = line.split_whitespace();
+            (tokens.next() == Some(key) && tokens.next() == Some(id)).then(|| tokens.next().unwrap_or_default())
         })
     }
 
-    fn set(&mut self, word: &str, id: &str, value: &str) {
+    fn set(&mut self, key: &str, id: &str, value: &str) {
         if self.lines.is_empty() {
-            self.lines.push(HEAD.to_owned());
+            self.lines.push(HEADER.to_owned());
         }
-        self.remove(word, id);
-        self.lines.push(format!("{word} {id} {value}"));
+        self.remove(key, id);
+        self.lines.push(format!("{key} {id} {value}"));
     }
 
-    fn remove(&mut self, word: &str, id: &str) {
+    fn remove(&mut self, key: &str, id: &str) {
         self.lines.retain(|line| {
-            let mut words = line.split_whitespace();
-            !(words.next() == Some(word) && words.next() == Some(id))
+            let mut tokens = line.split_whitespace();
+            !(tokens.next() == Some(key) && tokens.next() == Some(id))
         });
     }
 
     #[must_use]
     pub fn is_passed(&self, id: &str) -> bool {
-        self.value("passed", id).is_some() && !self.is_missed(id)
+        self.value("passed", id).is_some() && !self.has_regressed(id)
     }
 
     /// Returns whether an answer that once passed has since been changed and now fails.
     #[must_use]
-    pub fn is_missed(&self, id: &str) -> bool {
+    pub fn has_regressed(&self, id: &str) -> bool {
         self.value("missed", id).is_some()
     }
 
@@ -88,7 +88,7 @@ impl CourseProgress {
     }
 
     /// Marks a previously passing answer as failed. Returns whether the exercise had passed before.
-    pub fn miss(&mut self, id: &str, date: &str) -> bool {
+    pub fn mark_failed(&mut self, id: &str, date: &str) -> bool {
         let was_passed = self.is_passed(id);
         if was_passed {
             self.set("missed", id, date);
@@ -103,10 +103,10 @@ impl CourseProgress {
     }
 
     /// Stores the hash of a passing answer, and returns whether it differs from the previous hash.
-    pub fn set_answer(&mut self, id: &str, mark: &str) -> bool {
-        let is_new = self.answer(id) != Some(mark);
+    pub fn set_answer(&mut self, id: &str, hash: &str) -> bool {
+        let is_new = self.answer(id) != Some(hash);
         if is_new {
-            self.set("answer", id, mark);
+            self.set("answer", id, hash);
         }
         is_new
     }
@@ -124,35 +124,35 @@ impl CourseProgress {
     /// Returns the salt, which determines the student's seeds.
     #[must_use]
     pub fn salt(&self) -> Option<&str> {
-        self.single("salt")
+        self.global_value("salt")
     }
 
     pub fn set_salt(&mut self, salt: &str) {
-        self.set_single("salt", salt);
+        self.set_global_value("salt", salt);
     }
 
     /// Returns the exercise that the student explicitly selected.
     #[must_use]
     pub fn chosen(&self) -> Option<&str> {
-        self.single("chosen")
+        self.global_value("chosen")
     }
 
     pub fn choose(&mut self, id: &str) {
-        self.set_single("chosen", id);
+        self.set_global_value("chosen", id);
     }
 
     /// Returns the value of a key that appears only once in the file.
-    fn single(&self, word: &str) -> Option<&str> {
-        let line = self.lines.iter().rev().find(|line| line.split_whitespace().next() == Some(word))?;
+    fn global_value(&self, key: &str) -> Option<&str> {
+        let line = self.lines.iter().rev().find(|line| line.split_whitespace().next() == Some(key))?;
         line.split_whitespace().nth(1)
     }
 
-    fn set_single(&mut self, word: &str, value: &str) {
+    fn set_global_value(&mut self, key: &str, value: &str) {
         if self.lines.is_empty() {
-            self.lines.push(HEAD.to_owned());
+            self.lines.push(HEADER.to_owned());
         }
-        self.lines.retain(|line| line.split_whitespace().next() != Some(word));
-        self.lines.push(format!("{word} {value}"));
+        self.lines.retain(|line| line.split_whitespace().next() != Some(key));
+        self.lines.push(format!("{key} {value}"));
     }
 
     /// Removes all progress for an exercise.
@@ -169,14 +169,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn lines_that_are_not_understood_stay() {
+    fn preserves_unknown_lines() {
         let text = "my notes\npassed 06-durable 2026-12-20\nhint 07-old-rule many\nhint\n";
         let mut progress = CourseProgress { lines: text.lines().map(str::to_owned).collect() };
         assert!(progress.is_passed("06-durable") && !progress.is_passed("06"));
         assert_eq!(progress.hints("07-old-rule"), 0);
         assert!(!progress.pass("06-durable", "2027-01-01"), "the first date stays");
-        assert!(progress.miss("06-durable", "2027-01-01") && !progress.is_passed("06-durable"), "it was spoiled");
-        assert!(progress.pass("06-durable", "2027-01-02") && !progress.is_missed("06-durable"), "and mended");
+        assert!(progress.mark_failed("06-durable", "2027-01-01") && !progress.is_passed("06-durable"), "it was spoiled");
+        assert!(progress.pass("06-durable", "2027-01-02") && !progress.has_regressed("06-durable"), "and mended");
         progress.set_hints("07-old-rule", 2);
         progress.reset("06-durable");
         progress.choose("06-durable");

@@ -5,26 +5,26 @@ use tribunal::event::{ClientFact, Event, Fact, FaultFact, GroupFact};
 use tribunal::ids::{ProcessId, Step};
 use tribunal::scenario::Scenario;
 use tribunal::time::Instant;
-use tribunal::trace::{Trace, cause, life};
+use tribunal::trace::{Trace, cause, record_history};
 
-use super::wanted;
+use super::condition;
 
 /// Returns the step that violated a check, preceded by the step that led to it. The earlier step can be the acknowledgment of a
 /// lost record or the commit of the offset from which a group resumed. In other cases, the earlier step is the most recent cause
 /// that the terminal UI shows.
-pub(super) fn of_violation(trace: &Trace, check: &CheckResult) -> Vec<Step> {
+pub(super) fn for_violation(trace: &Trace, check: &CheckResult) -> Vec<Step> {
     let Some(step) = check.step else { return Vec::new() };
-    let named = check.earlier_step.filter(|earlier| *earlier < step);
-    let earlier = named.or_else(|| commit_of(trace, step)).or_else(|| assignment_before(trace, step)).or_else(|| {
-        let chain = cause::why(&trace.events, step);
-        let is_beat = |earlier: &Step| trace.event(*earlier).is_some_and(Event::is_beat);
-        chain.into_iter().skip(1).find(is_beat)
+    let reported = check.earlier_step.filter(|earlier| *earlier < step);
+    let earlier = reported.or_else(|| commit_step(trace, step)).or_else(|| assignment_before(trace, step)).or_else(|| {
+        let chain = cause::causal_chain(&trace.events, step);
+        let is_key_event = |earlier: &Step| trace.event(*earlier).is_some_and(Event::is_key_event);
+        chain.into_iter().skip(1).find(is_key_event)
     });
     earlier.into_iter().chain([step]).collect()
 }
 
 /// If a consumer sets its position at `step`, returns the step that committed that offset.
-fn commit_of(trace: &Trace, step: Step) -> Option<Step> {
+fn commit_step(trace: &Trace, step: Step) -> Option<Step> {
     let Fact::Client(ClientFact::PositionSet { partition: read, offset: from, .. }) = &trace.event(step)?.fact else { return None };
     let is_commit = |event: &&Event| matches!(&event.fact, Fact::Group(GroupFact::OffsetCommitted { partition, offset, .. }) if partition == read && offset == from);
     trace.events.iter().rev().skip_while(|event| event.step > step).find(is_commit).map(|event| event.step)
@@ -33,19 +33,19 @@ fn commit_of(trace: &Trace, step: Step) -> Option<Step> {
 /// If a consumer is assigned a partition at `step`, returns the step that previously assigned the partition to another member.
 fn assignment_before(trace: &Trace, step: Step) -> Option<Step> {
     let event = trace.event(step)?;
-    let Fact::Client(ClientFact::PartitionsAssigned { group: joined, partitions: taken, .. }) = &event.fact else { return None };
-    let shares = |earlier: &&Event| match &earlier.fact {
+    let Fact::Client(ClientFact::PartitionsAssigned { group: joined, partitions: assigned, .. }) = &event.fact else { return None };
+    let overlaps = |earlier: &&Event| match &earlier.fact {
         Fact::Client(ClientFact::PartitionsAssigned { group, partitions, .. }) => {
-            earlier.process != event.process && group == joined && partitions.iter().any(|partition| taken.contains(partition))
+            earlier.process != event.process && group == joined && partitions.iter().any(|partition| assigned.contains(partition))
         }
         _ => false,
     };
-    trace.events.iter().rev().skip_while(|event| event.step >= step).find(shares).map(|event| event.step)
+    trace.events.iter().rev().skip_while(|event| event.step >= step).find(overlaps).map(|event| event.step)
 }
 
 /// Returns two steps that processed records with `key` in a different order than the records were written.
-pub(super) fn of_disorder(trace: &Trace, key: &str) -> Option<Vec<Step>> {
-    let written = life::find(&trace.events, &trace.names(), &format!("key={key}")).unwrap_or_default();
+pub(super) fn for_reordering(trace: &Trace, key: &str) -> Option<Vec<Step>> {
+    let written = record_history::find(&trace.events, &trace.names(), &format!("key={key}")).unwrap_or_default();
     let mut last: Option<(usize, Step)> = None;
     for event in &trace.events {
         let Fact::Client(ClientFact::RecordProcessed { partition, offset, .. }) = &event.fact else { continue };
@@ -61,14 +61,14 @@ pub(super) fn of_disorder(trace: &Trace, key: &str) -> Option<Vec<Step>> {
 
 /// The maximum number of counter increments for which steps are reported. If a counter is incremented more often than this, no
 /// single increment is worth showing.
-const RISES_MAX: usize = 50;
+const INCREMENTS_MAX: usize = 50;
 
 /// Returns the steps to show when an expected event did not occur. These steps are the last faults or, if no fault was injected,
 /// the last poll that returned records.
-pub(super) fn of_nothing(trace: &Trace) -> Vec<Step> {
-    let last = |is_meant: fn(&Fact) -> bool, count: usize| {
+pub(super) fn for_missing_event(trace: &Trace) -> Vec<Step> {
+    let last = |is_relevant: fn(&Fact) -> bool, count: usize| {
         let mut steps: Vec<_> =
-            trace.events.iter().rev().filter(|event| is_meant(&event.fact)).take(count).map(|event| event.step).collect();
+            trace.events.iter().rev().filter(|event| is_relevant(&event.fact)).take(count).map(|event| event.step).collect();
         steps.reverse();
         steps
     };
@@ -81,35 +81,35 @@ pub(super) fn of_nothing(trace: &Trace) -> Vec<Step> {
 }
 
 /// Returns the last two steps that increased a counter, stopping at the step where the counter exceeded its limit.
-pub(super) fn of_count(scenario: &Scenario, events: &[Event], name: &str, wanted: &str) -> Vec<Step> {
-    let mut checks = Checks::new(scenario.promises());
+pub(super) fn for_count(scenario: &Scenario, events: &[Event], name: &str, condition: &str) -> Vec<Step> {
+    let mut checks = Checks::new(scenario.guarantees());
     let mut count = 0;
-    let mut raised = Vec::new();
+    let mut increments = Vec::new();
     for event in events {
         checks.observe(event);
         let now = checks.counts().by_name(name).unwrap_or(0);
         if now == count {
             continue;
         }
-        let was_met = wanted::is_met(wanted, &count.to_string());
+        let was_met = condition::is_met(condition, &count.to_string());
         count = now;
-        raised.push(event.step);
-        if was_met && !wanted::is_met(wanted, &now.to_string()) {
+        increments.push(event.step);
+        if was_met && !condition::is_met(condition, &now.to_string()) {
             break;
         }
     }
-    if raised.len() > RISES_MAX { Vec::new() } else { raised.split_off(raised.len().saturating_sub(2)) }
+    if increments.len() > INCREMENTS_MAX { Vec::new() } else { increments.split_off(increments.len().saturating_sub(2)) }
 }
 
 /// Returns a client's most recent key events at the start and at the end of a wait.
-pub(super) fn of_wait(events: &[Event], client: Option<ProcessId>, from: Instant, to: Instant) -> Vec<Step> {
+pub(super) fn for_stall(events: &[Event], client: Option<ProcessId>, from: Instant, to: Instant) -> Vec<Step> {
     let at = |time: Instant| {
         let until = events.partition_point(|event| event.at <= time);
         let before = events.get(..until).unwrap_or_default();
         before
             .iter()
             .rev()
-            .find(|event| event.is_beat() && client.is_none_or(|client| event.process == client))
+            .find(|event| event.is_key_event() && client.is_none_or(|client| event.process == client))
             .map(|event| event.step)
     };
     let mut steps: Vec<_> = [at(from), at(to)].into_iter().flatten().collect();

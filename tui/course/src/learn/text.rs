@@ -3,7 +3,7 @@
 use tribunal_console::text::wrapped;
 
 use super::exercise::Exercise;
-use super::grade::{Miss, Report};
+use super::grade::{GoalFailure, Report};
 use super::progress::CourseProgress;
 
 /// The width of the printed text, in columns.
@@ -12,19 +12,19 @@ const WIDTH: usize = 78;
 /// Wraps text to the output width. Each input line is a paragraph, and a line that starts with a space is not wrapped.
 #[must_use]
 pub fn paragraphs(text: &str, first: &str, next: &str) -> String {
-    let mut broken = String::new();
+    let mut wrapped_text = String::new();
     let mut indent = first;
     for paragraph in text.trim().lines() {
         let width = i32::try_from(WIDTH.saturating_sub(next.chars().count())).unwrap_or(i32::MAX);
         let lines =
             if paragraph.starts_with(' ') || paragraph.is_empty() { vec![paragraph.to_owned()] } else { wrapped(paragraph, width) };
         for line in lines {
-            broken += format!("{indent}{line}").trim_end();
-            broken.push('\n');
+            wrapped_text += format!("{indent}{line}").trim_end();
+            wrapped_text.push('\n');
             indent = next;
         }
     }
-    broken
+    wrapped_text
 }
 
 /// Returns the initial contents of the student's file: the task as a comment, followed by the starter code.
@@ -34,10 +34,10 @@ pub fn starter(exercise: &Exercise) -> String {
         return exercise.starter.clone();
     }
     let (id, title) = (exercise.id, &exercise.title);
-    let sign = if exercise.rust.is_some() { "//!" } else { "#" };
-    let task = paragraphs(&exercise.task, &format!("{sign} "), &format!("{sign} "));
-    let check = format!("{sign} Edit the lines below, save, and run: tribunal learn check {id}");
-    format!("{sign} {id}: {title}\n{sign}\n{task}{sign}\n{check}\n\n{}\n", exercise.starter.trim())
+    let comment_prefix = if exercise.rust.is_some() { "//!" } else { "#" };
+    let task = paragraphs(&exercise.task, &format!("{comment_prefix} "), &format!("{comment_prefix} "));
+    let check = format!("{comment_prefix} Edit the lines below, save, and run: tribunal learn check {id}");
+    format!("{comment_prefix} {id}: {title}\n{comment_prefix}\n{task}{comment_prefix}\n{check}\n\n{}\n", exercise.starter.trim())
 }
 
 /// Formats the list of exercises with the student's progress. `next` is the current exercise, and `shop` is a one-sentence summary
@@ -62,7 +62,7 @@ pub fn list(exercises: &[Exercise], progress: &CourseProgress, next: Option<&Exe
         }
         let state = match progress.is_passed(exercise.id) {
             true => "passed",
-            false if progress.is_missed(exercise.id) => "failed",
+            false if progress.has_regressed(exercise.id) => "failed",
             false if next.is_some_and(|next| next.id == exercise.id) => "next",
             false => "",
         };
@@ -79,24 +79,25 @@ pub fn list(exercises: &[Exercise], progress: &CourseProgress, next: Option<&Exe
 /// Formats an exercise's task and the related commands. `file` is the path of the student's answer file.
 #[must_use]
 pub fn task(exercise: &Exercise, file: &str) -> String {
-    let Exercise { id, title, chapter, minutes, story, task, .. } = exercise;
+    let Exercise { id, title, chapter, minutes, story: base_scenario, task, .. } = exercise;
     let mut text = format!("{id}: {title}\nabout {minutes} minutes\n\n{}", paragraphs(task, "", ""));
     text += &format!("\nOpen {file} in an editor and write your answer there.\n\n");
-    let shown = if exercise.shop.is_some() { (file, "shows a run of your shop") } else { (story.as_str(), "shows the scenario") };
+    let display_name =
+        if exercise.shop.is_some() { (file, "shows a run of your shop") } else { (base_scenario.as_str(), "shows the scenario") };
     let commands = [
         (format!("book {chapter}"), "opens the related chapter"),
-        (format!("watch {}", shown.0), shown.1),
+        (format!("watch {}", display_name.0), display_name.1),
         (format!("learn check {id}"), "grades your answer"),
         (format!("learn watch {id}"), "grades your answer each time you save"),
         (format!("learn hint {id}"), "prints the next of three hints"),
     ];
-    text + &commands.map(|(command, what)| format!("  tribunal {command:<30} {what}\n")).concat()
+    text + &commands.map(|(command, description)| format!("  tribunal {command:<30} {description}\n")).concat()
 }
 
 /// Formats the message that is shown when the student passes an exercise. `next` is the next exercise that the student has not
 /// passed.
 #[must_use]
-pub fn after(next: Option<&Exercise>) -> String {
+pub fn passed_message(next: Option<&Exercise>) -> String {
     match next {
         Some(next) => format!("\nNext: {} ({}). Start it with: tribunal learn next", next.id, next.title),
         None => "\nYou have passed all exercises.".to_owned(),
@@ -108,15 +109,15 @@ pub fn after(next: Option<&Exercise>) -> String {
 pub fn report(exercise: &Exercise, report: &Report) -> String {
     let mut text = format!("{}: {}\n\n", exercise.id, exercise.title);
     for goal in &report.goals {
-        let mark = if goal.miss.is_none() { "  passed   " } else { "  FAILED   " };
-        text += &paragraphs(&goal.text, mark, "           ");
+        let status_label = if goal.miss.is_none() { "  passed   " } else { "  FAILED   " };
+        text += &paragraphs(&goal.text, status_label, "           ");
     }
     text.push('\n');
     if report.is_passed() {
         if report.is_of_earlier {
-            let asks = "Passed an earlier version of this exercise, so your answer still counts. The exercise has changed since \
+            let version_note = "Passed an earlier version of this exercise, so your answer still counts. The exercise has changed since \
                  then. To try the new version, run:";
-            return text + &paragraphs(asks, "", "") + &format!("  tribunal learn reset {}\n", exercise.id);
+            return text + &paragraphs(version_note, "", "") + &format!("  tribunal learn reset {}\n", exercise.id);
         }
         text += "Passed.\n\n";
         text += &paragraphs(&exercise.note, "", "");
@@ -126,15 +127,15 @@ pub fn report(exercise: &Exercise, report: &Report) -> String {
     // Show only the first failure, so that the student can focus on it. For a Rust function, also show the second failure, which
     // demonstrates how the wrong result affects a cluster.
     let is_function = exercise.rust.as_ref().is_some_and(|task| task.source.is_some());
-    let most = if is_function { 2 } else { 1 };
-    let mut misses: Vec<_> = report.misses().take(most).collect();
-    misses.dedup_by_key(|(_, miss)| *miss);
-    for (goal, miss) in misses {
+    let max = if is_function { 2 } else { 1 };
+    let mut failures: Vec<_> = report.failures().take(max).collect();
+    failures.dedup_by_key(|(_, failure)| *failure);
+    for (goal, failure) in failures {
         text += &paragraphs(&format!("Failed goal: {}", goal.text), "", "  ");
-        for (label, words) in explained(miss) {
-            text += &paragraphs(&words, &format!("  {label:<9}"), "           ");
+        for (label, detail) in failure_rows(failure) {
+            text += &paragraphs(&detail, &format!("  {label:<9}"), "           ");
         }
-        if let Some(run) = &miss.run {
+        if let Some(run) = &failure.run {
             // Keep the command on one line so that it can be copied.
             text += &format!("  see      {}\n", run.command());
         }
@@ -145,27 +146,31 @@ pub fn report(exercise: &Exercise, report: &Report) -> String {
 
 /// Returns the labeled rows that explain a failure: what happened, the check, the relevant steps and the cause.
 #[must_use]
-pub fn explained(miss: &Miss) -> Vec<(&'static str, String)> {
-    let mut rows = vec![("found", miss.found.clone())];
-    rows.extend(miss.rule.iter().map(|rule| ("check", format!("{}: {}", rule.name, rule.sentence))));
+pub fn failure_rows(failure: &GoalFailure) -> Vec<(&'static str, String)> {
+    let mut rows = vec![("found", failure.found.clone())];
+    rows.extend(failure.rule.iter().map(|check| ("check", format!("{}: {}", check.name, check.sentence))));
     let label = |index| if index == 0 { "steps" } else { "" };
-    let steps = miss.steps.iter().enumerate();
+    let steps = failure.steps.iter().enumerate();
     rows.extend(steps.map(|(index, step)| (label(index), format!("{} {} (step {})", step.time, step.text, step.step.0))));
-    rows.push(("why", miss.why.clone()));
-    rows.extend(miss.notes.iter().map(|note| ("note", note.clone())));
+    rows.push(("why", failure.why.clone()));
+    rows.extend(failure.notes.iter().map(|note| ("note", note.clone())));
     rows
 }
 
 /// Formats the hints that the student has seen so far.
 #[must_use]
 pub fn hints(exercise: &Exercise, seen: usize) -> String {
-    let all = exercise.hints.len();
+    let total = exercise.hints.len();
     let hints = exercise.hints.iter().take(seen).enumerate();
     let mut text: String = hints.map(|(index, hint)| paragraphs(hint, &format!("{}. ", index + 1), "   ")).collect();
-    text += &match all - seen.min(all) {
+    text += &match total - seen.min(total) {
         0 => format!("\nNo more hints. To see a solution, run: tribunal learn solution {}\n", exercise.id),
         1 => "\nThere is one more hint.\n".to_owned(),
         left => format!("\nThere are {left} more hints.\n"),
     };
     text
 }
+
+// These former names remain available for existing programs.
+#[doc(hidden)]
+pub use self::{failure_rows as explained, passed_message as after};

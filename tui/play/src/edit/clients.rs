@@ -4,13 +4,13 @@ use toml::{Table, Value, toml};
 use tribunal::event::keys::one_line;
 use tribunal::ids::ProcessId;
 use tribunal::time::{Duration, Instant};
-use tribunal::trace::narration::listed;
+use tribunal::trace::narration::join_names;
 use tribunal::trace::view::ProcessState;
 
-use super::{Editor, Outcome, within};
-use crate::plan::{Instance, LOAD, push, time};
+use super::{Editor, Outcome, check_limit};
+use crate::cluster_state::SHARE_GROUP;
+use crate::plan::{Instance, LOAD, push, time_value};
 use crate::setting::{KIP_848, Setting};
-use crate::situation::SHARE_GROUP;
 
 const PRODUCERS_MAX: usize = 3;
 const GROUPS_MAX: usize = 3;
@@ -22,17 +22,17 @@ const LOAD_KEYS: i64 = 8;
 /// The time that a consumer is given to leave its group before its replacement starts.
 const CLOSING_TIME: Duration = Duration::from_millis(200);
 /// The keys that a new client does not take over from the client that it is modeled on.
-const INDIVIDUAL: [&str; 9] = ["number", "start", "start-every", "count", "stop", "do", "send", "load", "instance"];
+const PER_CLIENT_KEYS: [&str; 9] = ["number", "start", "start-every", "count", "stop", "do", "send", "load", "instance"];
 
 /// Returns a table within a table, and creates it if necessary.
-fn within_table<'t>(table: &'t mut Table, key: &str) -> Option<&'t mut Table> {
+fn subtable<'t>(table: &'t mut Table, key: &str) -> Option<&'t mut Table> {
     table.entry(key).or_insert_with(|| Table::new().into()).as_table_mut()
 }
 
 /// Writes a setting into a client's table.
 fn configure(table: &mut Table, setting: Setting, value: &str) {
     let is_processing = setting == Setting::ProcessingTime;
-    let Some(keys) = within_table(table, if is_processing { "processing" } else { "config" }) else { return };
+    let Some(keys) = subtable(table, if is_processing { "processing" } else { "config" }) else { return };
     let key = match setting {
         Setting::ProcessingTime => "per-record",
         Setting::Assignor => {
@@ -51,9 +51,9 @@ fn configure(table: &mut Table, setting: Setting, value: &str) {
 }
 
 impl Editor<'_> {
-    fn instances(&self, is_meant: impl Fn(&Instance) -> bool) -> Vec<Instance> {
-        let is_open = |it: &&Instance| self.now.state(it.process) != ProcessState::Stopped;
-        self.plan.current(self.at).filter(is_open).filter(|it| is_meant(it)).cloned().collect()
+    fn instances(&self, is_match: impl Fn(&Instance) -> bool) -> Vec<Instance> {
+        let is_open = |it: &&Instance| self.cluster.state(it.process) != ProcessState::Stopped;
+        self.plan.current(self.at).filter(is_open).filter(|it| is_match(it)).cloned().collect()
     }
 
     /// Returns the keys of an instance that another client can share.
@@ -62,7 +62,7 @@ impl Editor<'_> {
         table
             .into_iter()
             .flatten()
-            .filter(|(key, _)| !INDIVIDUAL.contains(&key.as_str()))
+            .filter(|(key, _)| !PER_CLIENT_KEYS.contains(&key.as_str()))
             .map(|(k, v)| (k.clone(), v.clone()))
             .collect()
     }
@@ -72,8 +72,8 @@ impl Editor<'_> {
             || self.plan.scenario.services.iter().any(|it| it.setup.name == id)
     }
 
-    fn next_name(&self, letter: char) -> String {
-        (1..).map(|number: u32| format!("{letter}{number}")).find(|name| !self.is_taken(name)).unwrap_or_default()
+    fn next_name(&self, prefix: char) -> String {
+        (1..).map(|number: u32| format!("{prefix}{number}")).find(|name| !self.is_taken(name)).unwrap_or_default()
     }
 
     /// Adds an instance with the displayed name `name`.
@@ -82,7 +82,7 @@ impl Editor<'_> {
         let id = std::iter::once(name.to_owned()).chain(versions).find(|id| !self.is_taken(id)).unwrap_or_default();
         // An explicit number leaves the IDs of the existing clients unchanged. The admin client has a number too.
         let number = u16::try_from(self.plan.instances.len() + self.plan.scenario.services.len() + 2).unwrap_or(u16::MAX);
-        let keys = [("id", id.as_str().into()), ("number", i64::from(number).into()), ("start", time(start))];
+        let keys = [("id", id.as_str().into()), ("number", i64::from(number).into()), ("start", time_value(start))];
         table.extend(keys.map(|(key, value)| (key.to_owned(), value)));
         let (name, process, is_share_consumer) = (name.to_owned(), ProcessId::Client(number), table.contains_key("share-group"));
         push(&mut self.plan.values, list, table);
@@ -105,7 +105,7 @@ impl Editor<'_> {
         }
         let producer = self.find(producer)?;
         let value = format!("record {}", self.plan.scenario.producers.iter().map(|it| it.sends.len()).sum::<usize>() + 1);
-        let at = time(self.at);
+        let at = time_value(self.at);
         if let Some(table) = self.plan.table_mut("producers", &producer.id) {
             push(table, "send", toml! { at = at key = key value = value });
         }
@@ -117,14 +117,14 @@ impl Editor<'_> {
         let latest = self.plan.instances.iter().rfind(|instance| instance.list == "producers");
         let mut table = latest.map(|latest| self.shared_keys(latest)).unwrap_or_default();
         table.remove("transactions");
-        within_table(&mut table, "config").into_iter().for_each(|config| _ = config.remove("transactional.id"));
+        subtable(&mut table, "config").into_iter().for_each(|config| _ = config.remove("transactional.id"));
         table.insert("topic".to_owned(), self.plan.topic.as_str().into());
-        configure(&mut table, Setting::Acks, &self.now.setting(Setting::Acks));
+        configure(&mut table, Setting::Acks, &self.cluster.setting(Setting::Acks));
         table
     }
 
     pub(super) fn add_producer(&mut self) -> Outcome {
-        within(
+        check_limit(
             self.instances(|it| it.list == "producers" && it.name != LOAD).len(),
             PRODUCERS_MAX,
             "producers and the steady load",
@@ -136,15 +136,15 @@ impl Editor<'_> {
 
     pub(super) fn start_load(&mut self, rate: u32) {
         self.stop_loads(|instance| instance.name == LOAD);
-        let (mut table, from) = (self.new_producer(), time(self.at));
+        let (mut table, from) = (self.new_producer(), time_value(self.at));
         let mut load = toml! { from = from rate = rate keys = LOAD_KEYS };
-        load.extend(self.plan.load_end().map(|end| ("until".to_owned(), time(end))));
+        load.extend(self.plan.load_end().map(|end| ("until".to_owned(), time_value(end))));
         table.insert("load".to_owned(), load.into());
         self.start(("producers", LOAD), table, None, self.at);
     }
 
-    pub(super) fn stop_loads(&mut self, is_meant: impl Fn(&Instance) -> bool) {
-        for instance in self.instances(|it| it.list == "producers" && is_meant(it)) {
+    pub(super) fn stop_loads(&mut self, is_match: impl Fn(&Instance) -> bool) {
+        for instance in self.instances(|it| it.list == "producers" && is_match(it)) {
             self.take_load(&instance);
             if instance.name == LOAD {
                 self.retire(&instance, self.at);
@@ -161,7 +161,7 @@ impl Editor<'_> {
             table.remove("load");
         } else {
             self.plan.change_load(&producer.id, "until", self.at);
-            rest.insert("from".to_owned(), time(self.at));
+            rest.insert("from".to_owned(), time_value(self.at));
         }
         Some(rest)
     }
@@ -176,34 +176,38 @@ impl Editor<'_> {
     }
 
     fn retire(&mut self, instance: &Instance, at: Instant) {
-        self.plan.instances.iter_mut().filter(|known| known.id == instance.id).for_each(|known| known.retired = Some(at));
+        self.plan
+            .instances
+            .iter_mut()
+            .filter(|existing| existing.id == instance.id)
+            .for_each(|existing| existing.retired = Some(at));
     }
 
     pub(super) fn add_group(&mut self) -> Outcome {
-        within(self.now.groups().len(), GROUPS_MAX, "consumer groups")?;
-        self.add_consumer(&self.now.next_group())
+        check_limit(self.cluster.groups().len(), GROUPS_MAX, "consumer groups")?;
+        self.add_consumer(&self.cluster.next_group())
     }
 
     /// Adds a share group without `group-config`, because that key takes effect at the start of the run and would change the past.
     pub(super) fn add_share_group(&mut self) -> Outcome {
-        within(self.now.groups().len(), GROUPS_MAX, "consumer groups")?;
+        check_limit(self.cluster.groups().len(), GROUPS_MAX, "consumer groups")?;
         let topic = self.plan.topic.as_str();
         let mut table = toml! { share-group = SHARE_GROUP topics = [topic] };
-        configure(&mut table, Setting::ProcessingTime, &self.now.setting(Setting::ProcessingTime));
+        configure(&mut table, Setting::ProcessingTime, &self.cluster.setting(Setting::ProcessingTime));
         self.start(("consumers", &self.next_name('c')), table, Some(SHARE_GROUP.to_owned()), self.at);
         Ok("A new share group starts at the end of the log, once its first member has an assignment.".to_owned())
     }
 
     pub(super) fn add_consumer(&mut self, group: &str) -> Outcome {
         let members = self.instances(|it| it.group.as_deref() == Some(group));
-        within(members.len(), MEMBERS_MAX, "members of a group")?;
+        check_limit(members.len(), MEMBERS_MAX, "members of a group")?;
         if let Some(member) = members.last().filter(|member| member.is_share_consumer) {
             self.start(("consumers", &self.next_name('c')), self.shared_keys(member), Some(group.to_owned()), self.at);
             return Ok(String::new());
         }
         let model = members.last().or_else(|| self.plan.instances.iter().rfind(|it| it.group.is_some() && !it.is_share_consumer));
         let mut table = model.map(|model| self.shared_keys(model)).unwrap_or_default();
-        if let Some(config) = within_table(&mut table, "config") {
+        if let Some(config) = subtable(&mut table, "config") {
             config.retain(|key, _| !["group.id", "group.instance.id"].contains(&key));
             config.entry("auto.offset.reset").or_insert_with(|| "earliest".into());
         }
@@ -212,15 +216,15 @@ impl Editor<'_> {
             table.insert("topics".to_owned(), vec![self.plan.topic.as_str()].into());
             [Setting::Assignor, Setting::ProcessingTime]
                 .into_iter()
-                .for_each(|it| configure(&mut table, it, &self.now.setting(it)));
+                .for_each(|it| configure(&mut table, it, &self.cluster.setting(it)));
         }
         table.insert("group".to_owned(), group.into());
         self.start(("consumers", &self.next_name('c')), table, Some(group.to_owned()), self.at);
         Ok(String::new())
     }
 
-    pub(super) fn remove_clients(&mut self, is_meant: impl Fn(&Instance) -> bool) {
-        for instance in self.instances(is_meant) {
+    pub(super) fn remove_clients(&mut self, is_match: impl Fn(&Instance) -> bool) {
+        for instance in self.instances(is_match) {
             self.take_load(&instance);
             self.take_sends(&instance);
             self.close(&instance);
@@ -230,7 +234,7 @@ impl Editor<'_> {
     /// Retires an instance. A simulated producer has no shutdown, so it only completes its pending sends, as `close()` does.
     fn close(&mut self, instance: &Instance) {
         self.retire(instance, self.at);
-        match self.now.state(instance.process) {
+        match self.cluster.state(instance.process) {
             _ if instance.list == "producers" => {}
             ProcessState::Up => self.fault(self.at, "shutdown", instance.id.as_str()),
             ProcessState::Paused => self.fault(self.at, "crash", instance.id.as_str()),
@@ -251,8 +255,8 @@ impl Editor<'_> {
         for old in self.instances(applies) {
             // An instance that has not started has not read its settings yet.
             if old.start >= self.at {
-                let own = self.plan.table_mut(old.list, &old.id);
-                own.into_iter().for_each(|table| configure(table, setting, value));
+                let old_table = self.plan.table_mut(old.list, &old.id);
+                old_table.into_iter().for_each(|table| configure(table, setting, value));
                 continue;
             }
             let mut table = self.shared_keys(&old);
@@ -269,7 +273,7 @@ impl Editor<'_> {
             0 => String::new(),
             count => format!(
                 "A client reads its settings at startup, so {} {}.",
-                listed(&names),
+                join_names(&names),
                 if count == 1 { "restarts" } else { "restart" }
             ),
         }

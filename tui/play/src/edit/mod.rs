@@ -13,9 +13,9 @@ use tribunal::time::{Duration, Instant};
 use tribunal::trace::view::ProcessState;
 
 use crate::action::{Action, topic_keys};
-use crate::plan::{BROKERS_MAX, Plan, push, time};
+use crate::cluster_state::{ClusterState, Participant, target_replicas};
+use crate::plan::{BROKERS_MAX, Plan, push, time_value};
 use crate::setting::Setting;
-use crate::situation::{Participant, Situation, target_replicas};
 
 /// The number of partitions up to which the user can add partitions.
 const PARTITIONS_MAX: usize = 12;
@@ -27,27 +27,27 @@ type Outcome = Result<String, String>;
 
 struct Editor<'a> {
     plan: Plan,
-    now: &'a Situation<'a>,
+    cluster: &'a ClusterState<'a>,
     at: Instant,
 }
 
 impl Plan {
     /// Returns the plan with an action at the time `at`, and a remark that can be empty. Returns an error if the action is rejected.
-    pub fn with(&self, action: &Action, now: &Situation<'_>, at: Instant) -> Result<(Self, String), String> {
-        let mut editor = Editor { plan: self.clone(), now, at };
-        let remark = editor.apply(action)?;
+    pub fn with_action(&self, action: &Action, cluster: &ClusterState<'_>, at: Instant) -> Result<(Self, String), String> {
+        let mut editor = Editor { plan: self.clone(), cluster, at };
+        let note = editor.apply(action)?;
         editor.plan.rebuild()?;
-        Ok((editor.plan, remark))
+        Ok((editor.plan, note))
     }
 }
 
-fn rejected(code: ErrorCode, message: &str) -> String {
+fn kafka_error(code: ErrorCode, message: &str) -> String {
     format!("{}: {message}", code.name())
 }
 
 /// Returns an error if `count` has reached a limit of the display.
-fn within(count: usize, most: usize, what: &str) -> Result<(), String> {
-    if count < most { Ok(()) } else { Err(format!("The playground can show at most {most} {what}. This is not a limit of Kafka.")) }
+fn check_limit(count: usize, max: usize, noun: &str) -> Result<(), String> {
+    if count < max { Ok(()) } else { Err(format!("The playground can show at most {max} {noun}. This is not a limit of Kafka.")) }
 }
 
 /// Returns Kafka's error if the cluster has too few brokers for a replication factor.
@@ -56,7 +56,7 @@ fn check_factor(factor: usize, brokers: usize) -> Result<(), String> {
         "Unable to replicate the partition {factor} time(s): The target replication factor of {factor} cannot be reached because \
          only {brokers} broker(s) are registered or some brokers have all their log directories cordoned."
     );
-    if factor <= brokers { Ok(()) } else { Err(rejected(ErrorCode::InvalidReplicationFactor, &message)) }
+    if factor <= brokers { Ok(()) } else { Err(kafka_error(ErrorCode::InvalidReplicationFactor, &message)) }
 }
 
 impl Editor<'_> {
@@ -73,7 +73,7 @@ impl Editor<'_> {
             Action::AddPartition => return self.add_partition(),
             Action::RemovePartition => return Err(self.removal_error()),
             Action::AddBroker => return self.add_broker(),
-            Action::Spread => return self.spread(),
+            Action::Spread => return self.rebalance_replicas(),
             Action::Remove(name) => match self.find(name)?.process {
                 ProcessId::Broker(broker) => return self.remove_broker(broker),
                 _ => self.remove_clients(|it| it.name == *name),
@@ -81,18 +81,18 @@ impl Editor<'_> {
             Action::Crash(name) => self.fault(self.at, "crash", self.find(name)?.id),
             Action::ReplaceDisk(name) => self.fault(self.at, "replace-disk", self.find(name)?.id),
             Action::Restart(name) => self.fault(self.at, "restart", self.find(name)?.id),
-            Action::Pause(name) => self.endless_fault("pause", self.find(name)?.id.into()),
+            Action::Pause(name) => self.open_ended_fault("pause", self.find(name)?.id.into()),
             Action::Resume(name) => self.end_faults(name, true)?,
             Action::Cut { process, peers } => {
                 let peers = peers.iter().map(|peer| Ok(self.find(peer)?.id)).collect::<Result<Vec<_>, String>>()?;
-                self.endless_fault("cut", vec![Value::from(self.find(process)?.id), peers.into()].into());
+                self.open_ended_fault("cut", vec![Value::from(self.find(process)?.id), peers.into()].into());
             }
             Action::Heal(name) => self.end_faults(name, false)?,
             Action::SkewClock { process, seconds } => {
                 let (process, by) = (self.find(process)?.id, format!("{seconds}s"));
                 self.fault(self.at, "clock-jump", toml! { process = process by = by });
             }
-            Action::Set(setting, value) if self.now.setting(*setting) == *value => {
+            Action::Set(setting, value) if self.cluster.setting(*setting) == *value => {
                 return Err(format!("The value of {} is already {value}.", setting.name()));
             }
             Action::Set(Setting::ReplicationFactor, value) => return self.set_factor(value.parse().unwrap_or(1)),
@@ -109,26 +109,30 @@ impl Editor<'_> {
     }
 
     fn find(&self, name: &str) -> Result<Participant, String> {
-        self.now.find(name).ok_or_else(|| format!("There is no process named {name}."))
+        self.cluster.find(name).ok_or_else(|| format!("There is no process named {name}."))
     }
 
     fn fault(&mut self, at: Instant, key: &str, value: impl Into<Value>) {
-        push(&mut self.plan.values, "faults", Table::from_iter([("at".to_owned(), time(at)), (key.to_owned(), value.into())]));
+        push(
+            &mut self.plan.values,
+            "faults",
+            Table::from_iter([("at".to_owned(), time_value(at)), (key.to_owned(), value.into())]),
+        );
     }
 
     /// Adds a fault that lasts until [`Editor::end_faults`] gives it a duration.
-    fn endless_fault(&mut self, key: &str, value: Value) {
+    fn open_ended_fault(&mut self, key: &str, value: Value) {
         self.fault(self.at, key, value);
         self.plan.tables_mut("faults").last().into_iter().for_each(|fault| _ = fault.insert("heal".to_owned(), "never".into()));
     }
 
     fn end_faults(&mut self, name: &str, is_pause: bool) -> Result<(), String> {
-        let faults = self.now.endless_faults(self.find(name)?.process, is_pause);
-        for (index, began) in &faults {
+        let faults = self.cluster.open_ended_faults(self.find(name)?.process, is_pause);
+        for (index, started) in &faults {
             let Some(fault) = self.plan.tables_mut("faults").nth(*index) else { continue };
             let Some(key) = fault.keys().find_map(|key| FaultKind::from_key(key)?.ending.key()) else { continue };
             fault.remove("heal");
-            fault.insert(key.to_owned(), time(Instant(self.at.since(*began).0)));
+            fault.insert(key.to_owned(), time_value(Instant(self.at.since(*started).0)));
         }
         if faults.is_empty() {
             Err("The scenario has scripted this fault, so only the scenario can end it.".to_owned())
@@ -141,29 +145,29 @@ impl Editor<'_> {
         push(
             &mut self.plan.values,
             "admin",
-            Table::from_iter([("at".to_owned(), time(self.at)), ("do".to_owned(), command.into())]),
+            Table::from_iter([("at".to_owned(), time_value(self.at)), ("do".to_owned(), command.into())]),
         );
     }
 
     fn add_partition(&mut self) -> Outcome {
-        within(self.now.partition_count(), PARTITIONS_MAX, "partitions of a topic")?;
-        self.plan.partitions = self.now.partition_count() + 1;
+        check_limit(self.cluster.partition_count(), PARTITIONS_MAX, "partitions of a topic")?;
+        self.plan.partitions = self.cluster.partition_count() + 1;
         self.admin(format!("create-partitions {} {}", self.plan.topic, self.plan.partitions));
         Ok("Existing records stay where they are, but some keys now hash to a different partition.".to_owned())
     }
 
     fn removal_error(&self) -> String {
-        let (topic, count) = (&self.plan.topic, self.now.partition_count());
+        let (topic, count) = (&self.plan.topic, self.cluster.partition_count());
         let fewer = count.saturating_sub(1);
         let message = format!("The topic {topic} currently has {count} partition(s); {fewer} would not be an increase.");
-        rejected(ErrorCode::InvalidPartitions, &message)
+        kafka_error(ErrorCode::InvalidPartitions, &message)
     }
 
     fn add_broker(&mut self) -> Outcome {
-        within(self.now.brokers().len(), BROKERS_MAX.into(), "brokers")?;
+        check_limit(self.cluster.brokers().len(), BROKERS_MAX.into(), "brokers")?;
         let cluster = &self.plan.scenario.cluster;
         let first_spare = cluster.initial_broker_ids().last().map_or(0, |last| last.0 + 1);
-        let is_free = |broker: &BrokerId| match self.now.state(ProcessId::Broker(*broker)) {
+        let is_free = |broker: &BrokerId| match self.cluster.state(ProcessId::Broker(*broker)) {
             ProcessState::NotStarted => broker.0 >= first_spare,
             ProcessState::Up | ProcessState::Paused => false,
             _ => self.plan.removed_brokers.contains(*broker),
@@ -181,17 +185,17 @@ impl Editor<'_> {
     }
 
     fn remove_broker(&mut self, broker: BrokerId) -> Outcome {
-        let others: Vec<BrokerId> = self.now.brokers().into_iter().filter(|other| *other != broker).collect();
-        for partition in self.now.view.partitions().filter(|it| !it.is_deleted && it.partition != TopicPartition::METADATA) {
+        let others: Vec<BrokerId> = self.cluster.brokers().into_iter().filter(|other| *other != broker).collect();
+        for partition in self.cluster.view.partitions().filter(|it| !it.is_deleted && it.partition != TopicPartition::METADATA) {
             let replicas = target_replicas(partition);
             if !replicas.contains(&broker) {
                 continue;
             }
             // An internal topic makes do with fewer replicas, so that the user's own topic decides how small the cluster can get.
-            let is_optional = is_internal(&self.now.flow.names().topic(partition.partition.topic)) && !others.is_empty();
+            let is_optional = is_internal(&self.cluster.flow.names().topic(partition.partition.topic)) && !others.is_empty();
             let factor = if is_optional { replicas.len().min(others.len()) } else { replicas.len() };
             check_factor(factor, others.len())?;
-            self.reassign(partition.partition, &resized(&replicas, factor, &others, partition.partition));
+            self.reassign(partition.partition, &resize_replicas(&replicas, factor, &others, partition.partition));
         }
         check_factor(1, others.len())?;
         self.plan.removed_brokers = self.plan.removed_brokers.with(broker);
@@ -200,22 +204,25 @@ impl Editor<'_> {
     }
 
     fn set_factor(&mut self, factor: usize) -> Outcome {
-        let brokers = self.now.brokers();
+        let brokers = self.cluster.brokers();
         check_factor(factor, brokers.len())?;
-        for partition in self.now.partitions() {
-            self.reassign(partition.partition, &resized(&target_replicas(partition), factor, &brokers, partition.partition));
+        for partition in self.cluster.partitions() {
+            self.reassign(
+                partition.partition,
+                &resize_replicas(&target_replicas(partition), factor, &brokers, partition.partition),
+            );
         }
         Ok("Kafka changes the replication factor by reassigning each partition.".to_owned())
     }
 
-    fn spread(&mut self) -> Outcome {
-        let brokers = self.now.brokers();
+    fn rebalance_replicas(&mut self) -> Outcome {
+        let brokers = self.cluster.brokers();
         let mut moved = 0;
-        for partition in self.now.partitions() {
+        for partition in self.cluster.partitions() {
             let old = target_replicas(partition);
             check_factor(old.len(), brokers.len())?;
             // Starting at the last broker gives a new broker a share of the leaders even if there are few partitions.
-            let first = (partition.partition.partition.0 as usize + brokers.len().saturating_sub(self.now.partition_count()))
+            let first = (partition.partition.partition.0 as usize + brokers.len().saturating_sub(self.cluster.partition_count()))
                 % brokers.len().max(1);
             let new: Vec<BrokerId> = brokers.iter().cycle().skip(first).take(old.len()).copied().collect();
             if new != old {
@@ -228,12 +235,12 @@ impl Editor<'_> {
 
     fn reassign(&mut self, partition: TopicPartition, replicas: &[BrokerId]) {
         let replicas: Vec<String> = replicas.iter().map(|broker| broker.0.to_string()).collect();
-        self.admin(format!("reassign {} to {}", self.now.flow.names().partition(partition), replicas.join(",")));
+        self.admin(format!("reassign {} to {}", self.cluster.flow.names().partition(partition), replicas.join(",")));
     }
 }
 
 /// Returns `factor` replicas on `brokers`. As many of the current replicas as possible stay.
-fn resized(current: &[BrokerId], factor: usize, brokers: &[BrokerId], partition: TopicPartition) -> Vec<BrokerId> {
+fn resize_replicas(current: &[BrokerId], factor: usize, brokers: &[BrokerId], partition: TopicPartition) -> Vec<BrokerId> {
     let kept = current.iter().filter(|broker| brokers.contains(broker));
     let added = brokers.iter().cycle().skip(partition.partition.0 as usize).take(brokers.len()).filter(|it| !current.contains(it));
     kept.chain(added).take(factor).copied().collect()

@@ -14,13 +14,13 @@ use ratatui_core::buffer::Buffer;
 use ratatui_core::layout::Rect;
 use ratatui_core::style::{Modifier, Style};
 use tribunal_screen::flow::Target;
+use tribunal_screen::panes::canvas::{Pane, width, wrapped};
 use tribunal_screen::panes::flow::{self, COLUMNS_MAX};
-use tribunal_screen::panes::put::{Pane, width, wrapped};
 use tribunal_screen::screen::theme;
 
 use super::PlayScreen;
-use super::keys::{KEYS, letter};
-use crate::display::{Display, Mood};
+use super::keys::{KEYS, shortcut_key};
+use crate::display::{Display, Severity};
 use crate::menu::{Menu, MenuId};
 use crate::playground::Message;
 
@@ -41,11 +41,11 @@ struct Painter<'a> {
     buttons: Buttons,
 }
 
-fn style(mood: Mood) -> Style {
-    match mood {
-        Mood::Plain => theme::text(),
-        Mood::Good => theme::text().fg(theme::GOOD),
-        Mood::Bad => theme::fault().add_modifier(Modifier::BOLD),
+fn style(severity: Severity) -> Style {
+    match severity {
+        Severity::Plain => theme::text(),
+        Severity::Good => theme::text().fg(theme::GOOD),
+        Severity::Bad => theme::fault().add_modifier(Modifier::BOLD),
     }
 }
 
@@ -55,10 +55,10 @@ fn rows(count: usize) -> i32 {
 
 pub(super) fn frame(screen: &PlayScreen, area: Rect) -> (Buffer, Buttons) {
     let mut buffer = Buffer::empty(area);
-    buffer.set_style(area, theme::text().bg(theme::INK));
+    buffer.set_style(area, theme::text().bg(theme::BACKGROUND));
     let mut painter =
         Painter { screen, display: screen.playground.display(), pane: Pane::new(&mut buffer, area), buttons: Vec::new() };
-    painter.all();
+    painter.draw_all();
     let buttons = painter.buttons;
     (buffer, buttons)
 }
@@ -69,11 +69,11 @@ impl Painter<'_> {
         self.buttons.push((Rect::new(cell(x), cell(y), cell(width), 1), message));
     }
 
-    fn all(&mut self) {
+    fn draw_all(&mut self) {
         let (columns, height) = (self.pane.width(), self.pane.height());
         if columns < SIZE_MIN.0 || height < SIZE_MIN.1 {
             let text = format!("The playground needs a terminal of at least {}x{}. Press q to quit.", SIZE_MIN.0, SIZE_MIN.1);
-            self.pane.prose(0, 0, height, &text, theme::text());
+            self.pane.put_wrapped(0, 0, height, &text, theme::text());
             return;
         }
         self.title();
@@ -108,12 +108,12 @@ impl Painter<'_> {
         self.pane.row_style(0, theme::text().bg(theme::BAR));
         let mut end = self.pane.width() - 1;
         let totals: i32 = self.display.totals.iter().map(|(text, _)| width(text) + 2).sum();
-        let room = end - totals - width(&self.display.playback) - 4;
-        let x = if room >= 10 { self.pane.put_within(1, 0, room, &self.display.title, theme::strong()) + 2 } else { 1 };
+        let available = end - totals - width(&self.display.playback) - 4;
+        let x = if available >= 10 { self.pane.put_within(1, 0, available, &self.display.title, theme::strong()) + 2 } else { 1 };
         let x = self.pane.put(x, 0, &self.display.playback, theme::leader()) + 2;
-        for (text, mood) in self.display.totals.iter().rev() {
+        for (text, severity) in self.display.totals.iter().rev() {
             if end - width(text) >= x {
-                self.pane.put_left_of(end, 0, text, style(*mood));
+                self.pane.put_left_of(end, 0, text, style(*severity));
                 end -= width(text) + 2;
             }
         }
@@ -122,8 +122,8 @@ impl Painter<'_> {
     fn diagram(&mut self, top: i32, rows: i32) {
         let columns = self.pane.width().min(COLUMNS_MAX);
         let left = (self.pane.width() - columns) / 2;
-        let (frame, flight) = self.screen.playground.diagram((columns, rows));
-        flow::draw(&frame, flight, &mut self.pane.part(left, top, columns, rows));
+        let (frame, progress) = self.screen.playground.diagram((columns, rows));
+        flow::draw(&frame, progress, &mut self.pane.part(left, top, columns, rows));
         for target in &frame.targets {
             if let Target::Process { process, at, width } = target
                 && let Some((_, menu)) = self.screen.playground.menu_of(*process)
@@ -143,9 +143,9 @@ impl Painter<'_> {
             self.pane.glyph(x, y, if is_past { '━' } else { '─' }, if is_past { theme::dim() } else { theme::faint() });
             self.button((x, y), 1, Message::Seek(start + u64::try_from(x).unwrap_or(0) * span / columns));
         }
-        for sign in &self.display.signs {
-            let (glyph, style) = if sign.mood == Mood::Bad { ('✗', theme::fault()) } else { ('◆', theme::client()) };
-            self.pane.glyph(column(sign.ms), y, glyph, style);
+        for marker in &self.display.signs {
+            let (glyph, style) = if marker.mood == Severity::Bad { ('✗', theme::fault()) } else { ('◆', theme::client()) };
+            self.pane.glyph(column(marker.ms), y, glyph, style);
         }
         self.pane.glyph(column(now), y, '█', theme::leader());
     }
@@ -153,10 +153,10 @@ impl Painter<'_> {
     /// Draws the latest captions from the bottom upward, with a notice below them.
     fn captions(&mut self, top: i32, height: i32) {
         let (columns, mut bottom) = (self.pane.width(), top + height);
-        if let Some((mood, text)) = &self.display.notice {
+        if let Some((severity, text)) = &self.display.notice {
             let needed = rows(wrapped(text, columns - 2).len()).min(height);
             bottom -= needed;
-            self.pane.prose(1, bottom, needed, text, style(*mood).add_modifier(Modifier::BOLD));
+            self.pane.put_wrapped(1, bottom, needed, text, style(*severity).add_modifier(Modifier::BOLD));
         }
         let indent = self.display.captions.first().map_or(0, |latest| width(&latest.at)) + 3;
         for (index, caption) in self.display.captions.iter().enumerate() {
@@ -164,25 +164,25 @@ impl Painter<'_> {
             if bottom == top || (index > 0 && needed > bottom - top) {
                 break;
             }
-            let taken = needed.min(bottom - top);
-            bottom -= taken;
+            let used = needed.min(bottom - top);
+            bottom -= used;
             self.pane.put_left_of(indent - 2, bottom, &caption.at, theme::dim());
-            let is_faded = index > 0 && caption.mood == Mood::Plain;
-            self.pane.prose(indent, bottom, taken, &caption.text, if is_faded { theme::dim() } else { style(caption.mood) });
+            let is_faded = index > 0 && caption.mood == Severity::Plain;
+            self.pane.put_wrapped(indent, bottom, used, &caption.text, if is_faded { theme::dim() } else { style(caption.mood) });
         }
     }
 
     fn menu_bar(&mut self, y: i32) {
         self.pane.row_style(y, theme::text().bg(theme::BAR));
         let menus: Vec<Menu> = self.screen.playground.columns().iter().filter_map(|id| self.screen.playground.menu(id)).collect();
-        let room = (self.pane.width() - 1) / rows(menus.len().max(1)) - 4;
+        let available = (self.pane.width() - 1) / rows(menus.len().max(1)) - 4;
         let fits = menus.iter().map(|menu| width(&menu.title) + 4).sum::<i32>() <= self.pane.width() + 1;
         let mut x = 1;
         for menu in menus {
             let is_selected = menu.id == self.screen.column;
-            let after = self.pane.put(x, y, &letter(&menu.id).to_string(), theme::leader()) + 1;
+            let after = self.pane.put(x, y, &shortcut_key(&menu.id).to_string(), theme::leader()) + 1;
             let style = if is_selected { theme::strong().add_modifier(Modifier::REVERSED) } else { theme::text() };
-            let end = self.pane.put_within(after, y, if fits { i32::MAX } else { room + 1 }, &menu.title, style);
+            let end = self.pane.put_within(after, y, if fits { i32::MAX } else { available + 1 }, &menu.title, style);
             self.button((x, y), end - x, Message::Open(menu.id));
             x = end + if fits { 2 } else { 1 };
         }
@@ -199,7 +199,7 @@ impl Painter<'_> {
         };
         let (play, is_simulated) =
             (if self.display.is_playing { "pause" } else { "play" }, self.screen.playground.session().is_some());
-        let own = |word| if is_simulated { word } else { "" };
+        let if_simulated = |label| if is_simulated { label } else { "" };
         let keys = match () {
             () if self.screen.shows_help => vec![("any key", "close")],
             () if self.display.asks_key.is_some() => vec![("Enter", "send"), ("Esc", "cancel")],
@@ -208,31 +208,31 @@ impl Painter<'_> {
             }
             () if !self.display.why.is_empty() => vec![("←→", "step"), ("Esc", "close")],
             () => vec![
-                ("s", own("send")),
-                ("+ -", own(subject)),
+                ("s", if_simulated("send")),
+                ("+ -", if_simulated(subject)),
                 ("Space", play),
                 ("←→", "step"),
-                ("u", own("undo")),
+                ("u", if_simulated("undo")),
                 ("w", "why"),
                 ("?", "help"),
                 ("q", "quit"),
             ],
         };
-        let mut keys: Vec<_> = keys.into_iter().filter(|(_, word)| !word.is_empty()).collect();
-        while keys.len() > 3 && keys.iter().map(|(key, word)| width(key) + width(word) + 3).sum::<i32>() > self.pane.width() {
+        let mut keys: Vec<_> = keys.into_iter().filter(|(_, label)| !label.is_empty()).collect();
+        while keys.len() > 3 && keys.iter().map(|(key, label)| width(key) + width(label) + 3).sum::<i32>() > self.pane.width() {
             keys.remove(keys.len() - 3);
         }
         let mut x = 1;
-        for (key, word) in keys {
+        for (key, label) in keys {
             x = self.pane.put(x, y, key, theme::leader()) + 1;
-            x = self.pane.put(x, y, word, theme::dim()) + 2;
+            x = self.pane.put(x, y, label, theme::dim()) + 2;
         }
     }
 
     /// Clears a window above the menu bar and draws its title. Returns the top row of its contents.
-    fn window(&mut self, title: &str, wanted: i32) -> i32 {
+    fn window(&mut self, title: &str, content_height: i32) -> i32 {
         let (columns, bottom) = (self.pane.width().min(WINDOW_MAX + 2), self.pane.height() - 2);
-        let top = (bottom - wanted - 1).max(1);
+        let top = (bottom - content_height - 1).max(1);
         let mut window = self.pane.part(0, top, columns, bottom - top);
         window.clear();
         (0..bottom - top).for_each(|y| window.row_style(y, theme::text().bg(theme::BAR)));
@@ -256,45 +256,45 @@ impl Painter<'_> {
             }
         } else if let Some(producer) = self.display.asks_key.clone() {
             let y = self.window(&format!("Send a record from {producer}"), 1);
-            self.pane.put(2, y, &format!("Key: {}█", tribunal::event::keys::one_line(self.screen.typed.as_str())), theme::text());
+            self.pane.put(2, y, &format!("Key: {}█", tribunal::event::keys::one_line(self.screen.input.as_str())), theme::text());
         } else if let Some(menu) = self.display.menu.take() {
             self.menu(&menu);
         } else if !self.display.why.is_empty() {
-            let why = std::mem::take(&mut self.display.why);
-            self.paragraphs("Why", &why);
+            let explanation = std::mem::take(&mut self.display.why);
+            self.paragraphs("Why", &explanation);
         }
     }
 
     fn menu(&mut self, menu: &Menu) {
         let (columns, bottom) = (self.pane.width().min(WINDOW_MAX + 2), self.pane.height() - 2);
         let top = self.window(&menu.title, rows(menu.choices.len().max(1)) + DETAIL_ROWS + 1);
-        let room = usize::try_from(bottom - DETAIL_ROWS - 1 - top).unwrap_or(1);
-        let first = (self.screen.row + 1).saturating_sub(room);
+        let available = usize::try_from(bottom - DETAIL_ROWS - 1 - top).unwrap_or(1);
+        let first = (self.screen.row + 1).saturating_sub(available);
         let notes = menu.choices.iter().filter(|it| !it.note.is_empty()).map(|it| width(&it.label)).max().unwrap_or(0) + 10;
         if menu.choices.is_empty() {
             self.pane.put(2, top, "No application has connected yet.", theme::dim());
         }
-        for (y, (index, choice)) in (top..).zip(menu.choices.iter().enumerate().skip(first).take(room)) {
+        for (y, (index, choice)) in (top..).zip(menu.choices.iter().enumerate().skip(first).take(available)) {
             let is_selected = index == self.screen.row;
             if is_selected {
-                self.pane.part(0, y, columns, 1).row_style(0, theme::text().bg(theme::HERE));
+                self.pane.part(0, y, columns, 1).row_style(0, theme::text().bg(theme::HIGHLIGHT));
                 self.pane.glyph(0, y, '▶', theme::leader());
             }
             self.pane.put(2, y, &if index < 9 { (index + 1).to_string() } else { String::new() }, theme::leader());
-            self.pane.put(4, y, if choice.is_marked { "✓" } else { "" }, style(Mood::Good));
+            self.pane.put(4, y, if choice.is_marked { "✓" } else { "" }, style(Severity::Good));
             let more = if matches!(choice.message, Message::Open(_) | Message::AskKey(_)) { " …" } else { "" };
             let style = if is_selected { theme::strong() } else { theme::text() };
             self.pane.put_within(6, y, columns - 7, &format!("{}{more}", choice.label), style);
             self.pane.put_within(notes, y, columns - notes - 1, &choice.note, theme::dim());
             self.button((0, y), columns, choice.message.clone());
         }
-        if first + room < menu.choices.len() {
-            self.pane.put(6, bottom - DETAIL_ROWS - 1, &format!("↓ {} more", menu.choices.len() - first - room), theme::dim());
+        if first + available < menu.choices.len() {
+            self.pane.put(6, bottom - DETAIL_ROWS - 1, &format!("↓ {} more", menu.choices.len() - first - available), theme::dim());
         }
         if let Some(choice) = menu.choices.get(self.screen.row) {
             let prefix = if matches!(choice.message, Message::Act(_) | Message::AskKey(_)) { "In Kafka: " } else { "" };
             let mut detail = self.pane.part(0, bottom - DETAIL_ROWS, columns, DETAIL_ROWS);
-            detail.prose(2, 0, DETAIL_ROWS, &format!("{prefix}{}", choice.detail), theme::client());
+            detail.put_wrapped(2, 0, DETAIL_ROWS, &format!("{prefix}{}", choice.detail), theme::client());
         }
     }
 }

@@ -27,7 +27,7 @@ pub const KEYS: [(&str, &str); 15] = [
 ];
 
 /// Returns the key that opens one of the menus that are always available.
-pub(super) fn letter(menu: &MenuId) -> char {
+pub(super) fn shortcut_key(menu: &MenuId) -> char {
     match menu {
         MenuId::Producers => 'p',
         MenuId::Topic => 't',
@@ -45,21 +45,21 @@ pub(super) fn press(screen: &mut PlayScreen, key: PressedKey) {
         return;
     }
     let menu = screen.playground.menu.as_ref().and_then(|id| screen.playground.menu(id));
-    let message = match (key, screen.playground.asks_key.clone(), menu) {
+    let message = match (key, screen.playground.key_prompt.clone(), menu) {
         (PressedKey::Control('c'), _, Some(Menu { id: MenuId::Quit, .. })) => Some(Message::Discard),
         (PressedKey::Control('c'), ..) => Some(Message::Quit),
-        (_, Some(producer), _) => in_prompt(screen, key, producer),
-        (_, _, Some(menu)) => in_menu(screen, key, &menu),
-        _ => on_diagram(screen, key),
+        (_, Some(producer), _) => handle_prompt_key(screen, key, producer),
+        (_, _, Some(menu)) => handle_menu_key(screen, key, &menu),
+        _ => handle_diagram_key(screen, key),
     };
     message.into_iter().for_each(|message| screen.send(message));
 }
 
-fn in_prompt(screen: &mut PlayScreen, key: PressedKey, producer: String) -> Option<Message> {
+fn handle_prompt_key(screen: &mut PlayScreen, key: PressedKey, producer: String) -> Option<Message> {
     match key {
-        PressedKey::Char(letter) if screen.typed.len() < 200 => screen.typed.push(letter),
-        PressedKey::Code(KeyCode::Backspace) => _ = screen.typed.pop(),
-        PressedKey::Code(KeyCode::Enter) => return Some(Message::Act(Action::Send { producer, key: screen.typed.clone() })),
+        PressedKey::Char(ch) if screen.input.len() < 200 => screen.input.push(ch),
+        PressedKey::Code(KeyCode::Backspace) => _ = screen.input.pop(),
+        PressedKey::Code(KeyCode::Enter) => return Some(Message::Act(Action::Send { producer, key: screen.input.clone() })),
         PressedKey::Code(KeyCode::Esc) => return Some(Message::Close),
         _ => {}
     }
@@ -73,7 +73,7 @@ fn neighbor(screen: &PlayScreen, is_next: bool) -> MenuId {
     columns.iter().cycle().nth(index + if is_next { 1 } else { columns.len() - 1 }).cloned().unwrap_or(MenuId::Brokers)
 }
 
-fn in_menu(screen: &mut PlayScreen, key: PressedKey, menu: &Menu) -> Option<Message> {
+fn handle_menu_key(screen: &mut PlayScreen, key: PressedKey, menu: &Menu) -> Option<Message> {
     let (count, chosen) = (menu.choices.len().max(1), |row: usize| menu.choices.get(row).map(|choice| choice.message.clone()));
     match key {
         PressedKey::Code(KeyCode::Down) | PressedKey::Char('j') => screen.row = (screen.row + 1) % count,
@@ -97,12 +97,12 @@ fn in_menu(screen: &mut PlayScreen, key: PressedKey, menu: &Menu) -> Option<Mess
             });
             return Some(Message::Remove(process.unwrap_or_else(|| menu.id.clone())));
         }
-        _ => return on_diagram(screen, key),
+        _ => return handle_diagram_key(screen, key),
     }
     None
 }
 
-fn on_diagram(screen: &mut PlayScreen, key: PressedKey) -> Option<Message> {
+fn handle_diagram_key(screen: &mut PlayScreen, key: PressedKey) -> Option<Message> {
     Some(match key {
         PressedKey::Char('s') => Message::Send,
         PressedKey::Char('l') => Message::Load,
@@ -120,7 +120,7 @@ fn on_diagram(screen: &mut PlayScreen, key: PressedKey) -> Option<Message> {
             screen.shows_help = true;
             Message::Close
         }
-        PressedKey::Char(pressed) => Message::Open(screen.playground.columns().into_iter().find(|id| letter(id) == pressed)?),
+        PressedKey::Char(pressed) => Message::Open(screen.playground.columns().into_iter().find(|id| shortcut_key(id) == pressed)?),
         PressedKey::Code(KeyCode::Enter) => Message::Open(screen.column.clone()),
         PressedKey::Code(code @ (KeyCode::Tab | KeyCode::BackTab)) => {
             screen.column = neighbor(screen, code == KeyCode::Tab);

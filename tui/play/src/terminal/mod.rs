@@ -13,10 +13,10 @@ use ratatui_crossterm::CrosstermBackend;
 use tribunal_console::problem::Problem;
 use tribunal_console::remote::Remote;
 use tribunal_screen::screen::keys::PressedKey;
-use tribunal_screen::screen::terminal::{FRAME, hold, key, present};
-use tribunal_screen::screen::{Look, Model};
+use tribunal_screen::screen::terminal::{FRAME, key, present, with_raw_terminal};
+use tribunal_screen::screen::{Appearance, Model};
 
-use crate::display::Mood;
+use crate::display::Severity;
 use crate::menu::MenuId;
 use crate::playground::{Effect, Message, Playground, Source};
 pub use keys::KEYS;
@@ -30,7 +30,7 @@ pub struct PlayScreen {
     row: usize,
     /// The menus from which the open menu was reached, with their selected rows.
     parents: Vec<(MenuId, usize)>,
-    typed: String,
+    input: String,
     shows_help: bool,
 }
 
@@ -38,7 +38,7 @@ impl PlayScreen {
     #[must_use]
     pub fn new(playground: Playground) -> Self {
         let column = if playground.session().is_some() { MenuId::Consumers } else { MenuId::Brokers };
-        Self { playground, column, row: 0, parents: Vec::new(), typed: String::new(), shows_help: false }
+        Self { playground, column, row: 0, parents: Vec::new(), input: String::new(), shows_help: false }
     }
 
     #[must_use]
@@ -70,7 +70,7 @@ impl PlayScreen {
         let menu =
             self.playground.menu.as_ref().filter(|id| matches!(id, MenuId::Setting(_))).and_then(|id| self.playground.menu(id));
         self.row = menu.and_then(|menu| menu.choices.iter().position(|choice| choice.is_marked)).unwrap_or(0);
-        self.typed.clear();
+        self.input.clear();
     }
 
     /// Saves the session in the current directory. Returns a message for the user.
@@ -89,12 +89,12 @@ impl PlayScreen {
         clippy::disallowed_methods,
         reason = "playback follows the wall clock; the model sees only durations"
     )]
-    fn run(mut self, look: Look) -> io::Result<Option<String>> {
+    fn run(mut self, appearance: Appearance) -> io::Result<Option<String>> {
         let mut terminal = Terminal::new(CrosstermBackend::new(stdout()))?;
         terminal.resize(terminal.size()?.into())?;
         let (mut last, mut saved) = (std::time::Instant::now(), None);
         loop {
-            present(&mut terminal, look, |area| self.frame(area))?;
+            present(&mut terminal, appearance, |area| self.frame(area))?;
             let needs_time = !self.shows_help && self.playground.is_running() || self.playground.session().is_none();
             let mut has_input = !needs_time || event::poll(FRAME)?;
             while has_input {
@@ -109,16 +109,16 @@ impl PlayScreen {
                     Some(Effect::Quit) => return Ok(saved),
                     Some(Effect::Save { then_quits }) => match self.save() {
                         Ok(message) if then_quits => return Ok(Some(message)),
-                        Ok(message) => self.playground.notify(Mood::Good, saved.insert(message).clone()),
-                        Err(reason) => self.playground.notify(Mood::Bad, reason),
+                        Ok(message) => self.playground.notify(Severity::Good, saved.insert(message).clone()),
+                        Err(reason) => self.playground.notify(Severity::Bad, reason),
                     },
                     None => {}
                 }
                 has_input = event::poll(std::time::Duration::ZERO)?;
             }
-            let passed = std::mem::replace(&mut last, std::time::Instant::now()).elapsed();
+            let elapsed = std::mem::replace(&mut last, std::time::Instant::now()).elapsed();
             if needs_time {
-                self.playground.update(Message::Passed(u64::try_from(passed.as_millis()).unwrap_or(u64::MAX)));
+                self.playground.update(Message::Passed(u64::try_from(elapsed.as_millis()).unwrap_or(u64::MAX)));
             }
             if matches!(&self.playground.source, Source::Served(served) if served.has_ended) {
                 return Ok(None);
@@ -128,21 +128,21 @@ impl PlayScreen {
 }
 
 /// Shows a playground until the user quits. Returns the message about the last file that was saved, if any.
-pub fn run(playground: Playground, look: Look, with_mouse: bool) -> Result<Option<String>, Problem> {
+pub fn run(playground: Playground, appearance: Appearance, with_mouse: bool) -> Result<Option<String>, Problem> {
     let mut saved = None;
-    hold(with_mouse, || PlayScreen::new(playground).run(look).map(|message| saved = message))?;
+    with_raw_terminal(with_mouse, || PlayScreen::new(playground).run(appearance).map(|message| saved = message))?;
     Ok(saved)
 }
 
 /// Shows a served cluster until the user quits or the cluster stops.
 pub fn watch_served(remote: Remote) -> Result<(), Problem> {
-    run(Playground::of_served(remote), tribunal_screen::launch::terminal_look(), true).map(drop)
+    run(Playground::from_remote(remote), tribunal_screen::launch::detect_appearance(), true).map(drop)
 }
 
 /// Continues a run of the terminal UI from its current step. Returns a message for that UI.
 #[must_use]
-pub fn continue_run(model: &Model, look: Look) -> String {
-    let started = model.playground_start().and_then(|(scenario, seed, at)| Playground::of(scenario, seed, Some(at)));
-    let ended = started.and_then(|playground| PlayScreen::new(playground).run(look).map_err(|error| error.to_string()));
-    ended.map_or_else(|reason| reason, |saved| saved.unwrap_or_else(|| "you have left the playground".to_owned()))
+pub fn continue_run(model: &Model, appearance: Appearance) -> String {
+    let started = model.playground_start().and_then(|(scenario, seed, at)| Playground::from_scenario(scenario, seed, Some(at)));
+    let result = started.and_then(|playground| PlayScreen::new(playground).run(appearance).map_err(|error| error.to_string()));
+    result.map_or_else(|reason| reason, |saved| saved.unwrap_or_else(|| "you have left the playground".to_owned()))
 }

@@ -5,31 +5,31 @@ use tribunal::event::Event;
 use tribunal::scenario::{LESSONS, Scenario, USE_CASES};
 use tribunal::time::Instant;
 
-use super::{process, started};
-use crate::situation::target_replicas;
+use super::{process, started_playground};
+use crate::cluster_state::target_replicas;
 use crate::{Action, Effect, MenuId, Message, Playground, Setting};
 
 fn replicas(playground: &Playground) -> Vec<Vec<u16>> {
-    playground.situation().partitions().map(|it| target_replicas(it).iter().map(|broker| broker.0).collect()).collect()
+    playground.cluster_state().partitions().map(|it| target_replicas(it).iter().map(|broker| broker.0).collect()).collect()
 }
 
 #[test]
-fn a_new_consumer_takes_over_a_partition_and_the_captions_say_so() {
-    let mut playground = started();
+fn new_consumer_takes_over_partition() {
+    let mut playground = started_playground();
     playground.choose(&MenuId::Consumers, "Add a consumer to billing");
     playground.wait(2_000);
-    let story = playground.story();
-    assert!(story.contains("c2 joins group billing, so the group rebalances."), "{story}");
-    assert!(story.ends_with("In group billing, partition 2 moves from c1 to c2."), "{story}");
+    let narrative = playground.narrative();
+    assert!(narrative.contains("c2 joins group billing, so the group rebalances."), "{narrative}");
+    assert!(narrative.ends_with("In group billing, partition 2 moves from c1 to c2."), "{narrative}");
     playground.choose(&process("c2"), "Remove c2");
     playground.wait(2_000);
-    assert!(playground.story().ends_with("partition 2 moves from c2 to c1."), "{}", playground.story());
+    assert!(playground.narrative().ends_with("partition 2 moves from c2 to c1."), "{}", playground.narrative());
     assert!(!playground.diagram((80, 20)).0.description().contains("c2"));
 }
 
 #[test]
-fn a_share_group_can_be_added_and_its_members_acquire_new_records() {
-    let mut playground = started();
+fn share_group_members_acquire_new_records() {
+    let mut playground = started_playground();
     playground.choose(&MenuId::Consumers, "Add a share group");
     playground.wait(8_000);
     playground.choose(&MenuId::Consumers, "Add a consumer to queue");
@@ -37,33 +37,33 @@ fn a_share_group_can_be_added_and_its_members_acquire_new_records() {
     playground.wait(3_000);
     playground.perform(Action::Send { producer: "p1".to_owned(), key: "job".to_owned() });
     playground.wait(2_000);
-    let story = playground.story();
-    assert!(story.contains("c3 joins share group queue.") && story.contains("has accepted \"job\"."), "{story}");
-    assert_eq!(tribunal::run(&playground.saved_exactly(), 1).counts.share_accepted, 1);
+    let narrative = playground.narrative();
+    assert!(narrative.contains("c3 joins share group queue.") && narrative.contains("has accepted \"job\"."), "{narrative}");
+    assert_eq!(tribunal::run(&playground.save_and_verify(), 1).counts.share_accepted, 1);
 }
 
 #[test]
-fn a_lost_record_is_shown_when_it_happens_and_the_saved_file_loses_it_too() {
-    let mut playground = started();
+fn record_loss_is_shown_and_reproduced() {
+    let mut playground = started_playground();
     playground.set(Setting::Acks, "1");
     playground.isolate_write_and_crash();
     let loss = playground.loss_time().expect("a record is lost");
-    assert!(playground.story().contains("The record was acknowledged but is lost."), "{}", playground.story());
+    assert!(playground.narrative().contains("The record was acknowledged but is lost."), "{}", playground.narrative());
     assert_eq!(playground.violations().map(|check| check.name).collect::<Vec<_>>(), ["any-ack-durable"]);
-    let outcome = tribunal::run(&playground.saved_exactly(), 1);
+    let outcome = tribunal::run(&playground.save_and_verify(), 1);
     assert_eq!((outcome.lost_records, outcome.check("any-ack-durable").map(|it| it.status)), (1, Some(Status::Violated)));
 
     playground.move_to(loss);
     playground.update(Message::Why);
-    let why = playground.display().why.join("\n");
-    assert!(why.contains("fences b1") && why.contains("b1 crashes"), "{why}");
+    let explanation = playground.display().why.join("\n");
+    assert!(explanation.contains("fences b1") && explanation.contains("b1 crashes"), "{explanation}");
     playground.move_to(Instant(loss.0 - 200_000));
     assert_eq!((playground.counts().lost, playground.violations().count()), (0, 0), "the cursor must not reveal the future");
 }
 
 #[test]
-fn impossible_actions_are_rejected_with_the_reason_of_kafka() {
-    let mut playground = started();
+fn rejects_invalid_actions_with_kafka_errors() {
+    let mut playground = started_playground();
     let mut reason = |action| playground.attempt(Message::Act(action)).expect_err("the action is impossible");
     assert_eq!(
         reason(Action::RemovePartition),
@@ -76,8 +76,8 @@ fn impossible_actions_are_rejected_with_the_reason_of_kafka() {
 }
 
 #[test]
-fn an_action_that_no_menu_offers_is_rejected() {
-    let mut playground = started();
+fn rejects_action_missing_from_menus() {
+    let mut playground = started_playground();
     let name = str::to_owned;
     let send = |key: &str| Action::Send { producer: name("p1"), key: key.to_owned() };
     for action in [
@@ -96,25 +96,27 @@ fn an_action_that_no_menu_offers_is_rejected() {
         assert!(playground.attempt(Message::Act(action.clone())).is_err(), "{action:?}");
     }
     playground.perform(send("<b>\"é\\ ]"));
-    assert!(playground.saved_exactly().producers[0].sends.iter().any(|(_, it)| it.key.as_deref() == Some("<b>\"é\\ ]".as_bytes())));
+    assert!(
+        playground.save_and_verify().producers[0].sends.iter().any(|(_, it)| it.key.as_deref() == Some("<b>\"é\\ ]".as_bytes()))
+    );
 }
 
 #[test]
-fn each_limit_of_the_display_has_a_message() {
+fn reports_each_display_limit() {
     for (column, limit) in [(MenuId::Producers, 3), (MenuId::Topic, 12), (MenuId::Consumers, 8), (MenuId::Brokers, 6)] {
-        let mut playground = started();
+        let mut playground = started_playground();
         let reason = (0..20).find_map(|_| playground.attempt(Message::Add(column.clone())).err()).expect("there is a limit");
         assert!(reason.starts_with(&format!("The playground can show at most {limit} ")), "{reason}");
         playground.wait(3_000);
-        let now = playground.situation();
+        let now = playground.cluster_state();
         let counts = [now.producers().count(), now.partitions().count(), now.consumers().count(), now.brokers().len()];
         assert!(counts.contains(&limit), "{counts:?}");
     }
 }
 
 #[test]
-fn a_new_broker_gets_replicas_only_by_reassignment_and_can_replace_another_broker() {
-    let mut playground = started();
+fn new_broker_gets_replicas_only_by_reassignment() {
+    let mut playground = started_playground();
     playground.perform(Action::AddBroker);
     playground.wait(2_000);
     assert_eq!(replicas(&playground), [[1, 2, 3], [2, 3, 1], [3, 1, 2]]);
@@ -129,27 +131,30 @@ fn a_new_broker_gets_replicas_only_by_reassignment_and_can_replace_another_broke
     playground.update(Message::Send);
     playground.wait(3_000);
     assert_eq!((playground.counts().acknowledged, playground.counts().lost), (2, 0));
-    let cluster = playground.saved_exactly().cluster;
+    let cluster = playground.save_and_verify().cluster;
     assert_eq!((cluster.initial_brokers(), cluster.brokers), (3, 4), "the file has only the spare broker that was used");
 }
 
 #[test]
-fn a_client_keeps_its_name_when_its_settings_change_and_when_the_file_is_opened() {
-    let mut playground = started();
+fn client_keeps_name_after_reconfigure_and_reload() {
+    let mut playground = started_playground();
     playground.update(Message::Load);
     playground.set(Setting::Acks, "1");
     for assignor in ["cooperative-sticky", "KIP-848"] {
         playground.set(Setting::Assignor, assignor);
         playground.wait(2_000);
     }
-    let reopened = Playground::of(&playground.saved_exactly(), 1, Some(playground.now())).expect("the file opens");
+    let reopened = Playground::from_scenario(&playground.save_and_verify(), 1, Some(playground.now())).expect("the file opens");
     for playground in [&playground, &reopened] {
-        let shown = playground.diagram((100, 24)).0.description();
+        let rendered = playground.diagram((100, 24)).0.description();
         assert!(
-            shown.contains("acks=1") && shown.contains("KIP-848") && !shown.contains("acks=all") && !shown.contains("-v"),
-            "{shown}"
+            rendered.contains("acks=1")
+                && rendered.contains("KIP-848")
+                && !rendered.contains("acks=all")
+                && !rendered.contains("-v"),
+            "{rendered}"
         );
-        let now = playground.situation();
+        let now = playground.cluster_state();
         assert_eq!(now.participants().map(|it| it.name).collect::<Vec<_>>(), ["b1", "b2", "b3", "k1", "p1", "load", "c1"]);
     }
     let counts = playground.counts();
@@ -157,19 +162,19 @@ fn a_client_keeps_its_name_when_its_settings_change_and_when_the_file_is_opened(
 }
 
 #[test]
-fn retention_deletes_records_and_a_slow_consumer_falls_behind() {
-    let mut playground = started();
+fn retention_deletes_records_and_slow_consumer_lags() {
+    let mut playground = started_playground();
     playground.set(Setting::Retention, "10000");
     playground.set(Setting::ProcessingTime, "1s");
     playground.perform(Action::StartLoad(20));
     playground.wait(40_000);
-    assert!(playground.situation().partitions().all(|partition| partition.start().0 > 0));
-    assert!(playground.counts().skipped > 0 && playground.story().contains("skips"), "{}", playground.story());
+    assert!(playground.cluster_state().partitions().all(|partition| partition.start().0 > 0));
+    assert!(playground.counts().skipped > 0 && playground.narrative().contains("skips"), "{}", playground.narrative());
 }
 
 #[test]
-fn quitting_offers_to_save_only_if_there_is_something_to_lose() {
-    let mut playground = started();
+fn quit_prompts_only_with_unsaved_actions() {
+    let mut playground = started_playground();
     playground.update(Message::Quit);
     assert_eq!(playground.take_effect(), Some(Effect::Quit));
     playground.update(Message::Send);
@@ -184,12 +189,12 @@ fn quitting_offers_to_save_only_if_there_is_something_to_lose() {
 }
 
 #[test]
-fn every_lesson_runs_as_written_and_then_accepts_actions() {
+fn every_lesson_runs_and_accepts_actions() {
     let mut played = 0;
     for (name, text) in LESSONS.iter().chain(USE_CASES) {
         let scenario = Scenario::read(text, name).expect("the scenario is valid");
         let at = Instant(scenario.duration.0.min(3_000_000));
-        let mut playground = match Playground::of(&scenario, scenario.seed, Some(at)) {
+        let mut playground = match Playground::from_scenario(&scenario, scenario.seed, Some(at)) {
             Ok(playground) => playground,
             Err(reason)
                 if reason.contains("limit is")
@@ -216,7 +221,7 @@ fn every_lesson_runs_as_written_and_then_accepts_actions() {
         assert!(playground.session().is_some_and(|session| session.actions().len() >= 3), "{name}");
         // A file that cannot replay exactly must come with a warning.
         if playground.save().expect("the session can be saved").warning.is_none() {
-            playground.saved_exactly();
+            playground.save_and_verify();
             played += 1;
         }
     }
@@ -224,10 +229,11 @@ fn every_lesson_runs_as_written_and_then_accepts_actions() {
 }
 
 #[test]
-fn a_scenario_beyond_the_limits_is_rejected_with_the_limit() {
+fn rejects_scenario_over_limits() {
     let start = |more: &str| {
         let text = format!("name = \"big\"\nduration = \"10s\"\ncluster = {{ brokers = 3 }}\n{more}");
-        Playground::of(&Scenario::read(&text, "big.toml").expect("the scenario is valid"), 1, None).expect_err("there is a limit")
+        Playground::from_scenario(&Scenario::read(&text, "big.toml").expect("the scenario is valid"), 1, None)
+            .expect_err("there is a limit")
     };
     assert!(start("").contains("needs a scenario with a topic"));
     assert!(start("topics = [{ name = \"a\", partitions = 201 }]").contains("limit is 200"));

@@ -1,6 +1,6 @@
 //! Each challenge is solved by following its hint, and not by a shortcut.
 
-use super::{process, started};
+use super::{process, started_playground};
 use crate::{Action, MenuId, Message, Playground, Setting};
 
 fn solved(playground: &Playground) -> Vec<usize> {
@@ -8,8 +8,8 @@ fn solved(playground: &Playground) -> Vec<usize> {
 }
 
 #[test]
-fn ordinary_use_solves_nothing() {
-    let mut playground = started();
+fn normal_use_solves_no_challenge() {
+    let mut playground = started_playground();
     playground.update(Message::Load);
     for message in [Message::Add(MenuId::Consumers), Message::Add(MenuId::Brokers), Message::Send, Message::Replay] {
         playground.update(message);
@@ -21,8 +21,8 @@ fn ordinary_use_solves_nothing() {
 }
 
 #[test]
-fn a_consumer_is_idle_only_if_more_members_are_running_than_there_are_partitions() {
-    let mut playground = started();
+fn idle_consumer_needs_more_members_than_partitions() {
+    let mut playground = started_playground();
     for _ in 0..2 {
         playground.update(Message::Add(MenuId::Consumers));
         playground.wait(2_000);
@@ -37,8 +37,8 @@ fn a_consumer_is_idle_only_if_more_members_are_running_than_there_are_partitions
 }
 
 #[test]
-fn a_key_is_split_only_if_it_is_sent_again_after_a_partition_was_added() {
-    let mut playground = started();
+fn key_split_needs_resend_after_adding_partition() {
+    let mut playground = started_playground();
     (0..6).for_each(|_| playground.update(Message::Send));
     playground.perform(Action::AddPartition);
     playground.wait(2_500);
@@ -49,31 +49,31 @@ fn a_key_is_split_only_if_it_is_sent_again_after_a_partition_was_added() {
 }
 
 #[test]
-fn a_record_is_processed_twice_only_if_the_consumer_crashes_before_its_commit() {
+fn reprocessing_needs_crash_before_commit() {
     for (wait, expected) in [(6_000, vec![]), (250, vec![2])] {
-        let mut playground = started();
+        let mut playground = started_playground();
         playground.update(Message::Send);
         playground.wait(wait);
         playground.choose(&process("c1"), "Crash c1");
         playground.choose(&process("c1"), "Restart c1");
         playground.wait(8_000);
-        assert_eq!(solved(&playground), expected, "{}", playground.story());
+        assert_eq!(solved(&playground), expected, "{}", playground.narrative());
     }
 }
 
 #[test]
-fn a_second_group_that_reads_the_same_record_does_not_process_it_twice() {
-    let mut playground = started();
+fn second_group_does_not_count_as_reprocessing() {
+    let mut playground = started_playground();
     playground.perform(Action::AddGroup);
     playground.wait(3_000);
-    assert!(playground.story().contains("c2 processes \"Zoe\""), "{}", playground.story());
+    assert!(playground.narrative().contains("c2 processes \"Zoe\""), "{}", playground.narrative());
     assert_eq!(solved(&playground), [0; 0]);
 }
 
 #[test]
 fn writes_must_be_stopped_by_exactly_one_crash() {
     let attempt = |settings: &[(Setting, &str)], faults: &[(&str, &str)], sends: bool| {
-        let mut playground = started();
+        let mut playground = started_playground();
         settings.iter().for_each(|(setting, value)| playground.set(*setting, value));
         faults.iter().for_each(|(name, fault)| playground.choose(&process(name), fault));
         playground.wait(2_000);
@@ -93,9 +93,9 @@ fn writes_must_be_stopped_by_exactly_one_crash() {
 }
 
 #[test]
-fn a_record_that_was_never_acknowledged_is_not_lost() {
+fn unacknowledged_record_is_not_lost() {
     for acks in ["0", "all"] {
-        let mut playground = started();
+        let mut playground = started_playground();
         playground.attempt(Message::Act(Action::Set(Setting::Acks, acks.to_owned()))).unwrap_or_default();
         playground.wait(1_000);
         playground.isolate_write_and_crash();
@@ -104,8 +104,8 @@ fn a_record_that_was_never_acknowledged_is_not_lost() {
 }
 
 #[test]
-fn the_loss_is_prevented_only_by_a_replay_that_is_safe_and_still_works() {
-    let mut lost = started();
+fn loss_prevention_needs_safe_working_replay() {
+    let mut lost = started_playground();
     lost.set(Setting::Acks, "1");
     lost.isolate_write_and_crash();
     assert_eq!(solved(&lost), [4]);
@@ -114,7 +114,7 @@ fn the_loss_is_prevented_only_by_a_replay_that_is_safe_and_still_works() {
         settings.iter().for_each(|(setting, value)| playground.set(*setting, value));
         then.iter().for_each(|message| playground.update(message.clone()));
         playground.wait(12_000);
-        playground.saved_exactly();
+        playground.save_and_verify();
         solved(&playground).contains(&5)
     };
     let (safe, replay) = ((Setting::Acks, "all"), [Message::Replay]);
@@ -128,15 +128,15 @@ fn the_loss_is_prevented_only_by_a_replay_that_is_safe_and_still_works() {
 }
 
 #[test]
-fn a_replay_starts_playing_at_the_actions_that_lost_the_record() {
-    let mut playground = started();
+fn replay_starts_at_actions_causing_loss() {
+    let mut playground = started_playground();
     playground.set(Setting::Acks, "1");
     playground.update(Message::Add(MenuId::Consumers));
     playground.wait(20_000);
     playground.isolate_write_and_crash();
     playground.set(Setting::Acks, "all");
     playground.update(Message::Replay);
-    assert!(playground.story().contains("c2 joins") && !playground.story().contains("cut"), "{}", playground.story());
+    assert!(playground.narrative().contains("c2 joins") && !playground.narrative().contains("cut"), "{}", playground.narrative());
     playground.wait(6_000);
     assert!(solved(&playground).contains(&5));
 }

@@ -11,10 +11,10 @@ mod time;
 use tribunal::scenario::Scenario;
 use tribunal::time::{Duration, Instant};
 
-use crate::{Action, MenuId, Message, Mood, Playground, Setting};
+use crate::{Action, MenuId, Message, Playground, Setting, Severity};
 
 /// Returns the default playground after its first record has been committed.
-fn started() -> Playground {
+fn started_playground() -> Playground {
     let mut playground = Playground::default();
     playground.move_to(Instant(7_000_000));
     playground
@@ -31,7 +31,7 @@ impl Playground {
 
     fn attempt(&mut self, message: Message) -> Result<(), String> {
         self.update(message);
-        self.notice.clone().filter(|(mood, _)| *mood == Mood::Bad).map_or(Ok(()), |(_, reason)| Err(reason))
+        self.notice.clone().filter(|(severity, _)| *severity == Severity::Bad).map_or(Ok(()), |(_, reason)| Err(reason))
     }
 
     #[track_caller]
@@ -45,12 +45,12 @@ impl Playground {
         self.wait(1_000);
     }
 
-    /// Chooses the first entry of a menu whose label and note contain `words`.
+    /// Chooses the first entry of a menu whose label and note contain `text`.
     #[track_caller]
-    fn choose(&mut self, menu: &MenuId, words: &str) {
+    fn choose(&mut self, menu: &MenuId, text: &str) {
         let choices = self.menu(menu).expect("the menu exists").choices;
-        let choice = choices.iter().find(|choice| format!("{} {}", choice.label, choice.note).contains(words));
-        self.attempt(choice.unwrap_or_else(|| panic!("no `{words}` in {choices:#?}")).message.clone())
+        let choice = choices.iter().find(|choice| format!("{} {}", choice.label, choice.note).contains(text));
+        self.attempt(choice.unwrap_or_else(|| panic!("no `{text}` in {choices:#?}")).message.clone())
             .expect("the choice is accepted");
     }
 
@@ -65,7 +65,7 @@ impl Playground {
     }
 
     /// Returns all captions up to the cursor, in order.
-    fn story(&self) -> String {
+    fn narrative(&self) -> String {
         let captions: Vec<&str> = self.past_steps().map(|(_, caption)| caption).collect();
         captions.into_iter().rev().collect::<Vec<_>>().join("\n")
     }
@@ -76,7 +76,7 @@ impl Playground {
 
     /// Saves the session, verifies that the file reproduces it, and returns the file's scenario.
     #[track_caller]
-    fn saved_exactly(&self) -> Scenario {
+    fn save_and_verify(&self) -> Scenario {
         let text = self.save().expect("the session can be saved").text;
         let scenario = Scenario::read(&text, "playground.toml").unwrap_or_else(|error| panic!("{error}\n{text}"));
         let session = self.session().expect("the cluster is simulated");

@@ -12,10 +12,10 @@ pub fn ansi(buffer: &Buffer) -> String {
     for row in super::rows(buffer) {
         let mut current = String::new();
         for cell in row {
-            let wanted = style_of(cell);
-            if wanted != current {
-                let _ = write!(out, "\u{1b}[0{wanted}m");
-                current = wanted;
+            let cell_style = sgr_codes(cell);
+            if cell_style != current {
+                let _ = write!(out, "\u{1b}[0{cell_style}m");
+                current = cell_style;
             }
             out.push_str(cell.symbol());
         }
@@ -24,7 +24,7 @@ pub fn ansi(buffer: &Buffer) -> String {
     out
 }
 
-fn style_of(cell: &Cell) -> String {
+fn sgr_codes(cell: &Cell) -> String {
     let mut codes = String::new();
     for (modifier, code) in [
         (Modifier::BOLD, ";1"),
@@ -37,13 +37,13 @@ fn style_of(cell: &Cell) -> String {
             codes.push_str(code);
         }
     }
-    colour(&mut codes, cell.fg, 30);
-    colour(&mut codes, cell.bg, 40);
+    push_color(&mut codes, cell.fg, 30);
+    push_color(&mut codes, cell.bg, 40);
     codes
 }
 
-fn colour(codes: &mut String, colour: Color, base: u8) {
-    let _ = match colour {
+fn push_color(codes: &mut String, color: Color, base: u8) {
+    let _ = match color {
         Color::Rgb(red, green, blue) => write!(codes, ";{};2;{red};{green};{blue}", base + 8),
         Color::Indexed(index) => write!(codes, ";{};5;{index}", base + 8),
         Color::Reset => Ok(()),

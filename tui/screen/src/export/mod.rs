@@ -2,19 +2,19 @@
 //!
 //! Invariant: the same buffer always produces the same bytes.
 
+#[cfg(not(target_family = "wasm"))]
+mod animation;
 mod ansi;
 #[cfg(not(target_family = "wasm"))]
-mod cast;
-#[cfg(not(target_family = "wasm"))]
-mod moving;
+mod asciicast;
 mod svg;
 mod text;
 
+#[cfg(not(target_family = "wasm"))]
+pub use animation::{TimedFrame, animated_svg};
 pub use ansi::ansi;
 #[cfg(not(target_family = "wasm"))]
-pub use cast::{cast, time_of};
-#[cfg(not(target_family = "wasm"))]
-pub use moving::{Shot, moving};
+pub use asciicast::{display_time, record_asciicast};
 pub use svg::svg;
 pub use text::text;
 
@@ -47,6 +47,11 @@ fn rows(buffer: &Buffer) -> impl Iterator<Item = &[Cell]> {
     buffer.content.chunks(usize::from(buffer.area.width).max(1))
 }
 
+// These former names remain available for existing programs.
+#[cfg(not(target_family = "wasm"))]
+#[doc(hidden)]
+pub use self::{TimedFrame as Shot, animated_svg as moving, display_time as time_of, record_asciicast as cast};
+
 #[cfg(test)]
 mod tests {
     use ratatui_core::layout::Rect;
@@ -62,39 +67,39 @@ mod tests {
     }
 
     #[test]
-    fn text_is_the_rows_without_trailing_blanks() {
+    fn text_trims_trailing_spaces() {
         assert_eq!(text(&sample()), "a<b\n  ─█\n");
         assert_eq!(text(&Buffer::empty(Rect::ZERO)), "");
     }
 
     #[test]
-    fn ansi_sets_and_resets_colours() {
+    fn ansi_sets_and_resets_colors() {
         assert!(ansi(&sample()).starts_with("\u{1b}[0;38;2;1;2;3ma<b\u{1b}[0m"), "{:?}", ansi(&sample()));
     }
 
     /// Returns the text of an SVG image, one line per row, as a search tool or screen reader would see it.
-    fn found_in(picture: &str) -> Vec<String> {
-        let rows = picture.lines().filter(|line| line.starts_with("<text"));
+    fn svg_text(image: &str) -> Vec<String> {
+        let rows = image.lines().filter(|line| line.starts_with("<text"));
         let text = |row: &str| row.split('<').filter_map(|part| part.split_once('>')).map(|(_, text)| text).collect::<String>();
         rows.map(text).collect()
     }
 
     #[test]
-    fn the_words_of_a_picture_stay_apart() {
+    fn svg_preserves_spaces_between_words() {
         let mut buffer = Buffer::empty(Rect::new(0, 0, 50, 2));
         buffer.set_string(1, 0, "two words", Style::new());
         buffer.set_string(11, 0, "coloured", Style::new().fg(Color::Red));
         buffer.set_string(19, 0, "!", Style::new());
         buffer.set_string(30, 0, "far │ apart", Style::new());
         buffer.set_string(0, 1, "──  ──", Style::new());
-        assert_eq!(found_in(&svg(&buffer)), ["two words coloured! far apart"]);
+        assert_eq!(svg_text(&svg(&buffer)), ["two words coloured! far apart"]);
     }
 
     #[test]
     fn svg_escapes_text_and_draws_lines_as_shapes() {
-        let picture = svg(&sample());
-        assert!(picture.contains("&lt;"), "{picture}");
-        assert!(!picture.contains('─'), "a rule is a shape, or there are gaps between cells");
-        assert!(picture.ends_with("</svg>\n"));
+        let image = svg(&sample());
+        assert!(image.contains("&lt;"), "{image}");
+        assert!(!image.contains('─'), "a rule is a shape, or there are gaps between cells");
+        assert!(image.ends_with("</svg>\n"));
     }
 }

@@ -12,8 +12,8 @@ const HEIGHT: u32 = 19;
 /// `WIDTH` units wide. The grid therefore stays aligned even in viewers that ignore `textLength`.
 const FONT_SIZE: &str = "14.95";
 const MARGIN: u32 = 12;
-const GROUND: &str = "#10151b";
-const INK: &str = "#d5dce4";
+const BACKGROUND: &str = "#10151b";
+const FOREGROUND: &str = "#d5dce4";
 
 #[must_use]
 pub fn svg(buffer: &Buffer) -> String {
@@ -30,7 +30,7 @@ pub(super) fn begin(buffer: &Buffer) -> String {
         "<svg xmlns=\"http://www.w3.org/2000/svg\" viewBox=\"0 0 {width} {height}\" width=\"{width}\" height=\"{height}\" \
          font-family=\"'DejaVu Sans Mono','Menlo','Consolas',monospace\" font-size=\"{FONT_SIZE}\" xml:space=\"preserve\" \
          style=\"white-space:pre\">\n\
-         <rect width=\"{width}\" height=\"{height}\" rx=\"8\" fill=\"{GROUND}\"/>\n"
+         <rect width=\"{width}\" height=\"{height}\" rx=\"8\" fill=\"{BACKGROUND}\"/>\n"
     )
 }
 
@@ -38,17 +38,17 @@ pub(super) fn begin(buffer: &Buffer) -> String {
 pub(super) fn row(cells: &[Cell], line: usize) -> String {
     let y = MARGIN + u32::try_from(line).unwrap_or(0) * HEIGHT;
     let mut out = String::new();
-    grounds(&mut out, cells, y);
-    glyphs(&mut out, cells, y);
+    write_backgrounds(&mut out, cells, y);
+    write_glyphs(&mut out, cells, y);
     out
 }
 
-fn grounds(out: &mut String, row: &[Cell], y: u32) {
+fn write_backgrounds(out: &mut String, row: &[Cell], y: u32) {
     let mut x = MARGIN;
-    for run in row.chunk_by(|left, right| colours(left).1 == colours(right).1) {
+    for run in row.chunk_by(|left, right| colors(left).1 == colors(right).1) {
         let span = u32::try_from(run.len()).unwrap_or(0) * WIDTH;
-        if let Some(ground) = run.first().and_then(|cell| colours(cell).1) {
-            let _ = writeln!(out, "<rect x=\"{x}\" y=\"{y}\" width=\"{span}\" height=\"{HEIGHT}\" fill=\"{ground}\"/>");
+        if let Some(background) = run.first().and_then(|cell| colors(cell).1) {
+            let _ = writeln!(out, "<rect x=\"{x}\" y=\"{y}\" width=\"{span}\" height=\"{HEIGHT}\" fill=\"{background}\"/>");
         }
         x += span;
     }
@@ -56,20 +56,21 @@ fn grounds(out: &mut String, row: &[Cell], y: u32) {
 
 /// Writes a row as one text element with real spaces, so that search tools, screen readers and viewers see separate words. Each
 /// style change or gap starts a new span with an explicit position and length, which keeps the grid aligned in any font.
-fn glyphs(out: &mut String, row: &[Cell], y: u32) {
+fn write_glyphs(out: &mut String, row: &[Cell], y: u32) {
     let mut text = String::new();
     let mut x = MARGIN;
     let mut part: Option<StyledText> = None;
     for cell in row {
-        let (ink, _) = colours(cell);
+        let (foreground, _) = colors(cell);
         let symbol = cell.symbol();
-        let shape = shape(symbol, x, y, &ink);
+        let shape = shape(symbol, x, y, &foreground);
         let is_blank = symbol == " " || shape.is_some();
         shape.into_iter().for_each(|shape| out.push_str(&shape));
-        let fits =
-            part.as_ref().is_some_and(|part| is_blank || (part.blanks < 2 && part.ink == ink && part.modifier == cell.modifier));
+        let fits = part
+            .as_ref()
+            .is_some_and(|part| is_blank || (part.blanks < 2 && part.foreground == foreground && part.modifier == cell.modifier));
         if !fits && !is_blank {
-            part.replace(StyledText { x, ink, modifier: cell.modifier, letters: String::new(), columns: 0, blanks: 0 })
+            part.replace(StyledText { x, foreground, modifier: cell.modifier, chars: String::new(), columns: 0, blanks: 0 })
                 .into_iter()
                 .for_each(|part| part.write(&mut text, " "));
         }
@@ -87,9 +88,9 @@ fn glyphs(out: &mut String, row: &[Cell], y: u32) {
 /// A span of characters in one style, with no consecutive spaces.
 struct StyledText {
     x: u32,
-    ink: String,
+    foreground: String,
     modifier: Modifier,
-    letters: String,
+    chars: String,
     /// The number of columns up to the last non-space character.
     columns: u32,
     /// The number of spaces since the last non-space character.
@@ -103,11 +104,11 @@ impl StyledText {
             return;
         }
         for _ in 0..self.blanks {
-            self.letters.push(' ');
+            self.chars.push(' ');
         }
         self.columns += self.blanks + 1;
         self.blanks = 0;
-        self.letters.push_str(&tribunal_console::markup::content(symbol));
+        self.chars.push_str(&tribunal_console::markup::content(symbol));
     }
 
     /// Writes this span of text as SVG, and appends `gap` if the span is followed by a space.
@@ -125,50 +126,50 @@ impl StyledText {
             }
         }
         let length = (self.columns + u32::from(!gap.is_empty())) * WIDTH;
-        let Self { x, ink, letters, .. } = self;
-        let _ = write!(text, "<tspan x=\"{x}\" textLength=\"{length}\" fill=\"{ink}\"{style}>{letters}{gap}</tspan>");
+        let Self { x, foreground, chars, .. } = self;
+        let _ = write!(text, "<tspan x=\"{x}\" textLength=\"{length}\" fill=\"{foreground}\"{style}>{chars}{gap}</tspan>");
     }
 }
 
 /// Draws a line or block character as shapes that reach the edges of its cell.
-fn shape(symbol: &str, x: u32, y: u32, ink: &str) -> Option<String> {
-    let (middle, centre, right, bottom) = (y + HEIGHT / 2, x + WIDTH / 2, x + WIDTH, y + HEIGHT);
+fn shape(symbol: &str, x: u32, y: u32, foreground: &str) -> Option<String> {
+    let (middle, center, right, bottom) = (y + HEIGHT / 2, x + WIDTH / 2, x + WIDTH, y + HEIGHT);
     let rect = |x: u32, y: u32, to_x: u32, to_y: u32| {
-        format!("<rect x=\"{x}\" y=\"{y}\" width=\"{}\" height=\"{}\" fill=\"{ink}\"/>\n", to_x - x, to_y - y)
+        format!("<rect x=\"{x}\" y=\"{y}\" width=\"{}\" height=\"{}\" fill=\"{foreground}\"/>\n", to_x - x, to_y - y)
     };
-    let level = |from: u32, to: u32| rect(from, middle, to, middle + 1);
-    let upright = |from: u32, to: u32| rect(centre, from, centre + 1, to);
+    let horizontal = |from: u32, to: u32| rect(from, middle, to, middle + 1);
+    let vertical = |from: u32, to: u32| rect(center, from, center + 1, to);
     // Draws a quarter circle from the middle of the top or bottom edge to the middle of the left or right edge.
-    let bend = |edge_y: u32, edge_x: u32| {
-        let path = format!("M{centre}.5 {edge_y}Q{centre}.5 {middle}.5 {edge_x} {middle}.5");
-        format!("<path d=\"{path}\" fill=\"none\" stroke=\"{ink}\"/>\n")
+    let corner = |edge_y: u32, edge_x: u32| {
+        let path = format!("M{center}.5 {edge_y}Q{center}.5 {middle}.5 {edge_x} {middle}.5");
+        format!("<path d=\"{path}\" fill=\"none\" stroke=\"{foreground}\"/>\n")
     };
     let shapes = match symbol {
-        "─" => level(x, right),
+        "─" => horizontal(x, right),
         "━" => rect(x, middle - 1, right, middle + 2),
-        "╌" => level(x + 1, x + 4) + &level(x + 6, right),
-        "│" => upright(y, bottom),
+        "╌" => horizontal(x + 1, x + 4) + &horizontal(x + 6, right),
+        "│" => vertical(y, bottom),
         "▏" => rect(x, y, x + 2, bottom),
-        "┃" => rect(centre - 1, y, centre + 1, bottom),
-        "┬" => level(x, right) + &upright(middle, bottom),
-        "║" => rect(centre - 2, y, centre - 1, bottom) + &rect(centre + 1, y, centre + 2, bottom),
+        "┃" => rect(center - 1, y, center + 1, bottom),
+        "┬" => horizontal(x, right) + &vertical(middle, bottom),
+        "║" => rect(center - 2, y, center - 1, bottom) + &rect(center + 1, y, center + 2, bottom),
         "╣" => {
-            rect(centre - 2, y, centre - 1, bottom)
-                + &rect(centre + 1, y, centre + 2, bottom)
-                + &rect(x, middle, centre - 2, middle + 1)
+            rect(center - 2, y, center - 1, bottom)
+                + &rect(center + 1, y, center + 2, bottom)
+                + &rect(x, middle, center - 2, middle + 1)
         }
-        "┤" => upright(y, bottom) + &level(x, centre),
-        "├" => upright(y, bottom) + &level(centre, right),
-        "┼" => upright(y, bottom) + &level(x, right),
-        "└" => upright(y, middle) + &level(centre, right),
-        "┌" => upright(middle, bottom) + &level(centre, right),
-        "┐" => upright(middle, bottom) + &level(x, centre),
-        "┘" => upright(y, middle) + &level(x, centre),
-        "┊" => upright(y + 1, y + 4) + &upright(y + 7, y + 10) + &upright(y + 13, y + 16),
-        "╭" => bend(bottom, right),
-        "╮" => bend(bottom, x),
-        "╰" => bend(y, right),
-        "╯" => bend(y, x),
+        "┤" => vertical(y, bottom) + &horizontal(x, center),
+        "├" => vertical(y, bottom) + &horizontal(center, right),
+        "┼" => vertical(y, bottom) + &horizontal(x, right),
+        "└" => vertical(y, middle) + &horizontal(center, right),
+        "┌" => vertical(middle, bottom) + &horizontal(center, right),
+        "┐" => vertical(middle, bottom) + &horizontal(x, center),
+        "┘" => vertical(y, middle) + &horizontal(x, center),
+        "┊" => vertical(y + 1, y + 4) + &vertical(y + 7, y + 10) + &vertical(y + 13, y + 16),
+        "╭" => corner(bottom, right),
+        "╮" => corner(bottom, x),
+        "╰" => corner(y, right),
+        "╯" => corner(y, x),
         "█" => rect(x, y, right, bottom),
         "▆" => rect(x, y + (bottom - y) / 4, right, bottom),
         _ => return None,
@@ -177,16 +178,16 @@ fn shape(symbol: &str, x: u32, y: u32, ink: &str) -> Option<String> {
 }
 
 /// Returns a cell's foreground color, and its background color if that differs from the image background.
-fn colours(cell: &Cell) -> (String, Option<String>) {
-    let (ink, ground) = (hex(cell.fg), hex(cell.bg));
+fn colors(cell: &Cell) -> (String, Option<String>) {
+    let (foreground, background) = (hex(cell.fg), hex(cell.bg));
     if cell.modifier.contains(Modifier::REVERSED) {
-        return (ground.unwrap_or_else(|| GROUND.to_owned()), Some(ink.unwrap_or_else(|| INK.to_owned())));
+        return (background.unwrap_or_else(|| BACKGROUND.to_owned()), Some(foreground.unwrap_or_else(|| FOREGROUND.to_owned())));
     }
-    (ink.unwrap_or_else(|| INK.to_owned()), ground.filter(|ground| ground != GROUND))
+    (foreground.unwrap_or_else(|| FOREGROUND.to_owned()), background.filter(|background| background != BACKGROUND))
 }
 
-fn hex(colour: Color) -> Option<String> {
-    let (red, green, blue) = match colour {
+fn hex(color: Color) -> Option<String> {
+    let (red, green, blue) = match color {
         Color::Rgb(red, green, blue) => (red, green, blue),
         Color::Black => (0, 0, 0),
         Color::Red | Color::LightRed => (0xE8, 0x70, 0x2A),
@@ -197,14 +198,14 @@ fn hex(colour: Color) -> Option<String> {
         Color::Magenta | Color::LightMagenta => (0xCC, 0x79, 0xA7),
         Color::Gray | Color::White => (0xD5, 0xDC, 0xE4),
         Color::DarkGray => (0x8A, 0x96, 0xA3),
-        Color::Indexed(index) => indexed(index),
+        Color::Indexed(index) => xterm_rgb(index),
         Color::Reset => return None,
     };
     Some(format!("#{red:02x}{green:02x}{blue:02x}"))
 }
 
 /// Returns the RGB value of a color in the xterm 256-color palette.
-fn indexed(index: u8) -> (u8, u8, u8) {
+fn xterm_rgb(index: u8) -> (u8, u8, u8) {
     match index {
         0..=15 => (0xD5, 0xDC, 0xE4),
         16..=231 => {
@@ -213,8 +214,8 @@ fn indexed(index: u8) -> (u8, u8, u8) {
             (level(index / 36), level(index / 6 % 6), level(index % 6))
         }
         232..=255 => {
-            let grey = 8 + 10 * (index - 232);
-            (grey, grey, grey)
+            let gray = 8 + 10 * (index - 232);
+            (gray, gray, gray)
         }
     }
 }

@@ -10,7 +10,7 @@ use tribunal::ids::{Offset, ProcessId, Step, TopicPartition};
 use tribunal::scenario::{FlowSpec, Layer, LessonSpec, Scenario};
 
 use super::Flow;
-use super::cast::{Cast, Lane};
+use super::participants::{Participants, PartitionRow};
 use super::steps::StepKind;
 
 /// The size at which records are drawn.
@@ -56,31 +56,31 @@ pub(super) struct GuidePosition {
 pub(super) struct LessonScript {
     pub lesson: LessonSpec,
     /// The stops at which the view shows the guide's text, in step order.
-    pub stops: Vec<GuidePosition>,
+    pub guide_steps: Vec<GuidePosition>,
     /// All stops. The text of a guide describes the unchanged scenario, but its layers also suit a run with other settings.
     selections: Vec<GuidePosition>,
     pub texts: Vec<String>,
 }
 
 impl LessonScript {
-    pub fn of(scenario: &Scenario, events: &[Event], with_guide: bool) -> Self {
+    pub fn from_scenario(scenario: &Scenario, events: &[Event], with_guide: bool) -> Self {
         let lesson = scenario.lesson();
         let steps = tribunal::guide::stop_steps(scenario, events).into_iter().enumerate();
-        let stop = |(index, step): (usize, Option<Step>)| {
+        let guide_step = |(index, step): (usize, Option<Step>)| {
             Some(GuidePosition { step: step?, index, flow: lesson.stops.get(index).cloned()? })
         };
-        let mut selections: Vec<GuidePosition> = steps.filter_map(stop).collect();
-        selections.sort_by_key(|stop| stop.step);
-        let stops = if with_guide { selections.clone() } else { Vec::new() };
-        Self { lesson, stops, selections, texts: scenario.guide.iter().map(|stop| stop.text.clone()).collect() }
+        let mut selections: Vec<GuidePosition> = steps.filter_map(guide_step).collect();
+        selections.sort_by_key(|guide_step| guide_step.step);
+        let guide_steps = if with_guide { selections.clone() } else { Vec::new() };
+        Self { lesson, guide_steps, selections, texts: scenario.guide.iter().map(|guide_step| guide_step.text.clone()).collect() }
     }
 
-    pub fn is_last(&self, stop: usize) -> bool {
-        self.stops.last().is_some_and(|last| last.index == stop)
+    pub fn is_last(&self, guide_step: usize) -> bool {
+        self.guide_steps.last().is_some_and(|last| last.index == guide_step)
     }
 
     fn selection(&self, step: Step) -> Option<&FlowSpec> {
-        Some(&self.selections.get(self.selections.partition_point(|stop| stop.step <= step).checked_sub(1)?)?.flow)
+        Some(&self.selections.get(self.selections.partition_point(|guide_step| guide_step.step <= step).checked_sub(1)?)?.flow)
     }
 
     fn layers(&self, step: Step) -> Option<&Vec<Layer>> {
@@ -92,22 +92,27 @@ impl LessonScript {
         self.layers(step).is_none_or(|layers| layers.contains(&layer))
     }
 
-    pub fn shows(&self, cast: &Cast, lane: usize, step: Step) -> bool {
+    pub fn is_visible(&self, participants: &Participants, partition_row: usize, step: Step) -> bool {
         let flow = self.selection(step).filter(|flow| flow.partitions.is_some()).unwrap_or(&self.lesson.flow);
-        cast.lanes.get(lane).is_some_and(|lane| selects(flow, lane))
+        participants.partition_rows.get(partition_row).is_some_and(|partition_row| selects(flow, partition_row))
     }
 
-    pub fn ever_shows(&self, cast: &Cast, lane: usize) -> bool {
-        let mut all =
-            self.selections.iter().map(|stop| &stop.flow).filter(|flow| flow.partitions.is_some()).chain([&self.lesson.flow]);
-        cast.lanes.get(lane).is_some_and(|lane| all.any(|flow| selects(flow, lane)))
+    pub fn is_ever_visible(&self, participants: &Participants, partition_row: usize) -> bool {
+        let mut all = self
+            .selections
+            .iter()
+            .map(|guide_step| &guide_step.flow)
+            .filter(|flow| flow.partitions.is_some())
+            .chain([&self.lesson.flow]);
+        participants.partition_rows.get(partition_row).is_some_and(|partition_row| all.any(|flow| selects(flow, partition_row)))
     }
 }
 
-fn selects(flow: &FlowSpec, lane: &Lane) -> bool {
-    let is_meant =
-        |(topic, index): &(String, Option<_>)| *topic == lane.topic && index.is_none_or(|index| index == lane.id.partition);
-    flow.partitions.as_ref().map_or(!lane.is_internal, |partitions| partitions.iter().any(is_meant))
+fn selects(flow: &FlowSpec, partition_row: &PartitionRow) -> bool {
+    let is_match = |(topic, index): &(String, Option<_>)| {
+        *topic == partition_row.topic && index.is_none_or(|index| index == partition_row.id.partition)
+    };
+    flow.partitions.as_ref().map_or(!partition_row.is_internal, |partitions| partitions.iter().any(is_match))
 }
 
 /// The layers and partitions at one step.
@@ -115,7 +120,7 @@ fn selects(flow: &FlowSpec, lane: &Lane) -> bool {
 pub(super) struct Focus {
     pub layers: BTreeSet<Layer>,
     /// The indexes of the partitions to show, if there is room for them.
-    pub lanes: Vec<usize>,
+    pub partition_rows: Vec<usize>,
     /// The partition that must be visible. If the replicas of all partitions do not fit, only this partition shows its replicas.
     pub main: usize,
 }
@@ -137,41 +142,44 @@ impl Flow {
     #[must_use]
     pub fn partitions(&self, step: Step, options: &FlowOptions) -> (Vec<TopicPartition>, Option<TopicPartition>) {
         let focus = self.focus(step, options);
-        let id = |lane: &usize| self.cast.lanes.get(*lane).map(|lane| lane.id);
-        (focus.lanes.iter().filter_map(id).collect(), id(&focus.main))
+        let id = |partition_row: &usize| self.participants.partition_rows.get(*partition_row).map(|partition_row| partition_row.id);
+        (focus.partition_rows.iter().filter_map(id).collect(), id(&focus.main))
     }
 
     pub(super) fn focus(&self, step: Step, options: &FlowOptions) -> Focus {
-        let cast = &self.cast;
-        let selected = options.selected.and_then(|partition| cast.lane_index(partition));
-        let is_shown = |lane: &usize| self.script.shows(cast, *lane, step) || Some(*lane) == selected;
-        let lanes: Vec<usize> = (0..cast.lanes.len()).filter(is_shown).collect();
-        let shown = || lanes.iter().filter_map(|lane| cast.lanes.get(*lane));
+        let participants = &self.participants;
+        let selected = options.selected.and_then(|partition| participants.partition_row_index(partition));
+        let is_shown =
+            |partition_row: &usize| self.script.is_visible(participants, *partition_row, step) || Some(*partition_row) == selected;
+        let partition_rows: Vec<usize> = (0..participants.partition_rows.len()).filter(is_shown).collect();
+        let visible = || partition_rows.iter().filter_map(|partition_row| participants.partition_rows.get(*partition_row));
         let past = self.steps.get(..self.steps.partition_point(|it| it.step <= step)).unwrap_or_default();
-        let recent = past.iter().rev().take(64).find_map(|it| cast.lane_index(it.partition?).filter(is_shown));
-        let written = lanes.iter().copied().find(|lane| cast.lanes.get(*lane).is_some_and(|lane| lane.records > 0));
-        let main = selected.or(recent).or(written).or(lanes.first().copied()).unwrap_or(0);
-        let has_share_groups = cast.readers.iter().any(|reader| reader.is_share_group);
+        let recent = past.iter().rev().take(64).find_map(|it| participants.partition_row_index(it.partition?).filter(is_shown));
+        let written = partition_rows.iter().copied().find(|partition_row| {
+            participants.partition_rows.get(*partition_row).is_some_and(|partition_row| partition_row.records > 0)
+        });
+        let main = selected.or(recent).or(written).or(partition_rows.first().copied()).unwrap_or(0);
+        let has_share_groups = participants.subscribers.iter().any(|subscriber| subscriber.is_share_group);
         let layers: BTreeSet<Layer> = match self.script.layers(step) {
             Some(layers) => layers.iter().copied().collect(),
             // A fixed set of layers keeps the rows in place, because the steps of a live run cannot be foreseen.
             None if self.is_live => {
-                let transactions = shown().any(|lane| lane.has_transactions).then_some(Layer::Transactions);
+                let transactions = visible().any(|partition_row| partition_row.has_transactions).then_some(Layer::Transactions);
                 transactions.into_iter().chain(has_share_groups.then_some(Layer::Share)).chain([Layer::Group]).collect()
             }
             None => {
                 let current = past.last().map_or(StepKind::Opening, |it| it.kind);
                 let needed = [
-                    (Layer::Replicas, lanes.len() == 1 && shown().any(|lane| lane.brokers.len() > 1)),
-                    (Layer::Time, self.history.has_wrong_clocks && self.is_light),
-                    (Layer::Keys, self.is_light && shown().any(|lane| lane.is_compacted)),
-                    (Layer::Transactions, shown().any(|lane| lane.has_transactions)),
+                    (Layer::Replicas, partition_rows.len() == 1 && visible().any(|partition_row| partition_row.brokers.len() > 1)),
+                    (Layer::Time, self.history.has_clock_skew && self.is_low_traffic),
+                    (Layer::Keys, self.is_low_traffic && visible().any(|partition_row| partition_row.is_compacted)),
+                    (Layer::Transactions, visible().any(|partition_row| partition_row.has_transactions)),
                     (Layer::Share, has_share_groups),
                     (current.layer(), true),
                 ];
                 needed.into_iter().filter_map(|(layer, is_needed)| is_needed.then_some(layer)).collect()
             }
         };
-        Focus { layers: layers.symmetric_difference(&options.toggled).copied().collect(), lanes, main }
+        Focus { layers: layers.symmetric_difference(&options.toggled).copied().collect(), partition_rows, main }
     }
 }

@@ -277,25 +277,25 @@ impl FlowFrame {
             }
         }
         texts.sort_unstable();
-        let rows = texts.chunk_by(|one, other| one.0 == other.0);
+        let rows = texts.chunk_by(|a, b| a.0 == b.0);
         rows.map(|row| row.iter().map(|(.., text)| *text).collect::<Vec<_>>().join(", ")).collect::<Vec<_>>().join(". ")
     }
 }
 
 /// Returns the point at the given distance along a path, measured in thousandths of the path's length.
 #[must_use]
-pub fn along<T: Copy + Default + Into<i64> + TryFrom<i64>>(path: &[(T, T)], thousandths: i64) -> (T, T) {
-    let wide = |(x, y): &(T, T)| ((*x).into(), (*y).into());
+pub fn point_along<T: Copy + Default + Into<i64> + TryFrom<i64>>(path: &[(T, T)], thousandths: i64) -> (T, T) {
+    let widen = |(x, y): &(T, T)| ((*x).into(), (*y).into());
     let length = |from: (i64, i64), to: (i64, i64)| ((to.0 - from.0).pow(2) + (to.1 - from.1).pow(2)).isqrt();
-    let legs = || path.iter().map(wide).zip(path.iter().map(wide).skip(1));
-    let mut left = legs().map(|(from, to)| length(from, to)).sum::<i64>() * thousandths / 1_000;
-    for (from, to) in legs() {
-        let long = length(from, to);
-        if left <= long && long > 0 {
-            let between = |from: i64, to: i64| T::try_from(from + (to - from) * left / long).unwrap_or_default();
-            return (between(from.0, to.0), between(from.1, to.1));
+    let segments = || path.iter().map(widen).zip(path.iter().map(widen).skip(1));
+    let mut left = segments().map(|(from, to)| length(from, to)).sum::<i64>() * thousandths / 1_000;
+    for (from, to) in segments() {
+        let segment_length = length(from, to);
+        if left <= segment_length && segment_length > 0 {
+            let interpolate = |from: i64, to: i64| T::try_from(from + (to - from) * left / segment_length).unwrap_or_default();
+            return (interpolate(from.0, to.0), interpolate(from.1, to.1));
         }
-        left -= long;
+        left -= segment_length;
     }
     path.last().copied().unwrap_or_default()
 }

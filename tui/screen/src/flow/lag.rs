@@ -8,48 +8,48 @@ use tribunal::ids::Step;
 use tribunal::trace::View;
 use tribunal::trace::view::PartitionView;
 
-use super::cast::{Cast, Subscriber};
-use super::history::{History, Track};
+use super::history::{ConsumerProgress, History};
+use super::participants::{Participants, Subscriber};
 
 impl History {
     /// Returns the lag of a consumer or a group in one partition.
-    pub fn lag(&self, cast: &Cast, view: &View, (reader, lane): (usize, usize), step: Step) -> u64 {
-        let partition = cast.lanes.get(lane).and_then(|lane| view.partition(lane.id));
-        let known = cast.readers.get(reader).zip(partition);
-        known.map_or(0, |(known, partition)| self.lag_in(known, partition, self.tracks.get(&(reader, lane)), step))
+    pub fn lag(&self, participants: &Participants, view: &View, (subscriber, partition_row): (usize, usize), step: Step) -> u64 {
+        let partition = participants.partition_rows.get(partition_row).and_then(|partition_row| view.partition(partition_row.id));
+        let entry = participants.subscribers.get(subscriber).zip(partition);
+        entry.map_or(0, |(entry, partition)| self.lag_in(entry, partition, self.tracks.get(&(subscriber, partition_row)), step))
     }
 
     /// Returns the lag of a consumer or a group in all of its partitions.
-    pub fn total_lag(&self, cast: &Cast, view: &View, reader: usize, step: Step) -> u64 {
-        let Some(known) = cast.readers.get(reader) else { return 0 };
+    pub fn total_lag(&self, participants: &Participants, view: &View, subscriber: usize, step: Step) -> u64 {
+        let Some(entry) = participants.subscribers.get(subscriber) else { return 0 };
         // All three sequences are sorted by partition. Searching for each of thousands of partitions would take most of a frame's time.
         let mut partitions = view.partitions().peekable();
-        let mut tracks = self.tracks.range((reader, 0)..=(reader, usize::MAX)).peekable();
-        let of_lane = |index: &usize| {
-            let id = cast.lanes.get(*index)?.id;
+        let mut tracks = self.tracks.range((subscriber, 0)..=(subscriber, usize::MAX)).peekable();
+        let partition_lag = |index: &usize| {
+            let id = participants.partition_rows.get(*index)?.id;
             while partitions.next_if(|partition| partition.partition < id).is_some() {}
-            while tracks.next_if(|((_, lane), _)| lane < index).is_some() {}
-            let track = tracks.next_if(|((_, lane), _)| lane == index).map(|(_, track)| track);
-            Some(self.lag_in(known, partitions.next_if(|partition| partition.partition == id)?, track, step))
+            while tracks.next_if(|((_, partition_row), _)| partition_row < index).is_some() {}
+            let track = tracks.next_if(|((_, partition_row), _)| partition_row == index).map(|(_, track)| track);
+            Some(self.lag_in(entry, partitions.next_if(|partition| partition.partition == id)?, track, step))
         };
-        known.lanes.iter().filter_map(of_lane).sum()
+        entry.partition_rows.iter().filter_map(partition_lag).sum()
     }
 
-    fn lag_in(&self, reader: &Subscriber, partition: &PartitionView, track: Option<&Track>, step: Step) -> u64 {
-        if !reader.is_share_group {
-            return consumer_lag(reader, partition, track, step);
+    fn lag_in(&self, subscriber: &Subscriber, partition: &PartitionView, track: Option<&ConsumerProgress>, step: Step) -> u64 {
+        if !subscriber.is_share_group {
+            return consumer_lag(subscriber, partition, track, step);
         }
         // The start offset is unknown until a leader has applied `share.auto.offset.reset`.
-        let known = self.share_track(reader, partition.partition).and_then(|track| Some((track, track.start.at(step)?)));
-        known.map_or(0, |(track, start)| {
+        let share_track = self.share_track(subscriber, partition.partition).and_then(|track| Some((track, track.start.at(step)?)));
+        share_track.map_or(0, |(track, start)| {
             let finished = track.window(step).filter(|(_, delivery)| !delivery.is_open()).count() as u64;
             partition.committed_end().0.saturating_sub(start.0 + finished)
         })
     }
 }
 
-fn consumer_lag(reader: &Subscriber, partition: &PartitionView, track: Option<&Track>, step: Step) -> u64 {
-    let committed = reader.group().and_then(|group| partition.committed_by(group));
+fn consumer_lag(subscriber: &Subscriber, partition: &PartitionView, track: Option<&ConsumerProgress>, step: Step) -> u64 {
+    let committed = subscriber.group().and_then(|group| partition.committed_by(group));
     let position = || track.and_then(|track| if track.commits { track.floor.at(step) } else { track.position.at(step) }).copied();
     partition.committed_end().0.saturating_sub(committed.or_else(position).unwrap_or_else(|| partition.start()).0)
 }

@@ -16,8 +16,8 @@ use tribunal::scenario::{ProducerSpec, Scenario};
 use tribunal::time::{Duration, Instant};
 use tribunal::trace::View;
 
-use super::cast::FlowProducer;
-use super::history::{BuilderState, Consumption, HistoryBuilder, SLOW};
+use super::history::{BuilderState, Consumption, HistoryBuilder, SLOW_ACK};
+use super::participants::FlowProducer;
 use super::steps::{StepInputs, merge};
 use super::{Flow, FlowFrame, FlowOptions, FlowStep, StepKind};
 
@@ -26,7 +26,7 @@ const WINDOW: Duration = Duration::from_secs(12);
 /// The time for which events are kept if the longer window has more than [`EVENTS_MAX`] events.
 const WINDOW_MIN: Duration = Duration::from_secs(4);
 const EVENTS_MAX: usize = 40_000;
-const STEPS_KEPT: usize = 1_000;
+const STEPS_RETAINED: usize = 1_000;
 /// A producer that has sent more records than this in the last two seconds gets summaries instead of a step for each record.
 const BUSY_SENDS: usize = 12;
 /// The time without any step after which the traffic is summarized.
@@ -65,7 +65,7 @@ pub struct LiveFlow {
     /// The first event that has not been classified.
     unclassified: Step,
     /// The time before which events are part of the cluster's setup and form no steps.
-    opening: Instant,
+    start_time: Instant,
     end: Instant,
     scenario: Option<Arc<Scenario>>,
     /// The displayed name of each client whose name in the scenario differs from it.
@@ -76,18 +76,18 @@ impl LiveFlow {
     /// The age at which a step becomes final.
     pub const DELAY: Duration = Duration::from_secs(1);
 
-    /// Creates the index of a run without events. The first step follows `opening`.
+    /// Creates the index of a run without events. The first step follows `start_time`.
     #[must_use]
-    pub fn new(opening: Instant) -> Self {
+    pub fn new(start_time: Instant) -> Self {
         Self {
-            flow: Flow { is_light: true, is_live: true, ..Flow::default() },
+            flow: Flow { is_low_traffic: true, is_live: true, ..Flow::default() },
             state: BuilderState::default(),
             events: Vec::new(),
             views: VecDeque::new(),
             captions: Vec::new(),
             open: Vec::new(),
             unclassified: Step(0),
-            opening,
+            start_time,
             end: Instant::ZERO,
             scenario: None,
             aliases: Arc::default(),
@@ -98,9 +98,9 @@ impl LiveFlow {
     /// names that are displayed.
     pub fn set_scenario(&mut self, scenario: Arc<Scenario>, aliases: BTreeMap<String, String>) {
         self.flow.regions.clone_from(&scenario.geography.regions);
-        self.flow.read_committed = scenario.promises().read_committed;
+        self.flow.read_committed = scenario.guarantees().read_committed;
         (self.scenario, self.aliases) = (Some(scenario), Arc::new(aliases));
-        self.name_all();
+        self.apply_aliases();
     }
 
     /// Declares that a correct clock is `offset_ms` ahead of an ordinary simulated run. Call this before adding any event.
@@ -113,7 +113,7 @@ impl LiveFlow {
         self.flow.names.set_process(process, name);
     }
 
-    fn name_all(&mut self) {
+    fn apply_aliases(&mut self) {
         let Some(scenario) = &self.scenario else { return };
         for (process, name) in scenario.processes() {
             self.flow.names.set_process(process, self.aliases.get(&name).cloned().unwrap_or(name));
@@ -123,73 +123,82 @@ impl LiveFlow {
 
     /// Adds the next events, which must be all events up to the time `end`.
     pub fn extend(&mut self, batch: impl IntoIterator<Item = Event>, end: Instant) {
-        let known = self.events.len();
+        let old_len = self.events.len();
         self.events.extend(batch);
         self.end = end;
         self.views.push_back(self.state.view.clone());
-        self.events.iter().skip(known).for_each(|event| self.flow.names.observe(event));
-        if known == 0 {
-            self.name_all();
+        self.events.iter().skip(old_len).for_each(|event| self.flow.names.observe(event));
+        if old_len == 0 {
+            self.apply_aliases();
         }
-        let (Flow { cast, history, names, .. }, new) = (&mut self.flow, self.events.get(known..).unwrap_or_default());
-        if let Some(moved) = cast.add_lanes(new, names) {
+        let (Flow { participants, history, names, .. }, new) = (&mut self.flow, self.events.get(old_len..).unwrap_or_default());
+        if let Some(new_indexes) = participants.add_partition_rows(new, names) {
             let tracks = std::mem::take(&mut history.tracks).into_iter();
-            history.tracks = tracks.filter_map(|((reader, lane), track)| Some(((reader, *moved.get(lane)?), track))).collect();
+            history.tracks = tracks
+                .filter_map(|((subscriber, partition_row), track)| Some(((subscriber, *new_indexes.get(partition_row)?), track)))
+                .collect();
         }
-        cast.observe(new, names);
+        participants.observe(new, names);
         self.add_declared();
-        let (Flow { cast, history, .. }, new) = (&mut self.flow, self.events.get(known..).unwrap_or_default());
-        history.consumption.resize_with(cast.readers.len(), Consumption::default);
-        let mut builder = HistoryBuilder { history, state: &mut self.state, events: &self.events, cast };
+        let (Flow { participants, history, .. }, new) = (&mut self.flow, self.events.get(old_len..).unwrap_or_default());
+        history.consumption.resize_with(participants.subscribers.len(), Consumption::default);
+        let mut builder = HistoryBuilder { history, state: &mut self.state, events: &self.events, participants };
         new.iter().for_each(|event| builder.add(event));
         self.classify();
         self.finish_steps();
-        self.forget();
+        self.evict_old();
     }
 
     /// Adds what the scenario says about its clients, which a whole run would reveal only through later events.
     fn add_declared(&mut self) {
-        let (Some(scenario), Flow { cast, names, .. }) = (&self.scenario, &mut self.flow) else { return };
+        let (Some(scenario), Flow { participants, names, .. }) = (&self.scenario, &mut self.flow) else { return };
         for ProducerSpec { setup, .. } in &scenario.producers {
-            let lanes = cast.lanes.iter().enumerate();
-            let lanes =
-                lanes.filter(|(_, it)| it.topic == setup.topic && setup.partition.is_none_or(|only| only == it.id.partition));
-            let (process, lanes) = (setup.process, lanes.map(|(index, _)| index).collect());
-            match cast.producers.iter_mut().find(|known| known.process == process) {
-                Some(known) => known.lanes = lanes,
+            let partition_rows = participants.partition_rows.iter().enumerate();
+            let partition_rows = partition_rows
+                .filter(|(_, it)| it.topic == setup.topic && setup.partition.is_none_or(|only| only == it.id.partition));
+            let (process, partition_rows) = (setup.process, partition_rows.map(|(index, _)| index).collect());
+            match participants.producers.iter_mut().find(|existing| existing.process == process) {
+                Some(existing) => existing.partition_rows = partition_rows,
                 None => {
                     let name = names.process(process).into_owned();
-                    cast.producers.push(FlowProducer { process, name, acks: setup.config.acks, lanes });
+                    participants.producers.push(FlowProducer { process, name, acks: setup.config.acks, partition_rows });
                 }
             }
         }
         for setup in scenario.consumers.iter().map(|consumer| &consumer.setup) {
             let reports = setup.config.group_id.is_some() || setup.application != ApplicationSetup::default();
-            cast.readers.iter_mut().filter(|it| it.members.contains(&setup.process)).for_each(|it| it.processes |= reports);
+            participants
+                .subscribers
+                .iter_mut()
+                .filter(|it| it.members.contains(&setup.process))
+                .for_each(|it| it.reports_processing |= reports);
         }
-        for client in cast.clients.values_mut() {
+        for client in participants.clients.values_mut() {
             self.aliases.get(client.as_str()).into_iter().for_each(|alias| *client = Arc::new(alias.clone()));
         }
     }
 
     /// Turns the events that are old enough into open steps. A send is a step only if it is slow, which takes time to find out.
     fn classify(&mut self) {
-        let Flow { cast, history, script, .. } = &self.flow;
-        let inputs = StepInputs { events: &self.events, cast, history, script, violations: &[], budget: None };
+        let Flow { participants, history, script, .. } = &self.flow;
+        let inputs = StepInputs { events: &self.events, participants, history, script, violations: &[], budget: None };
         let (losses, busy) = (inputs.losses(), self.busy_producers());
         let is_busy = |digest| history.sent.get(digest).is_none_or(|sent| busy.contains(&sent.producer));
-        for event in split_at_step(&self.events, self.unclassified).1.iter().take_while(|event| self.end.since(event.at) >= SLOW) {
+        for event in
+            split_at_step(&self.events, self.unclassified).1.iter().take_while(|event| self.end.since(event.at) >= SLOW_ACK)
+        {
             self.unclassified = event.step.next();
             // An operator's command can fail long after it was given, for example while the controller is down.
             let has_failed = matches!(event.fact, Fact::Client(ClientFact::AdminAnswered { code: Some(_), .. }));
             let failure = || has_failed.then(|| FlowStep::new(event, StepKind::Error));
-            let Some(step) = inputs.loss_or_other(event, &losses).or_else(failure).filter(|_| event.at >= self.opening) else {
+            let Some(step) = inputs.classify_with_losses(event, &losses).or_else(failure).filter(|_| event.at >= self.start_time)
+            else {
                 continue;
             };
             let is_routine = match &event.fact {
                 _ if !step.kind.is_traffic() => false,
                 // Under load, only the first of several remarks in a row gets a step.
-                _ if step.remark.is_some() => {
+                _ if step.anomaly.is_some() => {
                     let mut recent = self.open.iter().chain(self.flow.steps.iter().rev().take(4));
                     !busy.is_empty() && recent.any(|it| it.class() == step.class() && event.at.since(it.at) < SUMMARY_GAP)
                 }
@@ -229,15 +238,16 @@ impl LiveFlow {
             let has_traffic = || self.flow.history.written.values().any(|total| total.total(event.step) > total.total(last.step));
             let is_due = event.at.since(last.at) >= SUMMARY_GAP && self.open.is_empty() && has_traffic();
             done.extend(is_due.then(|| FlowStep::pause(event, StepKind::Summary)));
-        } else if self.flow.steps.is_empty() && until >= self.opening {
-            let first = self.last_event_by(Instant(self.opening.0.saturating_sub(1)));
+        } else if self.flow.steps.is_empty() && until >= self.start_time {
+            let first = self.last_event_by(Instant(self.start_time.0.saturating_sub(1)));
             done.splice(..0, first.map(|event| FlowStep::pause(event, StepKind::Opening)));
         }
         let mut done = done.into_iter().peekable();
         while let Some(mut step) = done.next() {
-            let Flow { cast, history, script, .. } = &self.flow;
+            let Flow { participants, history, script, .. } = &self.flow;
             let next = done.peek().or(self.open.first()).map_or(self.unclassified, |next| next.step);
-            StepInputs { events: &self.events, cast, history, script, violations: &[], budget: None }.settle(&mut step, next);
+            StepInputs { events: &self.events, participants, history, script, violations: &[], budget: None }
+                .choose_displayed_state(&mut step, next);
             let view = self.view_at(step.shown).unwrap_or_else(|| self.state.view.clone());
             let is_opening = step.kind == StepKind::Opening;
             self.flow.steps.push(step);
@@ -247,7 +257,7 @@ impl LiveFlow {
     }
 
     /// Drops old events and steps. The work is done for many batches at once.
-    fn forget(&mut self) {
+    fn evict_old(&mut self) {
         let window = if self.events.len() > EVENTS_MAX { WINDOW_MIN } else { WINDOW };
         if self.views.front().is_none_or(|first| self.end.since(first.at()).0 < window.0 + window.0 / 4) {
             return;
@@ -257,8 +267,8 @@ impl LiveFlow {
         }
         let Some((first, step)) = self.views.front().and_then(|first| Some((first, first.step()?))) else { return };
         self.events.drain(..split_at_step(&self.events, step).0.len());
-        self.flow.history.forget(step);
-        let old = self.flow.steps.len().saturating_sub(STEPS_KEPT);
+        self.flow.history.evict_before(step);
+        let old = self.flow.steps.len().saturating_sub(STEPS_RETAINED);
         self.flow.steps.drain(..old);
         self.captions.drain(..old);
         // A broker that no longer has a replica needs no row.
@@ -267,9 +277,11 @@ impl LiveFlow {
             _ => None,
         });
         let changed: BTreeSet<_> = changed.collect();
-        for lane in self.flow.cast.lanes.iter_mut().filter(|lane| !changed.contains(&lane.id)) {
-            let facts = first.partition(lane.id).and_then(|partition| partition.committed.as_ref());
-            facts.into_iter().for_each(|facts| lane.brokers = facts.replicas.iter().copied().collect());
+        for partition_row in
+            self.flow.participants.partition_rows.iter_mut().filter(|partition_row| !changed.contains(&partition_row.id))
+        {
+            let metadata = first.partition(partition_row.id).and_then(|partition| partition.committed.as_ref());
+            metadata.into_iter().for_each(|metadata| partition_row.brokers = metadata.replicas.iter().copied().collect());
         }
     }
 
@@ -281,7 +293,7 @@ impl LiveFlow {
 
     /// Returns the earliest time that can still be shown.
     #[must_use]
-    pub fn kept_from(&self) -> Instant {
+    pub fn retained_from(&self) -> Instant {
         self.events.first().map_or(Instant::ZERO, |first| first.at)
     }
 
@@ -339,16 +351,16 @@ impl LiveFlow {
     #[must_use]
     pub fn totals(&self, view: &View) -> Totals {
         let (history, step) = (&self.flow.history, view.step().unwrap_or_default());
-        let sending = || history.sending.values().filter_map(|sending| sending.at(step));
+        let send_state = || history.send_state.values().filter_map(|send_state| send_state.at(step));
         Totals {
-            acknowledged: sending().map(|it| it.acknowledged).sum(),
+            acknowledged: send_state().map(|it| it.acknowledged).sum(),
             // A loss stays a loss while its partition is offline, and after retention has passed its offset.
             lost: history.losses.values().map(|losses| losses.until(step).len() as u64).sum(),
             duplicates: history.duplicates.values().filter(|since| **since <= step).count() as u64,
             repeated: history.consumption.iter().map(|it| it.repeated.total(step)).sum(),
             skipped: history.consumption.iter().map(|it| it.skipped.total(step)).sum(),
-            failed: sending().map(|it| it.failed).sum(),
-            waited: sending().filter_map(|it| it.waits_since).map(|since| view.at().since(since)).max().unwrap_or_default(),
+            failed: send_state().map(|it| it.failed).sum(),
+            waited: send_state().filter_map(|it| it.pending_since).map(|since| view.at().since(since)).max().unwrap_or_default(),
         }
     }
 }

@@ -13,7 +13,6 @@
 //! Invariant: the time that a frame takes depends on its size and on the number of partitions, but not on the length of the run.
 
 mod caption;
-mod cast;
 mod draw;
 mod focus;
 mod frame;
@@ -21,11 +20,12 @@ mod history;
 mod lag;
 mod layout;
 mod live;
+mod participants;
+mod phrases;
 mod scale;
 mod steps;
 #[cfg(test)]
 mod tests;
-mod words;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -34,12 +34,14 @@ use tribunal::ids::{ProcessId, Step};
 use tribunal::scenario::{Region, Scenario};
 use tribunal::trace::View;
 
-use cast::Cast;
 use focus::LessonScript;
 pub use focus::{CellSize, FlowOptions};
-pub use frame::{ArrowState, CardKind, Fill, FlowFrame, GridPoint, Item, Marker, Move, RecordState, Shape, Target, Tone, along};
+pub use frame::{
+    ArrowState, CardKind, Fill, FlowFrame, GridPoint, Item, Marker, Move, RecordState, Shape, Target, Tone, point_along,
+};
 use history::History;
 pub use live::{LiveFlow, Totals};
+use participants::Participants;
 pub use steps::{FlowStep, StepKind};
 
 /// The maximum number of steps in a lesson or an animation, unless the guide alone has more stops.
@@ -64,16 +66,16 @@ pub struct FlowInput<'a> {
 #[derive(Clone, Debug, Default)]
 pub struct Flow {
     names: Names,
-    cast: Cast,
+    participants: Participants,
     history: History,
     script: LessonScript,
     steps: Vec<FlowStep>,
     /// Whether the run has so few records that each of them is shown and named.
-    is_light: bool,
+    is_low_traffic: bool,
     /// Whether the run is still in progress (see [`LiveFlow`]).
     is_live: bool,
     /// The scenario's description, or an empty string if it does not apply to this run.
-    story: String,
+    description: String,
     violations: BTreeMap<Step, (String, String)>,
     regions: Vec<Region>,
     read_committed: BTreeSet<ProcessId>,
@@ -83,23 +85,30 @@ impl Flow {
     #[must_use]
     pub fn new(input: FlowInput<'_>) -> Self {
         let FlowInput { events, names, scenario, is_as_written, .. } = input;
-        let cast = Cast::of(events, names);
-        let history = History::of(events, &cast, names);
-        let script = scenario.map(|scenario| LessonScript::of(scenario, events, is_as_written)).unwrap_or_default();
+        let participants = Participants::from_events(events, names);
+        let history = History::from_events(events, &participants, names);
+        let script = scenario.map(|scenario| LessonScript::from_scenario(scenario, events, is_as_written)).unwrap_or_default();
         let is_lesson = !script.texts.is_empty() || !script.lesson.title.is_empty();
         let violations: Vec<Step> = input.violations.iter().map(|(step, _)| *step).collect();
         let budget = (is_lesson || input.is_brief).then_some(STEPS_MAX);
-        let source = steps::StepInputs { events, cast: &cast, history: &history, script: &script, violations: &violations, budget };
+        let source = steps::StepInputs {
+            events,
+            participants: &participants,
+            history: &history,
+            script: &script,
+            violations: &violations,
+            budget,
+        };
         Self {
             names: names.clone(),
             steps: source.steps(),
-            is_light: source.is_light(),
+            is_low_traffic: source.is_low_traffic(),
             is_live: false,
-            story: scenario.filter(|_| is_as_written).map(|scenario| scenario.story.clone()).unwrap_or_default(),
+            description: scenario.filter(|_| is_as_written).map(|scenario| scenario.story.clone()).unwrap_or_default(),
             violations: input.violations.iter().rev().cloned().collect(),
             regions: scenario.map(|scenario| scenario.geography.regions.clone()).unwrap_or_default(),
-            read_committed: scenario.map(|scenario| scenario.promises().read_committed).unwrap_or_default(),
-            cast,
+            read_committed: scenario.map(|scenario| scenario.guarantees().read_committed).unwrap_or_default(),
+            participants,
             history,
             script,
         }
@@ -126,12 +135,13 @@ impl Flow {
     /// Returns whether the run has no topic apart from internal ones, so that the view has nothing to draw by default.
     #[must_use]
     pub fn is_empty(&self) -> bool {
-        self.cast.lanes.iter().all(|lane| lane.is_internal)
+        self.participants.partition_rows.iter().all(|partition_row| partition_row.is_internal)
     }
 
     /// Returns the number of partitions that a group has revoked since the first step, which excludes the group's startup.
-    fn revoked(&self, reader: usize, step: Step) -> u64 {
-        let (first, totals) = (self.steps.first().map_or(step, |first| first.step.min(step)), self.history.consumption.get(reader));
+    fn revoked(&self, subscriber: usize, step: Step) -> u64 {
+        let (first, totals) =
+            (self.steps.first().map_or(step, |first| first.step.min(step)), self.history.consumption.get(subscriber));
         totals.filter(|_| !self.is_live).map_or(0, |totals| totals.revoked.total(step) - totals.revoked.total(first))
     }
 
@@ -147,3 +157,7 @@ impl Flow {
         caption::caption(self, events, view, index)
     }
 }
+
+// These former names remain available for existing programs.
+#[doc(hidden)]
+pub use self::point_along as along;

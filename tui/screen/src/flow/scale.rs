@@ -5,17 +5,17 @@ use tribunal::scenario::Layer;
 use tribunal::trace::view::ReplicaView;
 
 use super::Flow;
-use super::cast::{Lane, columns};
 use super::focus::{CellSize, Focus};
+use super::participants::{PartitionRow, columns};
 
 /// The number of characters in a time of day.
-const TIMESTAMP: i32 = 8;
+const TIMESTAMP_WIDTH: i32 = 8;
 /// The number of characters in the word `commit`.
-const MARKER_WORD: i32 = 6;
+const MARKER_WIDTH: i32 = 6;
 /// The minimum width of a cell in a live run.
-const LIVE_CELL: i32 = 5;
+const LIVE_CELL_WIDTH: i32 = 5;
 /// The number of columns for a run of removed records that is collapsed into one slot.
-const COLLAPSED: i32 = 1;
+const COLLAPSED_WIDTH: i32 = 1;
 /// The maximum number of offsets that are examined to fill a window, which bounds the time for a long run of removed records.
 const EXAMINED_MAX: usize = 2_048;
 
@@ -40,33 +40,39 @@ pub(super) enum Detail {
 }
 
 impl Detail {
-    pub fn of(flow: &Flow, focus: &Focus, lanes: &[&Lane]) -> Self {
+    pub fn choose(flow: &Flow, focus: &Focus, partition_rows: &[&PartitionRow]) -> Self {
         match () {
-            () if focus.has(Layer::Time) && lanes.iter().any(|lane| lane.has_deletions) => Self::SegmentAges,
-            () if focus.has(Layer::Time) && flow.is_light => Self::Timestamps,
-            () if focus.has(Layer::Keys) || (focus.has(Layer::Transactions) && flow.is_light) => Self::Values,
+            () if focus.has(Layer::Time) && partition_rows.iter().any(|partition_row| partition_row.has_deletions) => {
+                Self::SegmentAges
+            }
+            () if focus.has(Layer::Time) && flow.is_low_traffic => Self::Timestamps,
+            () if focus.has(Layer::Keys) || (focus.has(Layer::Transactions) && flow.is_low_traffic) => Self::Values,
             () => Self::None,
         }
     }
 }
 
 impl Cells {
-    /// Chooses the largest cells at which every log fits in `room` columns at its greatest length.
-    pub fn choose(lanes: &[&Lane], detail: Detail, (size, has_losses): (CellSize, bool), room: i32) -> Self {
-        let most = |of: fn(&Lane) -> i32| lanes.iter().map(|lane| of(lane)).max().unwrap_or(1);
-        let end = lanes.iter().map(|lane| lane.end).max().unwrap_or(0).max(1);
-        let below = match detail {
-            Detail::Values => most(|lane| lane.value_width),
-            Detail::Timestamps => TIMESTAMP,
+    /// Chooses the largest cells at which every log fits in `available` columns at its greatest length.
+    pub fn choose(partition_rows: &[&PartitionRow], detail: Detail, (size, has_losses): (CellSize, bool), available: i32) -> Self {
+        let max = |measure: fn(&PartitionRow) -> i32| {
+            partition_rows.iter().map(|partition_row| measure(partition_row)).max().unwrap_or(1)
+        };
+        let end = partition_rows.iter().map(|partition_row| partition_row.end).max().unwrap_or(0).max(1);
+        let detail_width = match detail {
+            Detail::Values => max(|partition_row| partition_row.value_width),
+            Detail::Timestamps => TIMESTAMP_WIDTH,
             Detail::None | Detail::SegmentAges => 1,
         };
-        let (key, digits) = (most(|lane| lane.key_width), columns(end.to_string().len()));
+        let (key, digits) = (max(|partition_row| partition_row.key_width), columns(end.to_string().len()));
         // Lost and transactional records need a sign next to the key, so that their state does not depend on color.
-        let sign = i32::from(has_losses || lanes.iter().any(|lane| lane.has_transactions));
-        let keys = |padding: i32, marker: i32| Self::Keys { width: (key + padding).max(below).max(digits), marker };
-        let fits = |cells: &Self| lanes.iter().all(|lane| cells.length(lane) <= u64::try_from(room).unwrap_or(0));
+        let glyph_width = i32::from(has_losses || partition_rows.iter().any(|partition_row| partition_row.has_transactions));
+        let keys = |padding: i32, marker: i32| Self::Keys { width: (key + padding).max(detail_width).max(digits), marker };
+        let fits = |cells: &Self| {
+            partition_rows.iter().all(|partition_row| cells.length(partition_row) <= u64::try_from(available).unwrap_or(0))
+        };
         let mut preferred =
-            [keys(4, MARKER_WORD), keys(2, MARKER_WORD), keys(1, MARKER_WORD), keys(1, 1), keys(sign, 1)].into_iter();
+            [keys(4, MARKER_WIDTH), keys(2, MARKER_WIDTH), keys(1, MARKER_WIDTH), keys(1, 1), keys(glyph_width, 1)].into_iter();
         let mut squares = [3, 2, 1].into_iter().map(|width| Self::Squares { width });
         match size {
             CellSize::Keys => preferred.find(fits).unwrap_or(keys(2, 1)),
@@ -74,35 +80,37 @@ impl Cells {
             CellSize::Bar => Self::Bar { end },
             // Values and timestamps need wide cells, so a long log shows only its end.
             CellSize::Fitting if matches!(detail, Detail::Values | Detail::Timestamps) => {
-                preferred.find(fits).unwrap_or(keys(sign, 1))
+                preferred.find(fits).unwrap_or(keys(glyph_width, 1))
             }
             CellSize::Fitting => preferred.chain(squares).find(fits).unwrap_or(Self::Bar { end }),
         }
     }
 
     /// Returns cells that show the keys and keep their width while the logs grow. A long log shows only its end.
-    pub fn of_live_run(lanes: &[&Lane]) -> Self {
-        let needed = lanes.iter().map(|lane| (lane.key_width + 2).max(columns(lane.end.to_string().len())));
-        Self::Keys { width: needed.max().unwrap_or(0).max(LIVE_CELL), marker: MARKER_WORD }
+    pub fn for_live_run(partition_rows: &[&PartitionRow]) -> Self {
+        let needed = partition_rows
+            .iter()
+            .map(|partition_row| (partition_row.key_width + 2).max(columns(partition_row.end.to_string().len())));
+        Self::Keys { width: needed.max().unwrap_or(0).max(LIVE_CELL_WIDTH), marker: MARKER_WIDTH }
     }
 
-    fn width_at(self, lane: &Lane, offset: Offset) -> i32 {
+    fn width_at(self, partition_row: &PartitionRow, offset: Offset) -> i32 {
         match self {
-            Self::Keys { marker, .. } if lane.markers.contains(&offset) => marker,
+            Self::Keys { marker, .. } if partition_row.markers.contains(&offset) => marker,
             Self::Keys { width, .. } | Self::Squares { width } => width,
             Self::Bar { .. } => 0,
         }
     }
 
     /// Returns the number of columns that a whole log needs, including the marker at its end.
-    pub fn length(self, lane: &Lane) -> u64 {
+    pub fn length(self, partition_row: &PartitionRow) -> u64 {
         let slots = |count: u64, width: i32| count.saturating_mul(u64::try_from(width + 1).unwrap_or(1));
-        let markers = lane.markers.len() as u64;
+        let markers = partition_row.markers.len() as u64;
         match self {
             Self::Keys { width, marker } => {
-                slots(lane.end.saturating_sub(markers), width).saturating_add(slots(markers, marker) + 1)
+                slots(partition_row.end.saturating_sub(markers), width).saturating_add(slots(markers, marker) + 1)
             }
-            Self::Squares { width } => slots(lane.end, width).saturating_add(1),
+            Self::Squares { width } => slots(partition_row.end, width).saturating_add(1),
             Self::Bar { .. } => u64::MAX,
         }
     }
@@ -122,7 +130,7 @@ pub(super) struct RecordColumns {
 pub(super) struct Scale {
     cells: Cells,
     x: i32,
-    room: i32,
+    available: i32,
     pub slots: Vec<RecordColumns>,
     /// The offset after the last slot.
     end: Offset,
@@ -132,18 +140,18 @@ impl Scale {
     /// Lays out the offsets below `end`. If they do not all fit, the scale shows as many as it can before `last_shown`.
     pub fn new(
         cells: Cells,
-        (x, room): (i32, i32),
-        lane: &Lane,
+        (x, available): (i32, i32),
+        partition_row: &PartitionRow,
         logs: &[&ReplicaView],
         (end, last_shown): (Offset, Offset),
     ) -> Self {
-        let mut scale = Self { cells, x, room, slots: Vec::new(), end };
+        let mut scale = Self { cells, x, available, slots: Vec::new(), end };
         if matches!(cells, Cells::Bar { .. }) {
             return scale;
         }
-        let is_windowed = cells.length(lane) > u64::try_from(room).unwrap_or(0);
-        let is_removed = |offset: Offset| is_windowed && logs.iter().all(|log| offset < log.end && log.cell(offset).is_none());
-        let capacity = u64::try_from(room / (cells.width_at(lane, Offset(u64::MAX)) + 1)).unwrap_or(0);
+        let is_windowed = cells.length(partition_row) > u64::try_from(available).unwrap_or(0);
+        let is_removed = |offset: Offset| is_windowed && logs.iter().all(|log| offset < log.end && log.record(offset).is_none());
+        let capacity = u64::try_from(available / (cells.width_at(partition_row, Offset(u64::MAX)) + 1)).unwrap_or(0);
         scale.end = if is_windowed { last_shown.max(Offset(capacity.saturating_sub(1))).min(end) } else { end };
         let (mut used, mut was_removed) = (1, false);
         for offset in (0..scale.end.0).rev().map(Offset).take(EXAMINED_MAX) {
@@ -151,9 +159,9 @@ impl Scale {
             match scale.slots.last_mut() {
                 Some(run) if is_gone && was_removed => run.offset = offset,
                 _ => {
-                    let width = if is_gone { COLLAPSED } else { cells.width_at(lane, offset) };
+                    let width = if is_gone { COLLAPSED_WIDTH } else { cells.width_at(partition_row, offset) };
                     used += width + 1;
-                    if used > room {
+                    if used > available {
                         break;
                     }
                     scale.slots.push(RecordColumns { offset, x: 0, width });
@@ -178,8 +186,10 @@ impl Scale {
     pub fn column(&self, offset: Offset) -> Option<i32> {
         if let Cells::Bar { end } = self.cells {
             // Two columns stay free for the high watermark and for the records above it.
-            let room = u128::try_from(self.room - 3).unwrap_or(0);
-            return Some(self.x + i32::try_from((u128::from(offset.0.min(end)) * room).div_ceil(u128::from(end))).unwrap_or(0));
+            let available = u128::try_from(self.available - 3).unwrap_or(0);
+            return Some(
+                self.x + i32::try_from((u128::from(offset.0.min(end)) * available).div_ceil(u128::from(end))).unwrap_or(0),
+            );
         }
         if offset >= self.end {
             return (offset == self.end).then(|| self.slots.last().map_or(self.x, |last| last.x + last.width));

@@ -8,9 +8,9 @@ use tribunal::check::Status;
 use tribunal::scenario::{LESSONS, Layer, MUSEUM};
 use tribunal::{Scenario, Step};
 
-use super::words::width;
+use super::phrases::width;
 use super::{FlowFrame, FlowOptions, Item, Marker, RecordState, Shape, StepKind};
-use crate::screen::result::Judgement;
+use crate::screen::result::Evaluation;
 use crate::screen::tests::text;
 use crate::screen::{Model, Recording, ScreenMessage, ViewKind, update};
 
@@ -20,9 +20,9 @@ const SIZES: [(i32, i32); 6] = [(80, 16), (132, 34), (84, 22), (96, 19), (66, 20
 fn model_of(scenario: Scenario) -> Model {
     let mut outcome = tribunal::run(&scenario, scenario.seed);
     let trace = outcome.trace.take().expect("the trace is kept");
-    let mut model = Model::new(Arc::new(Recording::of_run(trace, scenario, Some(Judgement::of(outcome)))));
+    let mut model = Model::new(Arc::new(Recording::from_run(trace, scenario, Some(Evaluation::from_outcome(outcome)))));
     model.shows = ViewKind::Flow;
-    model.move_to_opening();
+    model.move_to_initial_step();
     model
 }
 
@@ -45,41 +45,43 @@ fn walk(model: &Model) -> impl Iterator<Item = (Model, String)> {
     })
 }
 
-/// Returns the screen at the first step of a lesson whose caption contains `words`.
-fn screen(lesson: &str, words: &str) -> String {
+/// Returns the screen at the first step of a lesson whose caption contains `needle`.
+fn screen(lesson: &str, needle: &str) -> String {
     let (model, _) =
-        walk(&RUNS[lesson]).find(|(_, caption)| caption.contains(words)).unwrap_or_else(|| panic!("{lesson}: {words}"));
+        walk(&RUNS[lesson]).find(|(_, caption)| caption.contains(needle)).unwrap_or_else(|| panic!("{lesson}: {needle}"));
     text(&model, (80, 24))
 }
 
-/// Returns the words of the first row that contains `of`, without the arrows.
-fn row(screen: &str, of: &str) -> String {
-    let line = screen.lines().find(|line| line.contains(of)).unwrap_or_else(|| panic!("no row with `{of}`:\n{screen}"));
+/// Returns the words of the first row that contains `needle`, without the arrows.
+fn row(screen: &str, needle: &str) -> String {
+    let line = screen.lines().find(|line| line.contains(needle)).unwrap_or_else(|| panic!("no row with `{needle}`:\n{screen}"));
     line.replace(['─', '━', '╌', '▶', '┌', '┐', '└', '├', '┬', '┴', '┼'], " ").split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
 /// Returns the texts and records that leave the frame or cover each other.
 fn collisions(frame: &FlowFrame) -> Vec<String> {
-    let (mut taken, mut wrong) = (BTreeMap::new(), Vec::new());
+    let (mut occupied, mut problems) = (BTreeMap::new(), Vec::new());
     for item @ Item { shape, at: (x, y) } in &frame.items {
-        let (room, needed) = match shape {
+        let (available, needed) = match shape {
             Shape::Text { text, .. } => (width(text), width(text)),
-            Shape::Note { text, width: room, .. } | Shape::Record { label: text, width: room, .. } => (*room, width(text)),
-            Shape::Sparkline(levels) => (super::cast::columns(levels.len()), 0),
+            Shape::Note { text, width: available, .. } | Shape::Record { label: text, width: available, .. } => {
+                (*available, width(text))
+            }
+            Shape::Sparkline(levels) => (super::participants::columns(levels.len()), 0),
             Shape::Marker(_) => (1, 1),
             Shape::Card { .. } | Shape::Arrow { .. } | Shape::Bar { .. } => continue,
         };
-        if needed > room || *x < 0 || x + room > frame.columns || !(0..frame.rows).contains(y) {
-            wrong.push(format!("{item:?} does not fit"));
+        if needed > available || *x < 0 || x + available > frame.columns || !(0..frame.rows).contains(y) {
+            problems.push(format!("{item:?} does not fit"));
         }
-        let other = (*x..x + room).filter_map(|x| taken.insert((x, *y), item)).find(|other| *other != item);
-        wrong.extend(other.map(|other| format!("{item:?} covers {other:?}")));
+        let other = (*x..x + available).filter_map(|x| occupied.insert((x, *y), item)).find(|other| *other != item);
+        problems.extend(other.map(|other| format!("{item:?} covers {other:?}")));
     }
-    wrong
+    problems
 }
 
 #[test]
-fn every_lesson_has_a_title_and_reaches_its_key_point_within_40_steps() {
+fn lessons_have_title_and_key_point_within_40_steps() {
     for (name, model) in RUNS.iter() {
         let lesson = model.recording.scenario.as_ref().expect("it has a scenario").lesson();
         assert!(!lesson.title.is_empty() && lesson.flow.layers.is_some(), "{name}");
@@ -94,11 +96,11 @@ fn every_lesson_has_a_title_and_reaches_its_key_point_within_40_steps() {
 }
 
 #[test]
-fn the_guide_of_a_lesson_explains_every_check_that_the_lesson_violates() {
+fn guide_explains_every_violated_check() {
     let mut explained = 0;
     for (name, model) in RUNS.iter() {
         for finding in model.recording.findings.iter().filter(|finding| finding.status == Some(Status::Violated)) {
-            let mut texts = model.recording.guide.moments.iter().map(|moment| &moment.text);
+            let mut texts = model.recording.guide.moments.iter().map(|guide_step| &guide_step.text);
             assert!(texts.any(|text| text.contains(&finding.name)), "{name} does not explain {}", finding.name);
             explained += 1;
         }
@@ -107,24 +109,24 @@ fn the_guide_of_a_lesson_explains_every_check_that_the_lesson_violates() {
 }
 
 #[test]
-fn nothing_overlaps_and_no_word_is_cut_in_any_step_of_any_lesson() {
+fn lessons_have_no_overlap_or_truncation() {
     for (name, model) in RUNS.iter() {
         for (model, caption) in walk(model) {
             for size in SIZES {
                 let frame = frame(&model, size);
                 assert!(frame.rows <= size.1, "{name} at {size:?} has {} rows: {caption}", frame.rows);
                 assert_eq!(collisions(&frame), [""; 0], "{name} at {size:?}: {caption}");
-                let is_cut = |item: &&Item| matches!(&item.shape, Shape::Text { text, .. } | Shape::Record { label: text, .. } if text.len() > 3 && text.contains('…'));
-                assert_eq!(frame.items.iter().find(is_cut), None, "{name} at {size:?}");
+                let is_truncated = |item: &&Item| matches!(&item.shape, Shape::Text { text, .. } | Shape::Record { label: text, .. } if text.len() > 3 && text.contains('…'));
+                assert_eq!(frame.items.iter().find(is_truncated), None, "{name} at {size:?}");
             }
-            let shown = text(&model, (80, 24)).split_whitespace().collect::<Vec<_>>().join(" ");
-            assert!(shown.contains(&caption), "{name}: the caption is cut: {caption}");
+            let rendered = text(&model, (80, 24)).split_whitespace().collect::<Vec<_>>().join(" ");
+            assert!(rendered.contains(&caption), "{name}: the caption is cut: {caption}");
         }
     }
 }
 
 #[test]
-fn rows_keep_their_places_throughout_a_lesson() {
+fn row_positions_are_stable_within_lesson() {
     for name in ["02-grow", "06-lost-ack", "10-rebalance", "13-transfers"] {
         let mut rows = BTreeMap::new();
         for (model, _) in walk(&RUNS[name]) {
@@ -139,7 +141,7 @@ fn rows_keep_their_places_throughout_a_lesson() {
 }
 
 #[test]
-fn a_partition_and_a_lost_record_appear_only_when_they_exist() {
+fn hides_partition_and_loss_until_they_exist() {
     assert!(!screen("02-grow", "about to get a third partition").contains("partition 2  "));
     assert_eq!(row(&screen("02-grow", "This is out of order"), "c-3"), "Bob ┃ c-3 lag 0");
     assert!(!screen("06-lost-ack", "b3 crashes").contains("E✗"));
@@ -149,7 +151,7 @@ fn a_partition_and_a_lost_record_appear_only_when_they_exist() {
 }
 
 #[test]
-fn a_track_shows_which_records_were_repeated_and_which_were_skipped() {
+fn track_shows_reprocessed_and_skipped_records() {
     let end = screen("03-commit-crash", "Result");
     assert!(row(&end, "c1 in packers").contains("2× 2× 2× 2× 2× 2× 2× ✓ ✓ ✓ ▲"), "{end}");
     assert!(row(&end, "c2 in billers").contains("✓ ✓ ✓ ✓ ✓ ✓ ✓ ! ! ! ▲"), "{end}");
@@ -158,7 +160,7 @@ fn a_track_shows_which_records_were_repeated_and_which_were_skipped() {
 }
 
 #[test]
-fn the_group_layer_shows_that_only_an_eager_rebalance_stops_every_partition() {
+fn only_eager_rebalance_stops_all_partitions() {
     let stopped = |screen: &str| screen.lines().filter(|line| line.contains("▶ partition") && line.contains("no owner")).count();
     assert_eq!(stopped(&screen("10-rebalance", "In group eager, e1 and e2 revoke")), 4);
     let cooperative =
@@ -167,7 +169,7 @@ fn the_group_layer_shows_that_only_an_eager_rebalance_stops_every_partition() {
 }
 
 #[test]
-fn the_diagram_agrees_with_its_caption() {
+fn diagram_matches_caption() {
     assert!(screen("02-grow", "expands topic orders").contains("partition 2  "));
     assert!(screen("10-rebalance", "e3 leaves").contains("e3 left"));
     // The acknowledgment comes from the leader that has been replaced.
@@ -179,13 +181,13 @@ fn the_diagram_agrees_with_its_caption() {
 }
 
 #[test]
-fn the_lag_of_a_group_counts_the_records_that_it_has_read_but_not_committed() {
+fn group_lag_includes_uncommitted_records() {
     let read = screen("03-commit-crash", "Group billers commits offset 10");
     assert!(row(&read, "c1 in packers").ends_with("lag 10") && row(&read, "c2 in billers").ends_with("lag 0"), "{read}");
 }
 
 #[test]
-fn the_time_layer_shows_clocks_and_the_age_of_each_segment() {
+fn time_layer_shows_clocks_and_segment_ages() {
     let skewed = screen("11-retention-skew", "b1 deletes offsets 0 to 10");
     assert!(row(&skewed, "6 s ahead").contains("clock 00:00:11 00:00:17 (6 s ahead) 00:00:05 (6 s behind)"), "{skewed}");
     assert!(row(&skewed, "b2 follower").contains("deleted") && !row(&skewed, "b3 leader").contains("deleted"), "{skewed}");
@@ -193,7 +195,7 @@ fn the_time_layer_shows_clocks_and_the_age_of_each_segment() {
 }
 
 #[test]
-fn the_keys_and_transactions_layers_show_what_consumers_end_up_with() {
+fn key_and_transaction_layers_show_consumer_results() {
     let compacted = screen("12-price-list", "Result");
     assert!(row(&compacted, "pan ").contains("· pan · · jug cup lid pot jug"), "{compacted}");
     assert_eq!(row(&compacted, "Table of late"), "Table of late cup=4 jug=6 pan=9 pot=8");
@@ -207,14 +209,14 @@ fn the_keys_and_transactions_layers_show_what_consumers_end_up_with() {
 }
 
 #[test]
-fn a_record_is_attributed_to_its_producer_even_if_another_producer_sends_the_same_record() {
+fn attributes_identical_records_to_their_producers() {
     let writes: Vec<String> =
         walk(&RUNS["13-transfers"]).map(|(_, caption)| caption).filter(|it| it.contains("writes \"Erin\"")).collect();
     assert!(writes[0].starts_with("bank ") && writes[1].starts_with("spare "), "{writes:?}");
 }
 
 #[test]
-fn the_result_reports_a_loss_exactly_if_the_client_summary_does() {
+fn reported_loss_matches_client_summary() {
     let exhibits = MUSEUM.iter().filter(|(name, _)| name.starts_with("r1")).map(|(name, text)| (*name, read(text)));
     let mut lossy = 0;
     for (name, model) in exhibits.chain(RUNS.iter().map(|(name, model)| (*name, model.clone()))) {
@@ -230,15 +232,15 @@ fn the_result_reports_a_loss_exactly_if_the_client_summary_does() {
 }
 
 #[test]
-fn a_record_travels_along_its_arrow_during_playback() {
+fn animates_record_along_arrow() {
     let mut model = RUNS["05-two-seconds"].clone();
     update(&mut model, ScreenMessage::BeatForward);
     update(&mut model, ScreenMessage::PlayOrPause);
     let mut columns = Vec::new();
-    while model.flight().is_some() {
-        let shown = text(&model, (80, 24));
+    while model.animation_progress().is_some() {
+        let rendered = text(&model, (80, 24));
         columns.extend(
-            shown
+            rendered
                 .lines()
                 .find(|line| line.contains("(Alice)") || line.contains("Alice"))
                 .and_then(|line| Some(line[..line.find("Alice")?].chars().count())),
@@ -249,7 +251,7 @@ fn a_record_travels_along_its_arrow_during_playback() {
 }
 
 #[test]
-fn enter_and_tab_switch_layers_on_and_off() {
+fn enter_and_tab_toggle_layers() {
     let mut model = RUNS["02-grow"].clone();
     let layers = |model: &Model| model.flow().layers(model.cursor(), &model.flow_options((80, 16)));
     update(&mut model, ScreenMessage::Open);
@@ -262,7 +264,7 @@ fn enter_and_tab_switch_layers_on_and_off() {
 }
 
 #[test]
-fn the_share_layer_shows_the_holder_and_the_delivery_count_of_each_record() {
+fn share_layer_shows_owner_and_delivery_count() {
     let third = screen("22-share-groups", "(delivery 3)");
     assert!(row(&third, "●3").contains("✓ ✓ △●3") && row(&third, "offset 2: w-").contains(", delivery 3"), "{third}");
     let end = screen("22-share-groups", "Share group workers accepted 5 and archived 1.");
@@ -270,7 +272,7 @@ fn the_share_layer_shows_the_holder_and_the_delivery_count_of_each_record() {
 }
 
 #[test]
-fn nothing_overlaps_in_a_run_with_share_groups_and_random_faults() {
+fn no_overlap_with_share_groups_and_random_faults() {
     let model = read(tribunal::scenario::embedded("shares").expect("it is built in").1);
     for (model, caption) in walk(&model).step_by(7).take(40) {
         SIZES.into_iter().for_each(|size| assert_eq!(collisions(&frame(&model, size)), [""; 0], "{size:?}: {caption}"));
@@ -280,7 +282,7 @@ fn nothing_overlaps_in_a_run_with_share_groups_and_random_faults() {
 const CLUSTER: &str = "name = \"test\"\nedition = 2\nduration = \"4s\"\ncluster = { brokers = 3 }\n";
 
 #[test]
-fn a_run_without_topics_or_consumers_says_so() {
+fn reports_run_without_topics_or_consumers() {
     assert!(text(&read(CLUSTER), (80, 24)).contains("This run has no topic, so there are no records to show."));
     let producer =
         "topics = [{ name = \"t\" }]\nproducers = [{ id = \"p\", topic = \"t\", send = [{ at = \"1s\", value = \"v\" }] }]";
@@ -288,7 +290,7 @@ fn a_run_without_topics_or_consumers_says_so() {
 }
 
 #[test]
-fn a_large_run_shows_one_page_of_partitions_and_counts_the_others() {
+fn paginates_partitions_of_large_run() {
     let mut model = read(
         "name = \"large\"\nedition = 2\nduration = \"4s\"\ncluster = { brokers = 12 }\n\
          topics = [{ name = \"orders\", partitions = 60, replication-factor = 3 }]\n\
@@ -298,22 +300,25 @@ fn a_large_run_shows_one_page_of_partitions_and_counts_the_others() {
     );
     model.move_to(model.recording.last());
     model.chosen = model.recording.partitions.iter().position(|partition| partition.name == "orders-47");
-    let shown = text(&model, (80, 24));
-    assert!(shown.contains("partition 47") && !shown.contains("partition 0 "), "{shown}");
-    assert!(row(&shown, "more partitions").contains("not in sync") && row(&shown, "Brokers").contains("b12 down"), "{shown}");
+    let rendered = text(&model, (80, 24));
+    assert!(rendered.contains("partition 47") && !rendered.contains("partition 0 "), "{rendered}");
+    assert!(
+        row(&rendered, "more partitions").contains("not in sync") && row(&rendered, "Brokers").contains("b12 down"),
+        "{rendered}"
+    );
     for (model, caption) in walk(&model) {
         SIZES.into_iter().for_each(|size| assert_eq!(collisions(&frame(&model, size)), [""; 0], "{size:?}: {caption}"));
     }
 }
 
 #[test]
-fn every_layer_can_be_drawn_at_every_size_in_a_run_with_random_faults() {
+fn renders_every_layer_at_every_size() {
     let (_, text) = tribunal::scenario::embedded("transactions").expect("it is built in");
     let mut model = read(text);
-    for (nth, step) in (0..model.recording.last().0).step_by(2_999).enumerate() {
+    for (index, step) in (0..model.recording.last().0).step_by(2_999).enumerate() {
         model.move_to(Step(step));
         let toggled =
-            Layer::ALL.into_iter().enumerate().filter(|(bit, _)| (nth * 37) >> bit & 1 == 1).map(|(_, layer)| layer).collect();
+            Layer::ALL.into_iter().enumerate().filter(|(bit, _)| (index * 37) >> bit & 1 == 1).map(|(_, layer)| layer).collect();
         for (columns, rows) in [(0, 0), (1, 1), (20, 4), (60, 8), (80, 16), (400, 200)] {
             let options =
                 FlowOptions { columns, rows, toggled: Clone::clone(&toggled), scrolled: step.into(), ..FlowOptions::default() };
@@ -324,7 +329,7 @@ fn every_layer_can_be_drawn_at_every_size_in_a_run_with_random_faults() {
 }
 
 #[test]
-fn keys_and_names_stay_text() {
+fn sanitizes_keys_and_names() {
     let hostile = r#"
 topics = [{ name = "t" }]
 producers = [{ id = "p", topic = "t", send = [{ at = "1s", key = "<b>&\u001b[2J", value = "</svg>\n" }, { at = "1.1s", key = "日本" }] }]
@@ -333,7 +338,7 @@ lesson = { title = "<i>\u001b[31m", layers = ["keys", "group"] }
 "#;
     let model = read(&format!("{CLUSTER}{hostile}"));
     for (model, _) in walk(&model) {
-        let shown = text(&model, (80, 24));
-        assert!(shown.lines().count() == 24 && !shown.contains(['\u{1b}', '\u{202e}']), "{shown}");
+        let rendered = text(&model, (80, 24));
+        assert!(rendered.lines().count() == 24 && !rendered.contains(['\u{1b}', '\u{202e}']), "{rendered}");
     }
 }

@@ -4,10 +4,10 @@ use ratatui_core::style::{Color, Modifier, Style};
 use tribunal::scenario::Layer;
 use tribunal_console::text::wrapped;
 
-use super::put::{Pane, width};
+use super::canvas::{Pane, width};
 use super::targets::ClickTarget;
 use super::view::{ScreenView, ViewText, select_partition};
-use crate::flow::{ArrowState, Fill, FlowFrame, GridPoint, Item, RecordState, Shape, Target, Tone, along};
+use crate::flow::{ArrowState, Fill, FlowFrame, GridPoint, Item, RecordState, Shape, Target, Tone, point_along};
 use crate::screen::layout::Areas;
 use crate::screen::{Model, ViewKind, theme};
 
@@ -62,7 +62,7 @@ impl ScreenView for FlowView {
         let (x, y) = ((pane.width() - columns) / 2, margin.max(pane.height() - (frame.rows + 1).max(ROWS_ABOVE_CAPTION)));
         let rows = pane.height() - y;
         let mut pane = pane.part(x, y, columns, rows);
-        draw(&frame, model.flight(), &mut pane);
+        draw(&frame, model.animation_progress(), &mut pane);
         targets(&frame, model, &mut pane);
     }
 
@@ -73,12 +73,13 @@ impl ScreenView for FlowView {
     fn next_pane(&self, model: &mut Model, by: isize) {
         let current = EXTRA_LAYERS.iter().position(|layer| model.layers.contains(layer)).map_or(0, |index| index + 1);
         model.layers.retain(|layer| *layer == Layer::Replicas);
-        let next =
-            super::view::cycled(current, by, EXTRA_LAYERS.len() + 1).checked_sub(1).and_then(|index| EXTRA_LAYERS.get(index));
+        let next = super::view::move_wrapping(current, by, EXTRA_LAYERS.len() + 1)
+            .checked_sub(1)
+            .and_then(|index| EXTRA_LAYERS.get(index));
         model.layers.extend(next);
-        let shown = model.flow().layers(model.cursor(), &model.flow_options((0, 0)));
+        let visible = model.flow().layers(model.cursor(), &model.flow_options((0, 0)));
         let names: Vec<&str> =
-            [Layer::Base].into_iter().chain(shown.into_iter().filter(|it| *it != Layer::Base)).map(Layer::name).collect();
+            [Layer::Base].into_iter().chain(visible.into_iter().filter(|it| *it != Layer::Base)).map(Layer::name).collect();
         model.notice = Some(format!("layers: {}", names.join(", ")));
     }
 
@@ -107,7 +108,7 @@ pub fn caption(model: &Model) -> Option<String> {
 }
 
 /// Gives the diagram the rows that the caption and the timeline can spare.
-pub fn make_room(model: &Model, areas: &mut Areas, height: u16) {
+pub fn reserve_rows(model: &Model, areas: &mut Areas, height: u16) {
     if model.shows != ViewKind::Flow {
         return;
     }
@@ -124,24 +125,25 @@ pub fn make_room(model: &Model, areas: &mut Areas, height: u16) {
     } else {
         0
     };
-    let from_story = areas.story.height.saturating_sub(needed.max(if height < HEIGHT_FOR_LABELS { 0 } else { CAPTION_ROWS + 2 }));
-    areas.logs.height += from_story + from_timeline;
-    areas.side.height += from_story + from_timeline;
-    (areas.story.y, areas.story.height) = (areas.story.y + from_story + from_timeline, areas.story.height - from_story);
+    let from_explanation =
+        areas.story.height.saturating_sub(needed.max(if height < HEIGHT_FOR_LABELS { 0 } else { CAPTION_ROWS + 2 }));
+    areas.logs.height += from_explanation + from_timeline;
+    areas.side.height += from_explanation + from_timeline;
+    (areas.story.y, areas.story.height) = (areas.story.y + from_explanation + from_timeline, areas.story.height - from_explanation);
     (areas.timeline.y, areas.timeline.height) = (areas.timeline.y + from_timeline, areas.timeline.height - from_timeline);
 }
 
 pub fn draw_caption(model: &Model, caption: &str, pane: &mut Pane<'_>) {
     (0..pane.width()).for_each(|x| pane.glyph(x, 0, '─', theme::faint()));
     if model.flow().index_of(model.cursor()) == Some(0) {
-        let guided = if model.recording.guide.moments.is_empty() { "" } else { " · n guide with questions" };
-        pane.put_left_of(pane.width() - 1, 0, &format!(" → next step{guided} "), theme::dim());
+        let guide_hint = if model.recording.guide.moments.is_empty() { "" } else { " · n guide with questions" };
+        pane.put_left_of(pane.width() - 1, 0, &format!(" → next step{guide_hint} "), theme::dim());
     }
-    pane.prose(2, 1, pane.height() - 1, caption, theme::text());
+    pane.put_wrapped(2, 1, pane.height() - 1, caption, theme::text());
 }
 
-/// Draws a diagram. `flight` is how far its records have traveled, in thousandths of their way.
-pub fn draw(frame: &FlowFrame, flight: Option<i64>, pane: &mut Pane<'_>) {
+/// Draws a diagram. `progress` is how far its records have traveled, in thousandths of their way.
+pub fn draw(frame: &FlowFrame, progress: Option<i64>, pane: &mut Pane<'_>) {
     arrows(frame, pane);
     for Item { shape, at: (x, y) } in &frame.items {
         let repeated =
@@ -166,22 +168,28 @@ pub fn draw(frame: &FlowFrame, flight: Option<i64>, pane: &mut Pane<'_>) {
                 pane.put(*x, *y, &glyphs.collect::<String>(), Style::new().fg(color(1)));
             }
             Shape::Text { text, tone } => _ = pane.put(*x, *y, text, style(*tone)),
-            Shape::Note { text, tone, width: room } => _ = pane.put(x + (room - width(text)) / 2, *y, text, style(*tone)),
+            Shape::Note { text, tone, width: available } => _ = pane.put(x + (available - width(text)) / 2, *y, text, style(*tone)),
             Shape::Marker(marker) => pane.glyph(*x, *y, marker.glyph(), style(marker.tone())),
         }
     }
-    let Some(thousandths) = flight else { return };
-    for travel in &frame.moves {
-        let (x, y) = along(&travel.path, thousandths);
-        let label = if travel.label.is_empty() { "■" } else { &travel.label };
-        let style = travel.color.map_or(theme::followed(), |index| Style::new().fg(theme::INK).bg(color(index)));
+    let Some(thousandths) = progress else { return };
+    for movement in &frame.moves {
+        let (x, y) = point_along(&movement.path, thousandths);
+        let label = if movement.label.is_empty() { "■" } else { &movement.label };
+        let style = movement.color.map_or(theme::followed(), |index| Style::new().fg(theme::BACKGROUND).bg(color(index)));
         pane.put(x - width(label) / 2, y, label, style.add_modifier(Modifier::BOLD));
     }
 }
 
-fn record(pane: &mut Pane<'_>, (x, y): GridPoint, room: i32, (label, index, state): (&str, u8, RecordState), is_current: bool) {
+fn record(
+    pane: &mut Pane<'_>,
+    (x, y): GridPoint,
+    available: i32,
+    (label, index, state): (&str, u8, RecordState),
+    is_current: bool,
+) {
     let mut style = match state {
-        _ if state.is_filled() && !label.is_empty() => Style::new().fg(theme::INK).bg(color(index)),
+        _ if state.is_filled() && !label.is_empty() => Style::new().fg(theme::BACKGROUND).bg(color(index)),
         RecordState::Lost => theme::fault().add_modifier(Modifier::BOLD),
         RecordState::Aborted | RecordState::Removed => theme::dim(),
         RecordState::CommitMarker | RecordState::AbortMarker => theme::text(),
@@ -192,15 +200,15 @@ fn record(pane: &mut Pane<'_>, (x, y): GridPoint, room: i32, (label, index, stat
     }
     let text = if label.is_empty() { state.glyph().to_string() } else { label.to_owned() };
     if state.is_filled() && !label.is_empty() {
-        (x..x + room).for_each(|x| pane.glyph(x, y, ' ', style.remove_modifier(Modifier::UNDERLINED)));
+        (x..x + available).for_each(|x| pane.glyph(x, y, ' ', style.remove_modifier(Modifier::UNDERLINED)));
     }
-    pane.put(x + (room - width(&text)) / 2, y, &text, style);
+    pane.put(x + (available - width(&text)) / 2, y, &text, style);
 }
 
 /// Draws all arrows together, so that lines that meet get the right junction.
 fn arrows(frame: &FlowFrame, pane: &mut Pane<'_>) {
     const SIDES: [(GridPoint, u8); 4] = [((-1, 0), 1), ((1, 0), 2), ((0, -1), 4), ((0, 1), 8)];
-    let side = |direction: GridPoint| SIDES.iter().find(|(known, _)| *known == direction).map_or(0, |(_, bit)| *bit);
+    let side = |direction: GridPoint| SIDES.iter().find(|(candidate, _)| *candidate == direction).map_or(0, |(_, bit)| *bit);
     // Each cell of the pane stores the sides through which arrows leave it, and the state of the most prominent arrow.
     let (columns, rows) = (pane.width(), pane.height());
     let mut cells: Vec<Option<(u8, ArrowState)>> = vec![None; usize::try_from(columns * rows).unwrap_or(0)];
@@ -220,8 +228,8 @@ fn arrows(frame: &FlowFrame, pane: &mut Pane<'_>) {
         let mut direction = (1, 0);
         for (from, to) in path.iter().zip(path.iter().skip(1)) {
             direction = ((to.0 - from.0).signum(), (to.1 - from.1).signum());
-            for nth in 0..(to.0 - from.0).abs().max((to.1 - from.1).abs()) {
-                let at = (from.0 + direction.0 * nth, from.1 + direction.1 * nth);
+            for ordinal in 0..(to.0 - from.0).abs().max((to.1 - from.1).abs()) {
+                let at = (from.0 + direction.0 * ordinal, from.1 + direction.1 * ordinal);
                 connect(at, direction);
                 connect((at.0 + direction.0, at.1 + direction.1), (-direction.0, -direction.1));
             }
@@ -233,13 +241,13 @@ fn arrows(frame: &FlowFrame, pane: &mut Pane<'_>) {
         ArrowState::Idle => theme::dim(),
         ArrowState::Broken => theme::faint(),
     };
-    for (nth, (sides, state)) in (0..).zip(&cells).filter_map(|(nth, cell)| Some((nth, cell.as_ref()?))) {
+    for (ordinal, (sides, state)) in (0..).zip(&cells).filter_map(|(ordinal, cell)| Some((ordinal, cell.as_ref()?))) {
         let glyph = match (sides, state) {
             (1..=3, ArrowState::Active) => '━',
             (1..=3, ArrowState::Broken) => '╌',
             _ => " ───│┘└┴│┐┌┬│┤├┼".chars().nth(usize::from(*sides)).unwrap_or('┼'),
         };
-        pane.glyph(nth % columns, nth / columns, glyph, style(*state));
+        pane.glyph(ordinal % columns, ordinal / columns, glyph, style(*state));
     }
     for (tip, glyph) in heads {
         let cell = index(tip).and_then(|index| *cells.get(index)?);
@@ -257,7 +265,7 @@ fn targets(frame: &FlowFrame, model: &Model, pane: &mut Pane<'_>) {
                 pane.target(at.0, at.1, width, 1, ClickTarget::Record(partition, offset, digest));
             }
             Target::Partition { partition, at, width } => {
-                let index = model.recording.partitions.iter().position(|known| known.id == Some(partition));
+                let index = model.recording.partitions.iter().position(|candidate| candidate.id == Some(partition));
                 index.into_iter().for_each(|index| pane.target(at.0, at.1, width, 1, ClickTarget::Partition(index)));
             }
             // The what-if menu injects faults in a terminal.
@@ -281,3 +289,7 @@ fn style(tone: Tone) -> Style {
         Tone::Bad => theme::fault(),
     }
 }
+
+// These former names remain available for existing programs.
+#[doc(hidden)]
+pub use self::reserve_rows as make_room;

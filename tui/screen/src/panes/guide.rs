@@ -2,10 +2,10 @@
 //! text, a question with its choices, or an answer with the steps that support it.
 
 use ratatui_core::style::Style;
-use tribunal::guide::{Moment, Question, Reply};
+use tribunal::guide::{GuideStep, Question, Reply};
 use tribunal_console::text::wrapped;
 
-use super::put::{Pane, shortened, width};
+use super::canvas::{Pane, shortened, width};
 use crate::screen::guide::QuestionResult;
 use crate::screen::layout::Areas;
 use crate::screen::model::ScreenOverlay;
@@ -29,11 +29,11 @@ impl GuideParagraph {
 /// Returns whether the guide is shown instead of the explanation pane.
 #[must_use]
 pub fn is_shown(model: &Model) -> bool {
-    model.moment().is_some() && !model.shows_causes && model.followed.is_none()
+    model.guide_step().is_some() && !model.shows_causes && model.followed.is_none()
 }
 
 /// Enlarges the guide pane by taking as many rows as the event list and the view can spare.
-pub fn make_room(model: &Model, areas: &mut Areas) {
+pub fn reserve_rows(model: &Model, areas: &mut Areas) {
     if !is_shown(model) {
         return;
     }
@@ -44,9 +44,9 @@ pub fn make_room(model: &Model, areas: &mut Areas) {
     areas.events.height -= from_events;
     areas.logs.height -= from_view;
     areas.events.y -= from_view;
-    let taken = from_events + from_view;
-    areas.side.height = areas.side.height.saturating_sub(taken);
-    (areas.story.y, areas.story.height) = (areas.story.y - taken, areas.story.height + taken);
+    let used = from_events + from_view;
+    areas.side.height = areas.side.height.saturating_sub(used);
+    (areas.story.y, areas.story.height) = (areas.story.y - used, areas.story.height + used);
 }
 
 pub fn draw(model: &Model, pane: &mut Pane<'_>) {
@@ -60,10 +60,10 @@ pub fn draw(model: &Model, pane: &mut Pane<'_>) {
     let later: usize = paragraphs.iter().skip(1).map(|paragraph| paragraph.lines.len()).sum();
     let mut y = 1;
     for (index, paragraph) in paragraphs.iter().enumerate() {
-        let room = if index == 0 { rows.saturating_sub(later).max(1) } else { rows };
-        for (line, text) in paragraph.lines.iter().take(room).enumerate() {
-            let is_cut = line + 1 == room && paragraph.lines.len() > room;
-            let text = if is_cut { shortened(&format!("{text} …"), columns) } else { text.clone() };
+        let available = if index == 0 { rows.saturating_sub(later).max(1) } else { rows };
+        for (line, text) in paragraph.lines.iter().take(available).enumerate() {
+            let is_truncated = line + 1 == available && paragraph.lines.len() > available;
+            let text = if is_truncated { shortened(&format!("{text} …"), columns) } else { text.clone() };
             pane.put(2, y, &text, paragraph.style);
             y += 1;
         }
@@ -89,26 +89,26 @@ fn result(model: &Model) -> Option<&QuestionResult> {
 }
 
 fn paragraphs(model: &Model, columns: i32) -> Vec<GuideParagraph> {
-    let Some(moment) = model.moment() else { return Vec::new() };
-    match (&moment.question, result(model)) {
+    let Some(guide_step) = model.guide_step() else { return Vec::new() };
+    match (&guide_step.question, result(model)) {
         (Some(question), Some(QuestionResult::Answered(reply))) => answer(model, question, reply, columns),
-        (Some(question), None) => question_lines(model, moment, question, columns),
-        (_, _) => vec![GuideParagraph::new(&moment.text, columns, theme::text())],
+        (Some(question), None) => question_lines(model, guide_step, question, columns),
+        (_, _) => vec![GuideParagraph::new(&guide_step.text, columns, theme::text())],
     }
 }
 
-fn question_lines(model: &Model, moment: &Moment, question: &Question, columns: i32) -> Vec<GuideParagraph> {
+fn question_lines(model: &Model, guide_step: &GuideStep, question: &Question, columns: i32) -> Vec<GuideParagraph> {
     let marked = Some(model.guide.selected).filter(|_| model.guide.typed.is_empty());
     let choice = |(index, (letter, choice)): (usize, (char, &str))| {
-        let mark = if marked == Some(index) { '▶' } else { ' ' };
-        format!("{mark}{letter}) {choice}")
+        let marker = if marked == Some(index) { '▶' } else { ' ' };
+        format!("{marker}{letter}) {choice}")
     };
-    let mut choices: Vec<String> = question.lettered().enumerate().map(choice).collect();
+    let mut choices: Vec<String> = question.lettered_choices().enumerate().map(choice).collect();
     if question.takes_numbers {
         choices.push(format!(" or type a number: {}█", model.guide.typed));
     }
     vec![
-        GuideParagraph::new(&moment.text, columns, theme::text()),
+        GuideParagraph::new(&guide_step.text, columns, theme::text()),
         GuideParagraph::new(&question.text, columns, theme::strong()),
         GuideParagraph { lines: side_by_side(&choices, columns), style: theme::leader() },
     ]
@@ -139,8 +139,8 @@ fn answer(model: &Model, question: &Question, reply: &Reply, columns: i32) -> Ve
     ];
     for (letter, step) in ('a'..='z').zip(&question.answer.because) {
         let Some(event) = recording.trace.event(*step) else { continue };
-        let words = event.text(&recording.names, recording.events()).words;
-        let text = format!("{letter}) {} {} {words} ({step})", event.at, recording.names.process(event.process));
+        let label = event.text(&recording.names, recording.events()).words;
+        let text = format!("{letter}) {} {} {label} ({step})", event.at, recording.names.process(event.process));
         paragraphs.push(GuideParagraph { lines: vec![shortened(&text, columns)], style: theme::dim() });
     }
     if !question.settings_to_try.is_empty() {
@@ -149,3 +149,7 @@ fn answer(model: &Model, question: &Question, reply: &Reply, columns: i32) -> Ve
     }
     paragraphs
 }
+
+// These former names remain available for existing programs.
+#[doc(hidden)]
+pub use self::reserve_rows as make_room;

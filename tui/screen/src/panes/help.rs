@@ -5,17 +5,17 @@ use ratatui_core::layout::Rect;
 use tribunal::trace::find::Kind;
 use tribunal_console::text::wrapped;
 
-use super::put::{Pane, width};
-use super::shapes;
+use super::canvas::{Pane, width};
+use super::symbols;
 use super::targets::{ClickTarget, Targets};
 use crate::screen::keys::{BINDINGS, KeyContext};
 use crate::screen::model::{ScreenOverlay, SettingPrompt};
-use crate::screen::offers::{fitting, offers};
+use crate::screen::shortcuts::{fit_to_width, shortcuts};
 use crate::screen::what_if::{Menu, MenuEntry};
 use crate::screen::{Model, theme};
 
 /// The maximum number of rows for a notice.
-const NOTICE: u16 = 3;
+const NOTICE_ROWS_MAX: u16 = 3;
 
 /// The screen area for overlays, and the list that collects their click targets.
 type Screen<'a> = (Rect, Option<&'a Targets>);
@@ -27,7 +27,7 @@ pub fn footer_area(model: &Model, keys: Rect) -> Rect {
     let has_prompt = matches!(model.overlay, ScreenOverlay::GoTo(_) | ScreenOverlay::Search(_));
     let Some(notice) = model.notice.as_ref().filter(|_| !has_prompt) else { return keys };
     let lines = wrapped(notice, i32::from(keys.width) - 2).len();
-    let above = u16::try_from(lines.saturating_sub(1)).unwrap_or(u16::MAX).min(NOTICE - 1).min(keys.y);
+    let above = u16::try_from(lines.saturating_sub(1)).unwrap_or(u16::MAX).min(NOTICE_ROWS_MAX - 1).min(keys.y);
     Rect { y: keys.y - above, height: keys.height + above, ..keys }
 }
 
@@ -50,22 +50,22 @@ pub fn footer(model: &Model, pane: &mut Pane<'_>) {
     if let Some(notice) = &model.notice {
         pane.clear();
         (0..pane.height()).for_each(|y| pane.row_style(y, theme::text().bg(bar)));
-        pane.prose(1, 0, pane.height(), notice, theme::leader().bg(bar));
+        pane.put_wrapped(1, 0, pane.height(), notice, theme::leader().bg(bar));
         return;
     }
     let mut x = 1;
-    for offer in fitting(offers(model), usize::try_from(pane.width() - 2).unwrap_or(0)) {
+    for shortcut in fit_to_width(shortcuts(model), usize::try_from(pane.width() - 2).unwrap_or(0)) {
         let begin = x;
-        x = pane.put(x, 0, offer.keys, theme::leader().bg(bar));
+        x = pane.put(x, 0, shortcut.keys, theme::leader().bg(bar));
         // In a pair of keyboard shortcuts, each symbol is a separate click target, and a click on the label triggers the last
         // shortcut.
-        let keys = i32::try_from(offer.bindings.len()).unwrap_or(1).max(1);
-        for (index, binding) in (0..).zip(&offer.bindings) {
+        let keys = i32::try_from(shortcut.bindings.len()).unwrap_or(1).max(1);
+        for (index, binding) in (0..).zip(&shortcut.bindings) {
             let from = if keys == 1 { begin } else { x - (keys - index) * (x - begin) / keys };
-            let end = if index + 1 == keys { x + 1 + width(offer.word) } else { from + (x - begin) / keys };
+            let end = if index + 1 == keys { x + 1 + width(shortcut.word) } else { from + (x - begin) / keys };
             pane.target(from, 0, end - from, 1, ClickTarget::Key((binding.action)()));
         }
-        x = pane.put(x + 1, 0, offer.word, theme::dim().bg(bar)) + 2;
+        x = pane.put(x + 1, 0, shortcut.word, theme::dim().bg(bar)) + 2;
     }
 }
 
@@ -81,15 +81,15 @@ pub fn overlay(model: &Model, area: Rect, buffer: &mut Buffer, targets: Option<&
             let rows: Vec<(&str, &str)> = keys.map(|binding| (binding.name, binding.help)).collect();
             page((area, targets), buffer, "Keys (press ? again for symbols)", &rows);
         }
-        ScreenOverlay::Shapes => page((area, targets), buffer, &shapes::title(model.shows), &shapes::of(model.shows)),
+        ScreenOverlay::Shapes => page((area, targets), buffer, &symbols::title(model.shows), &symbols::for_view(model.shows)),
         ScreenOverlay::WhatIf(menu) => what_if(menu, model, (area, targets), buffer),
         ScreenOverlay::Setting(prompt) => setting(prompt, (area, targets), buffer),
-        ScreenOverlay::Kinds(chosen) => {
+        ScreenOverlay::Kinds(selection) => {
             let mut pane = frame((area, targets), buffer, 34, Kind::ALL.len(), "Event type to jump to");
             for ((y, index), kind) in (1..).zip(0..).zip(Kind::ALL) {
-                let is_chosen = index == *chosen;
-                let style = if is_chosen { theme::leader() } else { theme::text() };
-                if is_chosen {
+                let is_selected = index == *selection;
+                let style = if is_selected { theme::leader() } else { theme::text() };
+                if is_selected {
                     pane.glyph(2, y, '▶', style);
                 }
                 pane.put(4, y, kind.name(), style);
@@ -121,22 +121,22 @@ fn what_if(menu: &Menu, model: &Model, area: Screen<'_>, buffer: &mut Buffer) {
         }
     }
     let mut pane = frame(area, buffer, 78, rows.len(), "What if …");
-    let room = usize::try_from(pane.height() - 2).unwrap_or(0);
+    let available = usize::try_from(pane.height() - 2).unwrap_or(0);
     // If the menu is taller than the screen, show the rows around the selection.
     let selected = rows.iter().position(|(index, _)| *index == Some(menu.chosen)).unwrap_or(0);
-    let first = (selected + 2).saturating_sub(room).min(rows.len().saturating_sub(room));
-    for (y, (index, text)) in (1..).zip(rows.iter().skip(first).take(room)) {
-        let most = pane.width() - 6;
+    let first = (selected + 2).saturating_sub(available).min(rows.len().saturating_sub(available));
+    for (y, (index, text)) in (1..).zip(rows.iter().skip(first).take(available)) {
+        let max_width = pane.width() - 6;
         match index {
-            None => pane.put_within(2, y, most + 2, text, theme::dim()),
+            None => pane.put_within(2, y, max_width + 2, text, theme::dim()),
             Some(index) if *index == menu.chosen => {
-                pane.target(1, y, most + 4, 1, ClickTarget::Entry(*index));
+                pane.target(1, y, max_width + 4, 1, ClickTarget::Entry(*index));
                 pane.glyph(2, y, '▶', theme::leader());
-                pane.put_within(4, y, most, text, theme::leader())
+                pane.put_within(4, y, max_width, text, theme::leader())
             }
             Some(index) => {
-                pane.target(1, y, most + 4, 1, ClickTarget::Entry(*index));
-                pane.put_within(4, y, most, text, theme::text())
+                pane.target(1, y, max_width + 4, 1, ClickTarget::Entry(*index));
+                pane.put_within(4, y, max_width, text, theme::text())
             }
         };
     }
@@ -145,36 +145,36 @@ fn what_if(menu: &Menu, model: &Model, area: Screen<'_>, buffer: &mut Buffer) {
 /// Draws the prompt for a setting, with either the matching configuration keys or an error message.
 fn setting(prompt: &SettingPrompt, area: Screen<'_>, buffer: &mut Buffer) {
     let mut pane = frame(area, buffer, 78, 7, "Rerun from the start with KEY=VALUE");
-    let most = pane.width() - 5;
+    let max_width = pane.width() - 5;
     // Show the end of a long input, because that is where the user is typing.
-    let skipped = prompt.text.chars().count().saturating_sub(usize::try_from(most - 1).unwrap_or(0));
+    let skipped = prompt.text.chars().count().saturating_sub(usize::try_from(max_width - 1).unwrap_or(0));
     let text: String = prompt.text.chars().skip(skipped).collect();
     let x = pane.put(2, 1, &text, theme::strong());
     pane.put(x, 1, "█", theme::leader());
-    if let Some(refused) = &prompt.refused {
-        let room = pane.height() - 4;
+    if let Some(rejection) = &prompt.refused {
+        let available = pane.height() - 4;
         let (width, height) = (pane.width() - 2, pane.height() - 2);
-        pane.part(1, 1, width, height).prose(1, 2, room, refused, theme::fault());
+        pane.part(1, 1, width, height).put_wrapped(1, 2, available, rejection, theme::fault());
         return;
     }
     for (y, key) in (2..pane.height() - 1).zip(&prompt.keys) {
         let hint = if y == 2 { "  (Tab to complete)" } else { "" };
-        pane.put_within(4, y, most - 2, &format!("{key}{hint}"), theme::dim());
+        pane.put_within(4, y, max_width - 2, &format!("{key}{hint}"), theme::dim());
     }
 }
 
 /// Draws a list of terms and descriptions, using two columns if the list is too long for one.
 fn page(area: Screen<'_>, buffer: &mut Buffer, title: &str, rows: &[(&str, &str)]) {
-    let room = usize::from(area.0.height).saturating_sub(2).max(1);
-    let lists = if rows.len() > room { 2 } else { 1 };
+    let available = usize::from(area.0.height).saturating_sub(2).max(1);
+    let lists = if rows.len() > available { 2 } else { 1 };
     let mut pane = frame(area, buffer, 78, rows.len().div_ceil(lists), title);
-    let most = (pane.width() - 2) / i32::try_from(lists).unwrap_or(1);
+    let max_width = (pane.width() - 2) / i32::try_from(lists).unwrap_or(1);
     let key = rows.iter().map(|(key, _)| width(key)).max().unwrap_or(0) + 1;
     for (x, column) in (0..).zip(rows.chunks(rows.len().div_ceil(lists).max(1))) {
-        let left = 1 + x * most;
+        let left = 1 + x * max_width;
         for (y, (name, help)) in (1..).zip(column) {
             pane.put_within(left, y, key, name, theme::leader());
-            pane.put_within(left + key, y, most - key, help, theme::text());
+            pane.put_within(left + key, y, max_width - key, help, theme::text());
         }
     }
 }

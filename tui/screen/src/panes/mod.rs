@@ -3,22 +3,22 @@
 //! To add a view, implement [`ScreenView`] in a new file and add a line to the `views!` list in this module. The title bar, the key
 //! bindings, the help and `--view` are all generated from that list.
 //!
-//! Invariant: a pane draws only through [`put::Pane`], so it never writes outside its area and never panics.
+//! Invariant: a pane draws only through [`canvas::Pane`], so it never writes outside its area and never panics.
 
+pub mod canvas;
 pub mod cluster;
+pub mod comparison;
 pub mod events;
+pub mod explanation;
 pub mod flow;
-pub mod futures;
 pub mod groups;
 pub mod guide;
 pub mod help;
-pub mod lanes;
-pub mod life;
+pub mod logs;
 pub mod messages;
-pub mod put;
-pub mod shapes;
+pub mod record_history;
 pub mod side;
-pub mod story;
+pub mod symbols;
 pub mod targets;
 pub mod text;
 pub mod timeline;
@@ -30,7 +30,7 @@ use ratatui_core::layout::Rect;
 
 use crate::screen::layout::{self, Areas, BodyRows};
 use crate::screen::{Model, ScreenMessage, theme};
-use put::Pane;
+use canvas::Pane;
 use targets::Targets;
 use view::ScreenView;
 
@@ -60,11 +60,11 @@ macro_rules! views {
 views! {
     #[default] Flow: flow::FlowView,
     Cluster: cluster::ClusterView,
-    Logs: lanes::LogsView,
+    Logs: logs::LogsView,
     Messages: messages::MessagesView,
     Groups: groups::GroupsView,
-    Story: text::StoryView,
-    Futures: futures::FuturesView,
+    Story: text::NarrativeView,
+    Futures: comparison::ComparisonView,
 }
 
 /// Returns the areas of the panes, or `None` if the screen is too small.
@@ -76,9 +76,9 @@ pub fn areas(model: &Model, area: Rect) -> Option<Areas> {
         rows: rows(view.preferred_rows(model, i32::from(body))),
         minimum: rows(view.minimum_rows(model)),
     })?;
-    flow::make_room(model, &mut areas, area.height);
-    guide::make_room(model, &mut areas);
-    timeline::make_room(model, &mut areas);
+    flow::reserve_rows(model, &mut areas, area.height);
+    guide::reserve_rows(model, &mut areas);
+    timeline::reserve_rows(model, &mut areas);
     Some(areas)
 }
 
@@ -97,11 +97,11 @@ pub fn draw(model: &Model, area: Rect, buffer: &mut Buffer, targets: Option<&Tar
         pane(areas.side, &|pane| side::draw(model, pane));
     }
     pane(areas.story, &|pane| match &model.followed {
-        Some(followed) => life::draw(model, followed, pane),
+        Some(followed) => record_history::draw(model, followed, pane),
         None if guide::is_shown(model) => guide::draw(model, pane),
         None => match flow::caption(model) {
             Some(caption) => flow::draw_caption(model, &caption, pane),
-            None => story::draw(model, pane),
+            None => explanation::draw(model, pane),
         },
     });
     pane(areas.timeline, &|pane| timeline::draw(model, areas.title.height > 1, pane));
@@ -112,12 +112,18 @@ pub fn draw(model: &Model, area: Rect, buffer: &mut Buffer, targets: Option<&Tar
 fn notice(area: Rect, buffer: &mut Buffer) {
     let mut pane = Pane::new(buffer, area);
     let (width, height) = layout::SIZE_MIN;
-    let words = format!("the terminal must be at least {width}x{height} but is {}x{}; press q to quit", area.width, area.height);
-    let rows = i32::try_from(put::wrapped(&words, pane.width() - 1).len()).unwrap_or(1);
+    let label = format!("the terminal must be at least {width}x{height} but is {}x{}; press q to quit", area.width, area.height);
+    let rows = i32::try_from(canvas::wrapped(&label, pane.width() - 1).len()).unwrap_or(1);
     let y = ((pane.height() - rows) / 2).max(0);
-    let room = pane.height() - y;
-    pane.prose(0, y, room, &words, theme::text());
+    let available = pane.height() - y;
+    pane.put_wrapped(0, y, available, &label, theme::text());
 }
 
 #[cfg(test)]
 mod tests;
+
+// These former names remain available for existing programs.
+#[doc(hidden)]
+pub use self::{
+    canvas as put, comparison as futures, explanation as story, logs as lanes, record_history as life, symbols as shapes,
+};

@@ -4,7 +4,7 @@ use tribunal::check::Status;
 use tribunal::ids::ProcessId;
 use tribunal::trace::view::{ProcessState, ProcessView};
 
-use super::put::{Pane, distinct, short_time};
+use super::canvas::{Pane, short_time, shorten_distinct};
 use crate::screen::{Model, theme};
 
 pub fn draw(model: &Model, pane: &mut Pane<'_>) {
@@ -17,10 +17,10 @@ pub fn draw(model: &Model, pane: &mut Pane<'_>) {
     pane.heading(0, "Processes", "clock");
     pane.glyph(0, 0, '┬', theme::faint());
     let mut y = 1;
-    let shown: Vec<&ProcessView> = model.view.processes().iter().filter(|process| process.process != ProcessId::World).collect();
-    let names: Vec<_> = shown.iter().map(|process| model.recording.names.process(process.process)).collect();
-    let names = distinct(&names.iter().map(AsRef::as_ref).collect::<Vec<_>>(), 9);
-    for (process, name) in shown.into_iter().zip(names) {
+    let visible: Vec<&ProcessView> = model.view.processes().iter().filter(|process| process.process != ProcessId::World).collect();
+    let names: Vec<_> = visible.iter().map(|process| model.recording.names.process(process.process)).collect();
+    let names = shorten_distinct(&names.iter().map(AsRef::as_ref).collect::<Vec<_>>(), 9);
+    for (process, name) in visible.into_iter().zip(names) {
         if y >= pane.height() {
             return;
         }
@@ -35,13 +35,13 @@ pub fn draw(model: &Model, pane: &mut Pane<'_>) {
     for (y, finding) in (y + 2..pane.height()).zip(&model.recording.findings) {
         // The findings cover the whole run, so hide any finding from a step after the cursor.
         let is_known = finding.step.is_none_or(|step| step <= model.cursor());
-        let (mark, style) = match finding.status {
+        let (marker, style) = match finding.status {
             Some(Status::Violated) if is_known => ('✗', theme::fault()),
             Some(Status::Ok) => ('✓', theme::dim()),
             Some(Status::AtRisk) => ('~', theme::leader()),
             _ => ('·', theme::dim()),
         };
-        pane.glyph(2, y, mark, style);
+        pane.glyph(2, y, marker, style);
         let x = pane.put_within(4, y, pane.width() - 20, &finding.name, style);
         let status = finding.status.filter(|_| is_known).map_or("pending", Status::label);
         pane.put_within(x + 2, y, pane.width() - x - 3, status, style);
@@ -49,26 +49,26 @@ pub fn draw(model: &Model, pane: &mut Pane<'_>) {
 }
 
 fn row(model: &Model, pane: &mut Pane<'_>, y: i32, process: &ProcessView, name: &str) {
-    let cut = model.view.cut_from(process.process);
+    let unreachable_peers = model.view.partitioned_peers(process.process);
     let (state, style) = state(process.state);
     pane.put(2, y, name, theme::text());
-    let mut words = state.to_owned();
+    let mut label = state.to_owned();
     if process.is_fenced() && process.state != ProcessState::NotStarted {
-        words.push_str(" · fenced");
+        label.push_str(" · fenced");
     }
-    if !cut.is_empty() {
-        let peers: Vec<String> = cut.iter().map(|peer| model.recording.names.process(*peer).into_owned()).collect();
-        words.push_str(&format!(" · no link to {}", peers.join(", ")));
+    if !unreachable_peers.is_empty() {
+        let peers: Vec<String> = unreachable_peers.iter().map(|peer| model.recording.names.process(*peer).into_owned()).collect();
+        label.push_str(&format!(" · no link to {}", peers.join(", ")));
     }
     if process.incarnation.0 > 1 {
-        words.push_str(&format!(" · incarnation {}", process.incarnation));
+        label.push_str(&format!(" · incarnation {}", process.incarnation));
     }
-    let style = if cut.is_empty() { style } else { theme::fault() };
-    pane.put_within(12, y, pane.width() - 24, &words, style);
+    let style = if unreachable_peers.is_empty() { style } else { theme::fault() };
+    pane.put_within(12, y, pane.width() - 24, &label, style);
     if process.clock_offset_us != 0 || process.clock_drift_ppm != 0 {
         let sign = if process.clock_offset_us < 0 { '-' } else { '+' };
-        let off = short_time(process.clock_offset_us.unsigned_abs());
-        pane.put_left_of(pane.width() - 1, y, &format!("◷ {sign}{off}"), theme::client());
+        let skew = short_time(process.clock_offset_us.unsigned_abs());
+        pane.put_left_of(pane.width() - 1, y, &format!("◷ {sign}{skew}"), theme::client());
     }
 }
 

@@ -4,10 +4,10 @@ use std::sync::{Arc, LazyLock};
 
 use tribunal::scenario::Scenario;
 
-use super::shapes;
+use super::symbols;
 use crate::export::Format;
 use crate::screen::model::Zoom;
-use crate::screen::theme::{Colours, Look};
+use crate::screen::theme::{Appearance, Colors};
 use crate::screen::{Model, Recording, ViewKind, snapshot};
 
 const SCENARIO: &str = r#"
@@ -52,24 +52,24 @@ static RUN: LazyLock<Arc<Recording>> = LazyLock::new(|| {
     Arc::new(Recording::new(trace, &[], Vec::new()))
 });
 
-fn at(time: &str, shows: ViewKind) -> Model {
+fn model_at(time: &str, view_kind: ViewKind) -> Model {
     let mut model = Model::new(Arc::clone(&RUN));
-    model.shows = shows;
+    model.shows = view_kind;
     assert!(model.move_to_text(time), "{time}");
     model
 }
 
 fn text(model: &Model) -> String {
-    snapshot(model, (100, 30).into(), Format::Text, Look::default())
+    snapshot(model, (100, 30).into(), Format::Text, Appearance::default())
 }
 
 /// Returns the first row that contains the given text.
-pub(super) fn row<'a>(shown: &'a str, of: &str) -> &'a str {
-    shown.lines().find(|line| line.contains(of)).unwrap_or_else(|| panic!("no row of {of}:\n{shown}"))
+pub(super) fn row<'a>(rendered: &'a str, needle: &str) -> &'a str {
+    rendered.lines().find(|line| line.contains(needle)).unwrap_or_else(|| panic!("no row of {needle}:\n{rendered}"))
 }
 
 #[test]
-fn records_show_what_became_of_their_transaction() {
+fn records_show_transaction_outcome() {
     let expected = [
         ("2.3s", "╎<a=1>╣", "LSO        0"),
         ("2.9s", " [a=1] ==C==╣", ""),
@@ -77,15 +77,15 @@ fn records_show_what_became_of_their_transaction() {
         ("4.9s", " [a=1] ==C== {b=2} ==A==╎<c=3>╣", "LSO        4"),
     ];
     for (time, cells, stable) in expected {
-        let shown = text(&at(time, ViewKind::Logs));
-        assert!(row(&shown, "b1 leader").contains(cells), "{time}:\n{shown}");
-        assert!(shown.contains(stable) && shown.contains("LSO") != stable.is_empty(), "{time}:\n{shown}");
+        let rendered = text(&model_at(time, ViewKind::Logs));
+        assert!(row(&rendered, "b1 leader").contains(cells), "{time}:\n{rendered}");
+        assert!(rendered.contains(stable) && rendered.contains("LSO") != stable.is_empty(), "{time}:\n{rendered}");
     }
 }
 
 #[test]
-fn the_legend_has_the_shapes_of_transactions_that_are_visible() {
-    let legend = |time| row(&text(&at(time, ViewKind::Logs)), "committed").to_owned();
+fn legend_lists_visible_transaction_symbols() {
+    let legend = |time| row(&text(&model_at(time, ViewKind::Logs)), "committed").to_owned();
     let open = "<k> open transaction";
     assert!(legend("2.3s").contains(open), "{}", legend("2.3s"));
     assert!(!legend("2.9s").contains(open), "{}", legend("2.9s"));
@@ -93,35 +93,35 @@ fn the_legend_has_the_shapes_of_transactions_that_are_visible() {
 }
 
 #[test]
-fn transactions_differ_without_keys_and_in_ascii() {
-    let mut model = at("4.9s", ViewKind::Logs);
+fn transaction_states_are_distinct_in_ascii() {
+    let mut model = model_at("4.9s", ViewKind::Logs);
     model.zoom = Zoom::Dense;
     assert!(row(&text(&model), "b1 leader").contains("▪={=<"), "{}", text(&model));
     model.zoom = Zoom::Fitting;
-    let look = Look { colours: Colours::Mono, ascii: true };
-    let shown = snapshot(&model, (100, 30).into(), Format::Text, look);
-    assert!(row(&shown, "b1 leader").contains("{b=2} ==A==:<c=3>!"), "{shown}");
+    let appearance = Appearance { colours: Colors::Mono, ascii: true };
+    let rendered = snapshot(&model, (100, 30).into(), Format::Text, appearance);
+    assert!(row(&rendered, "b1 leader").contains("{b=2} ==A==:<c=3>!"), "{rendered}");
 }
 
 #[test]
-fn the_help_has_every_glyph_of_a_transaction() {
-    let known: String = shapes::of(ViewKind::Logs).into_iter().map(|(shape, _)| shape).collect();
+fn help_lists_every_transaction_glyph() {
+    let documented: String = symbols::for_view(ViewKind::Logs).into_iter().map(|(shape, _)| shape).collect();
     for shape in ["<k>", "{k}", "=C=", "=A=", "╎"] {
-        assert!(known.contains(shape), "{shape}");
+        assert!(documented.contains(shape), "{shape}");
     }
 }
 
 #[test]
-fn a_transactional_id_has_its_state_producer_and_time_left() {
+fn shows_transaction_state_producer_and_time_left() {
     let columns = |time| {
-        let shown = text(&at(time, ViewKind::Groups));
-        row(&shown, " shop ").split_whitespace().map(str::to_owned).collect::<Vec<_>>()
+        let rendered = text(&model_at(time, ViewKind::Groups));
+        row(&rendered, " shop ").split_whitespace().map(str::to_owned).collect::<Vec<_>>()
     };
     assert_eq!(columns("0.5s"), ["shop", "not", "used", "yet"]);
     assert_eq!(columns("1.9s"), ["shop", "Empty", "0", "0", "—", "—"]);
     // The remaining time is this profile's default `transaction.timeout.ms` minus the time since the first record.
     assert_eq!(columns("2.3s"), ["shop", "Ongoing", "0", "0", "5.81s", "orders-0"]);
     assert_eq!(columns("3.9s"), ["shop", "CompleteAbort", "0", "2", "—", "—"]);
-    let shown = text(&at("4.9s", ViewKind::Groups));
-    assert!(row(&shown, "Transactions").ends_with("1 of 1 open ─"), "{shown}");
+    let rendered = text(&model_at("4.9s", ViewKind::Groups));
+    assert!(row(&rendered, "Transactions").ends_with("1 of 1 open ─"), "{rendered}");
 }

@@ -3,53 +3,53 @@
 use std::collections::BTreeSet;
 
 use tribunal::time::Instant;
-use tribunal::trial::doom::Doom;
+use tribunal::trial::point_of_no_return::PointOfNoReturn;
 
-use super::put::{Pane, width};
+use super::canvas::{Pane, width};
 use super::title;
 use crate::screen::layout::Areas;
 use crate::screen::recording::MarkKind;
-use crate::screen::update::speed_words;
+use crate::screen::update::speed_label;
 use crate::screen::{Model, theme};
 
 /// The bar glyphs for the fraction of reruns that fail, in eighths.
 const LEVELS: [char; 9] = [' ', '▁', '▂', '▃', '▄', '▅', '▆', '▇', '█'];
 /// The minimum height at which the explanation pane is still useful.
-const STORY_MIN: u16 = 4;
+const EXPLANATION_ROWS_MIN: u16 = 4;
 
 /// The margin on each side of the bar, in columns.
-const EDGE: i32 = 2;
+const MARGIN: i32 = 2;
 
 /// Draws the timeline. `has_command` is true if the title bar already has dedicated rows for the command that reproduces the frame.
 pub fn draw(model: &Model, has_command: bool, pane: &mut Pane<'_>) {
     let playing = if model.is_playing { "playing" } else { "paused" };
-    let beats = &model.recording.beats;
-    let beat = beats.partition_point(|beat| *beat <= model.cursor());
+    let key_events = &model.recording.beats;
+    let key_event = key_events.partition_point(|key_event| *key_event <= model.cursor());
     let (step, last) = (model.cursor().0, model.recording.last().0);
-    let beats = match model.steps_through_flow().then(|| model.flow().steps()) {
+    let key_events = match model.steps_through_flow().then(|| model.flow().steps()) {
         Some(steps) => format!("{} of {}", steps.partition_point(|it| it.step <= model.cursor()), steps.len()),
-        None => format!("key event {beat}/{}", beats.len()),
+        None => format!("key event {key_event}/{}", key_events.len()),
     };
-    let counts = format!("step {step}/{last} · {beats} · {playing} {}", speed_words(model.speed));
+    let counts = format!("step {step}/{last} · {key_events} · {playing} {}", speed_label(model.speed));
     let command = title::for_timeline(model, pane.width(), has_command);
     match (model.recording.violation_by(model.cursor()), command) {
         (Some(finding), command) => {
-            let words = format!("✗ {} violated", finding.name);
-            pane.heading_styled(0, &words, &command.unwrap_or(counts), theme::fault());
+            let label = format!("✗ {} violated", finding.name);
+            pane.heading_styled(0, &label, &command.unwrap_or(counts), theme::fault());
         }
         (None, Some(command)) => {
-            let playing = format!("{beats} · {playing} {}", speed_words(model.speed));
+            let playing = format!("{key_events} · {playing} {}", speed_label(model.speed));
             let fits = width(&command) + width(&playing) + 8 <= pane.width();
-            pane.heading(0, &command, if fits { &playing } else { &beats });
+            pane.heading(0, &command, if fits { &playing } else { &key_events });
         }
         (None, None) => pane.heading(0, "Timeline", &counts),
     }
-    let cells = pane.width() - 2 * EDGE;
+    let cells = pane.width() - 2 * MARGIN;
     if cells < 1 {
         return;
     }
     let end = end(model);
-    let here = column(model.now(), end, cells);
+    let current = column(model.now(), end, cells);
     match &model.other {
         // Both runs share one time axis, with the original run on top. Labels are omitted, because the second run's bar takes their
         // row.
@@ -61,17 +61,17 @@ pub fn draw(model: &Model, has_command: bool, pane: &mut Pane<'_>) {
         }
         None => {
             bar(model, end, pane, 1);
-            labels(model, pane, here, cells);
-            if let Some(doom) = &model.doom {
-                futures(doom, model, pane, 3);
+            labels(model, pane, current, cells);
+            if let Some(analysis) = &model.doom {
+                draw_failure_rates(analysis, model, pane, 3);
             }
         }
     }
 }
 
 /// Takes one row from the explanation pane for the failure probability chart.
-pub fn make_room(model: &Model, areas: &mut Areas) {
-    if model.doom.is_some() && model.other.is_none() && areas.story.height > STORY_MIN {
+pub fn reserve_rows(model: &Model, areas: &mut Areas) {
+    if model.doom.is_some() && model.other.is_none() && areas.story.height > EXPLANATION_ROWS_MIN {
         areas.story.height -= 1;
         areas.timeline.y -= 1;
         areas.timeline.height += 1;
@@ -79,22 +79,22 @@ pub fn make_room(model: &Model, areas: &mut Areas) {
 }
 
 /// Draws the fraction of reruns that still fail when the random choices are changed from each point in time onward.
-fn futures(doom: &Doom, model: &Model, pane: &mut Pane<'_>, y: i32) {
-    let cells = pane.width() - 2 * EDGE;
+fn draw_failure_rates(analysis: &PointOfNoReturn, model: &Model, pane: &mut Pane<'_>, y: i32) {
+    let cells = pane.width() - 2 * MARGIN;
     let end = end(model);
-    for moments in doom.moments.windows(2) {
-        let [from, to] = moments else { continue };
-        let level = usize::try_from(from.failing * 8 / doom.futures.max(1)).unwrap_or(0);
+    for pair in analysis.moments.windows(2) {
+        let [from, to] = pair else { continue };
+        let level = usize::try_from(from.failing * 8 / analysis.futures.max(1)).unwrap_or(0);
         let glyph = LEVELS.get(level).copied().unwrap_or('█');
         for x in column(from.at, end, cells)..column(to.at, end, cells) {
-            pane.glyph(EDGE + x, y, glyph, if level == 8 { theme::fault() } else { theme::client() });
+            pane.glyph(MARGIN + x, y, glyph, if level == 8 { theme::fault() } else { theme::client() });
         }
     }
-    let last = doom.moments.last().map_or(0, |last| column(last.at, end, cells));
-    pane.glyph(EDGE + last, y, '█', theme::fault());
-    let words = format!("failure rate in {} reruns", doom.futures);
-    if EDGE + last + 2 + width(&words) < pane.width() {
-        pane.put(EDGE + last + 2, y, &words, theme::dim());
+    let last = analysis.moments.last().map_or(0, |last| column(last.at, end, cells));
+    pane.glyph(MARGIN + last, y, '█', theme::fault());
+    let label = format!("failure rate in {} reruns", analysis.futures);
+    if MARGIN + last + 2 + width(&label) < pane.width() {
+        pane.put(MARGIN + last + 2, y, &label, theme::dim());
     }
 }
 
@@ -106,56 +106,56 @@ fn end(model: &Model) -> Instant {
 
 /// Draws the bar of one run with its markers.
 fn bar(model: &Model, end: Instant, pane: &mut Pane<'_>, y: i32) {
-    let cells = pane.width() - 2 * EDGE;
-    let here = column(model.now(), end, cells);
+    let cells = pane.width() - 2 * MARGIN;
+    let current = column(model.now(), end, cells);
     for x in 0..=column(model.recording.end(), end, cells) {
-        let (glyph, style) = if x < here { ('━', theme::dim()) } else { ('╌', theme::faint()) };
-        pane.glyph(EDGE + x, y, glyph, style);
+        let (glyph, style) = if x < current { ('━', theme::dim()) } else { ('╌', theme::faint()) };
+        pane.glyph(MARGIN + x, y, glyph, style);
     }
     // The markers are sorted by time. If several markers share a column, the most important marker is shown. A long run has tens of
     // thousands of markers, so process them one column at a time.
-    let mut marks = model.recording.marks.as_slice();
-    while let Some(first) = marks.first() {
+    let mut markers = model.recording.marks.as_slice();
+    while let Some(first) = markers.first() {
         let x = column(first.at, end, cells);
-        let (here, later) = marks.split_at(marks.partition_point(|mark| column(mark.at, end, cells) <= x));
-        marks = later;
-        let (Some(sign), Some(last)) = (here.iter().map(|mark| mark.sign).max(), here.last()) else { break };
-        let (glyph, _, style) = look(sign);
+        let (current, later) = markers.split_at(markers.partition_point(|marker| column(marker.at, end, cells) <= x));
+        markers = later;
+        let (Some(marker_kind), Some(last)) = (current.iter().map(|marker| marker.sign).max(), current.last()) else { break };
+        let (glyph, _, style) = marker_appearance(marker_kind);
         let style = if last.at > model.now() { theme::dim() } else { style };
-        pane.glyph(EDGE + x, y, glyph, style);
+        pane.glyph(MARGIN + x, y, glyph, style);
     }
-    pane.glyph(EDGE + here, y, '█', theme::strong());
+    pane.glyph(MARGIN + current, y, '█', theme::strong());
 }
 
-fn labels(model: &Model, pane: &mut Pane<'_>, here: i32, cells: i32) {
+fn labels(model: &Model, pane: &mut Pane<'_>, current: i32, cells: i32) {
     let (now, end) = (format!("▲ {}", model.now()), model.recording.end().to_string());
-    pane.put(EDGE, 2, "0s", theme::dim());
+    pane.put(MARGIN, 2, "0s", theme::dim());
     let is_end = model.now() >= model.recording.end();
     if !is_end {
-        pane.put_left_of(EDGE + cells, 2, &end, theme::dim());
+        pane.put_left_of(MARGIN + cells, 2, &end, theme::dim());
     }
     let last = if is_end { cells - width(&now) } else { cells - width(&end) - width(&now) - 2 };
-    let x = if here > last { (EDGE + here - width(&now) + 1).min(EDGE + last) } else { EDGE + here };
-    let text = if here > last { format!("{} ▲", model.now()) } else { now };
-    let x = x.max(EDGE + if here < 4 { 0 } else { 3 });
+    let x = if current > last { (MARGIN + current - width(&now) + 1).min(MARGIN + last) } else { MARGIN + current };
+    let text = if current > last { format!("{} ▲", model.now()) } else { now };
+    let x = x.max(MARGIN + if current < 4 { 0 } else { 3 });
     pane.put(x, 2, &text, theme::strong());
-    let (mut left, right) = (x + width(&text) + 3, EDGE + cells - width(&end) - 1);
+    let (mut left, right) = (x + width(&text) + 3, MARGIN + cells - width(&end) - 1);
     let before = x - 1;
     // Put the legend on the side of the cursor that has more room.
     let mut limit = right;
-    if before - (EDGE + 4) > right - left {
-        (left, limit) = (EDGE + 4, before);
+    if before - (MARGIN + 4) > right - left {
+        (left, limit) = (MARGIN + 4, before);
     }
-    let mut signs = BTreeSet::new();
-    signs.extend(model.recording.marks.iter().map(|mark| mark.sign));
-    for sign in signs.into_iter().rev() {
-        let (glyph, word, style) = look(sign);
-        let entry = width(word) + 4;
+    let mut marker_kinds = BTreeSet::new();
+    marker_kinds.extend(model.recording.marks.iter().map(|marker| marker.sign));
+    for marker_kind in marker_kinds.into_iter().rev() {
+        let (glyph, label, style) = marker_appearance(marker_kind);
+        let entry = width(label) + 4;
         if left + entry > limit {
             break;
         }
         pane.glyph(left, 2, glyph, style);
-        pane.put(left + 2, 2, word, theme::dim());
+        pane.put(left + 2, 2, label, theme::dim());
         left += entry;
     }
 }
@@ -170,14 +170,14 @@ fn column(at: Instant, end: Instant, cells: i32) -> i32 {
 /// Returns the time that corresponds to a column of the pane.
 #[must_use]
 pub fn time_at(model: &Model, pane_width: i32, column: i32) -> Instant {
-    let cells = (pane_width - 2 * EDGE).max(2);
-    let cell = u128::try_from((column - EDGE).clamp(0, cells - 1)).unwrap_or(0);
+    let cells = (pane_width - 2 * MARGIN).max(2);
+    let cell = u128::try_from((column - MARGIN).clamp(0, cells - 1)).unwrap_or(0);
     let time = u128::from(end(model).0) * cell / u128::try_from(cells - 1).unwrap_or(1);
     Instant(u64::try_from(time).unwrap_or(u64::MAX))
 }
 
-fn look(sign: MarkKind) -> (char, &'static str, ratatui_core::style::Style) {
-    match sign {
+fn marker_appearance(marker_kind: MarkKind) -> (char, &'static str, ratatui_core::style::Style) {
+    match marker_kind {
         MarkKind::Violation => ('✗', "violated", theme::fault()),
         MarkKind::Crash => ('✖', "crash", theme::fault()),
         MarkKind::Elected => ('★', "elected", theme::leader()),
@@ -189,3 +189,7 @@ fn look(sign: MarkKind) -> (char, &'static str, ratatui_core::style::Style) {
         MarkKind::Recovery => ('↺', "recovery", theme::text().fg(theme::GOOD)),
     }
 }
+
+// These former names remain available for existing programs.
+#[doc(hidden)]
+pub use self::reserve_rows as make_room;

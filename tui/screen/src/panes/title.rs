@@ -3,23 +3,23 @@
 
 use tribunal_console::text::wrapped;
 
-use super::put::{Pane, shortened, width};
+use super::canvas::{Pane, shortened, width};
 use crate::screen::{Model, ViewKind, theme};
 
 /// The minimum screen height at which a long command gets separate rows.
-const HEIGHT_FOR_MORE: u16 = 28;
+const HEIGHT_FOR_COMMAND_ROWS: u16 = 28;
 /// The maximum height of the title bar, in rows.
 const ROWS_MAX: usize = 4;
 /// The number of columns that the timeline's heading needs in addition to the command. These columns hold a counter such as
 /// `key event 2398/5739` and the horizontal lines around it.
-const BESIDE_COMMAND: i32 = 27;
+const HEADING_WIDTH: i32 = 27;
 
 /// The screen location of the command that reproduces the frame.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum CommandRow {
     BesideTabs,
     Timeline,
-    OwnRows,
+    SeparateRows,
 }
 
 /// Returns the lesson's title, which the Flow view shows instead of the command.
@@ -31,26 +31,26 @@ fn command_row(model: &Model, columns: i32) -> CommandRow {
     let command = width(&model.command());
     if command <= columns - tabs_width(model, columns) - 3 && title(model).is_none() {
         CommandRow::BesideTabs
-    } else if command <= columns - BESIDE_COMMAND {
+    } else if command <= columns - HEADING_WIDTH {
         CommandRow::Timeline
     } else {
-        CommandRow::OwnRows
+        CommandRow::SeparateRows
     }
 }
 
 /// Returns the command if it belongs in the timeline's heading. On a short screen the command may be truncated, but pressing `y`
 /// always copies the whole command.
 #[must_use]
-pub fn for_timeline(model: &Model, columns: i32, has_own_rows: bool) -> Option<String> {
-    let is_meant = command_row(model, columns) != CommandRow::BesideTabs && !has_own_rows;
-    is_meant.then(|| shortened(&model.command(), columns - BESIDE_COMMAND))
+pub fn for_timeline(model: &Model, columns: i32, has_separate_rows: bool) -> Option<String> {
+    let belongs_in_timeline = command_row(model, columns) != CommandRow::BesideTabs && !has_separate_rows;
+    belongs_in_timeline.then(|| shortened(&model.command(), columns - HEADING_WIDTH))
 }
 
 /// Returns the number of rows that the title bar needs on a screen of the given size.
 #[must_use]
 pub fn rows(model: &Model, columns: u16, height: u16) -> u16 {
     let columns = i32::from(columns);
-    if height < HEIGHT_FOR_MORE || command_row(model, columns) != CommandRow::OwnRows {
+    if height < HEIGHT_FOR_COMMAND_ROWS || command_row(model, columns) != CommandRow::SeparateRows {
         return 1;
     }
     u16::try_from((1 + wrapped(&model.command(), columns - 2).len()).min(ROWS_MAX)).unwrap_or(1)
@@ -67,11 +67,11 @@ pub fn draw(model: &Model, pane: &mut Pane<'_>) {
     } else {
         pane.put_within(1, 0, x - 2, title(model).unwrap_or(model.recording.scenario_name()), strong);
         let rows = pane.height() - 1;
-        pane.prose(1, 1, rows, &model.command(), theme::text().bg(theme::BAR));
+        pane.put_wrapped(1, 1, rows, &model.command(), theme::text().bg(theme::BAR));
     }
-    for (words, is_shown) in tabs(model, pane.width()) {
+    for (label, is_shown) in tabs(model, pane.width()) {
         let style = if is_shown { theme::leader() } else { theme::dim() };
-        x = pane.put(x, 0, &words, style.bg(theme::BAR));
+        x = pane.put(x, 0, &label, style.bg(theme::BAR));
     }
 }
 
@@ -83,32 +83,32 @@ pub fn view_at(model: &Model, columns: i32, column: i32) -> Option<ViewKind> {
         return None;
     }
     let mut tabs = ViewKind::ALL.into_iter().zip(tabs(model, columns));
-    tabs.find(|(_, (words, _))| {
-        end += width(words);
+    tabs.find(|(_, (label, _))| {
+        end += width(label);
         column < end
     })
     .map(|(view, _)| view)
 }
 
 fn tabs_width(model: &Model, columns: i32) -> i32 {
-    tabs(model, columns).iter().map(|(words, _)| width(words)).sum()
+    tabs(model, columns).iter().map(|(label, _)| width(label)).sum()
 }
 
 /// Returns the tab labels, each with a number key and a view name. On a narrow screen, one tab named "more" replaces the last
 /// inactive tabs, whose labels are then empty.
 fn tabs(model: &Model, columns: i32) -> Vec<(String, bool)> {
-    let tabs = |named: usize| -> Vec<(String, bool)> {
-        let first_hidden = ViewKind::ALL.into_iter().skip(named).find(|shows| *shows != model.shows);
-        let tab = |(index, shows): (usize, ViewKind)| match shows.name() {
-            name if shows == model.shows => (format!("[{name}]"), true),
-            name if index < named => (format!(" {name} "), false),
-            _ if Some(shows) == first_hidden => (" v more ".to_owned(), false),
+    let tabs = |labeled_count: usize| -> Vec<(String, bool)> {
+        let first_hidden = ViewKind::ALL.into_iter().skip(labeled_count).find(|view_kind| *view_kind != model.shows);
+        let tab = |(index, view_kind): (usize, ViewKind)| match view_kind.name() {
+            name if view_kind == model.shows => (format!("[{name}]"), true),
+            name if index < labeled_count => (format!(" {name} "), false),
+            _ if Some(view_kind) == first_hidden => (" v more ".to_owned(), false),
             _ => (String::new(), false),
         };
         ViewKind::ALL.into_iter().enumerate().map(tab).collect()
     };
     // Leave some columns for the name of the run.
-    let room = columns - 3 - width(title(model).unwrap_or(model.recording.scenario_name())).clamp(9, 40);
-    let fits = |tabs: &Vec<(String, bool)>| tabs.iter().map(|(words, _)| width(words)).sum::<i32>() <= room;
+    let available = columns - 3 - width(title(model).unwrap_or(model.recording.scenario_name())).clamp(9, 40);
+    let fits = |tabs: &Vec<(String, bool)>| tabs.iter().map(|(label, _)| width(label)).sum::<i32>() <= available;
     (1..=ViewKind::ALL.len()).rev().map(tabs).find(fits).unwrap_or_else(|| tabs(0))
 }

@@ -4,7 +4,7 @@
 use tribunal::ids::ProcessId;
 
 use super::ViewKind;
-use super::put::Pane;
+use super::canvas::Pane;
 use crate::screen::Model;
 
 /// The name and help text of a view.
@@ -28,10 +28,10 @@ pub(crate) trait ScreenView {
 
     fn draw(&self, model: &Model, pane: &mut Pane<'_>);
 
-    /// Returns the number of rows that the view can fill, given that `most` rows are available. The event list gets the remaining
+    /// Returns the number of rows that the view can fill, given that `max_rows` rows are available. The event list gets the remaining
     /// rows.
-    fn preferred_rows(&self, _model: &Model, most: i32) -> i32 {
-        most
+    fn preferred_rows(&self, _model: &Model, max_rows: i32) -> i32 {
+        max_rows
     }
 
     /// Returns the minimum number of rows that the view needs to show all important information.
@@ -58,17 +58,17 @@ pub(crate) trait ScreenView {
         model.notice = Some(format!("zoom: {}", model.zoom.name()));
     }
 
-    /// Handles `Tab` (`by` is 1) and `⇧Tab` (`by` is -1), which move to another pane, partition or group.
-    fn next_pane(&self, model: &mut Model, by: isize) {
+    /// Handles `Tab` (`delta` is 1) and `⇧Tab` (`delta` is -1), which move to another pane, partition or group.
+    fn next_pane(&self, model: &mut Model, delta: isize) {
         let count = model.recording.partitions.len();
         if count > 1 {
-            (model.chosen, model.hand) = (Some(cycled(model.partition(), by, count)), None);
+            (model.chosen, model.hand) = (Some(move_wrapping(model.partition(), delta, count)), None);
         }
     }
 
-    /// Handles `↓` (`by` is 1) and `↑` (`by` is -1), which select another row.
-    fn select(&self, model: &mut Model, by: isize) {
-        select_partition(model, by);
+    /// Handles `↓` (`delta` is 1) and `↑` (`delta` is -1), which select another row.
+    fn select(&self, model: &mut Model, delta: isize) {
+        select_partition(model, delta);
     }
 
     /// Handles `Enter`, which opens the selection.
@@ -77,18 +77,18 @@ pub(crate) trait ScreenView {
     }
 }
 
-pub(super) fn select_partition(model: &mut Model, by: isize) {
-    (model.chosen, model.hand) = (Some(moved(model.partition(), by, model.recording.partitions.len())), None);
+pub(super) fn select_partition(model: &mut Model, delta: isize) {
+    (model.chosen, model.hand) = (Some(move_clamped(model.partition(), delta, model.recording.partitions.len())), None);
 }
 
 /// Moves an index within a list, stopping at either end.
-pub(super) fn moved(index: usize, by: isize, count: usize) -> usize {
-    index.saturating_add_signed(by).min(count.saturating_sub(1))
+pub(super) fn move_clamped(index: usize, delta: isize, count: usize) -> usize {
+    index.saturating_add_signed(delta).min(count.saturating_sub(1))
 }
 
 /// Moves an index within a list, wrapping around at either end.
-pub(super) fn cycled(index: usize, by: isize, count: usize) -> usize {
-    (index + count).saturating_add_signed(by) % count.max(1)
+pub(super) fn move_wrapping(index: usize, delta: isize, count: usize) -> usize {
+    (index + count).saturating_add_signed(delta) % count.max(1)
 }
 
 impl ViewKind {

@@ -2,7 +2,7 @@
 
 use ratatui_core::buffer::Buffer;
 use ratatui_core::layout::{Position, Rect};
-use tribunal::trace::life;
+use tribunal::trace::record_history;
 
 use super::model::{Focus, ScreenOverlay};
 use super::{Model, ScreenMessage, ViewKind, update};
@@ -44,7 +44,7 @@ fn apply(model: &mut Model, target: ClickTarget) -> bool {
         }
         ClickTarget::Row(row) => return model.move_to_row(row),
         ClickTarget::Record(partition, offset, digest) => {
-            let records = life::at_offset(model.recording.events(), partition, offset);
+            let records = record_history::at_offset(model.recording.events(), partition, offset);
             let Some(record) = records.into_iter().rfind(|record| record.digest == digest) else { return false };
             model.follow(record);
         }
@@ -56,7 +56,7 @@ fn apply(model: &mut Model, target: ClickTarget) -> bool {
         ClickTarget::Entry(index) => {
             match &mut model.overlay {
                 ScreenOverlay::WhatIf(menu) => menu.chosen = index,
-                ScreenOverlay::Kinds(chosen) => *chosen = index,
+                ScreenOverlay::Kinds(selection) => *selection = index,
                 _ => return false,
             }
             update(model, ScreenMessage::Accept);
@@ -72,13 +72,13 @@ mod tests {
 
     use super::*;
     use crate::export::Format;
-    use crate::screen::{Look, snapshot};
+    use crate::screen::{Appearance, snapshot};
 
     const AREA: Rect = Rect { x: 0, y: 0, width: 120, height: 40 };
 
     /// Returns the model of the run that loses an acknowledged record, positioned at the leader's crash.
     fn lost_ack() -> Model {
-        let mut model = crate::screen::walk_tests::lost_ack();
+        let mut model = crate::screen::navigation_tests::lost_ack();
         let crash = last(&model, "ProcessCrashed");
         model.move_to(crash);
         model
@@ -91,10 +91,10 @@ mod tests {
     }
 
     /// Clicks the first occurrence of the given text on the screen.
-    fn click_on(model: &mut Model, words: &str) -> bool {
-        let text = snapshot(model, AREA.as_size(), Format::Text, Look::default());
-        let find = |(y, line): (usize, &str)| line.find(words).map(|at| (line[..at].chars().count(), y));
-        let (x, y) = text.lines().enumerate().find_map(find).unwrap_or_else(|| panic!("{words} is not in\n{text}"));
+    fn click_on(model: &mut Model, needle: &str) -> bool {
+        let text = snapshot(model, AREA.as_size(), Format::Text, Appearance::default());
+        let find = |(y, line): (usize, &str)| line.find(needle).map(|at| (line[..at].chars().count(), y));
+        let (x, y) = text.lines().enumerate().find_map(find).unwrap_or_else(|| panic!("{needle} is not in\n{text}"));
         let cell = |value| u16::try_from(value).expect("a column of the frame");
         click(model, AREA, Position::new(cell(x), cell(y)))
     }
@@ -119,7 +119,7 @@ mod tests {
     }
 
     #[test]
-    fn a_window_takes_clicks_and_covers_what_is_below() {
+    fn overlay_captures_clicks() {
         let mut model = lost_ack();
         assert!(click_on(&mut model, "f what if"));
         let cursor = model.cursor();

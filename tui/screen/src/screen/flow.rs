@@ -6,14 +6,14 @@ use tribunal::ids::{Offset, Step};
 use tribunal::time::Duration;
 
 use super::model::Zoom;
-use super::update::beat_length;
+use super::update::step_duration;
 use super::{Model, ViewKind};
 use crate::flow::{CellSize, Flow, FlowInput, FlowOptions};
 
 /// The factor by which playback is slower in the Flow view, where every step has a caption to read.
-const PACE: u64 = 4;
+const SLOWDOWN: u64 = 4;
 /// The number of positions at which a traveling record is drawn.
-const FLIGHT_FRAMES: u64 = 12;
+const ANIMATION_FRAMES: u64 = 12;
 
 /// The Flow view's index of a recording. The index is built when the view is first shown.
 #[derive(Clone, Debug, Default)]
@@ -26,7 +26,8 @@ impl Model {
         let recording = self.whole_recording();
         recording.flow.0.get_or_init(|| {
             let scenario = recording.scenario.as_deref();
-            let violated = recording.broken().map(|(step, finding)| (step, (finding.name.clone(), finding.detail.clone())));
+            let violated =
+                recording.violated_checks().map(|(step, finding)| (step, (finding.name.clone(), finding.detail.clone())));
             Arc::new(Flow::new(FlowInput {
                 events: recording.events(),
                 names: &recording.names,
@@ -42,13 +43,13 @@ impl Model {
     #[must_use]
     pub fn flow_options(&self, (columns, rows): (i32, i32)) -> FlowOptions {
         let followed = self.followed.as_ref().map(|followed| followed.record);
-        let chosen = self.chosen.and_then(|index| self.recording.partitions.get(index)?.id);
-        let around = self.hand.map_or(followed.map(|record| record.offset), |hand| hand.around);
-        let by = self.hand.map_or(0, |hand| hand.by);
+        let selection = self.chosen.and_then(|index| self.recording.partitions.get(index)?.id);
+        let around = self.hand.map_or(followed.map(|record| record.offset), |manual_scroll| manual_scroll.around);
+        let delta = self.hand.map_or(0, |manual_scroll| manual_scroll.by);
         FlowOptions {
             columns,
             rows,
-            selected: followed.map(|record| record.partition).or(chosen),
+            selected: followed.map(|record| record.partition).or(selection),
             toggled: self.layers.clone(),
             cells: match self.zoom {
                 Zoom::Fitting => CellSize::Fitting,
@@ -56,8 +57,8 @@ impl Model {
                 Zoom::Compact | Zoom::Dense => CellSize::Squares,
                 Zoom::Whole => CellSize::Bar,
             },
-            around: around.map(|around| Offset(around.0.saturating_add_signed(by.max(0)))),
-            scrolled: by.min(0).unsigned_abs(),
+            around: around.map(|around| Offset(around.0.saturating_add_signed(delta.max(0)))),
+            scrolled: delta.min(0).unsigned_abs(),
             ..FlowOptions::default()
         }
     }
@@ -81,15 +82,15 @@ impl Model {
 
     /// Returns the time for which playback shows each step.
     pub(super) fn step_length(&self) -> Duration {
-        Duration(beat_length(self.speed).0 * if self.shows == ViewKind::Flow { PACE } else { 1 })
+        Duration(step_duration(self.speed).0 * if self.shows == ViewKind::Flow { SLOWDOWN } else { 1 })
     }
 
     /// Returns how far the records of the current step have traveled, in thousandths of their way. They travel during the first
     /// third of a step's playback.
     #[must_use]
-    pub fn flight(&self) -> Option<i64> {
-        let frame = self.waited.0 * 3 * FLIGHT_FRAMES / self.step_length().0.max(1);
-        let is_flying = self.is_playing && self.shows == ViewKind::Flow && frame < FLIGHT_FRAMES;
-        is_flying.then(|| i64::try_from(frame * 1_000 / (FLIGHT_FRAMES - 1)).unwrap_or(0))
+    pub fn animation_progress(&self) -> Option<i64> {
+        let frame = self.waited.0 * 3 * ANIMATION_FRAMES / self.step_length().0.max(1);
+        let is_animating = self.is_playing && self.shows == ViewKind::Flow && frame < ANIMATION_FRAMES;
+        is_animating.then(|| i64::try_from(frame * 1_000 / (ANIMATION_FRAMES - 1)).unwrap_or(0))
     }
 }

@@ -3,10 +3,10 @@
 
 use tribunal::event::{ClientFact, Event, Fact, LogFact, ReplicaFact};
 use tribunal::ids::{Offset, Step, TopicPartition};
-use tribunal::trace::life::{self, Moment, RecordId};
+use tribunal::trace::record_history::{self, HistoryEntry, RecordId};
 
 use super::Model;
-use crate::panes::lanes;
+use crate::panes::logs;
 
 /// The record that the user is following.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -15,24 +15,24 @@ pub struct FollowedRecord {
     /// The record's position in the format of `--follow`, such as `orders-0@4`.
     pub place: String,
     /// The record's history in chronological order. The list is never empty.
-    pub moments: Vec<Moment>,
+    pub moments: Vec<HistoryEntry>,
 }
 
 impl FollowedRecord {
     /// Returns the index of the last history entry at or before `step`, or 0 if all entries are later.
     #[must_use]
-    pub fn moment_at(&self, step: Step) -> usize {
-        self.moments.partition_point(|moment| moment.step <= step).saturating_sub(1)
+    pub fn entry_at(&self, step: Step) -> usize {
+        self.moments.partition_point(|entry| entry.step <= step).saturating_sub(1)
     }
 
     #[must_use]
     pub fn after(&self, step: Step) -> Option<Step> {
-        self.moments.iter().map(|moment| moment.step).find(|moment| *moment > step)
+        self.moments.iter().map(|entry| entry.step).find(|entry| *entry > step)
     }
 
     #[must_use]
     pub fn before(&self, step: Step) -> Option<Step> {
-        self.moments.iter().rev().map(|moment| moment.step).find(|moment| *moment < step)
+        self.moments.iter().rev().map(|entry| entry.step).find(|entry| *entry < step)
     }
 }
 
@@ -41,15 +41,15 @@ impl Model {
     /// record is sent.
     pub fn follow(&mut self, record: RecordId) {
         let events = self.recording.events();
-        let moments = life::life(events, record, &self.recording.names);
-        let Some(first) = moments.first().map(|moment| moment.step) else { return };
+        let entries = record_history::record_history(events, record, &self.recording.names);
+        let Some(first) = entries.first().map(|entry| entry.step) else { return };
         // The epoch is needed only if the offset was written more than once.
-        let is_only = life::at_offset(events, record.partition, record.offset).len() == 1;
+        let is_only = record_history::at_offset(events, record.partition, record.offset).len() == 1;
         let epoch = if is_only { String::new() } else { format!("/{}", record.epoch) };
-        let place = format!("{}@{}{epoch}", self.recording.names.partition(record.partition), record.offset);
-        self.chosen = self.recording.partitions.iter().position(|shown| shown.id == Some(record.partition)).or(self.chosen);
+        let location = format!("{}@{}{epoch}", self.recording.names.partition(record.partition), record.offset);
+        self.chosen = self.recording.partitions.iter().position(|recorded| recorded.id == Some(record.partition)).or(self.chosen);
         self.hand = None;
-        self.followed = Some(FollowedRecord { record, place, moments });
+        self.followed = Some(FollowedRecord { record, place: location, moments: entries });
         if self.cursor() < first {
             self.move_to(first);
         }
@@ -58,34 +58,34 @@ impl Model {
     /// Returns the record that the event at the cursor refers to. If there is no such record, the method returns the lost or
     /// at-risk record in the selected partition, or else the partition's last record.
     #[must_use]
-    pub fn record_here(&self) -> Option<RecordId> {
+    pub fn record_at_cursor(&self) -> Option<RecordId> {
         let events = self.recording.events();
         let past = events.get(..=usize::try_from(self.cursor().0).ok()?)?;
-        let here = past.last().and_then(|event| about(event, events));
+        let current = past.last().and_then(|event| referenced_record(event, events));
         let newest = || {
-            let partition = self.view.partition(self.shown()?.id?)?;
+            let partition = self.view.partition(self.selected_partition()?.id?)?;
             // Prefer the record that the view warns about, even if no leader is running.
             let last = || partition.end().0.checked_sub(1).map(Offset).filter(|last| *last >= partition.start());
-            Some((partition.partition, lanes::at_risk(partition).or_else(last)?))
+            Some((partition.partition, logs::at_risk(partition).or_else(last)?))
         };
-        let (partition, offset) = here.or_else(newest)?;
+        let (partition, offset) = current.or_else(newest)?;
         // Use the latest record written so far, because any earlier record at this offset was truncated.
-        let records = life::at_offset(past, partition, offset);
-        records.last().copied().or_else(|| life::at_offset(events, partition, offset).first().copied())
+        let records = record_history::at_offset(past, partition, offset);
+        records.last().copied().or_else(|| record_history::at_offset(events, partition, offset).first().copied())
     }
 
-    /// Returns the record that is `by` offsets away from the followed record.
+    /// Returns the record that is `delta` offsets away from the followed record.
     #[must_use]
-    pub fn next_record(&self, by: i64) -> Option<RecordId> {
+    pub fn next_record(&self, delta: i64) -> Option<RecordId> {
         let record = self.followed.as_ref()?.record;
-        let offset = Offset(record.offset.0.checked_add_signed(by)?);
-        life::at_offset(self.recording.events(), record.partition, offset).last().copied()
+        let offset = Offset(record.offset.0.checked_add_signed(delta)?);
+        record_history::at_offset(self.recording.events(), record.partition, offset).last().copied()
     }
 }
 
 /// Returns the partition and offset of the first record that an event refers to. Returns `None` if the event refers to no record or
 /// to the metadata log.
-fn about(event: &Event, events: &[Event]) -> Option<(TopicPartition, Offset)> {
+fn referenced_record(event: &Event, events: &[Event]) -> Option<(TopicPartition, Offset)> {
     let (partition, offset) = match &event.fact {
         Fact::Log(LogFact::RecordsAppended { partition, batch } | LogFact::RecordsReplicated { partition, batch, .. }) => {
             (*partition, batch.records.first()?.offset)
@@ -94,7 +94,7 @@ fn about(event: &Event, events: &[Event]) -> Option<(TopicPartition, Offset)> {
         Fact::Client(ClientFact::SendInvoked { partition, record, .. }) => {
             let later = events.get(usize::try_from(event.step.0).ok()?..)?;
             let appended = later.iter().find_map(|event| match &event.fact {
-                Fact::Log(LogFact::RecordsAppended { partition: of, batch }) if of == partition => {
+                Fact::Log(LogFact::RecordsAppended { partition: appended_partition, batch }) if appended_partition == partition => {
                     batch.records.iter().find(|appended| appended.digest == record.digest)
                 }
                 _ => None,

@@ -39,7 +39,7 @@ struct Undo {
     /// The cursor position to restore, or `None` if the user has not yet viewed the run that is being restored.
     cursor: Option<Step>,
     /// The view that was shown before the change.
-    shows: ViewKind,
+    view_kind: ViewKind,
 }
 
 impl Model {
@@ -56,37 +56,37 @@ impl Model {
         let seed = self.recording.trace.run().map_or(scenario.seed, |run| run.seed);
         // Write the seed into the scenario text so that a saved scenario reproduces the run without options.
         let seeded = if seed == scenario.seed { Ok((**scenario).clone()) } else { scenario.with_seed(seed) };
-        let forked = seeded.and_then(|scenario| change.argument.apply(&scenario)).map_err(|mistake| match mistake.help {
-            Some(help) => format!("{} ({help})", mistake.message),
-            None => mistake.message,
+        let forked = seeded.and_then(|scenario| change.argument.apply(&scenario)).map_err(|error| match error.help {
+            Some(help) => format!("{} ({help})", error.message),
+            None => error.message,
         })?;
         if let Some(key) = forked.no_effect.iter().find(|key| !scenario.no_effect.contains(key)) {
             return Err(format!("{key} is a valid Kafka setting, but it has no effect in this simulation"));
         }
         let command = with_change(&self.recording.command, &change.argument);
         let events = u64::from(self.recording.last().0) + 1;
-        let most = record::room();
-        let too_long = |TooLong { most }| {
+        let max_events = record::event_budget();
+        let too_long = |TooLong { most: max_events }| {
             let run = command.replacen("tribunal watch", "tribunal run", 1);
             format!(
-                "there is not enough free memory for a second run of more than {most} events; to see that run's result, use \
+                "there is not enough free memory for a second run of more than {max_events} events; to see that run's result, use \
                  {run}"
             )
         };
-        if events > most {
-            return Err(too_long(TooLong { most }));
+        if events > max_events {
+            return Err(too_long(TooLong { most: max_events }));
         }
-        let (recording, summary) = record::record(forked, seed, most).map_err(too_long)?;
+        let (recording, summary) = record::record(forked, seed, max_events).map_err(too_long)?;
         if first_difference(after_start(self.recording.events()), after_start(recording.events())).is_none() {
-            return Err(why_equal(recording.scenario.as_deref(), &summary, &change.argument));
+            return Err(explain_identical_run(recording.scenario.as_deref(), &summary, &change.argument));
         }
-        let recording = Arc::new(recording.shown_by(command));
+        let recording = Arc::new(recording.with_command(command));
         let cursor = Some(self.cursor());
         let undo = Undo {
             recording: std::mem::replace(&mut self.recording, recording),
             fork: self.fork.take(),
             cursor,
-            shows: self.shows,
+            view_kind: self.shows,
         };
         let original = undo.fork.as_ref().map_or_else(|| Arc::clone(&undo.recording), |fork| Arc::clone(&fork.original));
         self.guide = GuideState::default();
@@ -98,7 +98,7 @@ impl Model {
     /// Shows this run next to `original`, which is the same run with fewer changes applied.
     #[must_use]
     pub fn compared_with(mut self, original: Arc<Recording>) -> Self {
-        let undo = Undo { recording: Arc::clone(&original), fork: None, cursor: None, shows: ViewKind::default() };
+        let undo = Undo { recording: Arc::clone(&original), fork: None, cursor: None, view_kind: ViewKind::default() };
         self.compare(original, undo);
         self
     }
@@ -108,28 +108,28 @@ impl Model {
     fn compare(&mut self, original: Arc<Recording>, undo: Undo) {
         let difference = first_difference(after_start(original.events()), after_start(self.recording.events()));
         let difference = difference.map_or(self.recording.last(), |difference| difference.step);
-        let comparison = RunComparison::of(&original, &self.recording);
+        let comparison = RunComparison::new(&original, &self.recording);
         let names = names(&original, &self.recording);
         let first = comparison.has_difference().then_some(comparison.first);
         self.fork = Some(Arc::new(Fork { original, difference, comparison, names, undo }));
-        self.after_exchange(difference);
+        self.reset_after_swap(difference);
         first.into_iter().for_each(|first| {
             self.move_to_row(first);
         });
     }
 
     /// Undoes the most recent change. Returns `false` if there is no change to undo.
-    pub fn leave_fork(&mut self) -> bool {
+    pub fn undo_fork(&mut self) -> bool {
         let Some(fork) = self.fork.take() else { return false };
         self.guide = GuideState::default();
         self.recording = Arc::clone(&fork.undo.recording);
         self.fork.clone_from(&fork.undo.fork);
-        self.after_exchange(fork.undo.cursor.unwrap_or_default());
+        self.reset_after_swap(fork.undo.cursor.unwrap_or_default());
         if self.fork.is_none() && self.shows == ViewKind::Futures {
-            self.shows = Some(fork.undo.shows).filter(|shows| *shows != ViewKind::Futures).unwrap_or_default();
+            self.shows = Some(fork.undo.view_kind).filter(|view_kind| *view_kind != ViewKind::Futures).unwrap_or_default();
         }
         if fork.undo.cursor.is_none() {
-            self.move_to_opening();
+            self.move_to_initial_step();
         }
         true
     }
@@ -138,17 +138,18 @@ impl Model {
     /// because the lesson's guide does not cover such a run.
     pub(super) fn keep_settings(&mut self) -> bool {
         let Some(fork) = &self.fork else { return true };
-        let parts = |recording: &Recording| recording.scenario.as_ref().map(|known| (known.faults.len(), known.pins.len()));
+        let parts =
+            |recording: &Recording| recording.scenario.as_ref().map(|existing| (existing.faults.len(), existing.pins.len()));
         if parts(&fork.original) != parts(&self.recording) {
             return false;
         }
         self.fork = None;
-        self.after_exchange(self.cursor());
+        self.reset_after_swap(self.cursor());
         true
     }
 
     /// Resets the views and the followed record, which belong to the previous recording.
-    pub(super) fn after_exchange(&mut self, step: Step) {
+    pub(super) fn reset_after_swap(&mut self, step: Step) {
         (self.view, self.before) = (tribunal::trace::View::new(), tribunal::trace::View::new());
         (self.followed, self.is_playing, self.doom) = (None, false, None);
         self.chosen = self.chosen.filter(|index| *index < self.recording.partitions.len());
@@ -170,12 +171,12 @@ fn with_change(command: &str, argument: &Argument) -> String {
 }
 
 /// Explains why a change produced an identical run.
-fn why_equal(scenario: Option<&Scenario>, summary: &RunSummary, argument: &Argument) -> String {
+fn explain_identical_run(scenario: Option<&Scenario>, summary: &RunSummary, argument: &Argument) -> String {
     if let Argument::Settings(settings) = argument {
         let all: Vec<String> = settings.iter().map(|(key, value)| format!("{key}={value}")).collect();
         return format!("the run is identical with {}", all.join(" and "));
     }
-    let fault = summary.faults.iter().find(|fault| !fault.is_random && fault.effect.is_nothing());
+    let fault = summary.faults.iter().find(|fault| !fault.is_random && fault.effect.is_empty());
     let pin = summary.unmet_pins.first().zip(scenario);
     match (fault, pin) {
         (Some(fault), _) => format!("this fault had no effect: {}", fault.text),
@@ -192,8 +193,8 @@ fn after_start(events: &[Event]) -> &[Event] {
 /// Returns labels that distinguish two runs. Each label lists that run's values for the changed settings. The second label also
 /// lists the added faults and pinned random choices.
 fn names(original: &Recording, forked: &Recording) -> [String; 2] {
-    let as_it_was = || "original".to_owned();
-    let (Some(original), Some(forked)) = (&original.scenario, &forked.scenario) else { return [as_it_was(), String::new()] };
+    let original_label = || "original".to_owned();
+    let (Some(original), Some(forked)) = (&original.scenario, &forked.scenario) else { return [original_label(), String::new()] };
     let mut before = Vec::new();
     let mut after = Vec::new();
     let mut keys: Vec<&str> = Vec::new();
@@ -203,14 +204,14 @@ fn names(original: &Recording, forked: &Recording) -> [String; 2] {
             continue;
         }
         keys.push(key);
-        before.extend(settings::value(original, key).map(|value| settings::short(key, &value)));
-        let value = settings::value(forked, key).or_else(|| settings::given(forked, key));
-        after.extend(value.map(|value| settings::short(key, &value)));
+        before.extend(settings::value(original, key).map(|value| settings::abbreviate(key, &value)));
+        let value = settings::value(forked, key).or_else(|| settings::override_value(forked, key));
+        after.extend(value.map(|value| settings::abbreviate(key, &value)));
     }
     // List the settings in the order in which the user tried them.
     before.reverse();
     after.reverse();
     after.extend(forked.faults.iter().skip(original.faults.len()).map(|fault| fault.text.clone()));
     after.extend(forked.pins.iter().skip(original.pins.len()).map(|pin| forked.pin_text(pin)));
-    [if before.is_empty() { as_it_was() } else { before.join("; ") }, after.join("; ")]
+    [if before.is_empty() { original_label() } else { before.join("; ") }, after.join("; ")]
 }

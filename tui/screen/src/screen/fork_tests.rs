@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use tribunal::trial::what_if::{Argument, Change};
 
+use super::navigation_tests::{lost_ack, press, text};
 use super::record::{self, TooLong};
-use super::walk_tests::{lost_ack, press, text};
 use super::{Model, ScreenMessage, ViewKind};
 
 fn setting(key: &str, value: &str) -> Change {
@@ -13,19 +13,22 @@ fn setting(key: &str, value: &str) -> Change {
 }
 
 #[test]
-fn a_change_that_only_shifts_routine_is_no_difference_to_a_reader() {
+fn shifted_routine_events_are_not_a_difference() {
     let mut model = lost_ack();
     model.fork(&setting("producer.p1.linger.ms", "0")).expect("other times are another run");
     let fork = model.fork.clone().expect("a fork");
     assert!(!fork.comparison.has_difference(), "{:?}", fork.comparison.rows.get(fork.comparison.first));
     assert_eq!(model.cursor(), fork.difference);
-    let shown = text(&model);
-    assert!(shown.contains("Every step below occurs in both runs") && !shown.lines().any(|line| line.starts_with('≠')), "{shown}");
+    let rendered = text(&model);
+    assert!(
+        rendered.contains("Every step below occurs in both runs") && !rendered.lines().any(|line| line.starts_with('≠')),
+        "{rendered}"
+    );
     assert!(!model.command().contains("--at"), "{}", model.command());
 }
 
 #[test]
-fn the_run_without_the_changes_of_a_command_line_opens_at_its_beginning() {
+fn original_run_opens_at_start() {
     let original = lost_ack().recording;
     let mut changed = Model::new(Arc::clone(&original));
     changed.fork(&setting("producer.p1.acks", "all")).expect("another run");
@@ -34,13 +37,13 @@ fn the_run_without_the_changes_of_a_command_line_opens_at_its_beginning() {
     press(&mut model, &[ScreenMessage::Undo]);
     let mut opened = Model::new(original);
     opened.shows = model.shows;
-    opened.move_to_opening();
+    opened.move_to_initial_step();
     assert_eq!((model.cursor(), model.command()), (opened.cursor(), opened.command()));
     assert!(model.is_at_beginning() && model.fork.is_none());
 }
 
 #[test]
-fn a_run_that_is_too_long_for_another_one_is_stopped_and_a_long_reason_is_shown_whole() {
+fn aborts_oversized_fork_and_shows_full_error() {
     let mut model = lost_ack();
     let scenario = model.recording.scenario.as_deref().cloned().expect("a story of the program");
     let stopped = record::record(scenario, 1, 100).map(|_| ());
@@ -51,7 +54,7 @@ fn a_run_that_is_too_long_for_another_one_is_stopped_and_a_long_reason_is_shown_
 }
 
 #[test]
-fn a_second_value_for_a_setting_replaces_the_first_in_the_command() {
+fn later_setting_replaces_earlier_in_command() {
     let mut model = lost_ack();
     model.fork(&setting("producer.p1.acks", "all")).expect("another run");
     model.fork(&setting("producer.p1.acks", "0")).expect("another run");
@@ -59,14 +62,14 @@ fn a_second_value_for_a_setting_replaces_the_first_in_the_command() {
 }
 
 #[test]
-fn the_fix_for_a_slow_poll_is_not_a_longer_session_timeout() {
+fn slow_poll_fix_is_not_session_timeout() {
     let (name, text) = tribunal::scenario::embedded("09-slow-poll").expect("the lesson is built in");
     let scenario = tribunal::Scenario::read(text, name).expect("the lesson is valid");
     let (recording, _) = record::record(scenario.clone(), scenario.seed, u64::MAX).expect("the run is short");
-    let fixes: Vec<String> = recording.remedies.all.iter().map(|remedy| remedy.settings.join(" ")).collect();
+    let fixes: Vec<String> = recording.remedies.all.iter().map(|fix| fix.settings.join(" ")).collect();
     let expected = ["max.poll.interval.ms=5000", "max.poll.records=5", "processing.hands-over=true"];
     assert_eq!(fixes, expected.map(|setting| format!("consumer.c1.{setting}")));
-    let offered = Model::new(Arc::new(recording)).settings_to_try();
-    let mut timeouts = offered.iter().filter(|change| change.text.contains("session.timeout.ms"));
-    assert!(timeouts.all(|change| change.text.contains("does not help")), "{offered:?}");
+    let suggestions = Model::new(Arc::new(recording)).settings_to_try();
+    let mut timeouts = suggestions.iter().filter(|change| change.text.contains("session.timeout.ms"));
+    assert!(timeouts.all(|change| change.text.contains("does not help")), "{suggestions:?}");
 }

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use tribunal::guide::{Moment, Question, Reply};
+use tribunal::guide::{GuideStep, Question, Reply};
 use tribunal::ids::Step;
 
 use super::message::ScreenMessage;
@@ -14,7 +14,7 @@ use super::model::{Model, ScreenOverlay};
 use super::recording::Recording;
 
 /// The maximum number of digits in a typed answer.
-const DIGITS: usize = 12;
+const DIGITS_MAX: usize = 12;
 
 #[derive(Clone, Debug, Default)]
 pub struct GuideState {
@@ -27,7 +27,7 @@ pub struct GuideState {
     /// The digits typed so far.
     pub typed: String,
     /// The full recording, which is kept here while the model holds a truncated recording.
-    whole: Option<Arc<Recording>>,
+    full_recording: Option<Arc<Recording>>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -39,40 +39,44 @@ pub enum QuestionResult {
 impl Model {
     /// Returns the guide stop at the cursor if the user is following the guide.
     #[must_use]
-    pub fn moment(&self) -> Option<&Moment> {
-        let moment = self.recording.guide.moments.get(self.guide.index?)?;
-        Some(moment).filter(|moment| moment.step == self.cursor())
+    pub fn guide_step(&self) -> Option<&GuideStep> {
+        let guide_step = self.recording.guide.moments.get(self.guide.index?)?;
+        Some(guide_step).filter(|guide_step| guide_step.step == self.cursor())
     }
 
     /// Returns the question at the cursor if it has not been answered or skipped yet.
     #[must_use]
     pub fn open_question(&self) -> Option<&Question> {
         let is_open = self.guide.index.is_some_and(|index| !self.guide.results.contains_key(&index));
-        self.moment().filter(|_| is_open)?.question.as_ref()
+        self.guide_step().filter(|_| is_open)?.question.as_ref()
     }
 
     /// Returns whether the run continues past the last step of the model's recording.
     #[must_use]
     pub fn is_future_hidden(&self) -> bool {
-        self.guide.whole.is_some()
+        self.guide.full_recording.is_some()
     }
 
     /// Returns the recording of the whole run. An answer can refer to steps that the views still hide.
     #[must_use]
     pub fn whole_recording(&self) -> &Recording {
-        self.guide.whole.as_ref().unwrap_or(&self.recording)
+        self.guide.full_recording.as_ref().unwrap_or(&self.recording)
     }
 
     /// Returns the number of the question at the most recently shown guide stop, such as `2 of 3`.
     #[must_use]
     pub fn question_number(&self) -> String {
-        let asks = |moment: &&Moment| moment.question.is_some();
-        let moments = &self.recording.guide.moments;
+        let has_question = |guide_step: &&GuideStep| guide_step.question.is_some();
+        let guide_steps = &self.recording.guide.moments;
         let until = self.guide.index.map_or(0, |index| index + 1);
-        format!("{} of {}", moments.iter().take(until).filter(asks).count(), moments.iter().filter(asks).count())
+        format!(
+            "{} of {}",
+            guide_steps.iter().take(until).filter(has_question).count(),
+            guide_steps.iter().filter(has_question).count()
+        )
     }
 
-    pub(super) fn next_moment(&mut self) {
+    pub(super) fn next_guide_step(&mut self) {
         // Showing both runs would reveal the answers to the guide's questions. Those answers depend on the settings, so the guide
         // continues with only the modified run.
         if !self.keep_settings() {
@@ -80,43 +84,43 @@ impl Model {
             return;
         }
         let index = self.guide.index.map_or(0, |index| index + 1);
-        let open = self.first_open();
+        let open = self.first_unanswered();
         match open.filter(|open| *open < index) {
             Some(open) => {
-                self.show_moment(open);
+                self.show_guide_step(open);
                 self.notice = Some("answer the question first, or press Esc to skip it".to_owned());
             }
-            None if index < self.recording.guide.moments.len() => self.show_moment(index),
-            None => self.notice = Some(self.farewell()),
+            None if index < self.recording.guide.moments.len() => self.show_guide_step(index),
+            None => self.notice = Some(self.closing_message()),
         }
     }
 
-    pub(super) fn previous_moment(&mut self) {
+    pub(super) fn previous_guide_step(&mut self) {
         let Some(index) = self.guide.index else {
             self.notice = Some("press n to start the guide".to_owned());
             return;
         };
         // If the cursor has moved away from the guide's current stop, return to that stop.
-        let index = if self.moment().is_some() { index.checked_sub(1) } else { Some(index) };
+        let index = if self.guide_step().is_some() { index.checked_sub(1) } else { Some(index) };
         match index {
-            Some(index) => self.show_moment(index),
+            Some(index) => self.show_guide_step(index),
             None => self.notice = Some("this is the first stop of the guide".to_owned()),
         }
     }
 
     /// Shows the guide stop with the given index, as if the user had skipped all earlier questions.
-    pub fn open_moment(&mut self, index: usize) {
+    pub fn open_guide_step(&mut self, index: usize) {
         for earlier in 0..index {
-            let asks = self.recording.guide.moments.get(earlier).is_some_and(|moment| moment.question.is_some());
-            if asks {
+            let has_question = self.recording.guide.moments.get(earlier).is_some_and(|guide_step| guide_step.question.is_some());
+            if has_question {
                 self.guide.results.entry(earlier).or_insert(QuestionResult::Skipped);
             }
         }
-        self.show_moment(index);
-        self.settle_guide();
+        self.show_guide_step(index);
+        self.sync_guide_with_cursor();
     }
 
-    fn farewell(&self) -> String {
+    fn closing_message(&self) -> String {
         if self.recording.guide.moments.is_empty() {
             return "this run has no guide".to_owned();
         }
@@ -126,12 +130,12 @@ impl Model {
         format!("end of the guide: {} of {total} answered correctly", right.count())
     }
 
-    fn show_moment(&mut self, index: usize) {
+    fn show_guide_step(&mut self, index: usize) {
         // Leave record-following mode, because the record's history would be shown instead of the guide pane.
         (self.is_playing, self.followed) = (false, None);
         self.guide.index = Some(index);
-        self.hide_the_future();
-        if let Some(step) = self.recording.guide.moments.get(index).map(|moment| moment.step) {
+        self.truncate_at_open_question();
+        if let Some(step) = self.recording.guide.moments.get(index).map(|guide_step| guide_step.step) {
             self.move_to(step);
         }
         let is_answered = matches!(self.guide.results.get(&index), Some(QuestionResult::Answered(_)));
@@ -139,26 +143,28 @@ impl Model {
     }
 
     /// Returns the index of the first guide stop whose question has been neither answered nor skipped.
-    fn first_open(&self) -> Option<usize> {
-        let mut moments = self.recording.guide.moments.iter().enumerate();
-        moments.find(|(index, moment)| moment.question.is_some() && !self.guide.results.contains_key(index)).map(|(index, _)| index)
+    fn first_unanswered(&self) -> Option<usize> {
+        let mut guide_steps = self.recording.guide.moments.iter().enumerate();
+        guide_steps
+            .find(|(index, guide_step)| guide_step.question.is_some() && !self.guide.results.contains_key(index))
+            .map(|(index, _)| index)
     }
 
     /// Truncates the model's recording at the guide's first unanswered question. If no question is open or the user is not
     /// following the guide, the full recording is restored.
-    fn hide_the_future(&mut self) {
-        let open = self.guide.index.and_then(|_| self.first_open());
-        let horizon = open.and_then(|index| self.recording.guide.moments.get(index)).map(|moment| moment.step);
-        if horizon == self.guide.whole.as_ref().map(|_| self.recording.last()) {
+    fn truncate_at_open_question(&mut self) {
+        let open = self.guide.index.and_then(|_| self.first_unanswered());
+        let horizon = open.and_then(|index| self.recording.guide.moments.get(index)).map(|guide_step| guide_step.step);
+        if horizon == self.guide.full_recording.as_ref().map(|_| self.recording.last()) {
             return;
         }
-        let whole = self.guide.whole.take().unwrap_or_else(|| Arc::clone(&self.recording));
+        let full_recording = self.guide.full_recording.take().unwrap_or_else(|| Arc::clone(&self.recording));
         match horizon {
             Some(step) => {
-                self.replace_recording(Arc::new(whole.until(step)));
-                self.guide.whole = Some(whole);
+                self.replace_recording(Arc::new(full_recording.until(step)));
+                self.guide.full_recording = Some(full_recording);
             }
-            None => self.replace_recording(whole),
+            None => self.replace_recording(full_recording),
         }
     }
 
@@ -170,22 +176,23 @@ impl Model {
         self.chosen = partition.and_then(|name| recording.partitions.iter().position(|partition| partition.name == name));
         self.chosen_group = group.and_then(|name| recording.groups.iter().position(|group| group.group == name));
         self.recording = recording;
-        self.after_exchange(self.cursor());
+        self.reset_after_swap(self.cursor());
     }
 
     /// Opens a question when the cursor reaches it, and closes the question or answer when the cursor moves away.
-    pub(super) fn settle_guide(&mut self) {
+    pub(super) fn sync_guide_with_cursor(&mut self) {
         if self.guide.index.is_none() {
             return;
         }
-        let open = self.first_open();
-        let here = open.filter(|index| self.recording.guide.moments.get(*index).is_some_and(|moment| moment.step == self.cursor()));
-        match (&self.overlay, here) {
+        let open = self.first_unanswered();
+        let current = open
+            .filter(|index| self.recording.guide.moments.get(*index).is_some_and(|guide_step| guide_step.step == self.cursor()));
+        match (&self.overlay, current) {
             (ScreenOverlay::None, Some(index)) => {
                 (self.guide.index, self.overlay) = (Some(index), ScreenOverlay::Question);
             }
             (ScreenOverlay::Question, None) => self.overlay = ScreenOverlay::None,
-            (ScreenOverlay::Answer, _) if self.moment().is_none() => self.overlay = ScreenOverlay::None,
+            (ScreenOverlay::Answer, _) if self.guide_step().is_none() => self.overlay = ScreenOverlay::None,
             _ => {}
         }
     }
@@ -199,7 +206,7 @@ impl Model {
             (ScreenMessage::Erase, ScreenOverlay::Question) => {
                 self.guide.typed.pop();
             }
-            (ScreenMessage::Typed(letter), _) => self.type_to_guide(*letter),
+            (ScreenMessage::Typed(ch), _) => self.handle_guide_char(*ch),
             (ScreenMessage::Close, _) => self.skip_question(),
             _ => {}
         }
@@ -207,19 +214,19 @@ impl Model {
 
     /// Handles a typed character. During a question, a letter picks a choice and a digit extends a numeric answer. Once the answer
     /// is shown, a letter jumps to one of the steps that support the answer.
-    fn type_to_guide(&mut self, letter: char) {
+    fn handle_guide_char(&mut self, ch: char) {
         match self.overlay {
-            ScreenOverlay::Question if letter.is_ascii_digit() => {
+            ScreenOverlay::Question if ch.is_ascii_digit() => {
                 let takes_numbers = self.open_question().is_some_and(|question| question.takes_numbers);
-                if takes_numbers && self.guide.typed.len() < DIGITS {
-                    self.guide.typed.push(letter);
+                if takes_numbers && self.guide.typed.len() < DIGITS_MAX {
+                    self.guide.typed.push(ch);
                 }
             }
-            ScreenOverlay::Question => self.answer(&letter.to_string()),
+            ScreenOverlay::Question => self.answer(&ch.to_string()),
             ScreenOverlay::Answer => {
-                let question = self.moment().and_then(|moment| moment.question.as_ref());
+                let question = self.guide_step().and_then(|guide_step| guide_step.question.as_ref());
                 let steps = question.map(|question| question.answer.because.as_slice()).unwrap_or_default();
-                let step = ('a'..='z').zip(steps).find(|(name, _)| *name == letter).map(|(_, step)| *step);
+                let step = ('a'..='z').zip(steps).find(|(name, _)| *name == ch).map(|(_, step)| *step);
                 self.visit(step);
             }
             _ => {}
@@ -241,9 +248,9 @@ impl Model {
     }
 
     /// Selects the next or previous choice of a multiple-choice question.
-    fn select_choice(&mut self, by: isize) {
+    fn select_choice(&mut self, delta: isize) {
         let count = self.open_question().map_or(0, |question| question.choices.len());
-        self.guide.selected = self.guide.selected.saturating_add_signed(by).min(count.saturating_sub(1));
+        self.guide.selected = self.guide.selected.saturating_add_signed(delta).min(count.saturating_sub(1));
         self.guide.typed.clear();
     }
 
@@ -258,15 +265,15 @@ impl Model {
 
     fn answer(&mut self, reply: &str) {
         let Some((index, question)) = self.guide.index.zip(self.open_question()) else { return };
-        match question.judge(reply) {
+        match question.grade(reply) {
             Some(reply) => {
                 self.guide.results.insert(index, QuestionResult::Answered(reply));
                 (self.guide.selected, self.guide.typed) = (0, String::new());
-                self.hide_the_future();
+                self.truncate_at_open_question();
                 self.overlay = ScreenOverlay::Answer;
             }
             None => {
-                let last = question.lettered().last().map_or('a', |(letter, _)| letter);
+                let last = question.lettered_choices().last().map_or('a', |(ch, _)| ch);
                 self.notice =
                     Some(format!("`{reply}` is not a valid answer: press a letter from a to {last}, or use ↑ ↓ and Enter"));
             }
@@ -287,7 +294,7 @@ impl Model {
             }
             None => return,
         }
-        self.hide_the_future();
+        self.truncate_at_open_question();
     }
 }
 

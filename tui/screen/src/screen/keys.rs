@@ -8,8 +8,8 @@ use std::sync::LazyLock;
 
 use super::message::ScreenMessage;
 use super::model::{ScreenOverlay, ViewKind};
-use super::offers::Offer;
-use crate::panes::shapes;
+use super::shortcuts::Shortcut;
+use crate::panes::symbols;
 
 /// The context in which a key binding applies.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -39,7 +39,7 @@ pub struct Binding {
     /// The description in the help. The string is empty if this key shares the description of the previous binding.
     pub help: &'static str,
     /// The label in an overlay's footer, or an empty string if the footer omits this key. The main footer depends on the current
-    /// state (see [`offers`](super::offers)).
+    /// state (see [`shortcuts`](super::shortcuts)).
     pub footer: &'static str,
 }
 
@@ -210,8 +210,8 @@ pub fn message(pressed: PressedKey, overlay: &ScreenOverlay) -> Option<ScreenMes
     let bound = BINDINGS.iter().find(|binding| binding.context == context && binding.keys.contains(&pressed));
     match (bound, context, pressed) {
         (Some(binding), _, _) => Some((binding.action)()),
-        (None, KeyContext::Prompt | KeyContext::Question | KeyContext::Answer, Char(letter)) => Some(ScreenMessage::Typed(letter)),
-        (None, KeyContext::Screen, Char(letter)) => Some(ScreenMessage::Unknown(letter)),
+        (None, KeyContext::Prompt | KeyContext::Question | KeyContext::Answer, Char(ch)) => Some(ScreenMessage::Typed(ch)),
+        (None, KeyContext::Screen, Char(ch)) => Some(ScreenMessage::Unknown(ch)),
         (None, _, _) => None,
     }
 }
@@ -222,17 +222,17 @@ const PAIRS: [(&str, &str); 2] = [("↑ k", "↑↓"), ("↑", "↑↓")];
 
 /// Returns the keyboard shortcuts and labels for an overlay's footer.
 #[must_use]
-pub fn footer(context: KeyContext) -> Vec<Offer> {
+pub fn footer(context: KeyContext) -> Vec<Shortcut> {
     let is_shown = |binding: &Binding| binding.context == context && !binding.footer.is_empty();
-    let shown = BINDINGS.iter().enumerate().filter(|(_, binding)| is_shown(binding));
-    let offer = |(index, binding): (usize, &'static Binding)| match PAIRS.iter().find(|(key, _)| *key == binding.name) {
+    let visible = BINDINGS.iter().enumerate().filter(|(_, binding)| is_shown(binding));
+    let shortcut = |(index, binding): (usize, &'static Binding)| match PAIRS.iter().find(|(key, _)| *key == binding.name) {
         Some((_, both)) => {
             let partner = index.checked_sub(1).and_then(|before| BINDINGS.get(before));
-            Offer::of_window([binding].into_iter().chain(partner).collect(), both, binding.footer)
+            Shortcut::for_overlay([binding].into_iter().chain(partner).collect(), both, binding.footer)
         }
-        None => Offer::of_window(vec![binding], binding.name, binding.footer),
+        None => Shortcut::for_overlay(vec![binding], binding.name, binding.footer),
     };
-    shown.map(offer).collect()
+    visible.map(shortcut).collect()
 }
 
 /// The introduction of the book page.
@@ -290,12 +290,12 @@ pub fn book_page() -> String {
     }
     let about = "The timeline appears below every view. In all symbol tables, semicolons separate the meanings of different symbols \
                  in the same row.";
-    page.push_str(&symbol_table("Symbols in the timeline", about, shapes::TIME));
-    for shows in ViewKind::ALL {
-        let text = shows.view().text();
+    page.push_str(&symbol_table("Symbols in the timeline", about, symbols::TIMELINE_SYMBOLS));
+    for view_kind in ViewKind::ALL {
+        let text = view_kind.view().text();
         let (first, rest) = text.about.split_at(1);
         let about = format!("The {} view shows {}{rest}.", text.name, first.to_lowercase());
-        page.push_str(&symbol_table(&shapes::title(shows), &about, text.symbols));
+        page.push_str(&symbol_table(&symbols::title(view_kind), &about, text.symbols));
     }
     page
 }
@@ -305,7 +305,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn no_context_has_a_key_twice() {
+    fn bindings_are_unique_per_context() {
         for (index, binding) in BINDINGS.iter().enumerate() {
             for other in BINDINGS.iter().skip(index + 1).filter(|other| other.context == binding.context) {
                 for key in binding.keys {
@@ -322,14 +322,15 @@ mod tests {
     }
 
     #[test]
-    fn a_pair_of_keys_has_two_buttons() {
-        let first = |context| footer(context).first().map(|offer| offer.bindings.iter().map(|binding| binding.name).collect());
+    fn key_pair_has_two_buttons() {
+        let first =
+            |context| footer(context).first().map(|shortcut| shortcut.bindings.iter().map(|binding| binding.name).collect());
         assert_eq!(first(KeyContext::Menu), Some(vec!["↑ k", "↓ j"]));
         assert_eq!(first(KeyContext::Question), Some(vec!["↑", "↓"]));
     }
 
     #[test]
-    fn every_context_can_be_left() {
+    fn every_context_has_exit_key() {
         for overlay in [
             ScreenOverlay::None,
             ScreenOverlay::Help,

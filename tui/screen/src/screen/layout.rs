@@ -19,7 +19,7 @@ pub const SIZE_MIN: (u16, u16) = (60, 16);
 
 /// The minimum height to which the explanation pane shrinks to make room for a view. These rows hold the heading, the event, its
 /// cause and the next event.
-const STORY_ROWS_KEPT: u16 = 5;
+const EXPLANATION_ROWS_MIN: u16 = 5;
 /// The minimum height of the event list. A shorter list would hold only a heading and one event, so the space goes to the view
 /// instead.
 const EVENT_ROWS_MIN: u16 = 3;
@@ -29,7 +29,7 @@ const KEY_ROWS: u16 = 1;
 const SIDE_COLUMNS: u16 = 56;
 /// The minimum screen width for the side panes. At this width, the view still has the 100 columns that it needs to show records
 /// with their keys.
-const SIDE_FROM_COLUMNS: u16 = 160;
+const WIDTH_FOR_SIDE_PANES: u16 = 160;
 
 /// The area of each pane. A pane that does not fit has an empty area.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -49,20 +49,20 @@ pub struct BodyRows {
     /// The number of rows that the view needs to show everything.
     pub rows: u16,
     /// The minimum number of rows that the view needs to show all important information. To make room for the view, the explanation
-    /// pane can shrink to [`STORY_ROWS_KEPT`] rows.
+    /// pane can shrink to [`EXPLANATION_ROWS_MIN`] rows.
     pub minimum: u16,
 }
 
-/// Returns the pane areas for a screen, or `None` if the screen is too small. `title` is the height of the title bar. `wants`
+/// Returns the pane areas for a screen, or `None` if the screen is too small. `title` is the height of the title bar. `required_rows`
 /// receives the number of available rows and returns the number of rows that the view needs.
 #[must_use]
-pub fn areas(area: Rect, title: u16, wants: impl FnOnce(u16) -> BodyRows) -> Option<Areas> {
+pub fn areas(area: Rect, title: u16, required_rows: impl FnOnce(u16) -> BodyRows) -> Option<Areas> {
     if area.width < SIZE_MIN.0 || area.height < SIZE_MIN.1 {
         return None;
     }
     // The view has priority. The view always gets at least 8 rows. On a standard 24-row terminal, the view gets 13 rows, which is
     // enough for three replicas.
-    let mut story = match area.height {
+    let mut explanation = match area.height {
         ..20 => 3,
         20..24 => 4,
         24..30 => 6,
@@ -70,12 +70,12 @@ pub fn areas(area: Rect, title: u16, wants: impl FnOnce(u16) -> BodyRows) -> Opt
     };
     // On the shortest screens, the timeline is also one row shorter to make room for the view.
     let timeline = if area.height < 18 { 2 } else { 3 };
-    let side_width = if area.width >= SIDE_FROM_COLUMNS { SIDE_COLUMNS } else { 0 };
-    let mut body = area.height - story - timeline - title - KEY_ROWS;
-    let wants = wants(body);
-    let given = wants.minimum.saturating_sub(body).min(story.saturating_sub(STORY_ROWS_KEPT));
-    (story, body) = (story - given, body + given);
-    let spare = body.saturating_sub(wants.rows);
+    let side_width = if area.width >= WIDTH_FOR_SIDE_PANES { SIDE_COLUMNS } else { 0 };
+    let mut body = area.height - explanation - timeline - title - KEY_ROWS;
+    let required_rows = required_rows(body);
+    let borrowed = required_rows.minimum.saturating_sub(body).min(explanation.saturating_sub(EXPLANATION_ROWS_MIN));
+    (explanation, body) = (explanation - borrowed, body + borrowed);
+    let spare = body.saturating_sub(required_rows.rows);
     let events = if spare >= EVENT_ROWS_MIN { spare } else { 0 };
     let row = |y: u16, height: u16, from: u16, width: u16| Rect::new(area.x + from, area.y + y, width, height);
     let left = area.width - side_width;
@@ -84,9 +84,9 @@ pub fn areas(area: Rect, title: u16, wants: impl FnOnce(u16) -> BodyRows) -> Opt
         logs: row(title, body - events, 0, left),
         events: row(title + body - events, events, 0, left),
         side: row(title, body, left, side_width),
-        story: row(title + body, story, 0, area.width),
-        timeline: row(title + body + story, timeline, 0, area.width),
-        keys: row(title + body + story + timeline, KEY_ROWS, 0, area.width),
+        story: row(title + body, explanation, 0, area.width),
+        timeline: row(title + body + explanation, timeline, 0, area.width),
+        keys: row(title + body + explanation + timeline, KEY_ROWS, 0, area.width),
     })
 }
 
@@ -95,15 +95,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_panes_cover_the_screen_once_at_every_size() {
+    fn panes_tile_screen_at_every_size() {
         for (width, height) in (0..=210).flat_map(|width| (0..=62).map(move |height| (width, height))) {
             let area = Rect::new(0, 0, width, height);
             let Some(areas) = areas(area, 1, |_| BodyRows { rows: 13, minimum: width % 20 }) else {
                 assert!(width < 60 || height < 16);
                 continue;
             };
-            let Areas { title, logs, events, side, story, timeline, keys } = areas;
-            let all = [title, logs, events, side, story, timeline, keys];
+            let Areas { title, logs, events, side, story: explanation, timeline, keys } = areas;
+            let all = [title, logs, events, side, explanation, timeline, keys];
             assert_eq!(all.iter().map(|area_of_pane| area_of_pane.area()).sum::<u32>(), area.area(), "{width}x{height}");
             assert!(all.iter().all(|area_of_pane| area.union(*area_of_pane) == area));
             assert!(logs.height >= 8, "{width}x{height} leaves {} rows for the lanes", logs.height);
@@ -111,7 +111,7 @@ mod tests {
     }
 
     #[test]
-    fn a_terminal_of_80x24_shows_logs_story_and_timeline() {
+    fn fits_logs_explanation_and_timeline_in_80x24() {
         let areas = areas(Rect::new(0, 0, 80, 24), 1, |_| BodyRows { rows: 13, minimum: 13 }).expect("it is large enough");
         assert_eq!((areas.logs.height, areas.story.height, areas.timeline.height), (13, 6, 3));
         assert_eq!(areas.events.height, 0);

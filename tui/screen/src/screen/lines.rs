@@ -2,18 +2,18 @@
 //! line until the user expands it.
 
 use tribunal::ids::Step;
-use tribunal::trace::fold::{Folded, Part};
+use tribunal::trace::fold::{CollapsedEvents, Part};
 
 use super::{Model, Recording};
 
 /// A line of the Story view.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum StoryLine<'a> {
+pub enum NarrativeLine<'a> {
     Beat(Step),
-    Folded(&'a Folded),
+    Folded(&'a CollapsedEvents),
 }
 
-impl StoryLine<'_> {
+impl NarrativeLine<'_> {
     /// Returns the step at which the line starts.
     #[must_use]
     pub fn step(self) -> Step {
@@ -41,35 +41,39 @@ fn first(part: &Part) -> Step {
 impl Model {
     /// Returns the line that contains a step, or `None` if the run has no key events.
     #[must_use]
-    pub fn line_at(&self, step: Step) -> Option<StoryLine<'_>> {
+    pub fn line_at(&self, step: Step) -> Option<NarrativeLine<'_>> {
         match self.recording.parts.get(self.recording.part_at(step))? {
             // While an unanswered guide question hides later events, the last visible step may not belong to any `Part`.
-            Part::Shown(beat) => {
-                Some(StoryLine::Beat(self.recording.beat_before(step.next()).map_or(*beat, |here| here.max(*beat))))
-            }
-            Part::Folded(folded) if !self.is_open(folded) => Some(StoryLine::Folded(folded)),
+            Part::Shown(key_event) => Some(NarrativeLine::Beat(
+                self.recording.key_event_before(step.next()).map_or(*key_event, |current| current.max(*key_event)),
+            )),
+            Part::Folded(folded) if !self.is_expanded(folded) => Some(NarrativeLine::Folded(folded)),
             Part::Folded(folded) => {
-                let here = self.recording.beat_before(step.next()).filter(|beat| *beat >= folded.first);
-                Some(StoryLine::Beat(here.unwrap_or(folded.first).min(folded.last)))
+                let current = self.recording.key_event_before(step.next()).filter(|key_event| *key_event >= folded.first);
+                Some(NarrativeLine::Beat(current.unwrap_or(folded.first).min(folded.last)))
             }
         }
     }
 
     #[must_use]
-    pub fn line_after(&self, line: StoryLine<'_>) -> Option<StoryLine<'_>> {
+    pub fn line_after(&self, line: NarrativeLine<'_>) -> Option<NarrativeLine<'_>> {
         let last = match line {
-            StoryLine::Beat(step) => step,
-            StoryLine::Folded(folded) => folded.last,
+            NarrativeLine::Beat(step) => step,
+            NarrativeLine::Folded(folded) => folded.last,
         };
-        self.recording.beat_after(last).and_then(|beat| self.line_at(beat))
+        self.recording.key_event_after(last).and_then(|key_event| self.line_at(key_event))
     }
 
     #[must_use]
-    pub fn line_before(&self, line: StoryLine<'_>) -> Option<StoryLine<'_>> {
-        self.recording.beat_before(line.step()).and_then(|beat| self.line_at(beat))
+    pub fn line_before(&self, line: NarrativeLine<'_>) -> Option<NarrativeLine<'_>> {
+        self.recording.key_event_before(line.step()).and_then(|key_event| self.line_at(key_event))
     }
 
-    fn is_open(&self, folded: &Folded) -> bool {
+    fn is_expanded(&self, folded: &CollapsedEvents) -> bool {
         self.unfolds_all || self.unfolded.contains(&folded.first)
     }
 }
+
+// These former names remain available for existing programs.
+#[doc(hidden)]
+pub use self::NarrativeLine as StoryLine;

@@ -6,33 +6,33 @@
 //!
 //! Invariant: the same recording, messages and size always produce the same buffer. Only [`terminal`] uses a terminal or a clock.
 
-#[cfg(not(target_family = "wasm"))]
-pub mod chooser;
+pub mod analysis;
 mod click;
 pub mod compare;
 pub mod flow;
 pub mod follow;
 pub mod fork;
+mod from_run;
 pub mod guide;
 pub mod keys;
 pub mod layout;
 pub mod lines;
 pub mod message;
 pub mod model;
-mod of_run;
-pub mod offers;
 mod overlay;
-pub mod prove;
+#[cfg(not(target_family = "wasm"))]
+pub mod picker;
+pub mod problems;
 pub mod record;
 pub mod recording;
 pub mod result;
 mod search;
 pub mod settings;
+pub mod shortcuts;
 mod steps;
 #[cfg(not(target_family = "wasm"))]
 pub mod terminal;
 pub mod theme;
-pub mod trouble;
 pub mod update;
 pub mod what_if;
 
@@ -42,10 +42,10 @@ use ratatui_core::layout::{Position, Rect, Size};
 pub use click::click;
 pub use message::ScreenMessage;
 pub use model::{Model, ViewKind};
-pub use recording::{CheckFinding, Expected, Recording};
+pub use recording::{CheckFinding, ExpectedPartition, Recording};
 #[cfg(not(target_family = "wasm"))]
 pub use terminal::run;
-pub use theme::Look;
+pub use theme::Appearance;
 pub use tribunal_console::position;
 pub use update::update;
 
@@ -55,22 +55,29 @@ use crate::panes;
 #[must_use]
 pub fn frame(model: &Model, area: Rect) -> Buffer {
     let mut buffer = Buffer::empty(area);
-    buffer.set_style(area, theme::text().bg(theme::INK));
+    buffer.set_style(area, theme::text().bg(theme::BACKGROUND));
     panes::draw(model, area, &mut buffer, None);
     buffer
 }
 
 /// Renders a frame to a string, exactly as it would appear on a terminal of the given size.
 #[must_use]
-pub fn snapshot(model: &Model, size: Size, format: Format, look: Look) -> String {
+pub fn snapshot(model: &Model, size: Size, format: Format, appearance: Appearance) -> String {
     let mut buffer = frame(model, Rect::from((Position::ORIGIN, size)));
-    look.apply(&mut buffer);
+    appearance.apply(&mut buffer);
     format.print(&buffer)
 }
 
 #[cfg(test)]
 mod fork_tests;
 #[cfg(test)]
-pub(crate) mod tests;
+mod navigation_tests;
 #[cfg(test)]
-mod walk_tests;
+pub(crate) mod tests;
+
+// These former names remain available for existing programs.
+#[cfg(not(target_family = "wasm"))]
+#[doc(hidden)]
+pub use self::picker as chooser;
+#[doc(hidden)]
+pub use self::{Appearance as Look, ExpectedPartition as Expected, analysis as prove, problems as trouble, shortcuts as offers};

@@ -12,11 +12,11 @@ use tribunal::ids::{Offset, Step};
 use tribunal::scenario::Layer;
 use tribunal::time::{Duration, Instant};
 use tribunal::trace::View;
+use tribunal::trace::explanation::{EventExplanation, explain};
 use tribunal::trace::find::Kind;
 use tribunal::trace::fold;
-use tribunal::trace::story::{Story, story};
 use tribunal::trace::view::{GroupView, PartitionView};
-use tribunal::trial::doom::Doom;
+use tribunal::trial::point_of_no_return::PointOfNoReturn;
 use tribunal_console::position::{RunPosition, read_position};
 
 use super::follow::FollowedRecord;
@@ -33,7 +33,7 @@ pub struct Model {
     pub view: View,
     /// The state of the cluster at the previous key event, which is used to highlight changes.
     pub before: View,
-    pub story: Story,
+    pub story: EventExplanation,
     pub shows: ViewKind,
     /// The list in the Cluster view that the `↑` and `↓` keys navigate.
     pub focus: Focus,
@@ -73,9 +73,9 @@ pub struct Model {
     /// The index of the cursor's row in the comparison of the two runs.
     pub compared: usize,
     /// The original run and its cursor position, if a shrunk run is being shown.
-    pub(super) larger: Option<(Arc<Recording>, Step)>,
+    pub(super) before_shrink: Option<(Arc<Recording>, Step)>,
     /// The fraction of reruns that still fail when the random choices change, measured at several points in the run.
-    pub doom: Option<Arc<Doom>>,
+    pub doom: Option<Arc<PointOfNoReturn>>,
     /// A side effect that the terminal must perform on behalf of the model.
     pub effect: Option<ScreenEffect>,
     /// The user's progress through the guide.
@@ -93,7 +93,7 @@ pub struct Model {
     pub is_done: bool,
     cursor: Step,
     /// The step at which the terminal UI opened.
-    pub(super) opening: Step,
+    pub(super) initial_step: Step,
 }
 
 /// A range of offsets that the user has scrolled to. The range stays in place when the cursor moves.
@@ -158,9 +158,9 @@ pub enum ScreenEffect {
     Save { name: String, text: String },
     /// Copies text to the clipboard.
     Copy(String),
-    /// Shrinks the run ([`Model::make_small`]), which takes several seconds.
+    /// Shrinks the run ([`Model::shrink_run`]), which takes several seconds.
     Shrink,
-    /// Finds the step at which the failure became inevitable ([`Model::find_doom`]), which takes several seconds.
+    /// Finds the step at which the failure became inevitable ([`Model::find_point_of_no_return`]), which takes several seconds.
     Doom,
     /// Continues from the current step in the playground (see [`Model::playground_start`]).
     Playground,
@@ -205,7 +205,7 @@ impl Model {
         let mut model = Self {
             view: View::new(),
             before: View::new(),
-            story: Story::default(),
+            story: EventExplanation::default(),
             shows: ViewKind::Logs,
             focus: Focus::Partitions,
             server: 0,
@@ -226,7 +226,7 @@ impl Model {
             fork: None,
             other: None,
             compared: 0,
-            larger: None,
+            before_shrink: None,
             doom: None,
             effect: None,
             guide: GuideState::default(),
@@ -238,7 +238,7 @@ impl Model {
             notice: None,
             is_done: false,
             cursor: Step(0),
-            opening: Step(0),
+            initial_step: Step(0),
             recording,
         };
         model.move_to(Step(0));
@@ -279,14 +279,15 @@ impl Model {
     /// the first record or fault, because everything earlier is setup. Without a guide, the position is the last key event before
     /// the first problem, which may be thousands of events into the run. If the run has no record, fault or problem, the cursor
     /// stays at the start.
-    pub fn move_to_opening(&mut self) {
-        let trouble = self.recording.troubles.first().filter(|_| self.recording.guide.moments.is_empty());
-        let before_trouble = trouble.and_then(|trouble| self.recording.beat_before(*trouble));
-        let of_flow = self.steps_through_flow().then(|| {
-            trouble.and_then(|trouble| self.flow_step_before(*trouble)).or(self.flow().steps().first().map(|first| first.step))
+    pub fn move_to_initial_step(&mut self) {
+        let problem = self.recording.troubles.first().filter(|_| self.recording.guide.moments.is_empty());
+        let before_problem = problem.and_then(|problem| self.recording.key_event_before(*problem));
+        let flow_start = self.steps_through_flow().then(|| {
+            problem.and_then(|problem| self.flow_step_before(*problem)).or(self.flow().steps().first().map(|first| first.step))
         });
-        if let Some(step) = of_flow.flatten().or(before_trouble).or_else(|| fold::before_opening(self.recording.events())) {
-            self.opening = step;
+        if let Some(step) = flow_start.flatten().or(before_problem).or_else(|| fold::before_first_activity(self.recording.events()))
+        {
+            self.initial_step = step;
             self.move_to(step);
         }
     }
@@ -294,13 +295,13 @@ impl Model {
     /// Advances the UI's opening position to the first appended record if the logs would otherwise be empty. This prevents the
     /// first frame from showing only empty logs. The Flow view has its own first step.
     pub fn open_at_first_record(&mut self) {
-        let is_record = |event: &&Event| matches!(event.fact, Fact::Log(LogFact::RecordsAppended { .. })) && event.is_beat();
+        let is_record = |event: &&Event| matches!(event.fact, Fact::Log(LogFact::RecordsAppended { .. })) && event.is_key_event();
         let events = self.recording.events();
         let mut after_send = events.iter().skip_while(|event| !matches!(event.fact, Fact::Client(ClientFact::SendInvoked { .. })));
         if let Some(step) =
             after_send.find(is_record).map(|event| event.step).filter(|step| *step > self.cursor && self.shows != ViewKind::Flow)
         {
-            self.opening = step;
+            self.initial_step = step;
             self.move_to(step);
         }
     }
@@ -315,7 +316,7 @@ impl Model {
     /// introduction in either case.
     #[must_use]
     pub fn is_at_beginning(&self) -> bool {
-        self.cursor == Step(0) || self.cursor == self.opening
+        self.cursor == Step(0) || self.cursor == self.initial_step
     }
 
     /// Returns the introduction that is shown when the UI opens. The introduction is the run's description, or the run's result if
@@ -329,8 +330,8 @@ impl Model {
         if !recording.about.is_empty() {
             return Some(recording.about.clone());
         }
-        let is_before_trouble = self.cursor == self.opening && !recording.troubles.is_empty();
-        is_before_trouble.then(|| format!("In this run: {}.", recording.result.lines().join("; ")))
+        let is_before_problem = self.cursor == self.initial_step && !recording.troubles.is_empty();
+        is_before_problem.then(|| format!("In this run: {}.", recording.result.lines().join("; ")))
     }
 
     /// Moves the cursor, stopping at the last step, and moves the other run to the same time.
@@ -344,23 +345,23 @@ impl Model {
         let recording = Arc::clone(&self.recording);
         let step = step.min(recording.last());
         // Replaying from a checkpoint is the main cost, so continue from the closest view that is already computed.
-        let view_from = |known: [&View; 2], step: Step| {
-            let from = known.into_iter().filter(|view| view.step().is_some_and(|at| at <= step)).max_by_key(|view| view.step());
+        let view_from = |cached: [&View; 2], step: Step| {
+            let from = cached.into_iter().filter(|view| view.step().is_some_and(|at| at <= step)).max_by_key(|view| view.step());
             match from {
                 Some(view) => recording.course.view_from(recording.events(), view, step),
                 None => recording.course.view_at(recording.events(), step),
             }
         };
-        let before = match recording.beat_before(step) {
-            Some(beat) => view_from([&self.view, &self.before], recording.with_links(beat)),
+        let before = match recording.key_event_before(step) {
+            Some(key_event) => view_from([&self.view, &self.before], recording.skip_link_changes(key_event)),
             None => View::new(),
         };
-        self.view = view_from([&self.view, &before], recording.with_links(step));
+        self.view = view_from([&self.view, &before], recording.skip_link_changes(step));
         self.before = before;
         self.story = if step == recording.last() {
             recording.ending.clone()
         } else {
-            story(recording.events(), &recording.names, &recording.course, step)
+            explain(recording.events(), &recording.names, &recording.course, step)
         };
         self.cursor = step;
     }
@@ -379,52 +380,53 @@ impl Model {
     /// the default is the partition of that violation. Otherwise, the default is the first partition that a producer writes to.
     #[must_use]
     pub fn partition(&self) -> usize {
-        self.chosen.or_else(|| self.verdict().map(|(index, _)| index)).unwrap_or(self.recording.first)
+        self.chosen.or_else(|| self.violation_position().map(|(index, _)| index)).unwrap_or(self.recording.first)
     }
 
     /// Returns the index of the selected group. If the user has not chosen a group, the default is the group of the event at the
     /// cursor.
     #[must_use]
     pub fn group(&self) -> usize {
-        let of_event = || {
+        let event_group = || {
             let event = self.recording.trace.event(self.cursor)?;
-            let is_meant = |group: &GroupView| match &event.fact {
-                Fact::Group(fact) => fact.group().is_some_and(|named| named.as_str() == group.group.as_str()),
+            let is_match = |group: &GroupView| match &event.fact {
+                Fact::Group(fact) => fact.group().is_some_and(|group_id| group_id.as_str() == group.group.as_str()),
                 _ => group.consumers.iter().any(|consumer| consumer.process == event.process),
             };
-            self.recording.groups.iter().position(is_meant)
+            self.recording.groups.iter().position(is_match)
         };
-        self.chosen_group.or_else(of_event).unwrap_or(0)
+        self.chosen_group.or_else(event_group).unwrap_or(0)
     }
 
     #[must_use]
-    pub fn shown(&self) -> Option<&RecordedPartition> {
+    pub fn selected_partition(&self) -> Option<&RecordedPartition> {
         self.recording.partitions.get(self.partition())
     }
 
     /// Returns the partition index and offset at which a check is violated at the cursor.
-    fn verdict(&self) -> Option<(usize, Offset)> {
-        self.recording.verdicts(self.cursor).find_map(|finding| {
+    fn violation_position(&self) -> Option<(usize, Offset)> {
+        self.recording.violations_at(self.cursor).find_map(|finding| {
             let (partition, offset) = finding.place?;
-            let index = self.recording.partitions.iter().position(|shown| shown.id == Some(partition))?;
+            let index = self.recording.partitions.iter().position(|recorded| recorded.id == Some(partition))?;
             Some((index, offset))
         })
     }
 
     /// Returns the offset to keep visible when the user has not scrolled, or `None` to show the end of the log.
     #[must_use]
-    pub fn around(&self) -> Option<Offset> {
+    pub fn anchor_offset(&self) -> Option<Offset> {
         let followed = self.followed.as_ref().map(|followed| followed.record);
-        let followed = followed.filter(|record| self.shown().is_some_and(|shown| shown.id == Some(record.partition)));
-        let verdict = || self.verdict().filter(|(index, _)| *index == self.partition()).map(|(_, offset)| offset);
+        let followed =
+            followed.filter(|record| self.selected_partition().is_some_and(|recorded| recorded.id == Some(record.partition)));
+        let verdict = || self.violation_position().filter(|(index, _)| *index == self.partition()).map(|(_, offset)| offset);
         followed.map(|record| record.offset).or_else(verdict)
     }
 
     /// Returns the state of a partition at the cursor. The state is empty before the partition's first event.
     #[must_use]
-    pub fn partition_view(&self, shown: &RecordedPartition) -> PartitionView {
-        let known = shown.id.and_then(|id| self.view.partition(id));
-        let known = known.filter(|partition| !partition.replicas.is_empty());
-        known.cloned().unwrap_or_else(|| PartitionView::untouched(shown.id.unwrap_or_default(), &shown.replicas))
+    pub fn partition_view(&self, recorded: &RecordedPartition) -> PartitionView {
+        let existing = recorded.id.and_then(|id| self.view.partition(id));
+        let existing = existing.filter(|partition| !partition.replicas.is_empty());
+        existing.cloned().unwrap_or_else(|| PartitionView::empty(recorded.id.unwrap_or_default(), &recorded.replicas))
     }
 }

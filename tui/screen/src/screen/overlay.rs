@@ -1,7 +1,7 @@
 //! Handles the messages for overlays, which are the help, the menus and the prompts.
 
 use tribunal::trace::find::Kind;
-use tribunal::trace::life::{self, RecordError};
+use tribunal::trace::record_history::{self, RecordError};
 
 use tribunal::trial::what_if::{Argument, Change};
 
@@ -26,14 +26,14 @@ pub(super) fn update(model: &mut Model, message: &ScreenMessage) {
             };
         }
         ScreenMessage::ChooseKind => {
-            let chosen = Kind::ALL.iter().position(|kind| *kind == model.kind).unwrap_or(0);
-            model.overlay = ScreenOverlay::Kinds(chosen);
+            let selection = Kind::ALL.iter().position(|kind| *kind == model.kind).unwrap_or(0);
+            model.overlay = ScreenOverlay::Kinds(selection);
         }
         ScreenMessage::AskPosition => model.overlay = ScreenOverlay::GoTo(String::new()),
         ScreenMessage::AskText => model.overlay = ScreenOverlay::Search(String::new()),
         ScreenMessage::Up => choose(model, -1),
         ScreenMessage::Down => choose(model, 1),
-        ScreenMessage::Typed(letter) => typed(model, *letter),
+        ScreenMessage::Typed(ch) => handle_char(model, *ch),
         ScreenMessage::Erase => change_text(model, |text| {
             text.pop();
         }),
@@ -50,19 +50,21 @@ pub(super) fn update(model: &mut Model, message: &ScreenMessage) {
     }
 }
 
-fn choose(model: &mut Model, by: isize) {
+fn choose(model: &mut Model, delta: isize) {
     match &mut model.overlay {
-        ScreenOverlay::Kinds(chosen) => *chosen = (*chosen + Kind::ALL.len()).saturating_add_signed(by) % Kind::ALL.len(),
-        ScreenOverlay::WhatIf(menu) => menu.choose(by),
+        ScreenOverlay::Kinds(selection) => {
+            *selection = (*selection + Kind::ALL.len()).saturating_add_signed(delta) % Kind::ALL.len()
+        }
+        ScreenOverlay::WhatIf(menu) => menu.choose(delta),
         _ => {}
     }
 }
 
-fn typed(model: &mut Model, letter: char) {
-    let most = if matches!(model.overlay, ScreenOverlay::Setting(_)) { SETTING_CHARS } else { PROMPT_CHARS };
+fn handle_char(model: &mut Model, ch: char) {
+    let max = if matches!(model.overlay, ScreenOverlay::Setting(_)) { SETTING_CHARS } else { PROMPT_CHARS };
     change_text(model, |text| {
-        if text.chars().count() < most && !letter.is_control() {
-            text.push(letter);
+        if text.chars().count() < max && !ch.is_control() {
+            text.push(ch);
         }
     });
 }
@@ -92,14 +94,14 @@ fn complete(model: &mut Model) {
 
 fn accept(model: &mut Model) {
     match std::mem::take(&mut model.overlay) {
-        ScreenOverlay::Kinds(chosen) => {
-            (model.kind, model.searched) = (Kind::ALL.get(chosen).copied().unwrap_or(model.kind), None);
+        ScreenOverlay::Kinds(selection) => {
+            (model.kind, model.searched) = (Kind::ALL.get(selection).copied().unwrap_or(model.kind), None);
             model.notice = Some(format!("[ and ] now jump to: {}", model.kind.name()));
         }
         ScreenOverlay::WhatIf(menu) => match menu.entry() {
             Some(MenuEntry::Setting(change) | MenuEntry::Fault(change)) => {
-                if let Err(why) = try_out(model, change) {
-                    model.notice = Some(format!("not applied: {why}"));
+                if let Err(reason) = apply_change(model, change) {
+                    model.notice = Some(format!("not applied: {reason}"));
                 }
             }
             Some(MenuEntry::AnySetting) => {
@@ -110,15 +112,15 @@ fn accept(model: &mut Model) {
         },
         ScreenOverlay::Setting(prompt) => {
             let Some((key, value)) = prompt.text.split_once('=') else {
-                let refused = Some("expected KEY=VALUE, such as min.insync.replicas=2".to_owned());
-                model.overlay = ScreenOverlay::Setting(SettingPrompt { refused, ..prompt });
+                let rejection = Some("expected KEY=VALUE, such as min.insync.replicas=2".to_owned());
+                model.overlay = ScreenOverlay::Setting(SettingPrompt { refused: rejection, ..prompt });
                 return;
             };
             let settings = vec![(key.trim().to_owned(), value.trim().to_owned())];
             let change = Change { text: prompt.text.clone(), argument: Argument::Settings(settings) };
             // Keep the input so that the user can correct it.
-            if let Err(why) = try_out(model, &change) {
-                model.overlay = ScreenOverlay::Setting(SettingPrompt { refused: Some(why), ..prompt });
+            if let Err(reason) = apply_change(model, &change) {
+                model.overlay = ScreenOverlay::Setting(SettingPrompt { refused: Some(reason), ..prompt });
             }
         }
         ScreenOverlay::Search(text) if text.trim().is_empty() => {}
@@ -133,16 +135,16 @@ fn accept(model: &mut Model) {
 
 /// Applies a change and shows the resulting run next to the original run. Returns the reason as an error if no different run can be
 /// produced.
-fn try_out(model: &mut Model, change: &Change) -> Result<(), String> {
+fn apply_change(model: &mut Model, change: &Change) -> Result<(), String> {
     let is_second = model.fork.is_some();
     model.fork(change)?;
     let has_difference = model.fork.as_ref().is_some_and(|fork| fork.comparison.has_difference());
-    let what = match (has_difference, is_second) {
+    let description = match (has_difference, is_second) {
         (true, false) => "the runs diverge",
         (true, true) => "with all changes, the runs diverge",
         (false, _) => "only routine events differ, starting",
     };
-    model.notice = Some(format!("{what} at {} (u to undo, S to save)", model.teller().now()));
+    model.notice = Some(format!("{description} at {} (u to undo, S to save)", model.model_with_event().now()));
     Ok(())
 }
 
@@ -151,7 +153,7 @@ fn go_to(model: &mut Model, text: &str) {
     if model.move_to_text(text) {
         return;
     }
-    match life::find(model.recording.events(), &model.recording.names, text.trim()) {
+    match record_history::find(model.recording.events(), &model.recording.names, text.trim()) {
         Ok(records) => records.first().into_iter().for_each(|record| model.follow(*record)),
         Err(RecordError::Missing) => model.notice = Some(format!("this run has no record that matches `{text}`")),
         Err(RecordError::Form) => {

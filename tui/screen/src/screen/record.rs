@@ -24,7 +24,7 @@ pub struct TooLong {
 
 /// Returns the maximum number of events that an additional run may have.
 #[must_use]
-pub fn room() -> u64 {
+pub fn event_budget() -> u64 {
     if cfg!(target_family = "wasm") {
         return EVENTS_MAX_PAGE;
     }
@@ -40,20 +40,24 @@ fn free_memory() -> Option<u64> {
     kibibytes.checked_mul(1_024)
 }
 
-/// Runs a scenario incrementally and aborts the run if it exceeds `most` events.
-pub fn record(scenario: Scenario, seed: u64, most: u64) -> Result<(Recording, RunSummary), TooLong> {
-    let mut session = Session::new(&scenario, &RunOptions::of(seed));
-    let (mut recorder, mut checks) = (Recorder::new(true), Checks::new(scenario.drawn(seed).promises()));
-    checks.keep_account();
+/// Runs a scenario incrementally and aborts the run if it exceeds `max_events` events.
+pub fn record(scenario: Scenario, seed: u64, max_events: u64) -> Result<(Recording, RunSummary), TooLong> {
+    let mut session = Session::new(&scenario, &RunOptions::from_seed(seed));
+    let (mut recorder, mut checks) = (Recorder::new(true), Checks::new(scenario.for_seed(seed).guarantees()));
+    checks.enable_client_summary();
     let mut observe = |event: &Event, source| {
         recorder.observe(event, source);
         checks.observe(event);
     };
     while session.turn(&mut observe) {
-        if u64::from(session.world().next_step().0) > most {
-            return Err(TooLong { most });
+        if u64::from(session.world().next_step().0) > max_events {
+            return Err(TooLong { most: max_events });
         }
     }
     let summary = session.summary();
-    Ok((Recording::of_run(recorder.into_trace(), scenario, Some(checks.into())), summary))
+    Ok((Recording::from_run(recorder.into_trace(), scenario, Some(checks.into())), summary))
 }
+
+// These former names remain available for existing programs.
+#[doc(hidden)]
+pub use self::event_budget as room;

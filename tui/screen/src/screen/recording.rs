@@ -12,24 +12,24 @@ use tribunal::guide::Guide;
 use tribunal::ids::{BrokerId, Digest, Offset, ProcessId, Step, TopicPartition};
 use tribunal::scenario::Scenario;
 use tribunal::time::Instant;
-use tribunal::trace::course::Course;
+use tribunal::trace::cursor::Cursor;
 use tribunal::trace::dashboard::Dashboard;
+use tribunal::trace::explanation::{EventExplanation, explain};
 use tribunal::trace::find::{self, Kind};
 use tribunal::trace::fold::{self, Part};
-use tribunal::trace::story::{Story, story};
 use tribunal::trace::view::GroupView;
 use tribunal::trace::{Names, Trace, View};
 
 use super::flow::FlowCache;
-use super::result::{Remedies, RunResult};
-use super::trouble::troubles;
-use crate::panes::lanes::readers;
+use super::problems::problems;
+use super::result::{Fixes, RunResult};
+use crate::panes::canvas::width;
+use crate::panes::logs::consumers;
 use crate::panes::messages::index::MessageIndex;
-use crate::panes::put::width;
 
 /// A partition declared in the scenario, which is shown even before it is created.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Expected {
+pub struct ExpectedPartition {
     /// The partition's name, such as `orders-0`.
     pub name: String,
     /// The partition's replicas, with the preferred leader first.
@@ -62,7 +62,7 @@ pub struct RecordedPartition {
     /// The initial replica assignment.
     pub replicas: Vec<BrokerId>,
     /// The maximum space needed to draw the partition's consumers.
-    pub readers: Room,
+    pub readers: ConsumerSpace,
     /// The common prefix of all record keys, up to its last punctuation character. For example, `bed-1` and `bed-2` have the prefix
     /// `bed-`. The prefix is often empty.
     pub key_prefix: String,
@@ -70,7 +70,7 @@ pub struct RecordedPartition {
 
 /// The maximum number of rows and columns needed to draw a partition's consumers at any point in the run.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Room {
+pub struct ConsumerSpace {
     pub rows: usize,
     pub columns: i32,
 }
@@ -105,7 +105,7 @@ pub struct Recording {
     pub trace: Trace,
     pub names: Names,
     /// The index that provides the state of the cluster at any step.
-    pub course: Course,
+    pub course: Cursor,
     /// The steps of the run's key events, in order.
     pub beats: Vec<Step>,
     /// The key events as they are initially displayed, with setup and routine events collapsed.
@@ -127,7 +127,7 @@ pub struct Recording {
     /// The outcome of the run from the clients' point of view.
     pub result: RunResult,
     /// The settings that would have prevented the run's violation, if any.
-    pub remedies: Remedies,
+    pub remedies: Fixes,
     pub marks: Vec<TimelineMark>,
     /// An index that stores where each message was delivered or lost, and which messages are important.
     pub messages: MessageIndex,
@@ -143,7 +143,7 @@ pub struct Recording {
     pub end: Instant,
     /// The precomputed explanation of the last event. Building this explanation searches every log for every acknowledged record,
     /// which is too slow to do on a key press.
-    pub ending: Story,
+    pub ending: EventExplanation,
     pub flow: FlowCache,
 }
 
@@ -151,22 +151,22 @@ impl Recording {
     /// Builds the indexes for a run. `expected` lists the scenario's partitions, so that they are shown even if the run never
     /// creates them.
     #[must_use]
-    pub fn new(trace: Trace, expected: &[Expected], findings: Vec<CheckFinding>) -> Self {
+    pub fn new(trace: Trace, expected: &[ExpectedPartition], findings: Vec<CheckFinding>) -> Self {
         let names = trace.names();
-        let course = Course::of(&trace.events);
-        let mut beats = find::beats(&trace.events);
+        let cursor = Cursor::from_events(&trace.events);
+        let mut key_events = find::key_events(&trace.events);
         // A step that violates a check is always a key event. The steps of other problems, such as lost records, are already key
         // events.
-        beats.extend(findings.iter().filter(|finding| finding.is_violation()).filter_map(|finding| finding.step));
-        beats.sort_unstable();
-        beats.dedup();
+        key_events.extend(findings.iter().filter(|finding| finding.is_violation()).filter_map(|finding| finding.step));
+        key_events.sort_unstable();
+        key_events.dedup();
         let mut partitions = partitions(&trace, &names, expected);
-        let marks = marks(&trace, &names, &findings);
+        let markers = markers(&trace, &names, &findings);
         // Select an internal topic only if no other topic is written to.
-        let written = |is_meant: fn(&str) -> bool| {
+        let written = |is_match: fn(&str) -> bool| {
             trace.events.iter().find_map(|event| match &event.fact {
                 Fact::Log(LogFact::RecordsAppended { partition, .. })
-                    if *partition != TopicPartition::METADATA && is_meant(&names.topic(partition.topic)) =>
+                    if *partition != TopicPartition::METADATA && is_match(&names.topic(partition.topic)) =>
                 {
                     Some(*partition)
                 }
@@ -174,37 +174,37 @@ impl Recording {
             })
         };
         let written = written(|topic| !is_internal(topic)).or_else(|| written(|_| true));
-        let first = partitions.iter().position(|shown| shown.id.is_some() && shown.id == written).unwrap_or(0);
-        let end = course.view_at(&trace.events, trace.last().unwrap_or(Step(0)));
+        let first = partitions.iter().position(|recorded| recorded.id.is_some() && recorded.id == written).unwrap_or(0);
+        let end = cursor.view_at(&trace.events, trace.last().unwrap_or(Step(0)));
         // Reserve space for all consumers in the run so that the layout stays fixed between steps.
-        for view in course.checkpoints().iter().chain([&end]) {
-            partitions.iter_mut().for_each(|shown| shown.make_room(view, &names));
+        for view in cursor.checkpoints().iter().chain([&end]) {
+            partitions.iter_mut().for_each(|recorded| recorded.reserve_consumer_space(view, &names));
         }
         let violations: Vec<Step> =
             findings.iter().filter(|finding| finding.is_violation()).filter_map(|finding| finding.step).collect();
         let parts = fold::fold(&trace.events, &names, &violations, fold::LINES);
         let groups = end.groups().cloned().collect();
         let end = trace.events.last().map_or(Instant::ZERO, |event| event.at);
-        let ending = story(&trace.events, &names, &course, trace.last().unwrap_or(Step(0)));
+        let ending = explain(&trace.events, &names, &cursor, trace.last().unwrap_or(Step(0)));
         let command = trace.run().map_or_else(|| "tribunal watch".to_owned(), |run| format!("tribunal watch {}", run.scenario));
         Self {
-            messages: MessageIndex::of(&trace.events, &names),
+            messages: MessageIndex::from_events(&trace.events, &names),
             values: values(&trace),
             transactional_ids: transactional_ids(&trace),
-            dashboard: Dashboard::of(&trace.events),
+            dashboard: Dashboard::from_events(&trace.events),
             parts,
             groups,
-            troubles: troubles(&trace.events, &findings),
+            troubles: problems(&trace.events, &findings),
             result: RunResult::default(),
-            remedies: Remedies::default(),
+            remedies: Fixes::default(),
             trace,
             names,
-            course,
-            beats,
+            course: cursor,
+            beats: key_events,
             partitions,
             first,
             findings,
-            marks,
+            marks: markers,
             about: String::new(),
             command,
             scenario: None,
@@ -217,7 +217,7 @@ impl Recording {
 
     /// Sets the command that opens the run.
     #[must_use]
-    pub fn shown_by(self, command: String) -> Self {
+    pub fn with_command(self, command: String) -> Self {
         Self { command, ..self }
     }
 
@@ -246,97 +246,97 @@ impl Recording {
     /// `step`. The user sees a fault and its link changes as one event, so the view at the fault must already include those
     /// changes.
     #[must_use]
-    pub fn with_links(&self, step: Step) -> Step {
-        with_links(self.events(), step)
+    pub fn skip_link_changes(&self, step: Step) -> Step {
+        skip_link_changes(self.events(), step)
     }
 
     /// Returns the first key event after a step.
     #[must_use]
-    pub fn beat_after(&self, step: Step) -> Option<Step> {
-        self.beats.get(self.beats.partition_point(|beat| *beat <= step)).copied()
+    pub fn key_event_after(&self, step: Step) -> Option<Step> {
+        self.beats.get(self.beats.partition_point(|key_event| *key_event <= step)).copied()
     }
 
     /// Returns the last key event before a step.
     #[must_use]
-    pub fn beat_before(&self, step: Step) -> Option<Step> {
-        let earlier = self.beats.partition_point(|beat| *beat < step).checked_sub(1)?;
+    pub fn key_event_before(&self, step: Step) -> Option<Step> {
+        let earlier = self.beats.partition_point(|key_event| *key_event < step).checked_sub(1)?;
         self.beats.get(earlier).copied()
     }
 
     /// Returns a check that is violated at `step`, or else the first check violated before `step`.
     #[must_use]
     pub fn violation_by(&self, step: Step) -> Option<&CheckFinding> {
-        self.verdicts(step).next().or_else(|| {
-            self.broken().filter(|(found, _)| *found <= step).min_by_key(|(found, _)| *found).map(|(_, finding)| finding)
+        self.violations_at(step).next().or_else(|| {
+            self.violated_checks().filter(|(found, _)| *found <= step).min_by_key(|(found, _)| *found).map(|(_, finding)| finding)
         })
     }
 
     /// Returns the checks that are violated at a step.
-    pub fn verdicts(&self, step: Step) -> impl Iterator<Item = &CheckFinding> {
-        self.broken().filter(move |(found, _)| *found == step).map(|(_, finding)| finding)
+    pub fn violations_at(&self, step: Step) -> impl Iterator<Item = &CheckFinding> {
+        self.violated_checks().filter(move |(found, _)| *found == step).map(|(_, finding)| finding)
     }
 
     /// Returns all violated checks with their steps. A check that applies to the whole run is reported at the last step.
-    pub fn broken(&self) -> impl Iterator<Item = (Step, &CheckFinding)> {
-        let broken = self.findings.iter().filter(|finding| finding.is_violation());
-        broken.map(|finding| (finding.step.unwrap_or(self.last()), finding))
+    pub fn violated_checks(&self) -> impl Iterator<Item = (Step, &CheckFinding)> {
+        let violated_checks = self.findings.iter().filter(|finding| finding.is_violation());
+        violated_checks.map(|finding| (finding.step.unwrap_or(self.last()), finding))
     }
 }
 
 impl RecordedPartition {
     /// Grows the space reserved for consumers to fit the consumers in `view`.
-    fn make_room(&mut self, view: &View, names: &Names) {
+    fn reserve_consumer_space(&mut self, view: &View, names: &Names) {
         let Some(partition) = self.id.and_then(|id| view.partition(id)) else { return };
-        let readings = readers::all(partition);
-        self.readers.rows = self.readers.rows.max(readings.len());
-        let longest = readings.iter().map(|reading| width(&reading.words(names).join(" "))).max();
+        let consumer_rows = consumers::all(partition);
+        self.readers.rows = self.readers.rows.max(consumer_rows.len());
+        let longest = consumer_rows.iter().map(|consumer_row| width(&consumer_row.label_parts(names).join(" "))).max();
         self.readers.columns = self.readers.columns.max(longest.unwrap_or(0));
     }
 }
 
-/// Implements [`Recording::with_links`].
-pub(crate) fn with_links(events: &[Event], step: Step) -> Step {
+/// Implements [`Recording::skip_link_changes`].
+pub(crate) fn skip_link_changes(events: &[Event], step: Step) -> Step {
     let is_link = |event: &&Event| matches!(event.fact, Fact::Fault(FaultFact::LinkCut { .. } | FaultFact::LinkHealed { .. }));
     tribunal::event::split_at_step(events, step).1.iter().skip(1).take_while(is_link).last().map_or(step, |link| link.step)
 }
 
-fn partitions(trace: &Trace, names: &Names, expected: &[Expected]) -> Vec<RecordedPartition> {
-    let mut made: BTreeMap<TopicPartition, Vec<BrokerId>> = BTreeMap::new();
+fn partitions(trace: &Trace, names: &Names, expected: &[ExpectedPartition]) -> Vec<RecordedPartition> {
+    let mut created: BTreeMap<TopicPartition, Vec<BrokerId>> = BTreeMap::new();
     for event in &trace.events {
         if let Fact::Controller(ControllerFact::PartitionChanged { partition, now }) = &event.fact
             && *partition != TopicPartition::METADATA
         {
-            made.entry(*partition).or_insert_with(|| now.replicas.clone());
+            created.entry(*partition).or_insert_with(|| now.replicas.clone());
         }
     }
-    let mut shown: Vec<RecordedPartition> = made
+    let mut recorded: Vec<RecordedPartition> = created
         .into_iter()
         .map(|(id, replicas)| RecordedPartition {
             id: Some(id),
             name: names.partition(id),
             replicas,
-            readers: Room::default(),
+            readers: ConsumerSpace::default(),
             key_prefix: String::new(),
         })
         .collect();
     let mut prefixes = key_prefixes(trace);
-    for known in &mut shown {
-        known.key_prefix = known.id.and_then(|id| prefixes.remove(&id)).unwrap_or_default();
+    for existing in &mut recorded {
+        existing.key_prefix = existing.id.and_then(|id| prefixes.remove(&id)).unwrap_or_default();
     }
     for missing in expected {
-        if !shown.iter().any(|known| known.name == missing.name) {
-            shown.push(RecordedPartition {
+        if !recorded.iter().any(|existing| existing.name == missing.name) {
+            recorded.push(RecordedPartition {
                 id: None,
                 name: missing.name.clone(),
                 replicas: missing.replicas.clone(),
-                readers: Room::default(),
+                readers: ConsumerSpace::default(),
                 key_prefix: String::new(),
             });
         }
     }
     // Internal topics come last.
-    shown.sort_by_key(|shown| is_internal(&shown.name));
-    shown
+    recorded.sort_by_key(|recorded| is_internal(&recorded.name));
+    recorded
 }
 
 /// Builds [`Recording::values`].
@@ -372,17 +372,17 @@ fn key_prefixes(trace: &Trace) -> BTreeMap<TopicPartition, String> {
             continue;
         }
         for key in batch.records.iter().filter_map(|record| record.key.as_deref()) {
-            let known = common.entry(*partition).or_insert(key);
-            let alike = known.iter().zip(key).take_while(|(one, other)| one == other).count();
-            *known = known.get(..alike).unwrap_or_default();
+            let existing = common.entry(*partition).or_insert(key);
+            let common_len = existing.iter().zip(key).take_while(|(a, b)| a == b).count();
+            *existing = existing.get(..common_len).unwrap_or_default();
         }
     }
-    let named = common.into_iter().map(|(partition, prefix)| {
+    let prefixes = common.into_iter().map(|(partition, prefix)| {
         let prefix = String::from_utf8_lossy(prefix);
-        let end = prefix.rfind(|sign: char| sign.is_ascii_punctuation() || sign == ' ').map_or(0, |at| at + 1);
+        let end = prefix.rfind(|ch: char| ch.is_ascii_punctuation() || ch == ' ').map_or(0, |at| at + 1);
         (partition, prefix.get(..end).unwrap_or_default().to_owned())
     });
-    named.collect()
+    prefixes.collect()
 }
 
 /// Returns whether a topic or partition name is internal.
@@ -390,10 +390,10 @@ fn is_internal(name: &str) -> bool {
     name.starts_with("__")
 }
 
-fn marks(trace: &Trace, names: &Names, findings: &[CheckFinding]) -> Vec<TimelineMark> {
-    let mut marks: Vec<TimelineMark> = Vec::new();
+fn markers(trace: &Trace, names: &Names, findings: &[CheckFinding]) -> Vec<TimelineMark> {
+    let mut markers: Vec<TimelineMark> = Vec::new();
     for event in &trace.events {
-        let sign = match &event.fact {
+        let marker_kind = match &event.fact {
             Fact::World(WorldFact::ProcessCrashed { .. } | WorldFact::ProcessHalted { .. } | WorldFact::AssertionFailed { .. }) => {
                 MarkKind::Crash
             }
@@ -413,15 +413,19 @@ fn marks(trace: &Trace, names: &Names, findings: &[CheckFinding]) -> Vec<Timelin
             _ if Kind::Truncation.matches(event) => MarkKind::Truncation,
             _ => continue,
         };
-        marks.push(TimelineMark { at: event.at, sign });
+        markers.push(TimelineMark { at: event.at, sign: marker_kind });
     }
     let violated = findings.iter().filter(|finding| finding.is_violation()).filter_map(|finding| trace.event(finding.step?));
-    marks.extend(violated.map(|event| TimelineMark { at: event.at, sign: MarkKind::Violation }));
-    marks.sort_by_key(|mark| mark.at);
-    marks
+    markers.extend(violated.map(|event| TimelineMark { at: event.at, sign: MarkKind::Violation }));
+    markers.sort_by_key(|marker| marker.at);
+    markers
 }
 
 #[must_use]
 pub fn broker_name(names: &Names, broker: BrokerId) -> String {
     names.process(ProcessId::Broker(broker)).into_owned()
 }
+
+// These former names remain available for existing programs.
+#[doc(hidden)]
+pub use self::{ConsumerSpace as Room, ExpectedPartition as Expected};

@@ -1,45 +1,45 @@
 //! The outcome of a run: lost records, duplicates, reprocessed records and the longest wait.
 
 use tribunal::check::loss::Suggestion;
-use tribunal::check::{Account, CheckResult, Checks};
+use tribunal::check::{CheckResult, Checks, ClientSummary};
 use tribunal::event::counted;
 use tribunal::ids::Step;
 use tribunal::time::Duration;
 use tribunal::trial::Outcome;
 
 use super::Recording;
-use crate::panes::put::short_time;
+use crate::panes::canvas::short_time;
 
 /// The maximum number of records listed by name.
-const NAMED: usize = 4;
+const NAMES_MAX: usize = 4;
 
 /// The check results and the client summary of a run.
 #[derive(Clone, Debug, Default)]
-pub struct Judgement {
+pub struct Evaluation {
     pub checks: Vec<CheckResult>,
     /// The client summary, or `None` if no summary was recorded.
-    pub account: Option<Account>,
+    pub account: Option<ClientSummary>,
     /// The number of duplicate records that were stored, not counting the originals.
     pub stored_again: u64,
 }
 
-impl Judgement {
+impl Evaluation {
     /// Extracts the check results and the client summary from a run's outcome. The outcome does not need to have a trace.
     #[must_use]
-    pub fn of(outcome: Outcome) -> Self {
+    pub fn from_outcome(outcome: Outcome) -> Self {
         Self { checks: outcome.checks, account: outcome.account, stored_again: outcome.stored_again }
     }
 }
 
-impl From<Checks> for Judgement {
+impl From<Checks> for Evaluation {
     fn from(checks: Checks) -> Self {
-        Self { account: checks.account(), stored_again: checks.stored_again(), checks: checks.finish() }
+        Self { account: checks.client_summary(), stored_again: checks.duplicate_records(), checks: checks.finish() }
     }
 }
 
 /// Settings that would have prevented a violation.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Remedies {
+pub struct Fixes {
     /// The suggestions, with the most likely fix first.
     pub all: Vec<Suggestion>,
     /// The step of the violation that the suggestions address, or `None` if they apply to the whole run.
@@ -65,17 +65,17 @@ pub struct RunResult {
 impl RunResult {
     /// Computes the result of a recorded run.
     #[must_use]
-    pub fn of(recording: &Recording, account: Option<&Account>, stored_again: u64) -> Self {
-        let (found, named) = lost_records(recording);
+    pub fn new(recording: &Recording, client_summary: Option<&ClientSummary>, duplicates: u64) -> Self {
+        let (found, record_names) = lost_records(recording);
         Self {
             // Without a client summary, count the losses from the logs at the end of the run.
-            lost: account.map_or(found, Account::lost_records),
-            named,
-            violated: recording.broken().map(|(_, finding)| finding.name.clone()).collect(),
-            stored_again,
-            read_again: account.map_or(0, Account::read_again),
-            failed_sends: account.map_or(0, Account::failed_sends),
-            wait: account.and_then(Account::longest_wait),
+            lost: client_summary.map_or(found, ClientSummary::lost_records),
+            named: record_names,
+            violated: recording.violated_checks().map(|(_, finding)| finding.name.clone()).collect(),
+            stored_again: duplicates,
+            read_again: client_summary.map_or(0, ClientSummary::reread_records),
+            failed_sends: client_summary.map_or(0, ClientSummary::failed_sends),
+            wait: client_summary.and_then(ClientSummary::longest_wait),
         }
     }
 
@@ -95,7 +95,7 @@ impl RunResult {
             format!("; violated: {}", self.violated.join(", "))
         };
         let mut lines = vec![self.loss() + &violated];
-        let twice = match (self.stored_again, self.read_again) {
+        let duplicates_text = match (self.stored_again, self.read_again) {
             (0, 0) => None,
             (stored, 0) => Some(counted(stored, "duplicate")),
             (0, read) => Some(format!("{} reprocessed", counted(read, "record"))),
@@ -104,19 +104,19 @@ impl RunResult {
         // Put the duration first, because a narrow screen truncates the end of the line.
         let wait = self.wait.as_ref().map(|(length, wait)| format!("waited {} ({wait})", short_time(length.0)));
         let failed = (self.failed_sends > 0).then(|| format!("{} failed or got no response", counted(self.failed_sends, "send")));
-        if twice.is_none() && wait.is_none() && failed.is_none() {
+        if duplicates_text.is_none() && wait.is_none() && failed.is_none() {
             lines.push("no duplicates or long waits".to_owned());
         }
-        lines.extend(twice.into_iter().chain(failed).chain(wait));
+        lines.extend(duplicates_text.into_iter().chain(failed).chain(wait));
         lines
     }
 
     fn loss(&self) -> String {
-        let named = self.named.join(", ");
-        let names = match (named.is_empty(), self.lost > self.named.len() as u64) {
+        let record_names = self.named.join(", ");
+        let names = match (record_names.is_empty(), self.lost > self.named.len() as u64) {
             (true, _) => String::new(),
-            (false, true) => format!(": {named}, …"),
-            (false, false) => format!(": {named}"),
+            (false, true) => format!(": {record_names}, …"),
+            (false, false) => format!(": {record_names}"),
         };
         match self.lost {
             0 => "no acknowledged record lost".to_owned(),
@@ -129,21 +129,27 @@ impl RunResult {
 fn lost_records(recording: &Recording) -> (u64, Vec<String>) {
     let names = &recording.names;
     let end = recording.course.view_at(recording.events(), recording.last());
-    let (mut count, mut named) = (0, Vec::new());
+    let (mut count, mut record_names) = (0, Vec::new());
     for partition in end.partitions().filter(|partition| !partition.is_deleted) {
         let last = partition.acked.last().map_or(partition.start(), |(offset, _)| offset.next());
         let acked = partition.acked.range(partition.start(), last);
         for (offset, record) in partition.overwritten.iter().map(|(offset, record)| (*offset, record)).chain(acked) {
-            if partition.holders(offset, record.digest).next().is_some() || partition.is_kept(offset, record.digest) {
+            if partition.replicas_with_record(offset, record.digest).next().is_some()
+                || partition.is_accounted_for(offset, record.digest)
+            {
                 continue;
             }
             count += 1;
-            if named.len() < NAMED {
+            if record_names.len() < NAMES_MAX {
                 let kind = names.keys(partition.partition);
-                let key = record.key.as_ref().map_or_else(String::new, |key| format!(" ({})", kind.words(key, 12)));
-                named.push(format!("{}@{offset}{key}", names.partition(partition.partition)));
+                let key = record.key.as_ref().map_or_else(String::new, |key| format!(" ({})", kind.format_key(key, 12)));
+                record_names.push(format!("{}@{offset}{key}", names.partition(partition.partition)));
             }
         }
     }
-    (count, named)
+    (count, record_names)
 }
+
+// These former names remain available for existing programs.
+#[doc(hidden)]
+pub use self::{Evaluation as Judgement, Fixes as Remedies};

@@ -25,15 +25,15 @@ impl Recording {
     }
 
     /// Returns whether the pattern occurs in a step's event text, in its process name or in a record that the step sends.
-    fn has(&self, step: Step, pattern: &SearchPattern) -> bool {
+    fn matches_step(&self, step: Step, pattern: &SearchPattern) -> bool {
         let Some(event) = self.trace.event(step) else { return false };
-        let words = || event.text(&self.names, self.events()).words;
+        let event_text = || event.text(&self.names, self.events()).words;
         match pattern {
-            SearchPattern::Key(key) => has_word(&words(), key),
+            SearchPattern::Key(key) => has_word(&event_text(), key),
             SearchPattern::Text(text) => {
                 sent(event).is_some_and(|record| has_value(record, text))
                     || self.names.process(event.process).to_lowercase().contains(text)
-                    || words().to_lowercase().contains(text)
+                    || event_text().to_lowercase().contains(text)
             }
         }
     }
@@ -41,7 +41,7 @@ impl Recording {
 
 /// Returns whether `text` contains `word` as a whole word.
 fn has_word(text: &str, word: &str) -> bool {
-    let is_end = |letter: Option<char>| letter.is_none_or(|letter| !letter.is_alphanumeric());
+    let is_end = |ch: Option<char>| ch.is_none_or(|ch| !ch.is_alphanumeric());
     text.match_indices(word).any(|(at, _)| {
         let (before, after) = (text.get(..at).unwrap_or_default(), text.get(at + word.len()..).unwrap_or_default());
         is_end(before.chars().next_back()) && is_end(after.chars().next())
@@ -64,13 +64,13 @@ fn has_value(record: &SentRecord, text: &str) -> bool {
 impl Model {
     /// Moves to the next or previous key event that matches the search text, wrapping around at either end of the run.
     pub(super) fn find(&mut self, is_forward: bool) {
-        let Some(searched) = self.searched.clone() else { return };
+        let Some(query) = self.searched.clone() else { return };
         self.is_playing = false;
         let recording = std::sync::Arc::clone(&self.recording);
-        let pattern = recording.pattern(&searched);
-        let (cursor, beats) = (self.cursor(), &recording.beats);
-        let is_found = |step: &&Step| recording.has(**step, &pattern);
-        let (before, after) = beats.split_at(beats.partition_point(|beat| *beat <= cursor));
+        let pattern = recording.pattern(&query);
+        let (cursor, key_events) = (self.cursor(), &recording.beats);
+        let is_found = |step: &&Step| recording.matches_step(**step, &pattern);
+        let (before, after) = key_events.split_at(key_events.partition_point(|key_event| *key_event <= cursor));
         let found = if is_forward {
             after.iter().chain(before).find(is_found)
         } else {
@@ -79,12 +79,12 @@ impl Model {
         };
         let Some(step) = found.copied() else {
             self.searched = None;
-            self.notice = Some(format!("no event or record in this run matches `{searched}`"));
+            self.notice = Some(format!("no event or record in this run matches `{query}`"));
             return;
         };
-        let is_turned = (step <= cursor) == is_forward;
+        let has_wrapped = (step <= cursor) == is_forward;
         self.move_to(step);
-        let turned = if is_turned { " (search wrapped around)" } else { "" };
-        self.notice = Some(format!("found `{searched}`; press [ or ] for other matches{turned}"));
+        let wrap_note = if has_wrapped { " (search wrapped around)" } else { "" };
+        self.notice = Some(format!("found `{query}`; press [ or ] for other matches{wrap_note}"));
     }
 }

@@ -5,7 +5,7 @@
 use tribunal::ids::Step;
 
 use super::Model;
-use super::lines::StoryLine;
+use super::lines::NarrativeLine;
 
 impl Model {
     /// Returns the next step to stop at after `step`, or `None` if the visible part of the run ends there.
@@ -16,18 +16,18 @@ impl Model {
         }
         let mut line = self.line_at(step);
         let mut folded = None;
-        let shown = loop {
+        let visible = loop {
             line = line.and_then(|line| self.line_after(line));
             match line {
-                Some(StoryLine::Beat(beat)) if beat > step => break Some(beat),
-                Some(StoryLine::Beat(_)) => {}
+                Some(NarrativeLine::Beat(key_event)) if key_event > step => break Some(key_event),
+                Some(NarrativeLine::Beat(_)) => {}
                 // The cursor must be able to reach the end of the run even if the final events are collapsed into one line.
-                Some(StoryLine::Folded(part)) => folded = Some(part.last),
+                Some(NarrativeLine::Folded(part)) => folded = Some(part.last),
                 None => break self.recording.beats.last().copied().max(folded).filter(|last| *last > step),
             }
         };
         let stops = self.stops(|stop| stop > step).min();
-        shown.into_iter().chain(stops).min()
+        visible.into_iter().chain(stops).min()
     }
 
     /// Returns the last step to stop at before `step`.
@@ -38,46 +38,46 @@ impl Model {
         }
         let mut line = self.line_at(step);
         // If the cursor is past the key event of its current line, that key event is the previous stop.
-        if let Some(StoryLine::Beat(beat)) = line
-            && beat < step
+        if let Some(NarrativeLine::Beat(key_event)) = line
+            && key_event < step
         {
-            return Some(beat);
+            return Some(key_event);
         }
-        let shown = loop {
+        let visible = loop {
             line = line.and_then(|line| self.line_before(line));
             match line {
-                Some(StoryLine::Beat(beat)) => break Some(beat),
-                Some(StoryLine::Folded(_)) => {}
+                Some(NarrativeLine::Beat(key_event)) => break Some(key_event),
+                Some(NarrativeLine::Folded(_)) => {}
                 None => break self.recording.beats.first().copied().filter(|first| *first < step),
             }
         };
         let stops = self.stops(|stop| stop < step).max();
-        shown.into_iter().chain(stops).max()
+        visible.into_iter().chain(stops).max()
     }
 
     /// Returns the steps that are never skipped: the step at which the UI opened, the steps at which a problem occurs and, if the
     /// guide is active, the guide's stops.
-    fn stops(&self, is_meant: impl Fn(Step) -> bool) -> impl Iterator<Item = Step> {
-        let troubles = self.recording.troubles.iter().copied();
-        self.guide_stops().chain(troubles).chain([self.opening]).filter(move |step| is_meant(*step))
+    fn stops(&self, is_match: impl Fn(Step) -> bool) -> impl Iterator<Item = Step> {
+        let problems = self.recording.troubles.iter().copied();
+        self.guide_stops().chain(problems).chain([self.initial_step]).filter(move |step| is_match(*step))
     }
 
     /// Returns the steps of the guide's visible stops if the guide is active.
     fn guide_stops(&self) -> impl Iterator<Item = Step> {
-        let moments = self.recording.guide.moments.iter().map(|moment| moment.step);
-        moments.filter(|_| self.guide.index.is_some()).filter(|step| *step <= self.recording.last())
+        let guide_steps = self.recording.guide.moments.iter().map(|guide_step| guide_step.step);
+        guide_steps.filter(|_| self.guide.index.is_some()).filter(|step| *step <= self.recording.last())
     }
 
     /// Returns the step of the next problem after the cursor.
     #[must_use]
-    pub fn trouble_ahead(&self) -> Option<Step> {
-        let troubles = &self.recording.troubles;
-        troubles.get(troubles.partition_point(|step| *step <= self.cursor())).copied()
+    pub fn next_problem(&self) -> Option<Step> {
+        let problems = &self.recording.troubles;
+        problems.get(problems.partition_point(|step| *step <= self.cursor())).copied()
     }
 
     #[must_use]
-    pub fn trouble_behind(&self) -> Option<Step> {
-        let troubles = &self.recording.troubles;
-        troubles.get(troubles.partition_point(|step| *step < self.cursor()).checked_sub(1)?).copied()
+    pub fn previous_problem(&self) -> Option<Step> {
+        let problems = &self.recording.troubles;
+        problems.get(problems.partition_point(|step| *step < self.cursor()).checked_sub(1)?).copied()
     }
 }

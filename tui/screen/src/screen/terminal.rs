@@ -22,32 +22,34 @@ use tribunal::time::Duration;
 
 use super::keys::{KeyCode, PressedKey};
 use super::model::ScreenEffect;
-use super::theme::Look;
+use super::theme::Appearance;
 use super::{Model, ScreenMessage, click, frame, keys, update};
 
 /// The minimum time between two frames during playback. Limiting playback to 30 frames per second lets slow connections keep up.
 pub const FRAME: RealDuration = RealDuration::from_millis(33);
 
 /// Runs the playground from a model's current step on a terminal that is already set up. Returns a message for the user.
-pub type Playground = fn(&Model, Look) -> String;
+pub type Playground = fn(&Model, Appearance) -> String;
 
 /// Shows a model on the terminal until the user quits. Returns an error if terminal I/O fails.
-pub fn run(model: Model, look: Look, with_mouse: bool) -> io::Result<()> {
-    run_with(model, look, with_mouse, |_, _| "this run cannot continue in the playground".to_owned())
+pub fn run(model: Model, appearance: Appearance, with_mouse: bool) -> io::Result<()> {
+    run_with(model, appearance, with_mouse, |_, _| "this run cannot continue in the playground".to_owned())
 }
 
 /// Like [`run`], but the user can continue in `playground`. The program supplies that function, because it is in a separate crate.
-pub fn run_with(mut model: Model, look: Look, with_mouse: bool, playground: Playground) -> io::Result<()> {
-    hold(with_mouse, || turn(&mut model, &mut Terminal::new(CrosstermBackend::new(stdout()))?, look, playground))
+pub fn run_with(mut model: Model, appearance: Appearance, with_mouse: bool, playground: Playground) -> io::Result<()> {
+    with_raw_terminal(with_mouse, || {
+        event_loop(&mut model, &mut Terminal::new(CrosstermBackend::new(stdout()))?, appearance, playground)
+    })
 }
 
 /// Switches the terminal to raw mode and the alternate screen, runs `body`, and restores the terminal. Returns an error if terminal
 /// I/O or `body` fails.
-pub fn hold(with_mouse: bool, body: impl FnOnce() -> io::Result<()>) -> io::Result<()> {
+pub fn with_raw_terminal(with_mouse: bool, body: impl FnOnce() -> io::Result<()>) -> io::Result<()> {
     let guard = TerminalGuard::enter(with_mouse)?;
-    let ended = body();
+    let result = body();
     drop(guard);
-    ended
+    result
 }
 
 #[allow(
@@ -55,72 +57,72 @@ pub fn hold(with_mouse: bool, body: impl FnOnce() -> io::Result<()>) -> io::Resu
     clippy::disallowed_methods,
     reason = "playback follows the wall clock; the model sees only durations"
 )]
-fn turn(
+fn event_loop(
     model: &mut Model,
     terminal: &mut Terminal<CrosstermBackend<io::Stdout>>,
-    look: Look,
+    appearance: Appearance,
     playground: Playground,
 ) -> io::Result<()> {
     let mut last = std::time::Instant::now();
-    draw(model, terminal, look)?;
+    draw(model, terminal, appearance)?;
     while !model.is_done {
         let mut is_stale = false;
         if model.is_playing {
-            is_stale |= event::poll(FRAME)? && take(model, terminal.size()?.into())?;
+            is_stale |= event::poll(FRAME)? && handle_event(model, terminal.size()?.into())?;
             let now = std::time::Instant::now();
-            let passed = u64::try_from(now.duration_since(last).as_micros()).unwrap_or(u64::MAX);
-            let before = (model.cursor(), model.is_playing, model.flight());
-            update(model, ScreenMessage::Passed(Duration(passed)));
-            is_stale |= before != (model.cursor(), model.is_playing, model.flight());
+            let elapsed = u64::try_from(now.duration_since(last).as_micros()).unwrap_or(u64::MAX);
+            let before = (model.cursor(), model.is_playing, model.animation_progress());
+            update(model, ScreenMessage::Passed(Duration(elapsed)));
+            is_stale |= before != (model.cursor(), model.is_playing, model.animation_progress());
             last = now;
         } else {
-            is_stale |= take(model, terminal.size()?.into())?;
+            is_stale |= handle_event(model, terminal.size()?.into())?;
             // Playback time does not advance while playback is paused.
             last = std::time::Instant::now();
         }
         // Handle all pending input before the next frame so that holding a key or dragging the mouse does not cause lag.
         while !model.is_done && event::poll(RealDuration::ZERO)? {
-            is_stale |= take(model, terminal.size()?.into())?;
+            is_stale |= handle_event(model, terminal.size()?.into())?;
         }
         if let Some(effect) = model.effect.take() {
-            model.notice = Some(carry_out(effect, model, terminal, look, playground));
+            model.notice = Some(perform_effect(effect, model, terminal, appearance, playground));
             is_stale = true;
         }
         if is_stale {
-            draw(model, terminal, look)?;
+            draw(model, terminal, appearance)?;
         }
     }
     Ok(())
 }
 
 /// Performs a side effect on behalf of the model and returns a message for the user.
-fn carry_out(
+fn perform_effect(
     effect: ScreenEffect,
     model: &mut Model,
     terminal: &mut Terminal<CrosstermBackend<io::Stdout>>,
-    look: Look,
+    appearance: Appearance,
     playground: Playground,
 ) -> String {
     // Keep showing the current frame, with the progress in its footer.
-    let mut shown = model.clone();
-    let mut progress = |words: String| {
-        shown.notice = Some(words);
-        let is_drawn = draw(&shown, terminal, look).is_ok();
+    let mut displayed = model.clone();
+    let mut progress = |notice: String| {
+        displayed.notice = Some(notice);
+        let is_drawn = draw(&displayed, terminal, appearance).is_ok();
         let is_ended =
-            event::poll(RealDuration::ZERO).is_ok_and(|is_there| is_there) && event::read().is_ok_and(|event| is_key(&event));
+            event::poll(RealDuration::ZERO).is_ok_and(|has_event| has_event) && event::read().is_ok_and(|event| is_key(&event));
         if is_drawn && !is_ended { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
     };
     match effect {
         ScreenEffect::Shrink => {
             let _ = progress("shrinking (press any key to stop)".to_owned());
-            model.make_small(&mut progress)
+            model.shrink_run(&mut progress)
         }
         ScreenEffect::Doom => {
             let _ = progress("rerunning with different random choices (press any key to stop)".to_owned());
-            model.find_doom(&mut progress)
+            model.find_point_of_no_return(&mut progress)
         }
         ScreenEffect::Playground => {
-            let message = playground(model, look);
+            let message = playground(model, appearance);
             // The playground has drawn over the previous frame, so the next frame cannot be drawn as a difference.
             let cleared = terminal.size().and_then(|size| terminal.resize(size.into()));
             cleared.map_or_else(|error| error.to_string(), |()| message)
@@ -141,10 +143,10 @@ fn is_key(event: &Event) -> bool {
 }
 
 /// Handles the next terminal event. Returns whether the frame may have changed.
-fn take(model: &mut Model, area: Rect) -> io::Result<bool> {
+fn handle_event(model: &mut Model, area: Rect) -> io::Result<bool> {
     let message = match event::read()? {
         Event::Key(event) => key(event).and_then(|key| keys::message(key, &model.overlay)),
-        Event::Mouse(mouse) => return Ok(point(model, area, mouse)),
+        Event::Mouse(mouse) => return Ok(handle_mouse(model, area, mouse)),
         Event::Resize(..) => return Ok(true),
         Event::FocusGained | Event::FocusLost | Event::Paste(_) => None,
     };
@@ -163,11 +165,11 @@ pub fn key(event: KeyEvent) -> Option<PressedKey> {
         return None;
     }
     let code = match event.code {
-        TerminalCode::Char(letter) if event.modifiers.contains(KeyModifiers::CONTROL) => {
-            return Some(PressedKey::Control(letter.to_ascii_lowercase()));
+        TerminalCode::Char(ch) if event.modifiers.contains(KeyModifiers::CONTROL) => {
+            return Some(PressedKey::Control(ch.to_ascii_lowercase()));
         }
         // A letter typed with Shift arrives as a capital letter, so ignore the modifier.
-        TerminalCode::Char(letter) => return Some(PressedKey::Char(letter)),
+        TerminalCode::Char(ch) => return Some(PressedKey::Char(ch)),
         TerminalCode::BackTab => return Some(PressedKey::Code(KeyCode::BackTab)),
         TerminalCode::Left => KeyCode::Left,
         TerminalCode::Right => KeyCode::Right,
@@ -185,7 +187,7 @@ pub fn key(event: KeyEvent) -> Option<PressedKey> {
 }
 
 /// Handles a mouse event. The mouse wheel steps through key events, and a click on the timeline jumps to that time.
-fn point(model: &mut Model, area: Rect, mouse: MouseEvent) -> bool {
+fn handle_mouse(model: &mut Model, area: Rect, mouse: MouseEvent) -> bool {
     match mouse.kind {
         MouseEventKind::ScrollDown => update(model, ScreenMessage::BeatForward),
         MouseEventKind::ScrollUp => update(model, ScreenMessage::BeatBack),
@@ -197,21 +199,21 @@ fn point(model: &mut Model, area: Rect, mouse: MouseEvent) -> bool {
     true
 }
 
-fn draw(model: &Model, terminal: &mut Terminal<CrosstermBackend<io::Stdout>>, look: Look) -> io::Result<()> {
-    present(terminal, look, |area| frame(model, area))
+fn draw(model: &Model, terminal: &mut Terminal<CrosstermBackend<io::Stdout>>, appearance: Appearance) -> io::Result<()> {
+    present(terminal, appearance, |area| frame(model, area))
 }
 
 /// Shows the buffer that `frame` returns for the terminal's area. Returns an error if terminal I/O fails.
 pub fn present(
     terminal: &mut Terminal<CrosstermBackend<io::Stdout>>,
-    look: Look,
+    appearance: Appearance,
     frame: impl FnOnce(Rect) -> Buffer,
 ) -> io::Result<()> {
     // Use a synchronized update so that the terminal shows only complete frames and does not flicker.
     queue!(stdout(), BeginSynchronizedUpdate)?;
     terminal.draw(|screen| {
         let mut buffer = frame(screen.area());
-        look.apply(&mut buffer);
+        appearance.apply(&mut buffer);
         screen.buffer_mut().clone_from(&buffer);
     })?;
     execute!(stdout(), EndSynchronizedUpdate)
@@ -221,24 +223,24 @@ type Hook = Arc<dyn Fn(&PanicHookInfo<'_>) + Send + Sync>;
 
 /// A guard that restores the terminal when it is dropped.
 pub(super) struct TerminalGuard {
-    earlier: Hook,
+    previous_hook: Hook,
     #[cfg(unix)]
-    watch: signal_hook::iterator::Handle,
+    signal_handle: signal_hook::iterator::Handle,
 }
 
 impl TerminalGuard {
     pub(super) fn enter(with_mouse: bool) -> io::Result<Self> {
         terminal::enable_raw_mode()?;
-        let earlier: Hook = Arc::from(std::panic::take_hook());
+        let previous_hook: Hook = Arc::from(std::panic::take_hook());
         let guard = Self {
-            earlier: Arc::clone(&earlier),
+            previous_hook: Arc::clone(&previous_hook),
             #[cfg(unix)]
-            watch: watch_signals()?,
+            signal_handle: watch_signals()?,
         };
         // Restore the terminal first, or the panic message would disappear with the alternate screen.
         std::panic::set_hook(Box::new(move |panic| {
-            leave();
-            earlier(panic);
+            restore_terminal();
+            previous_hook(panic);
         }));
         execute!(stdout(), terminal::EnterAlternateScreen, cursor::Hide)?;
         if with_mouse {
@@ -250,13 +252,13 @@ impl TerminalGuard {
 
 impl Drop for TerminalGuard {
     fn drop(&mut self) {
-        leave();
+        restore_terminal();
         #[cfg(unix)]
-        self.watch.close();
+        self.signal_handle.close();
         // Calling `set_hook` from a panicking thread panics again, which would abort the program.
         if !std::thread::panicking() {
-            let earlier = Arc::clone(&self.earlier);
-            std::panic::set_hook(Box::new(move |panic| earlier(panic)));
+            let previous_hook = Arc::clone(&self.previous_hook);
+            std::panic::set_hook(Box::new(move |panic| previous_hook(panic)));
         }
     }
 }
@@ -272,7 +274,7 @@ fn watch_signals() -> io::Result<signal_hook::iterator::Handle> {
     let handle = signals.handle();
     std::thread::Builder::new().name("signals".to_owned()).spawn(move || {
         if let Some(signal) = signals.forever().next() {
-            leave();
+            restore_terminal();
             std::process::exit(128 + signal);
         }
     })?;
@@ -280,12 +282,16 @@ fn watch_signals() -> io::Result<signal_hook::iterator::Handle> {
 }
 
 /// Restores the terminal. Run every cleanup operation, even if an earlier operation fails.
-fn leave() {
+fn restore_terminal() {
     let _ = execute!(stdout(), DisableMouseCapture, DisableBracketedPaste, EndSynchronizedUpdate);
     let _ = execute!(stdout(), terminal::LeaveAlternateScreen, cursor::Show);
     let _ = terminal::disable_raw_mode();
     let _ = stdout().flush();
 }
+
+// These former names remain available for existing programs.
+#[doc(hidden)]
+pub use self::with_raw_terminal as hold;
 
 #[cfg(test)]
 mod tests {
@@ -293,7 +299,7 @@ mod tests {
     use crate::screen::model::ScreenOverlay;
 
     #[test]
-    fn a_key_acts_once_and_shift_tells_arrows_apart_but_not_letters() {
+    fn key_fires_once_and_shift_affects_only_arrows() {
         let message = |event| key(event).and_then(|key| keys::message(key, &ScreenOverlay::None));
         let pressed = KeyEvent::new(TerminalCode::Char('q'), KeyModifiers::NONE);
         assert_eq!(message(pressed), Some(ScreenMessage::Quit));

@@ -14,9 +14,9 @@ use tribunal_tests::traces::{self, ORDERS};
 
 use super::keys::{KeyCode, PressedKey};
 use super::model::{ScreenOverlay, Zoom};
-use super::theme::Colours;
+use super::theme::Colors;
 use super::*;
-use crate::panes::shapes;
+use crate::panes::symbols;
 
 fn recording() -> Arc<Recording> {
     let trace = traces::LOST_RECORD.clone();
@@ -45,32 +45,32 @@ fn recording() -> Arc<Recording> {
 
 /// Runs a scenario with its own seed.
 pub(crate) fn record(scenario: tribunal::Scenario) -> Recording {
-    Recording::of_run(tribunal::run(&scenario, scenario.seed).trace.expect("the trace is kept"), scenario, None)
+    Recording::from_run(tribunal::run(&scenario, scenario.seed).trace.expect("the trace is kept"), scenario, None)
 }
 
 /// Returns an empty trace.
-fn nothing() -> Trace {
+fn empty_trace() -> Trace {
     Recorder::new(true).into_trace()
 }
 
-/// Returns the model at the last event that matches `wanted`.
-fn at(wanted: impl Fn(&Event) -> bool) -> Model {
+/// Returns the model at the last event that matches `predicate`.
+fn model_at(predicate: impl Fn(&Event) -> bool) -> Model {
     let mut model = Model::new(recording());
-    let step = traces::last(model.recording.events(), wanted).step;
+    let step = traces::last(model.recording.events(), predicate).step;
     model.move_to(step);
     model
 }
 
 fn crash() -> Model {
-    at(|event| matches!(event.fact, Fact::World(WorldFact::ProcessCrashed { .. })))
+    model_at(|event| matches!(event.fact, Fact::World(WorldFact::ProcessCrashed { .. })))
 }
 
 pub(crate) fn text(model: &Model, size: (u16, u16)) -> String {
-    snapshot(model, size.into(), Format::Text, Look::default())
+    snapshot(model, size.into(), Format::Text, Appearance::default())
 }
 
 #[test]
-fn the_lanes_at_the_crash_at_three_sizes() {
+fn renders_logs_at_crash_at_three_sizes() {
     insta::assert_snapshot!("crash-80x24", text(&crash(), (80, 24)));
     insta::assert_snapshot!("crash-140x40", text(&crash(), (140, 40)));
     insta::assert_snapshot!("crash-200x60", text(&crash(), (200, 60)));
@@ -78,42 +78,42 @@ fn the_lanes_at_the_crash_at_three_sizes() {
 }
 
 #[test]
-fn the_lanes_without_colour_and_in_ascii_keep_every_difference() {
-    let look = Look { colours: Colours::Mono, ascii: true };
-    let frame = snapshot(&diverged(), (80, 24).into(), Format::Text, look);
+fn log_states_are_distinct_in_monochrome_ascii() {
+    let appearance = Appearance { colours: Colors::Mono, ascii: true };
+    let frame = snapshot(&diverged(), (80, 24).into(), Format::Text, appearance);
     assert!(frame.is_ascii(), "{frame}");
     insta::assert_snapshot!("diverged-80x24-ascii", frame);
-    let styles = snapshot(&diverged(), (80, 24).into(), Format::Ansi, look);
+    let styles = snapshot(&diverged(), (80, 24).into(), Format::Ansi, appearance);
     assert!(!styles.contains(";38;") && !styles.contains(";48;"), "no colour is left");
     assert!(styles.contains(";7m"), "filled cells are reversed");
 }
 
 #[test]
-fn a_picture_of_the_crash() {
-    insta::assert_snapshot!("crash-80x24-svg", snapshot(&crash(), (80, 24).into(), Format::Svg, Look::default()));
+fn crash_svg_matches_snapshot() {
+    insta::assert_snapshot!("crash-80x24-svg", snapshot(&crash(), (80, 24).into(), Format::Svg, Appearance::default()));
 }
 
 #[test]
-fn before_a_topic_exists_its_replicas_are_drawn_with_nothing_in_them() {
+fn draws_empty_replicas_before_topic_exists() {
     insta::assert_snapshot!("start-80x24", text(&Model::new(recording()), (80, 24)));
-    let unmade = vec![Expected { name: "orders-0".to_owned(), replicas: vec![BrokerId(1), BrokerId(2)] }];
-    let empty = Recording::new(nothing(), &unmade, Vec::new());
+    let uncreated = vec![ExpectedPartition { name: "orders-0".to_owned(), replicas: vec![BrokerId(1), BrokerId(2)] }];
+    let empty = Recording::new(empty_trace(), &uncreated, Vec::new());
     let frame = text(&Model::new(Arc::new(empty)), (80, 24));
     assert!(frame.contains("orders-0") && frame.contains("b2 replica"), "{frame}");
 }
 
 #[test]
-fn a_diverged_record_is_struck_and_the_broken_promise_is_told() {
+fn marks_diverged_record_and_reports_violation() {
     let frame = text(&diverged(), (80, 24));
     assert!(frame.contains("/E="), "{frame}");
     assert!(frame.contains("diverged"), "{frame}");
     assert!(frame.contains("doomed"), "{frame}");
-    let end = text(&at(|_| true), (80, 24));
+    let end = text(&model_at(|_| true), (80, 24));
     assert!(end.contains("lost") && end.contains("no replica has it"), "{end}");
 }
 
 fn diverged() -> Model {
-    at(|event| matches!(&event.fact, Fact::Log(LogFact::LogRecovered { recovery }) if recovery.partition == ORDERS))
+    model_at(|event| matches!(&event.fact, Fact::Log(LogFact::LogRecovered { recovery }) if recovery.partition == ORDERS))
 }
 
 /// Returns a sample of terminal sizes whose widths and heights cover every remainder modulo a few small numbers. Testing every size
@@ -123,8 +123,8 @@ pub(crate) fn sizes() -> impl Iterator<Item = (u16, u16)> {
 }
 
 #[test]
-fn no_size_panics_and_a_small_one_gets_a_notice() {
-    let mut models = vec![crash(), Model::new(recording()), Model::new(Arc::new(Recording::new(nothing(), &[], vec![])))];
+fn renders_at_any_size_and_warns_if_too_small() {
+    let mut models = vec![crash(), Model::new(recording()), Model::new(Arc::new(Recording::new(empty_trace(), &[], vec![])))];
     for (overlay, zoom) in [
         (ScreenOverlay::Help, Zoom::Dense),
         (ScreenOverlay::Kinds(3), Zoom::Whole),
@@ -136,8 +136,8 @@ fn no_size_panics_and_a_small_one_gets_a_notice() {
     }
     for (width, height) in sizes() {
         // Test only two models at each terminal size, and vary the pair from one size to the next.
-        let turn = usize::from(width) * 63 + usize::from(height);
-        for model in [&models[turn % models.len()], &models[(turn / 2 + 3) % models.len()]] {
+        let rotation = usize::from(width) * 63 + usize::from(height);
+        for model in [&models[rotation % models.len()], &models[(rotation / 2 + 3) % models.len()]] {
             let frame = frame(model, Rect::new(0, 0, width, height));
             assert_eq!((frame.area.width, frame.area.height), (width, height));
         }
@@ -151,7 +151,7 @@ fn no_size_panics_and_a_small_one_gets_a_notice() {
 }
 
 #[test]
-fn a_step_and_a_step_back_give_the_same_frame() {
+fn step_back_restores_frame() {
     let mut model = Model::new(recording());
     let area = Rect::new(0, 0, 80, 24);
     while model.cursor() < model.recording.last() {
@@ -172,7 +172,7 @@ fn a_step_and_a_step_back_give_the_same_frame() {
 }
 
 #[test]
-fn playing_walks_the_steps_that_matter_and_stops_at_the_end() {
+fn playback_visits_key_events_and_stops_at_end() {
     let mut model = Model::new(recording());
     let second = model.step_after(Step(0)).and_then(|step| model.step_after(step));
     update(&mut model, ScreenMessage::PlayOrPause);
@@ -184,7 +184,7 @@ fn playing_walks_the_steps_that_matter_and_stops_at_the_end() {
 }
 
 #[test]
-fn a_kind_a_step_and_a_time_can_be_gone_to() {
+fn jumps_to_event_kind_step_or_time() {
     let mut model = Model::new(recording());
     update(&mut model, ScreenMessage::KindForward);
     assert_eq!(model.recording.trace.event(model.cursor()).map(|event| event.fact.name()), Some("LeaderElected"));
@@ -192,7 +192,7 @@ fn a_kind_a_step_and_a_time_can_be_gone_to() {
     assert!(model.notice.as_ref().is_some_and(|notice| notice.contains("no election after")), "{:?}", model.notice);
     for (typed, time) in [("1.284s", 1_284_000), ("0", 0), ("99999", 4_000_000)] {
         update(&mut model, ScreenMessage::AskPosition);
-        typed.chars().for_each(|letter| update(&mut model, ScreenMessage::Typed(letter)));
+        typed.chars().for_each(|ch| update(&mut model, ScreenMessage::Typed(ch)));
         update(&mut model, ScreenMessage::Accept);
         assert_eq!(model.now().0, time, "{typed}");
     }
@@ -223,7 +223,7 @@ proptest! {
     })]
 
     #[test]
-    fn whatever_is_pressed_at_any_size_nothing_panics_and_the_picture_is_that_of_the_cursor(
+    fn random_keys_and_sizes_render_state_at_cursor(
         run in 0..4_usize,
         first in proptest::sample::select(ViewKind::ALL.to_vec()),
         inputs in proptest::collection::vec(any_input(), 1..80),
@@ -237,7 +237,7 @@ proptest! {
             update(&mut model, ScreenMessage::Passed(Duration::from_millis(50)));
             let _ = frame(&model, Rect::new(0, 0, width, height));
             let recording = &model.recording;
-            let seen = recording.with_links(model.cursor());
+            let seen = recording.skip_link_changes(model.cursor());
             prop_assert_eq!(&model.view, &recording.course.view_at(recording.events(), seen));
         }
     }
@@ -245,21 +245,21 @@ proptest! {
 
 /// A set of recordings that together cover replication, groups, the quorum and a long log.
 static RUNS: LazyLock<[Arc<Recording>; 4]> = LazyLock::new(|| {
-    let others = [&traces::GROUPS, &traces::TWO_SIDES, &traces::LONG_LOG];
+    let others = [&traces::GROUPS, &traces::NETWORK_SPLIT, &traces::LONG_LOG];
     let [groups, quorum, long] = others.map(|trace| Arc::new(Recording::new(Trace::clone(trace), &[], Vec::new())));
     [recording(), groups, quorum, long]
 });
 
 #[test]
-fn a_click_on_the_name_of_a_view_shows_it() {
+fn clicking_tab_selects_view() {
     let mut model = crash();
     let area = Rect::new(0, 0, 120, 30);
-    for shows in ViewKind::ALL {
+    for view_kind in ViewKind::ALL {
         let title: Vec<char> = text(&model, (120, 30)).lines().next().expect("a title").chars().collect();
-        let number = shows.name().chars().next();
-        let column = title.iter().rposition(|letter| Some(*letter) == number).expect("the title has every view");
+        let number = view_kind.name().chars().next();
+        let column = title.iter().rposition(|ch| Some(*ch) == number).expect("the title has every view");
         assert!(click(&mut model, area, Position::new(u16::try_from(column).expect("it is small"), 0)));
-        assert_eq!(model.shows, shows);
+        assert_eq!(model.shows, view_kind);
     }
     assert!(!click(&mut model, area, Position::new(3, 0)), "the command is no view");
     let names = text(&model, (80, 24)).lines().next().is_some_and(|title| title.contains("1 Cluster  2 Logs  3 Messages"));
@@ -267,21 +267,21 @@ fn a_click_on_the_name_of_a_view_shows_it() {
 }
 
 #[test]
-fn the_help_names_every_key_on_a_small_screen_and_then_every_shape() {
+fn help_lists_all_keys_and_symbols_on_small_screen() {
     let mut model = crash();
     update(&mut model, ScreenMessage::Help);
-    let shown = text(&model, (80, 24));
-    insta::assert_snapshot!("help-80x24", shown);
+    let rendered = text(&model, (80, 24));
+    insta::assert_snapshot!("help-80x24", rendered);
     for binding in keys::BINDINGS.iter().filter(|binding| binding.context == keys::KeyContext::Screen) {
-        assert!(shown.contains(binding.help), "`{}` is cut:\n{shown}", binding.help);
+        assert!(rendered.contains(binding.help), "`{}` is cut:\n{rendered}", binding.help);
     }
     update(&mut model, ScreenMessage::Help);
-    for shows in ViewKind::ALL {
-        model.shows = shows;
-        let shown = text(&model, (80, 24));
-        insta::assert_snapshot!(format!("shapes-{shows:?}-80x24"), shown);
-        for (shape, words) in shapes::of(shows) {
-            assert!(shown.contains(shape) && shown.contains(words), "`{shape}` `{words}` is cut:\n{shown}");
+    for view_kind in ViewKind::ALL {
+        model.shows = view_kind;
+        let rendered = text(&model, (80, 24));
+        insta::assert_snapshot!(format!("shapes-{view_kind:?}-80x24"), rendered);
+        for (shape, meaning) in symbols::for_view(view_kind) {
+            assert!(rendered.contains(shape) && rendered.contains(meaning), "`{shape}` `{meaning}` is cut:\n{rendered}");
         }
     }
     update(&mut model, ScreenMessage::Help);
@@ -289,21 +289,25 @@ fn the_help_names_every_key_on_a_small_screen_and_then_every_shape() {
 }
 
 #[test]
-fn every_glyph_that_a_view_draws_is_in_its_help() {
+fn help_documents_every_drawn_glyph() {
     // Borders need no explanation, and event descriptions have their own symbols.
     let plain = "─│├┤┼┬┌┐└┘·…→←↑↓⇒⇐⇧«»’–—−";
     for recording in &RUNS[..2] {
         let mut model = Model::new(Arc::clone(recording));
-        while let Some(step) = model.recording.beat_after(model.cursor()) {
+        while let Some(step) = model.recording.key_event_after(model.cursor()) {
             model.move_to(step);
-            for shows in ViewKind::ALL {
-                model.shows = shows;
-                let known: String = shapes::of(shows).into_iter().map(|(shape, _)| shape).collect();
+            for view_kind in ViewKind::ALL {
+                model.shows = view_kind;
+                let documented: String = symbols::for_view(view_kind).into_iter().map(|(shape, _)| shape).collect();
                 let area = Rect::new(0, 0, 80, 24);
                 let rows = usize::from(panes::areas(&model, area).expect("it is large enough").logs.height);
                 for glyph in text(&model, (80, 24)).lines().skip(1).take(rows).flat_map(str::chars) {
-                    let is_told = glyph.is_ascii() || plain.contains(glyph) || known.contains(glyph);
-                    assert!(is_told, "{shows:?} draws {glyph} and its help does not know it:\n{}", text(&model, (80, 24)));
+                    let is_documented = glyph.is_ascii() || plain.contains(glyph) || documented.contains(glyph);
+                    assert!(
+                        is_documented,
+                        "{view_kind:?} draws {glyph} and its help does not know it:\n{}",
+                        text(&model, (80, 24))
+                    );
                 }
             }
         }
@@ -312,7 +316,7 @@ fn every_glyph_that_a_view_draws_is_in_its_help() {
 
 /// Returns a long run with two violations at early offsets, which are found only after many more records have been written. Each
 /// violation is found at a step where the producer receives a response, and such a step is not normally a key event.
-fn broken_early() -> Model {
+fn early_violations() -> Model {
     let trace = traces::LONG_LOG.clone();
     let finding = |written, offset| {
         let is_written = |event: &Event| match &event.fact {
@@ -332,20 +336,20 @@ fn broken_early() -> Model {
 }
 
 /// Returns the steps of the two violations.
-fn broken_at(model: &Model) -> [Step; 2] {
+fn violation_steps(model: &Model) -> [Step; 2] {
     [0, 1].map(|index| model.recording.findings[index].step.expect("it has a step"))
 }
 
 #[test]
-fn where_a_claim_breaks_the_logs_show_what_it_is_about() {
-    let mut model = broken_early();
+fn logs_scroll_to_violation_offset() {
+    let mut model = early_violations();
     update(&mut model, ScreenMessage::VerdictForward);
-    let [first, _] = broken_at(&model);
+    let [first, _] = violation_steps(&model);
     assert_eq!(model.cursor(), first);
     assert!(model.recording.beats.contains(&first), "one stops there on the way, too");
-    let shown = text(&model, (80, 24));
-    insta::assert_snapshot!("violated-80x24", shown);
-    assert!(shown.contains("✗7") && shown.contains("✗ log-matching is violated: b1 and b2 differ"), "{shown}");
+    let rendered = text(&model, (80, 24));
+    insta::assert_snapshot!("violated-80x24", rendered);
+    assert!(rendered.contains("✗7") && rendered.contains("✗ log-matching is violated: b1 and b2 differ"), "{rendered}");
     update(&mut model, ScreenMessage::VerdictForward);
     assert!(text(&model, (80, 24)).contains("✗30"), "{}", text(&model, (80, 24)));
     update(&mut model, ScreenMessage::VerdictForward);
@@ -355,16 +359,16 @@ fn where_a_claim_breaks_the_logs_show_what_it_is_about() {
     assert!(!after.contains("✗30") && !after.contains("is violated:"), "the window follows the end again:\n{after}");
     update(&mut model, ScreenMessage::VerdictBack);
     update(&mut model, ScreenMessage::VerdictBack);
-    assert_eq!(text(&model, (80, 24)), shown);
+    assert_eq!(text(&model, (80, 24)), rendered);
 }
 
 #[test]
-fn a_window_that_was_moved_by_hand_is_left_where_it_is() {
-    let mut model = broken_early();
+fn keeps_manual_scroll_position() {
+    let mut model = early_violations();
     update(&mut model, ScreenMessage::End);
     update(&mut model, ScreenMessage::ScrollLeft);
     let ruler = |model: &Model| text(model, (80, 24)).lines().nth(2).map(str::to_owned);
-    let [_, second] = broken_at(&model);
+    let [_, second] = violation_steps(&model);
     model.move_to(Step(second.0 - 1));
     let before = ruler(&model);
     update(&mut model, ScreenMessage::EventForward);
@@ -383,7 +387,7 @@ fn a_window_that_was_moved_by_hand_is_left_where_it_is() {
 }
 
 #[test]
-fn a_long_log_is_drawn_compactly_and_follows_its_end() {
+fn long_log_is_compact_and_follows_end() {
     let mut model = Model::new(Arc::new(Recording::new(traces::LONG_LOG.clone(), &[], Vec::new())));
     update(&mut model, ScreenMessage::End);
     insta::assert_snapshot!("long-80x24", text(&model, (80, 24)));

@@ -17,9 +17,9 @@ pub const FAINT: Color = Color::Rgb(0x4B, 0x57, 0x64);
 /// The background color of the title bar and the footer.
 pub const BAR: Color = Color::Rgb(0x1C, 0x24, 0x2E);
 /// The background color of the cursor's row and of highlighted changes.
-pub const HERE: Color = Color::Rgb(0x26, 0x31, 0x3D);
+pub const HIGHLIGHT: Color = Color::Rgb(0x26, 0x31, 0x3D);
 /// The background color, which is also used for text on a filled cell.
-pub const INK: Color = Color::Rgb(0x10, 0x15, 0x1B);
+pub const BACKGROUND: Color = Color::Rgb(0x10, 0x15, 0x1B);
 /// The color of the leader and its high watermark.
 pub const LEADER: Color = Color::Rgb(0xF0, 0xE4, 0x42);
 /// The color of failures and data loss.
@@ -37,8 +37,8 @@ pub const ROLES: [(&str, Color); 12] = [
     ("dim", DIM),
     ("faint", FAINT),
     ("bar", BAR),
-    ("here", HERE),
-    ("ink", INK),
+    ("here", HIGHLIGHT),
+    ("ink", BACKGROUND),
     ("leader", LEADER),
     ("fault", FAULT),
     ("client", CLIENT),
@@ -49,8 +49,8 @@ pub const ROLES: [(&str, Color); 12] = [
 
 /// Returns the name of a color, or `None` if the color is not part of the theme.
 #[must_use]
-pub fn role(colour: Color) -> Option<&'static str> {
-    ROLES.iter().find(|(_, known)| *known == colour).map(|(name, _)| *name)
+pub fn role(color: Color) -> Option<&'static str> {
+    ROLES.iter().find(|(_, existing)| *existing == color).map(|(name, _)| *name)
 }
 
 /// Returns the style for normal text.
@@ -82,7 +82,7 @@ pub fn leader() -> Style {
 /// Returns the style for the cells of the followed record.
 #[must_use]
 pub fn followed() -> Style {
-    Style::new().fg(INK).bg(LEADER).add_modifier(Modifier::BOLD)
+    Style::new().fg(BACKGROUND).bg(LEADER).add_modifier(Modifier::BOLD)
 }
 
 #[must_use]
@@ -104,7 +104,7 @@ pub fn epoch(epoch: u32) -> Color {
 
 /// The colors that a terminal supports.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Colours {
+pub enum Colors {
     /// 24-bit color.
     #[default]
     True,
@@ -120,8 +120,8 @@ pub enum Colours {
 
 /// The color and glyph filters for a terminal.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Look {
-    pub colours: Colours,
+pub struct Appearance {
+    pub colours: Colors,
     /// Whether to use only ASCII glyphs.
     pub ascii: bool,
 }
@@ -139,41 +139,41 @@ pub struct TerminalEnvironment<'a> {
     pub locale: Option<&'a str>,
 }
 
-impl Look {
+impl Appearance {
     /// Chooses the filters for a terminal.
     #[must_use]
-    pub fn of(environment: TerminalEnvironment<'_>) -> Self {
+    pub fn from_environment(environment: TerminalEnvironment<'_>) -> Self {
         let is_set = |value: Option<&str>| value.is_some_and(|value| !value.is_empty());
         // Any non-empty value of `NO_COLOR` disables color (see no-color.org).
-        let colours = if is_set(environment.no_color) {
-            Colours::Mono
+        let colors = if is_set(environment.no_color) {
+            Colors::Mono
         } else if matches!(environment.colorterm, Some("truecolor" | "24bit")) {
-            Colours::True
+            Colors::True
         } else if environment.term.is_some_and(|term| term.contains("256") || term.starts_with("xterm")) {
-            Colours::Ansi256
+            Colors::Ansi256
         } else {
-            Colours::Ansi16
+            Colors::Ansi16
         };
         let utf8 = environment.locale.is_none_or(|locale| {
             let locale = locale.to_ascii_lowercase();
             locale.contains("utf-8") || locale.contains("utf8")
         });
-        Self { colours, ascii: !utf8 }
+        Self { colours: colors, ascii: !utf8 }
     }
 
     /// Applies the filters to a buffer.
     pub fn apply(self, buffer: &mut Buffer) {
         for cell in &mut buffer.content {
             if self.ascii && !cell.symbol().is_ascii() {
-                let plain = cell.symbol().chars().next().map_or(' ', plain);
+                let plain = cell.symbol().chars().next().map_or(' ', ascii_glyph);
                 cell.set_char(plain);
             }
             match self.colours {
-                Colours::True => {}
-                Colours::Contrast => (cell.fg, cell.bg) = (contrasting(cell.fg), contrasting_ground(cell.bg)),
-                Colours::Ansi256 => (cell.fg, cell.bg) = (ansi256(cell.fg), ansi256(cell.bg)),
-                Colours::Ansi16 => (cell.fg, cell.bg) = (ansi16(cell.fg), ansi16(cell.bg)),
-                Colours::Mono => {
+                Colors::True => {}
+                Colors::Contrast => (cell.fg, cell.bg) = (contrasting(cell.fg), contrasting_background(cell.bg)),
+                Colors::Ansi256 => (cell.fg, cell.bg) = (ansi256(cell.fg), ansi256(cell.bg)),
+                Colors::Ansi16 => (cell.fg, cell.bg) = (ansi16(cell.fg), ansi16(cell.bg)),
+                Colors::Mono => {
                     // Committed records are distinguished by their background, which must remain visible without color.
                     if EPOCHS.contains(&cell.bg) || cell.bg == CLIENT {
                         cell.modifier |= Modifier::REVERSED;
@@ -181,7 +181,7 @@ impl Look {
                     if cell.bg == LEADER {
                         cell.modifier |= Modifier::REVERSED | Modifier::UNDERLINED;
                     }
-                    if cell.bg == HERE {
+                    if cell.bg == HIGHLIGHT {
                         cell.modifier |= Modifier::UNDERLINED;
                     }
                     if cell.fg == DIM || cell.fg == FAINT {
@@ -196,30 +196,30 @@ impl Look {
 
 /// Returns a text color with a contrast ratio of at least 7:1 on black, as WCAG 2.2 requires for level AAA. Text on filled cells
 /// stays black.
-fn contrasting(colour: Color) -> Color {
-    match colour {
+fn contrasting(color: Color) -> Color {
+    match color {
         TEXT => Color::Rgb(0xFF, 0xFF, 0xFF),
         DIM => Color::Rgb(0xD0, 0xD8, 0xE0),
         FAINT => Color::Rgb(0xA0, 0xAA, 0xB4),
         FAULT => Color::Rgb(0xFF, 0x9A, 0x5C),
         GOOD => Color::Rgb(0x4C, 0xE0, 0xB0),
         CLIENT => Color::Rgb(0xF0, 0xA8, 0xD0),
-        INK => Color::Rgb(0, 0, 0),
+        BACKGROUND => Color::Rgb(0, 0, 0),
         other => other,
     }
 }
 
-fn contrasting_ground(colour: Color) -> Color {
-    match colour {
-        INK | BAR => Color::Rgb(0, 0, 0),
-        HERE => Color::Rgb(0x20, 0x20, 0x40),
+fn contrasting_background(color: Color) -> Color {
+    match color {
+        BACKGROUND | BAR => Color::Rgb(0, 0, 0),
+        HIGHLIGHT => Color::Rgb(0x20, 0x20, 0x40),
         other => other,
     }
 }
 
 /// Replaces the arrows, symbols and lines in a string with ASCII characters. Non-ASCII letters are kept unless `ascii` is set.
 #[must_use]
-pub fn plain_signs(text: &str, ascii: bool) -> String {
+pub fn plain_symbols(text: &str, ascii: bool) -> String {
     let mut plain_text = String::with_capacity(text.len());
     for glyph in text.chars() {
         match glyph {
@@ -227,14 +227,14 @@ pub fn plain_signs(text: &str, ascii: bool) -> String {
             '…' => plain_text.push_str("..."),
             '⇒' | '⇐' => {}
             _ if glyph.is_ascii() || (glyph.is_alphanumeric() && !ascii) => plain_text.push(glyph),
-            _ => plain_text.push(plain(glyph)),
+            _ => plain_text.push(ascii_glyph(glyph)),
         }
     }
     plain_text
 }
 
 /// Returns the ASCII replacement for a glyph that the panes draw.
-fn plain(glyph: char) -> char {
+fn ascii_glyph(glyph: char) -> char {
     match glyph {
         '─' | '━' | '–' | '╌' | '═' => '-',
         '│' | '┤' | '├' | '┼' => '|',
@@ -283,8 +283,8 @@ fn plain(glyph: char) -> char {
     }
 }
 
-fn ansi256(colour: Color) -> Color {
-    let Color::Rgb(red, green, blue) = colour else { return colour };
+fn ansi256(color: Color) -> Color {
+    let Color::Rgb(red, green, blue) = color else { return color };
     let level = |value: u8| match value {
         0..=47 => 0_u8,
         48..=114 => 1,
@@ -300,11 +300,11 @@ fn ansi256(colour: Color) -> Color {
     Color::Indexed(16 + 36 * level(red) + 6 * level(green) + level(blue))
 }
 
-fn ansi16(colour: Color) -> Color {
-    match colour {
+fn ansi16(color: Color) -> Color {
+    match color {
         TEXT => Color::Gray,
         DIM | FAINT => Color::DarkGray,
-        BAR | HERE | INK => Color::Black,
+        BAR | HIGHLIGHT | BACKGROUND => Color::Black,
         LEADER => Color::LightYellow,
         FAULT => Color::LightRed,
         CLIENT => Color::LightMagenta,
@@ -320,49 +320,57 @@ fn ansi16(colour: Color) -> Color {
 #[doc(hidden)]
 #[must_use]
 #[allow(clippy::float_arithmetic, reason = "luminance is a real number, and only tests use this function")]
-pub fn contrast(one: Color, other: Color) -> f64 {
-    let luminance = |colour: Color| {
-        let Color::Rgb(red, green, blue) = colour else { return 0.0 };
+pub fn contrast(a: Color, b: Color) -> f64 {
+    let luminance = |color: Color| {
+        let Color::Rgb(red, green, blue) = color else { return 0.0 };
         let part = |value: u8| {
             let value = f64::from(value) / 255.0;
             if value <= 0.03928 { value / 12.92 } else { ((value + 0.055) / 1.055).powf(2.4) }
         };
         0.2126 * part(red) + 0.7152 * part(green) + 0.0722 * part(blue)
     };
-    let (one, other) = (luminance(one), luminance(other));
-    (one.max(other) + 0.05) / (one.min(other) + 0.05)
+    let (a, b) = (luminance(a), luminance(b));
+    (a.max(b) + 0.05) / (a.min(b) + 0.05)
 }
+
+// These former names remain available for existing programs.
+#[doc(hidden)]
+pub use self::{Appearance as Look, BACKGROUND as INK, Colors as Colours, HIGHLIGHT as HERE, plain_symbols as plain_signs};
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
-    fn every_colour_has_enough_contrast() {
-        for ground in [INK, BAR, HERE] {
+    fn every_color_has_enough_contrast() {
+        for background in [BACKGROUND, BAR, HIGHLIGHT] {
             for role in [TEXT, LEADER, FAULT, CLIENT, GOOD] {
-                assert!(contrast(role, ground) >= 4.2, "{role:?} on {ground:?}: {}", contrast(role, ground));
+                assert!(contrast(role, background) >= 4.2, "{role:?} on {background:?}: {}", contrast(role, background));
             }
-            assert!(contrast(DIM, ground) >= 4.0, "{ground:?}");
+            assert!(contrast(DIM, background) >= 4.0, "{background:?}");
         }
         for role in [TEXT, DIM, FAINT, LEADER, FAULT, CLIENT, GOOD] {
-            for ground in [INK, BAR, HERE] {
-                let (text, ground) = (contrasting(role), contrasting_ground(ground));
-                assert!(contrast(text, ground) >= if role == FAINT { 4.5 } else { 7.0 }, "{role:?}: {}", contrast(text, ground));
+            for background in [BACKGROUND, BAR, HIGHLIGHT] {
+                let (text, background) = (contrasting(role), contrasting_background(background));
+                assert!(
+                    contrast(text, background) >= if role == FAINT { 4.5 } else { 7.0 },
+                    "{role:?}: {}",
+                    contrast(text, background)
+                );
             }
         }
         for epoch in EPOCHS {
-            assert!(contrast(INK, epoch) >= 4.5, "{epoch:?}");
+            assert!(contrast(BACKGROUND, epoch) >= 4.5, "{epoch:?}");
         }
     }
 
     #[test]
-    fn the_environment_chooses_the_filters() {
+    fn environment_selects_filters() {
         let full =
             TerminalEnvironment { colorterm: Some("truecolor"), locale: Some("de_DE.UTF-8"), ..TerminalEnvironment::default() };
-        assert_eq!(Look::of(full), Look { colours: Colours::True, ascii: false });
-        assert_eq!(Look::of(TerminalEnvironment { no_color: Some("1"), ..full }).colours, Colours::Mono);
-        assert_eq!(Look::of(TerminalEnvironment { no_color: Some(""), ..full }).colours, Colours::True);
-        assert!(Look::of(TerminalEnvironment { locale: Some("C"), ..full }).ascii);
+        assert_eq!(Appearance::from_environment(full), Appearance { colours: Colors::True, ascii: false });
+        assert_eq!(Appearance::from_environment(TerminalEnvironment { no_color: Some("1"), ..full }).colours, Colors::Mono);
+        assert_eq!(Appearance::from_environment(TerminalEnvironment { no_color: Some(""), ..full }).colours, Colors::True);
+        assert!(Appearance::from_environment(TerminalEnvironment { locale: Some("C"), ..full }).ascii);
     }
 }

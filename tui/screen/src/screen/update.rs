@@ -9,7 +9,7 @@ use super::model::{ManualWindow, Model, ScreenEffect, ScreenOverlay};
 use super::overlay;
 
 /// The time for which playback shows each key event at speed x1.
-const BEAT: Duration = Duration::from_millis(700);
+const KEY_EVENT_TIME: Duration = Duration::from_millis(700);
 const SLOWEST: i8 = -2;
 const FASTEST: i8 = 6;
 
@@ -21,13 +21,13 @@ pub fn update(model: &mut Model, message: ScreenMessage) {
     }
     match message {
         ScreenMessage::BeatForward => match &model.followed {
-            Some(followed) => live(model, followed.after(model.cursor()), "the record's history ends here"),
-            None if model.fork.is_some() && !model.steps_through_flow() => compared(model, 1),
+            Some(followed) => move_in_record_history(model, followed.after(model.cursor()), "the record's history ends here"),
+            None if model.fork.is_some() && !model.steps_through_flow() => step_comparison(model, 1),
             None => forward(model, model.step_after(model.cursor())),
         },
         ScreenMessage::BeatBack => match &model.followed {
-            Some(followed) => live(model, followed.before(model.cursor()), "the record's history starts here"),
-            None if model.fork.is_some() && !model.steps_through_flow() => compared(model, -1),
+            Some(followed) => move_in_record_history(model, followed.before(model.cursor()), "the record's history starts here"),
+            None if model.fork.is_some() && !model.steps_through_flow() => step_comparison(model, -1),
             None => back(model, model.step_before(model.cursor())),
         },
         ScreenMessage::EventForward => forward(model, Some(Step(model.cursor().0.saturating_add(1)))),
@@ -36,14 +36,18 @@ pub fn update(model: &mut Model, message: ScreenMessage) {
         ScreenMessage::End => pause_and_move(model, model.recording.last()),
         ScreenMessage::KindForward if model.searched.is_some() => model.find(true),
         ScreenMessage::KindBack if model.searched.is_some() => model.find(false),
-        ScreenMessage::KindForward => kind(model, find::next(model.recording.events(), model.cursor(), of(model.kind)), "after"),
-        ScreenMessage::KindBack => kind(model, find::previous(model.recording.events(), model.cursor(), of(model.kind)), "before"),
-        ScreenMessage::VerdictForward => trouble(model, model.trouble_ahead(), "after"),
-        ScreenMessage::VerdictBack => trouble(model, model.trouble_behind(), "before"),
+        ScreenMessage::KindForward => {
+            jump_to_kind(model, find::next(model.recording.events(), model.cursor(), is_kind(model.kind)), "after")
+        }
+        ScreenMessage::KindBack => {
+            jump_to_kind(model, find::previous(model.recording.events(), model.cursor(), is_kind(model.kind)), "before")
+        }
+        ScreenMessage::VerdictForward => jump_to_problem(model, model.next_problem(), "after"),
+        ScreenMessage::VerdictBack => jump_to_problem(model, model.previous_problem(), "before"),
         ScreenMessage::PlayOrPause => play_or_pause(model),
         ScreenMessage::Faster => model.speed = model.speed.saturating_add(1).min(FASTEST),
         ScreenMessage::Slower => model.speed = model.speed.saturating_sub(1).max(SLOWEST),
-        ScreenMessage::Passed(span) => passed(model, span),
+        ScreenMessage::Passed(span) => advance_playback(model, span),
         ScreenMessage::Show(view) => {
             model.shows = view;
             view.view().enter(model);
@@ -56,24 +60,24 @@ pub fn update(model: &mut Model, message: ScreenMessage) {
         ScreenMessage::SelectPrevious => model.shows.view().select(model, -1),
         ScreenMessage::Open => model.shows.view().open(model),
         ScreenMessage::Zoom => model.shows.view().zoom(model),
-        ScreenMessage::ScrollLeft if model.followed.is_some() => follow_neighbour(model, -1),
-        ScreenMessage::ScrollRight if model.followed.is_some() => follow_neighbour(model, 1),
+        ScreenMessage::ScrollLeft if model.followed.is_some() => follow_neighbor(model, -1),
+        ScreenMessage::ScrollRight if model.followed.is_some() => follow_neighbor(model, 1),
         ScreenMessage::ScrollLeft => scroll(model, -5),
         ScreenMessage::ScrollRight => scroll(model, 5),
         ScreenMessage::Follow => follow(model),
         ScreenMessage::TryFault => try_change(model),
         ScreenMessage::Undo => {
-            let is_undone = model.leave_fork() || model.leave_small();
+            let is_undone = model.undo_fork() || model.restore_unshrunk();
             model.notice = Some(if is_undone { "the last change was undone" } else { "there is nothing to undo" }.to_owned());
         }
         ScreenMessage::Save => save(model),
         ScreenMessage::Playground => model.effect = Some(ScreenEffect::Playground),
-        ScreenMessage::Shrink => model.prove(ScreenEffect::Shrink),
-        ScreenMessage::Doom => model.prove(ScreenEffect::Doom),
+        ScreenMessage::Shrink => model.request_analysis(ScreenEffect::Shrink),
+        ScreenMessage::Doom => model.request_analysis(ScreenEffect::Doom),
         ScreenMessage::CopyCommand => model.effect = Some(ScreenEffect::Copy(model.command())),
         ScreenMessage::Why => model.shows_causes = !model.shows_causes,
-        ScreenMessage::MomentForward => model.next_moment(),
-        ScreenMessage::MomentBack => model.previous_moment(),
+        ScreenMessage::MomentForward => model.next_guide_step(),
+        ScreenMessage::MomentBack => model.previous_guide_step(),
         ScreenMessage::Close if model.overlay == ScreenOverlay::None && model.followed.is_some() => model.followed = None,
         ScreenMessage::Up
         | ScreenMessage::Down
@@ -96,12 +100,12 @@ pub fn update(model: &mut Model, message: ScreenMessage) {
         | ScreenMessage::Accept
         | ScreenMessage::Close => overlay::update(model, &message),
         ScreenMessage::Quit => model.is_done = true,
-        ScreenMessage::Unknown(letter) => model.notice = Some(format!("{letter} does nothing here; press ? to see the keys")),
+        ScreenMessage::Unknown(ch) => model.notice = Some(format!("{ch} does nothing here; press ? to see the keys")),
     }
-    model.settle_guide();
+    model.sync_guide_with_cursor();
 }
 
-fn of(kind: Kind) -> impl Fn(&tribunal::event::Event) -> bool {
+fn is_kind(kind: Kind) -> impl Fn(&tribunal::event::Event) -> bool {
     move |event| kind.matches(event)
 }
 
@@ -128,7 +132,7 @@ fn back(model: &mut Model, step: Option<Step>) {
 }
 
 /// Moves to another step in the followed record's history.
-fn live(model: &mut Model, step: Option<Step>, end: &str) {
+fn move_in_record_history(model: &mut Model, step: Option<Step>, end: &str) {
     model.is_playing = false;
     match step {
         Some(step) => model.move_to(step),
@@ -140,7 +144,7 @@ fn follow(model: &mut Model) {
     if model.followed.take().is_some() {
         return;
     }
-    match model.record_here() {
+    match model.record_at_cursor() {
         Some(record) => model.follow(record),
         None => {
             model.notice = Some(
@@ -152,46 +156,49 @@ fn follow(model: &mut Model) {
     }
 }
 
-fn follow_neighbour(model: &mut Model, by: i64) {
-    match model.next_record(by) {
+fn follow_neighbor(model: &mut Model, delta: i64) {
+    match model.next_record(delta) {
         Some(record) => model.follow(record),
         None => model.notice = Some("there are no more records in this direction".to_owned()),
     }
 }
 
-fn kind(model: &mut Model, step: Option<Step>, way: &str) {
+fn jump_to_kind(model: &mut Model, step: Option<Step>, direction: &str) {
     model.is_playing = false;
     match step {
         Some(step) => model.move_to(step),
-        None => model.notice = Some(format!("no {} {way} this step (press e to choose another event type)", model.kind.name())),
+        None => {
+            model.notice = Some(format!("no {} {direction} this step (press e to choose another event type)", model.kind.name()))
+        }
     }
 }
 
-fn trouble(model: &mut Model, step: Option<Step>, way: &str) {
+fn jump_to_problem(model: &mut Model, step: Option<Step>, direction: &str) {
     model.is_playing = false;
     match step {
         Some(step) => model.move_to(step),
-        None => model.notice = Some(format!("no data loss, violated check or client error {way} this step")),
+        None => model.notice = Some(format!("no data loss, violated check or client error {direction} this step")),
     }
 }
 
 /// Moves to the next or previous step in either of the two runs.
-fn compared(model: &mut Model, by: isize) {
+fn step_comparison(model: &mut Model, delta: isize) {
     model.is_playing = false;
-    let is_moved = model.next_row(by).is_some_and(|row| model.move_to_row(row));
+    let is_moved = model.next_row(delta).is_some_and(|row| model.move_to_row(row));
     if !is_moved {
-        model.notice = Some(if by > 0 { "both runs end here" } else { "both runs start here" }.to_owned());
+        model.notice = Some(if delta > 0 { "both runs end here" } else { "both runs start here" }.to_owned());
     }
 }
 
 /// Scrolls the visible offsets, stopping at the ends of the log.
-fn scroll(model: &mut Model, by: i64) {
-    let (around, moved) = model.hand.map_or_else(|| (model.around(), 0), |hand| (hand.around, hand.by));
-    let Some(shown) = model.shown() else { return };
-    let most = i64::try_from(model.partition_view(shown).end().0).unwrap_or(i64::MAX);
+fn scroll(model: &mut Model, delta: i64) {
+    let (anchor, moved) =
+        model.hand.map_or_else(|| (model.anchor_offset(), 0), |manual_scroll| (manual_scroll.around, manual_scroll.by));
+    let Some(recorded) = model.selected_partition() else { return };
+    let max = i64::try_from(model.partition_view(recorded).end().0).unwrap_or(i64::MAX);
     // If the view is following the end of the log, the user can only scroll backward.
-    let by = moved.saturating_add(by).clamp(-most, if around.is_some() { most } else { 0 });
-    model.hand = (around.is_some() || by != 0).then_some(ManualWindow { around, by });
+    let delta = moved.saturating_add(delta).clamp(-max, if anchor.is_some() { max } else { 0 });
+    model.hand = (anchor.is_some() || delta != 0).then_some(ManualWindow { around: anchor, by: delta });
 }
 
 fn play_or_pause(model: &mut Model) {
@@ -201,14 +208,14 @@ fn play_or_pause(model: &mut Model) {
     (model.is_playing, model.waited) = (!model.is_playing, Duration::ZERO);
 }
 
-fn passed(model: &mut Model, span: Duration) {
+fn advance_playback(model: &mut Model, span: Duration) {
     if !model.is_playing {
         return;
     }
     model.waited = model.waited.plus(span);
-    let beat = model.step_length();
-    let due = model.waited.0 / beat.0;
-    model.waited = Duration(model.waited.0 % beat.0);
+    let step_time = model.step_length();
+    let due = model.waited.0 / step_time.0;
+    model.waited = Duration(model.waited.0 % step_time.0);
     let mut step = model.cursor();
     // If a frame was slow to draw, playback may need to advance several steps to catch up. The intermediate steps are not drawn.
     for _ in 0..due {
@@ -227,14 +234,14 @@ fn passed(model: &mut Model, span: Duration) {
 
 /// Returns the time for which playback shows each key event at the given speed (see [`Model::speed`]).
 #[must_use]
-pub fn beat_length(speed: i8) -> Duration {
-    let by = u32::from(speed.unsigned_abs());
-    Duration(if speed < 0 { BEAT.0 << by } else { BEAT.0 >> by })
+pub fn step_duration(speed: i8) -> Duration {
+    let shift = u32::from(speed.unsigned_abs());
+    Duration(if speed < 0 { KEY_EVENT_TIME.0 << shift } else { KEY_EVENT_TIME.0 >> shift })
 }
 
 /// Formats a playback speed, such as `x1/2` or `x4`.
 #[must_use]
-pub fn speed_words(speed: i8) -> String {
+pub fn speed_label(speed: i8) -> String {
     let times = 1_u32 << u32::from(speed.unsigned_abs()).min(16);
     if speed < 0 { format!("x1/{times}") } else { format!("x{times}") }
 }
@@ -254,7 +261,7 @@ pub(crate) fn try_change(model: &mut Model) {
 }
 
 fn save(model: &mut Model) {
-    if let (Some(scenario), true, None) = (&model.recording.scenario, model.is_small(), &model.fork) {
+    if let (Some(scenario), true, None) = (&model.recording.scenario, model.is_shrunk(), &model.fork) {
         model.effect = Some(ScreenEffect::Save { name: scenario.name.clone(), text: scenario.text.clone() });
         return;
     }
@@ -264,6 +271,10 @@ fn save(model: &mut Model) {
     };
     match scenario.with_settings_in_text() {
         Ok(saved) => model.effect = Some(ScreenEffect::Save { name: format!("{}-fork", scenario.name), text: saved.text }),
-        Err(mistake) => model.notice = Some(format!("cannot write the settings to the scenario: {}", mistake.message)),
+        Err(error) => model.notice = Some(format!("cannot write the settings to the scenario: {}", error.message)),
     }
 }
+
+// These former names remain available for existing programs.
+#[doc(hidden)]
+pub use self::{speed_label as speed_words, step_duration as beat_length};

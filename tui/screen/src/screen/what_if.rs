@@ -44,9 +44,9 @@ impl Menu {
         self.entries().nth(self.chosen)
     }
 
-    pub fn choose(&mut self, by: isize) {
+    pub fn choose(&mut self, delta: isize) {
         let count = self.entries().count();
-        self.chosen = (self.chosen + count).saturating_add_signed(by) % count;
+        self.chosen = (self.chosen + count).saturating_add_signed(delta) % count;
     }
 
     /// Selects the first fault of the next target.
@@ -71,7 +71,10 @@ impl Model {
         let mut targets = what_if::targets(events, self.cursor());
         // Also offer the selected server and the leader of the selected partition.
         let selected = self.shows.view().selected_server(self);
-        let leader = self.shown().and_then(|shown| self.view.partition(shown.id?)?.leader_id()).map(tribunal::ProcessId::Broker);
+        let leader = self
+            .selected_partition()
+            .and_then(|recorded| self.view.partition(recorded.id?)?.leader_id())
+            .map(tribunal::ProcessId::Broker);
         for target in selected.into_iter().chain(leader).map(Target::Process) {
             if !targets.contains(&target) {
                 targets.push(target);
@@ -89,8 +92,8 @@ impl Model {
         let targets: Vec<_> = named.filter(|(_, changes)| !changes.is_empty()).collect();
         let settings = self.settings_to_try();
         // If the run has a suggested fix, preselect that fix. Otherwise, preselect the first fault.
-        let has_remedy = !self.recording.remedies.all.is_empty() && !settings.is_empty();
-        let chosen = if has_remedy || targets.is_empty() { 0 } else { settings.len() + 1 };
-        Some(Menu { settings, targets, target: 0, chosen })
+        let has_fix = !self.recording.remedies.all.is_empty() && !settings.is_empty();
+        let selection = if has_fix || targets.is_empty() { 0 } else { settings.len() + 1 };
+        Some(Menu { settings, targets, target: 0, chosen: selection })
     }
 }

@@ -3,8 +3,8 @@
 //! The records of internal topics are always decoded. In contrast, Kafka's tool needs `--cluster-metadata-decoder` for the metadata
 //! log, `--offsets-decoder` for `__consumer_offsets` and `--transaction-log-decoder` for `__transaction_state`.
 
+mod debug_format;
 mod transaction;
-mod words;
 
 use std::fmt::Display;
 
@@ -19,21 +19,21 @@ use tribunal::log::dump::{self, BatchDump, Checkpoint, DirectoryDump, FileDump, 
 use tribunal::record::control::ControlRecord;
 use tribunal::record::{Compression, Record};
 use tribunal::trace::keys::{escaped, one_line};
-use tribunal::trace::{Keys, Names};
+use tribunal::trace::{KeyEncoding, Names};
 
-use words::without_types;
+use debug_format::strip_type_names;
 
 /// Formats a log, including its segments, indexes, leader epochs and entries in the log directory's checkpoint files.
 #[must_use]
 pub fn log(heading: &str, log: &LogDump, directories: &[DirectoryDump], names: &Names) -> String {
     let name = names.partition(log.partition);
     let mut text = format!("{name} on {heading}\n");
-    let what = RecordFormat::of(log.partition, names);
+    let record_format = RecordFormat::for_partition(log.partition, names);
     for segment in &log.segments {
-        text += &one_segment(&name, segment, &what);
+        text += &format_segment(&name, segment, &record_format);
     }
     if let Some(epochs) = &log.epochs {
-        text += &dumping(&name, "leader-epoch-checkpoint", find(log, FileName::LeaderEpochCheckpoint));
+        text += &file_header(&name, "leader-epoch-checkpoint", find(log, FileName::LeaderEpochCheckpoint));
         match epochs {
             Ok(epochs) => {
                 epochs.iter().for_each(|entry| text += &format!("epoch: {} startOffset: {}\n", entry.epoch.0, entry.start.0));
@@ -43,7 +43,7 @@ pub fn log(heading: &str, log: &LogDump, directories: &[DirectoryDump], names: &
     }
     // The metadata log has no checkpoint entries, because its high watermark comes from the quorum.
     for directory in directories.iter().filter(|_| log.partition != TopicPartition::METADATA) {
-        for (what, checkpoint) in checkpoints(directory) {
+        for (record_format, checkpoint) in checkpoints(directory) {
             let entry = match checkpoint {
                 Err(fault) => format!("cannot read the file: {fault}"),
                 Ok(entries) => match entries.iter().find(|(partition, _)| *partition == log.partition) {
@@ -51,7 +51,7 @@ pub fn log(heading: &str, log: &LogDump, directories: &[DirectoryDump], names: &
                     None => format!("no entry for {name}"),
                 },
             };
-            text += &format!("Dumping {what}\n{entry}\n");
+            text += &format!("Dumping {record_format}\n{entry}\n");
         }
     }
     text
@@ -77,8 +77,8 @@ pub fn disk(heading: &str, server: ProcessId, disk: &dyn DiskView, names: &Names
         }
         // A controller has only the metadata log, which has no checkpoint entries.
         let is_broker = matches!(server, ProcessId::Broker(_));
-        for (what, checkpoint) in checkpoints(&found).into_iter().filter(|_| is_broker) {
-            text += &format!("Dumping {what}\n");
+        for (label, checkpoint) in checkpoints(&found).into_iter().filter(|_| is_broker) {
+            text += &format!("Dumping {label}\n");
             match checkpoint {
                 Err(fault) => text += &format!("cannot read the file: {fault}\n"),
                 Ok(entries) => text.extend(entries.iter().map(|(at, offset)| format!("{} {}\n", names.partition(*at), offset.0))),
@@ -98,42 +98,46 @@ fn checkpoints(directory: &DirectoryDump) -> Vec<(&'static str, &Checkpoint)> {
 }
 
 fn file_line(name: &impl Display, file: &FileDump) -> String {
-    format!("  {name} {} bytes{}\n", file.bytes, not_synced(file).map(|what| format!(" · {what}")).unwrap_or_default())
+    format!(
+        "  {name} {} bytes{}\n",
+        file.bytes,
+        describe_unsynced(file).map(|record_format| format!(" · {record_format}")).unwrap_or_default()
+    )
 }
 
 fn find(log: &LogDump, name: FileName) -> Option<&FileDump> {
     log.files.iter().find(|file| file.path.name == name)
 }
 
-fn one_segment(log: &str, segment: &SegmentDump, what: &RecordFormat<'_>) -> String {
+fn format_segment(log: &str, segment: &SegmentDump, record_format: &RecordFormat<'_>) -> String {
     let name = FileName::Segment(segment.base).to_string();
-    let mut text = dumping(log, &name, Some(&segment.file));
+    let mut text = file_header(log, &name, Some(&segment.file));
     text += &format!("Log starting offset: {}\n", segment.base.0);
     for found in &segment.batches {
-        text += &batch(found, Some(what));
+        text += &batch(found, Some(record_format));
     }
     if let Some(rest) = &segment.rest {
         text += &format!("position: {} {} bytes that are not a valid batch: {}\n", rest.position, rest.bytes, rest.why);
     }
     if let Some(entries) = &segment.offset_index {
-        text += &dumping(log, &FileName::OffsetIndex(segment.base).to_string(), None);
+        text += &file_header(log, &FileName::OffsetIndex(segment.base).to_string(), None);
         entries.iter().for_each(|entry| text += &format!("offset: {} position: {}\n", entry.offset.0, entry.position));
     }
     if let Some(entries) = &segment.time_index {
-        text += &dumping(log, &FileName::TimeIndex(segment.base).to_string(), None);
+        text += &file_header(log, &FileName::TimeIndex(segment.base).to_string(), None);
         entries.iter().for_each(|entry| text += &format!("timestamp: {} offset: {}\n", entry.timestamp.0, entry.offset.0));
     }
     text
 }
 
 /// Formats the header line of a file, with a note about any unsynced data.
-fn dumping(log: &str, name: &str, file: Option<&FileDump>) -> String {
-    let unsynced = file.and_then(not_synced).map(|what| format!("  ({what})")).unwrap_or_default();
+fn file_header(log: &str, name: &str, file: Option<&FileDump>) -> String {
+    let unsynced = file.and_then(describe_unsynced).map(|note| format!("  ({note})")).unwrap_or_default();
     format!("Dumping {log}/{name}{unsynced}\n")
 }
 
 /// Describes the data that a power failure could remove from a file. Returns `None` if the file is fully synced.
-fn not_synced(file: &FileDump) -> Option<String> {
+fn describe_unsynced(file: &FileDump) -> Option<String> {
     if !file.is_entry_durable {
         return Some("the directory entry is not synced yet, so a power failure could remove the file".to_owned());
     }
@@ -147,9 +151,9 @@ fn not_synced(file: &FileDump) -> Option<String> {
 }
 
 /// Formats a batch as one line. If a record format is given, each record follows on a separate line.
-pub(crate) fn batch(batch: &BatchDump, what: Option<&RecordFormat<'_>>) -> String {
+pub(crate) fn batch(batch: &BatchDump, record_format: Option<&RecordFormat<'_>>) -> String {
     let header = &batch.header;
-    let or_minus = |number: Option<u64>| number.map_or("-1".to_owned(), |number| number.to_string());
+    let or_minus_one = |number: Option<u64>| number.map_or("-1".to_owned(), |number| number.to_string());
     let sequence = header.base_sequence.map(|sequence| u64::from(sequence.0));
     let codec = match header.attributes.compression() {
         Compression::None => "none",
@@ -165,11 +169,11 @@ pub(crate) fn batch(batch: &BatchDump, what: Option<&RecordFormat<'_>>) -> Strin
         header.base_offset.0,
         header.last_offset().0,
         header.count,
-        or_minus(sequence),
-        or_minus(sequence.map(|first| first + u64::from(header.last_offset_delta))),
-        or_minus(header.producer_id.map(|id| id.0)),
-        or_minus(header.producer_epoch.map(|epoch| u64::from(epoch.0))),
-        or_minus(header.leader_epoch.map(|epoch| u64::from(epoch.0))),
+        or_minus_one(sequence),
+        or_minus_one(sequence.map(|first| first + u64::from(header.last_offset_delta))),
+        or_minus_one(header.producer_id.map(|id| id.0)),
+        or_minus_one(header.producer_epoch.map(|epoch| u64::from(epoch.0))),
+        or_minus_one(header.leader_epoch.map(|epoch| u64::from(epoch.0))),
         header.attributes.is_transactional(),
         header.attributes.is_control(),
         header.delete_horizon().map_or_else(|| "OptionalLong.empty".to_owned(), |horizon| format!("OptionalLong[{}]", horizon.0)),
@@ -180,13 +184,18 @@ pub(crate) fn batch(batch: &BatchDump, what: Option<&RecordFormat<'_>>) -> Strin
         batch.damage.is_none(),
         if batch.is_durable { "" } else { "  (not synced)" },
     );
-    if let Some(damage) = &batch.damage {
-        text += &format!("| {damage}\n");
+    if let Some(corruption) = &batch.damage {
+        text += &format!("| {corruption}\n");
     }
-    for (record, what) in batch.records.iter().zip(std::iter::repeat(what)).filter_map(|(record, what)| Some((record, what?))) {
+    for (record, record_format) in batch
+        .records
+        .iter()
+        .zip(std::iter::repeat(record_format))
+        .filter_map(|(record, record_format)| Some((record, record_format?)))
+    {
         let index = record.offset.0.saturating_sub(header.base_offset.0);
-        let sequence = or_minus(sequence.map(|first| first.saturating_add(index)));
-        text += &one_record(record, &sequence, header.attributes.is_control(), what);
+        let sequence = or_minus_one(sequence.map(|first| first.saturating_add(index)));
+        text += &format_record(record, &sequence, header.attributes.is_control(), record_format);
     }
     text
 }
@@ -197,21 +206,21 @@ pub(crate) enum RecordFormat<'n> {
     /// The controller's metadata records.
     Metadata,
     /// Records with keys and values. The `Names` table is needed to print the partitions in a transaction by name.
-    Records(Keys, &'n Names),
+    Records(KeyEncoding, &'n Names),
 }
 
 impl<'n> RecordFormat<'n> {
-    pub(crate) fn of(partition: TopicPartition, names: &'n Names) -> Self {
+    pub(crate) fn for_partition(partition: TopicPartition, names: &'n Names) -> Self {
         if partition == TopicPartition::METADATA {
             Self::Metadata
         } else {
-            Self::Records(Keys::of(&names.partition(partition)), names)
+            Self::Records(KeyEncoding::for_partition(&names.partition(partition)), names)
         }
     }
 }
 
-fn one_record(record: &Record, sequence: &str, is_control: bool, what: &RecordFormat<'_>) -> String {
-    let what = match what {
+fn format_record(record: &Record, sequence: &str, is_control: bool, record_format: &RecordFormat<'_>) -> String {
+    let record_format = match record_format {
         _ if is_control => match ControlRecord::decode(record) {
             Ok(ControlRecord::Commit { coordinator_epoch }) => marker(record, sequence, "COMMIT", coordinator_epoch),
             Ok(ControlRecord::Abort { coordinator_epoch }) => marker(record, sequence, "ABORT", coordinator_epoch),
@@ -223,7 +232,7 @@ fn one_record(record: &Record, sequence: &str, is_control: bool, what: &RecordFo
         }
         RecordFormat::Records(keys, names) => key_and_value(record, sequence, *keys, names),
     };
-    format!("| offset: {} CreateTime: {} {}\n", record.offset.0, record.timestamp.0, one_line(what))
+    format!("| offset: {} CreateTime: {} {}\n", record.offset.0, record.timestamp.0, one_line(record_format))
 }
 
 /// Formats a transaction marker.
@@ -242,18 +251,18 @@ fn sizes(record: &Record, sequence: &str) -> String {
     )
 }
 
-fn key_and_value(record: &Record, sequence: &str, keys: Keys, names: &Names) -> String {
-    if keys == Keys::Transactions
+fn key_and_value(record: &Record, sequence: &str, keys: KeyEncoding, names: &Names) -> String {
+    if keys == KeyEncoding::Transactions
         && let Some(Ok((id, state))) = record.key.as_ref().map(|key| transaction_records::decode(key, record.value.as_ref()))
     {
         let payload = state.map_or_else(|| "null".to_owned(), |state| transaction::value(&state, names));
         return format!("{} key: {} payload: {payload}", sizes(record, sequence), transaction::key(&id));
     }
-    let group = record.key.as_ref().filter(|_| keys == Keys::Groups);
+    let group = record.key.as_ref().filter(|_| keys == KeyEncoding::Groups);
     let group = group.and_then(|key| GroupRecord::decode(key, record.value.as_ref()).ok());
-    let key = record.key.as_ref().map(|key| if group.is_some() { keys.words(key, usize::MAX) } else { escaped(key) });
+    let key = record.key.as_ref().map(|key| if group.is_some() { keys.format_key(key, usize::MAX) } else { escaped(key) });
     let payload = match &group {
-        Some(group) => group.value_words().map(|words| without_types(&words)),
+        Some(group) => group.format_value().map(|debug| strip_type_names(&debug)),
         None => record.value.as_ref().map(|value| escaped(value)),
     };
     format!(
@@ -266,7 +275,7 @@ fn key_and_value(record: &Record, sequence: &str, keys: Keys, names: &Names) -> 
 
 fn decoded(record: Result<String, StorageError>) -> String {
     match record {
-        Ok(debug) => format!("payload: {}", without_types(&debug)),
+        Ok(debug) => format!("payload: {}", strip_type_names(&debug)),
         Err(fault) => format!("cannot decode the record: {fault}"),
     }
 }

@@ -15,27 +15,27 @@ pub(super) fn key(id: &TransactionalId) -> String {
 }
 
 pub(super) fn value(state: &Transaction, names: &Names) -> String {
-    let facts = &state.facts;
+    let metadata = &state.facts;
     let mut topics: BTreeMap<String, Vec<u32>> = BTreeMap::new();
-    for partition in &facts.partitions {
+    for partition in &metadata.partitions {
         topics.entry(names.topic(partition.topic).into_owned()).or_default().push(partition.partition.0);
     }
-    let of_topic =
+    let topic_json =
         |(topic, ids): (String, Vec<u32>)| format!("{{\"topic\":{},\"partitionIds\":{}}}", Value::from(topic), Value::from(ids));
-    let partitions = match facts.state {
+    let partitions = match metadata.state {
         TransactionState::Empty => "null".to_owned(),
-        _ => format!("[{}]", topics.into_iter().map(of_topic).collect::<Vec<_>>().join(",")),
+        _ => format!("[{}]", topics.into_iter().map(topic_json).collect::<Vec<_>>().join(",")),
     };
     // The fields are in the order of Kafka's schema.
     let fields = [
-        ("producerId", facts.producer.id.to_string()),
-        ("previousProducerId", state.previous_id.unwrap_or(facts.producer.id).to_string()),
-        ("producerEpoch", facts.producer.epoch.to_string()),
-        ("transactionTimeoutMs", (facts.timeout.0 / 1_000).to_string()),
-        ("transactionStatus", status(facts.state).to_string()),
+        ("producerId", metadata.producer.id.to_string()),
+        ("previousProducerId", state.previous_id.unwrap_or(metadata.producer.id).to_string()),
+        ("producerEpoch", metadata.producer.epoch.to_string()),
+        ("transactionTimeoutMs", (metadata.timeout.0 / 1_000).to_string()),
+        ("transactionStatus", status(metadata.state).to_string()),
         ("transactionPartitions", partitions),
         ("transactionLastUpdateTimestampMs", state.updated.0.to_string()),
-        ("transactionStartTimestampMs", facts.started.map_or(-1, |started| started.0).to_string()),
+        ("transactionStartTimestampMs", metadata.started.map_or(-1, |started| started.0).to_string()),
     ];
     let version = state.has_newer_markers.then(|| ("clientTransactionVersion", "2".to_owned()));
     let fields: Vec<String> = fields.into_iter().chain(version).map(|(name, value)| format!("\"{name}\":{value}")).collect();

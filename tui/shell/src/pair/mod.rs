@@ -67,7 +67,9 @@ pub fn addresses(pair: &[Scenario; 2], ports: &[u16], advertised: &[Advertised])
             format!("the brokers of {} use ports {first} to {}; try --port {first},{free}", west.name, last(first, west)),
         ));
     }
-    if !matches!(advertised.len(), 0 | 2) || advertised.first().is_some_and(|told| advertised.get(1) == Some(told)) {
+    if !matches!(advertised.len(), 0 | 2)
+        || advertised.first().is_some_and(|first_advertised| advertised.get(1) == Some(first_advertised))
+    {
         let help = "pass one address per cluster, in the order of the scenarios: --advertise proxy:19092 --advertise proxy:19192";
         return Err(Problem::with_help("each of the two clusters needs a separate --advertise option with different ports", help));
     }
@@ -76,9 +78,9 @@ pub fn addresses(pair: &[Scenario; 2], ports: &[u16], advertised: &[Advertised])
 
 /// Inserts a cluster's name into a file name that was given for both clusters. For example, `outage.trace` becomes
 /// `outage-west.trace`.
-pub fn file_of(file: &Path, cluster: &str) -> PathBuf {
+pub fn file_for_cluster(file: &Path, cluster: &str) -> PathBuf {
     let name = file.file_name().unwrap_or_default().to_string_lossy();
-    let extensions = name.char_indices().skip(1).find(|(_, letter)| *letter == '.').map_or(name.len(), |(at, _)| at);
+    let extensions = name.char_indices().skip(1).find(|(_, ch)| *ch == '.').map_or(name.len(), |(at, _)| at);
     let (stem, extensions) = name.split_at(extensions);
     file.with_file_name(format!("{stem}-{cluster}{extensions}"))
 }
@@ -88,14 +90,18 @@ pub fn labelled(cluster: &str, text: &str) -> String {
     text.lines().map(|line| format!("{cluster}: {line}")).collect::<Vec<_>>().join("\n")
 }
 
+// These former names remain available for existing programs.
+#[doc(hidden)]
+pub use self::file_for_cluster as file_of;
+
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
-    fn the_name_of_a_cluster_goes_before_all_extensions() {
-        for (given, made) in [("a.b/run.trace.gz", "a.b/run-west.trace.gz"), ("run", "run-west"), (".run", ".run-west")] {
-            assert_eq!(file_of(Path::new(given), "west"), Path::new(made));
+    fn inserts_cluster_name_before_extensions() {
+        for (input, expected) in [("a.b/run.trace.gz", "a.b/run-west.trace.gz"), ("run", "run-west"), (".run", ".run-west")] {
+            assert_eq!(file_for_cluster(Path::new(input), "west"), Path::new(expected));
         }
     }
 }

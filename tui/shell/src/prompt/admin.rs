@@ -6,13 +6,13 @@ use tribunal::error::ErrorCode;
 use tribunal::event::TransactionFacts;
 use tribunal::event::keys::one_line;
 use tribunal::ids::{BrokerId, LeaderEpoch, Offset, PartitionIndex, ProducerIdentity, TopicId};
-use tribunal::live::{Answer, Live};
+use tribunal::live::{AdminResult, Live};
 use tribunal::protocol::{
     DescribedConfig, DescribedGroup, DescribedProducer, FetchedOffset, MetadataTopic, NamedPartition, Response,
 };
 use tribunal::time::Timestamp;
 
-use super::configs::ConfigOwner;
+use super::configs::ConfigEntity;
 use super::error::CommandError;
 
 /// The log start offset and the exclusive end offset of a partition.
@@ -32,7 +32,8 @@ pub(super) struct TopicBounds {
 /// Runs an admin command. If the response contains an error, the error message names `subject`. If the command cannot be parsed, it
 /// fails with the error code in `invalid`.
 pub(super) fn request(live: &mut Live, command: &str, subject: &str, invalid: ErrorCode) -> Result<Vec<Response>, CommandError> {
-    let Answer { code, responses } = live.order(command).map_err(|mistake| CommandError::from_mistake(invalid, &mistake))?;
+    let AdminResult { code, responses } =
+        live.run_admin_command(command).map_err(|error| CommandError::from_scenario_error(invalid, &error))?;
     match code {
         None => Ok(responses),
         Some(code) => Err(CommandError::from_code(code, subject)),
@@ -60,7 +61,7 @@ pub(super) fn topics(live: &mut Live) -> Result<Vec<MetadataTopic>, CommandError
     });
     let mut topics = topics.unwrap_or_default();
     topics.retain(|topic| topic.error.is_none());
-    topics.sort_by(|one, other| one.name.cmp(&other.name));
+    topics.sort_by(|a, b| a.name.cmp(&b.name));
     Ok(topics)
 }
 
@@ -146,13 +147,13 @@ pub(super) fn transactional_ids(live: &mut Live) -> Result<Vec<String>, CommandE
 pub(super) fn transaction(live: &mut Live, id: &str) -> Result<(Option<BrokerId>, TransactionFacts), CommandError> {
     check_transactional_id(id)?;
     let responses = request(live, &format!("describe-transaction {id}"), id, ErrorCode::InvalidRequest);
-    let wrong = || {
+    let error_message = || {
         let failed = format!("Failed to describe transaction state of transactional-id `{id}`");
-        let why = format!("DescribeTransactions request for transactionalId `{id}` failed because the ID could not be found");
-        CommandError::new(ErrorCode::TransactionalIdNotFound, format!("{failed}: {why}"))
+        let reason = format!("DescribeTransactions request for transactionalId `{id}` failed because the ID could not be found");
+        CommandError::new(ErrorCode::TransactionalIdNotFound, format!("{failed}: {reason}"))
     };
     let responses = match responses {
-        Err(error) if error.is(ErrorCode::TransactionalIdNotFound) => return Err(wrong()),
+        Err(error) if error.is(ErrorCode::TransactionalIdNotFound) => return Err(error_message()),
         responses => responses?,
     };
     let coordinator = responses.iter().rev().find_map(|response| match response {
@@ -163,7 +164,7 @@ pub(super) fn transaction(live: &mut Live, id: &str) -> Result<(Option<BrokerId>
         Response::DescribeTransactions(described) => described.transactions.into_iter().find_map(|(_, result)| result.ok()),
         _ => None,
     });
-    described.map(|facts| (coordinator, facts)).ok_or_else(wrong)
+    described.map(|metadata| (coordinator, metadata)).ok_or_else(error_message)
 }
 
 /// Fences the producer with the given transactional ID, and aborts its transaction.
@@ -223,7 +224,7 @@ pub(super) fn committed(live: &mut Live, group: &str) -> Result<BTreeMap<(String
 }
 
 /// Describes the configuration of a topic, a broker or the cluster.
-pub(super) fn configs(live: &mut Live, resource: &ConfigOwner) -> Result<Vec<DescribedConfig>, CommandError> {
+pub(super) fn configs(live: &mut Live, resource: &ConfigEntity) -> Result<Vec<DescribedConfig>, CommandError> {
     let command = format!("describe-configs {resource}");
     let responses = request(live, &command, &resource.subject(), ErrorCode::InvalidRequest)?;
     let described = responses.into_iter().rev().find_map(|response| match response {
@@ -235,7 +236,7 @@ pub(super) fn configs(live: &mut Live, resource: &ConfigOwner) -> Result<Vec<Des
 
 /// Validates a topic name by the rules of Kafka's `Topic.validate`.
 pub(super) fn check_topic_name(topic: &str) -> Result<(), CommandError> {
-    let is_legal = |letter: char| letter.is_ascii_alphanumeric() || matches!(letter, '.' | '_' | '-');
+    let is_legal = |ch: char| ch.is_ascii_alphanumeric() || matches!(ch, '.' | '_' | '-');
     if !topic.is_empty() && topic != "." && topic != ".." && topic.len() <= 249 && topic.chars().all(is_legal) {
         return Ok(());
     }

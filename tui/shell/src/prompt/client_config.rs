@@ -14,30 +14,30 @@ const FILE_MAX: u64 = 1 << 20;
 
 /// The properties for a message formatter or a line reader.
 pub(super) struct Properties {
-    given: Vec<(String, String)>,
+    entries: Vec<(String, String)>,
 }
 
 impl Properties {
     /// Collects the properties from the options in `names`. Returns an error if a value is not of the form NAME=VALUE.
     pub(super) fn read(options: &Options, names: &[&str]) -> Result<Self, CommandError> {
-        let mut given = Vec::new();
+        let mut entries = Vec::new();
         for pair in names.iter().flat_map(|name| options.all(name)) {
-            let wrong = || CommandError::invalid(format!("`{pair}` is not of the form NAME=VALUE"));
-            let (name, value) = pair.split_once('=').ok_or_else(wrong)?;
-            given.push((name.to_owned(), value.to_owned()));
+            let error_message = || CommandError::invalid(format!("`{pair}` is not of the form NAME=VALUE"));
+            let (name, value) = pair.split_once('=').ok_or_else(error_message)?;
+            entries.push((name.to_owned(), value.to_owned()));
         }
-        Ok(Self { given })
+        Ok(Self { entries })
     }
 
     /// Adds default properties, which the properties on the command line override.
     pub(super) fn add_defaults(&mut self, defaults: Vec<(String, String)>) {
-        self.given.splice(0..0, defaults);
+        self.entries.splice(0..0, defaults);
     }
 
     /// Removes a property and returns its value. If the property is repeated, the last value wins.
     pub(super) fn take(&mut self, name: &str) -> Option<String> {
-        let value = self.given.iter().rfind(|(given, _)| given == name).map(|(_, value)| value.clone());
-        self.given.retain(|(given, _)| given != name);
+        let value = self.entries.iter().rfind(|(key, _)| key == name).map(|(_, value)| value.clone());
+        self.entries.retain(|(key, _)| key != name);
         value
     }
 
@@ -52,7 +52,7 @@ impl Properties {
 
     /// Adds a note for each property that was not used.
     pub(super) fn note_unused(self, options: &mut Options) {
-        options.notes.extend(self.given.into_iter().map(|(name, _)| format!("{name} has no effect in the simulator")));
+        options.notes.extend(self.entries.into_iter().map(|(name, _)| format!("{name} has no effect in the simulator")));
     }
 }
 
@@ -78,7 +78,7 @@ impl ClientConfig {
         for file in [old_file, "command-config"].into_iter().filter_map(|name| options.get(name)) {
             properties_file(file)?.iter().for_each(|(key, value)| config.set(key, value));
         }
-        for (key, value) in Properties::read(options, &[old_property, "command-property"])?.given {
+        for (key, value) in Properties::read(options, &[old_property, "command-property"])?.entries {
             config.set(&key, &value);
         }
         Ok(config)
@@ -90,23 +90,23 @@ impl ClientConfig {
     }
 
     pub(super) fn has(&self, key: &str) -> bool {
-        self.pairs.iter().any(|(known, _)| known == key)
+        self.pairs.iter().any(|(candidate, _)| candidate == key)
     }
 
     pub(super) fn take(&mut self, key: &str) -> Option<String> {
-        let index = self.pairs.iter().position(|(known, _)| known == key)?;
+        let index = self.pairs.iter().position(|(candidate, _)| candidate == key)?;
         Some(self.pairs.remove(index).1)
     }
 
     /// Returns the settings that the simulator models, and adds a note for every other setting. Returns an error if a value is
     /// invalid.
-    pub(super) fn checked(self, options: &mut Options) -> Result<Vec<(String, String)>, CommandError> {
-        let mut checked = Vec::new();
+    pub(super) fn validated(self, options: &mut Options) -> Result<Vec<(String, String)>, CommandError> {
+        let mut validated = Vec::new();
         for (key, value) in self.pairs {
             match self.owner.lookup(&key) {
                 Lookup::Modelled(_) => {
                     check(self.owner, &key, &value)?;
-                    checked.push((key, value));
+                    validated.push((key, value));
                 }
                 Lookup::Known | Lookup::TopicDefault(_) => {
                     // The shell sends records uncompressed, but it rejects an unknown codec as Kafka's tool does.
@@ -117,12 +117,13 @@ impl ClientConfig {
                 }
                 // Kafka's clients also accept unknown configuration keys and only log a warning.
                 Lookup::Unknown(hint) => {
-                    let hint = if let Hint::Nearest(near) = hint { format!("; did you mean {near}?") } else { String::new() };
-                    options.notes.push(format!("ignoring unknown {} configuration key {key}{hint}", self.owner.word()));
+                    let hint =
+                        if let Hint::Nearest(suggestion) = hint { format!("; did you mean {suggestion}?") } else { String::new() };
+                    options.notes.push(format!("ignoring unknown {} configuration key {key}{hint}", self.owner.as_str()));
                 }
             }
         }
-        Ok(checked)
+        Ok(validated)
     }
 }
 
@@ -132,15 +133,15 @@ fn check(owner: Owner, key: &str, value: &str) -> Result<(), CommandError> {
         Owner::Consumer => ConsumerConfig::of(Profile::Kafka).set(key, value),
         Owner::Broker | Owner::Topic => Ok(()),
     };
-    let why = match set {
-        Err(ConfigError::BadValue { why, .. }) => Some(why),
+    let reason = match set {
+        Err(ConfigError::BadValue { why: reason, .. }) => Some(reason),
         Err(ConfigError::UnknownKey(_)) | Ok(()) => owner.check_range(key, value).err(),
     };
-    why.map_or(Ok(()), |why| Err(invalid(key, value, &why)))
+    reason.map_or(Ok(()), |reason| Err(invalid(key, value, &reason)))
 }
 
-fn invalid(key: &str, value: &str, why: &str) -> CommandError {
-    CommandError::invalid(format!("Invalid value {value} for configuration {key}: {why}"))
+fn invalid(key: &str, value: &str, reason: &str) -> CommandError {
+    CommandError::invalid(format!("Invalid value {value} for configuration {key}: {reason}"))
 }
 
 /// Reads a Java properties file. Each line is `key=value`, `key: value`, or a comment that starts with `#` or `!`.
@@ -157,8 +158,10 @@ pub(super) fn properties_file(name: &str) -> Result<Vec<(String, String)>, Comma
 
 /// Rejects a command that uses both the old name and the new name of an option.
 pub(super) fn reject_both(options: &Options, renamed: &[[&str; 2]]) -> Result<(), CommandError> {
-    match renamed.iter().find(|[one, other]| options.has(one) && options.has(other)) {
-        Some([one, other]) => Err(CommandError::invalid(format!("Options --{one} and --{other} cannot be specified together."))),
+    match renamed.iter().find(|[option, other]| options.has(option) && options.has(other)) {
+        Some([option, other]) => {
+            Err(CommandError::invalid(format!("Options --{option} and --{other} cannot be specified together.")))
+        }
         None => Ok(()),
     }
 }

@@ -13,7 +13,7 @@ use tribunal_console::files::CommandPaths;
 use super::delays::IsrByPartition;
 use super::error::CommandError;
 use super::faults::ActiveFault;
-use super::members::StayingConsumer;
+use super::members::BackgroundConsumer;
 
 pub(super) struct PromptCluster {
     pub(super) live: Live,
@@ -24,9 +24,9 @@ pub(super) struct PromptCluster {
     /// The consumer groups in which the shell has started consumers.
     pub(super) groups: Vec<String>,
     /// The topics that have a producer. Like an application's producer, each producer keeps running after its command finishes.
-    pub(super) produced: Vec<String>,
+    pub(super) producer_topics: Vec<String>,
     /// The background consumers, which keep running between commands.
-    pub(super) consumers: Vec<StayingConsumer>,
+    pub(super) consumers: Vec<BackgroundConsumer>,
     /// The ISR of each partition before the current command.
     pub(super) isr: IsrByPartition,
     /// The transactional producers, keyed by transactional ID.
@@ -49,18 +49,18 @@ pub(super) struct OpenProducer {
 
 impl PromptCluster {
     pub(super) fn new(seed: u64) -> Self {
-        Self::of(Live::start(seed))
+        Self::from_live(Live::start(seed))
     }
 
-    pub(super) fn of(mut live: Live) -> Self {
+    pub(super) fn from_live(mut live: Live) -> Self {
         let interrupt = Arc::new(AtomicBool::new(false));
-        live.stop_by(Arc::clone(&interrupt));
+        live.set_interrupt_flag(Arc::clone(&interrupt));
         Self {
             live,
             faults: Vec::new(),
             topics: Vec::new(),
             groups: Vec::new(),
-            produced: Vec::new(),
+            producer_topics: Vec::new(),
             consumers: Vec::new(),
             isr: IsrByPartition::new(),
             transactional: BTreeMap::new(),
@@ -87,14 +87,14 @@ impl PromptCluster {
 
     /// Converts the commands that the session has run so far into a scenario.
     pub(super) fn scenario(&self) -> Result<Scenario, CommandError> {
-        self.live.scenario().map_err(|mistake| CommandError::from_mistake(ErrorCode::UnknownServerError, &mistake))
+        self.live.scenario().map_err(|error| CommandError::from_scenario_error(ErrorCode::UnknownServerError, &error))
     }
 
     /// Returns a message about the simulator assertion that ended the simulation, or an empty string if no assertion has failed.
     pub(super) fn failure(&self) -> String {
-        let report = |why: &str| {
+        let report = |reason: &str| {
             format!(
-                "\nthe simulation stopped because an internal assertion failed ({why}); use `save` to write the session to a \
+                "\nthe simulation stopped because an internal assertion failed ({reason}); use `save` to write the session to a \
                  file for a bug report"
             )
         };
@@ -138,8 +138,8 @@ impl PromptCluster {
 }
 
 /// Adds a name to the list unless it is already present.
-pub(super) fn remember(names: &mut Vec<String>, name: &str) {
-    if !names.iter().any(|known| known == name) {
+pub(super) fn push_unique(names: &mut Vec<String>, name: &str) {
+    if !names.iter().any(|candidate| candidate == name) {
         names.push(name.to_owned());
     }
 }

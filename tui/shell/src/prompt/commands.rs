@@ -10,8 +10,8 @@ use super::error::CommandError;
 use super::options::{AllowedOptions, Options};
 use super::record_lines::LineProducer;
 use super::{
-    configs, consume, dump_log, faults, group_offsets, groups, help, log_offsets, members, produce, save, times, topics,
-    transactions, words,
+    configs, consume, dump_log, faults, group_offsets, groups, help, log_offsets, members, produce, save, times, tokenizer, topics,
+    transactions,
 };
 
 /// A shell command or a Kafka tool.
@@ -22,9 +22,9 @@ pub(super) struct CommandSpec {
     pub(super) usages: &'static [Usage],
     /// The words that tab completion offers after the command name, in addition to options and the names of topics, groups and
     /// servers.
-    words: &'static [&'static str],
+    completions: &'static [&'static str],
     pub(super) options: AllowedOptions,
-    read: OptionsParser,
+    parse: OptionsParser,
 }
 
 /// One usage form of a command, with its description.
@@ -61,12 +61,12 @@ const fn usage(form: &'static str, effect: &'static str) -> Usage {
     Usage { form, effect }
 }
 
-const fn command(name: &'static str, read: OptionsParser, usages: &'static [Usage]) -> CommandSpec {
-    CommandSpec { name, usages, words: &[], options: AllowedOptions::NONE, read }
+const fn command(name: &'static str, parse: OptionsParser, usages: &'static [Usage]) -> CommandSpec {
+    CommandSpec { name, usages, completions: &[], options: AllowedOptions::NONE, parse }
 }
 
-const fn tool(name: &'static str, read: OptionsParser, options: AllowedOptions) -> CommandSpec {
-    command(name, read, &[]).options(options)
+const fn tool(name: &'static str, parse: OptionsParser, options: AllowedOptions) -> CommandSpec {
+    command(name, parse, &[]).options(options)
 }
 
 impl CommandSpec {
@@ -75,8 +75,8 @@ impl CommandSpec {
         self
     }
 
-    const fn words(mut self, words: &'static [&'static str]) -> Self {
-        self.words = words;
+    const fn completions(mut self, words: &'static [&'static str]) -> Self {
+        self.completions = words;
         self
     }
 
@@ -102,7 +102,7 @@ pub(super) static COMMANDS: [CommandSpec; 39] = [
         ],
     )
     .options(topics::OPTIONS)
-    .words(&["create", "describe", "list", "alter", "delete"]),
+    .completions(&["create", "describe", "list", "alter", "delete"]),
     command(
         "produce",
         produce::read,
@@ -139,7 +139,7 @@ pub(super) static COMMANDS: [CommandSpec; 39] = [
         ],
     )
     .options(members::OPTIONS)
-    .words(&["consumer"]),
+    .completions(&["consumer"]),
     command(
         "stop",
         members::read_stop,
@@ -161,7 +161,7 @@ pub(super) static COMMANDS: [CommandSpec; 39] = [
         ],
     )
     .options(groups::OPTIONS)
-    .words(&["list", "describe", "delete"]),
+    .completions(&["list", "describe", "delete"]),
     command(
         "offsets",
         group_offsets::read,
@@ -178,7 +178,7 @@ pub(super) static COMMANDS: [CommandSpec; 39] = [
         ],
     )
     .options(group_offsets::OPTIONS)
-    .words(&["reset", "delete"]),
+    .completions(&["reset", "delete"]),
     command(
         "transactions",
         transactions::read,
@@ -188,7 +188,7 @@ pub(super) static COMMANDS: [CommandSpec; 39] = [
             usage("transactions describe ID", "shows a transaction's partitions, timeout and duration"),
         ],
     )
-    .words(&["commit", "abort", "list", "describe"]),
+    .completions(&["commit", "abort", "list", "describe"]),
     command(
         "configs",
         configs::read,
@@ -202,7 +202,7 @@ pub(super) static COMMANDS: [CommandSpec; 39] = [
         ],
     )
     .options(configs::OPTIONS)
-    .words(&["set", "unset", "describe", "topic", "broker", "cluster"]),
+    .completions(&["set", "unset", "describe", "topic", "broker", "cluster"]),
     command(
         "crash",
         |options| faults::process_fault("crash", options),
@@ -222,7 +222,7 @@ pub(super) static COMMANDS: [CommandSpec; 39] = [
     command("resume", faults::resume, &[usage("resume b1", "resumes a paused process")]),
     command(
         "cut",
-        faults::cut,
+        faults::partition_link,
         &[usage(
             "cut b1 b2 [--one-way] [--flap-every 300ms]",
             "cuts the network link between two servers or two lists such as b1,b2",
@@ -235,45 +235,52 @@ pub(super) static COMMANDS: [CommandSpec; 39] = [
         faults::delay,
         &[usage("delay b1 b2 50ms [200ms]", "delays messages from b1 to b2 by a fixed time, or a time in a range")],
     ),
-    command("answer", faults::answer, &[]),
+    command("answer", faults::response_fault, &[]),
     command(
         "response",
-        faults::answer,
+        faults::response_fault,
         &[usage(
             "response Produce=drop[,client=ID]",
             "drops the next response; Produce=2s delays it, and Produce=NOT_ENOUGH_REPLICAS returns that error",
         )],
     )
-    .words(&["Produce=drop", "Fetch=2s", "OffsetCommit=REBALANCE_IN_PROGRESS", "Heartbeat=drop,times=always", "EndTxn=drop"]),
-    command("heal", faults::heal, &[usage("heal [b1 b2]", "ends all active faults, or those between two servers")]).words(&["all"]),
+    .completions(&[
+        "Produce=drop",
+        "Fetch=2s",
+        "OffsetCommit=REBALANCE_IN_PROGRESS",
+        "Heartbeat=drop,times=always",
+        "EndTxn=drop",
+    ]),
+    command("heal", faults::heal, &[usage("heal [b1 b2]", "ends all active faults, or those between two servers")])
+        .completions(&["all"]),
     command("skew", faults::skew, &[usage("skew b3 +2h", "shifts a process's wall clock")]),
     command("drift", faults::drift, &[usage("drift b3 20000", "makes a process's clocks run 20,000 ppm fast")]),
     command("wait", wait, &[usage("wait 1m30s (or step 500ms)", "advances simulated time, which is paused between commands")])
-        .words(&["100ms", "500ms", "5s"]),
+        .completions(&["100ms", "500ms", "5s"]),
     command("step", wait, &[]),
     command(
         "status",
-        |options| alone("status", options, LineAction::run(|cluster| Ok(cluster.status()))),
+        |options| without_arguments("status", options, LineAction::run(|cluster| Ok(cluster.status()))),
         &[usage("status", "shows each server's state and the active faults")],
     ),
     command(
         "watch",
-        |options| alone("watch", options, Ok(LineAction::Watch)),
+        |options| without_arguments("watch", options, Ok(LineAction::Watch)),
         &[usage("watch", "shows the current session in the terminal UI")],
     ),
     command("save", read_save, &[usage("save FILE", "saves the session for tribunal run or tribunal watch")]),
     command("help", read_help, &[usage("help [COMMAND]", "shows this list, or the help for one command")]),
     command("quit", quit, &[usage("quit", "ends the session (same as Ctrl-D)")]),
     command("exit", quit, &[]),
-    tool("kafka-topics.sh", topics::read_tool, topics::TOOL_OPTIONS),
-    tool("kafka-console-producer.sh", produce::read_tool, produce::TOOL_OPTIONS),
-    tool("kafka-console-consumer.sh", consume::read_tool, consume::TOOL_OPTIONS),
-    tool("kafka-consumer-groups.sh", groups::read_tool, groups::TOOL_OPTIONS),
-    tool("kafka-get-offsets.sh", log_offsets::read_tool, log_offsets::TOOL_OPTIONS),
+    tool("kafka-topics.sh", topics::parse_tool, topics::TOOL_OPTIONS),
+    tool("kafka-console-producer.sh", produce::parse_tool, produce::TOOL_OPTIONS),
+    tool("kafka-console-consumer.sh", consume::parse_tool, consume::TOOL_OPTIONS),
+    tool("kafka-consumer-groups.sh", groups::parse_tool, groups::TOOL_OPTIONS),
+    tool("kafka-get-offsets.sh", log_offsets::parse_tool, log_offsets::TOOL_OPTIONS),
     tool("kafka-delete-records.sh", log_offsets::read_delete_tool, log_offsets::DELETE_OPTIONS),
-    tool("kafka-configs.sh", configs::read_tool, configs::TOOL_OPTIONS),
-    tool("kafka-dump-log.sh", dump_log::read_tool, dump_log::TOOL_OPTIONS),
-    tool("kafka-transactions.sh", transactions::read_tool, transactions::TOOL_OPTIONS).words(&[
+    tool("kafka-configs.sh", configs::parse_tool, configs::TOOL_OPTIONS),
+    tool("kafka-dump-log.sh", dump_log::parse_tool, dump_log::TOOL_OPTIONS),
+    tool("kafka-transactions.sh", transactions::parse_tool, transactions::TOOL_OPTIONS).completions(&[
         "list",
         "describe",
         "describe-producers",
@@ -284,17 +291,17 @@ pub(super) static COMMANDS: [CommandSpec; 39] = [
 ];
 
 /// Rejects arguments for a command that takes none.
-fn alone(name: &str, options: &Options, action: Result<LineAction, CommandError>) -> Result<LineAction, CommandError> {
+fn without_arguments(name: &str, options: &Options, action: Result<LineAction, CommandError>) -> Result<LineAction, CommandError> {
     if options.words.is_empty() { action } else { Err(usage_error(name)) }
 }
 
 fn quit(options: &mut Options) -> Result<LineAction, CommandError> {
-    alone("quit", options, Ok(LineAction::Quit))
+    without_arguments("quit", options, Ok(LineAction::Quit))
 }
 
 fn wait(options: &mut Options) -> Result<LineAction, CommandError> {
     let [duration] = options.words()[..] else { return Err(usage_error("wait")) };
-    let duration = times::read(duration)?;
+    let duration = times::parse(duration)?;
     LineAction::run(move |cluster| {
         cluster.live.wait(duration);
         Ok(format!("{}{}", cluster.live.now(), cluster.failure()))
@@ -319,24 +326,24 @@ pub(super) fn usage_error(name: &str) -> CommandError {
 }
 
 /// A successfully parsed line.
-pub(super) struct ReadLine {
+pub(super) struct ParsedLine {
     pub(super) action: LineAction,
     /// Notes for the user about options that have no effect in the simulator.
     pub(super) notes: Vec<String>,
 }
 
 /// Parses a line. Returns `None` if the line is empty or a comment.
-pub(super) fn read(line: &str) -> Result<Option<ReadLine>, CommandError> {
+pub(super) fn parse(line: &str) -> Result<Option<ParsedLine>, CommandError> {
     if let Some((tool, rest)) = find_tool(line) {
-        return read_tool(tool, &words::split(rest)?).map(Some);
+        return parse_tool(tool, &tokenizer::split(rest)?).map(Some);
     }
-    let words = words::split(line)?;
+    let words = tokenizer::split(line)?;
     // A command that is copied from a tutorial often starts with a shell prompt.
     let words = words.strip_prefix(&["$".to_owned()]).or_else(|| words.strip_prefix(&[">".to_owned()])).unwrap_or(&words);
     let Some((name, rest)) = words.split_first() else { return Ok(None) };
     if is_server_setup(words) {
         let text = "this command is not needed, because three brokers are already running in this process (`status` lists them)";
-        return Ok(Some(ReadLine { action: LineAction::run(move |_| Ok(text.to_owned()))?, notes: Vec::new() }));
+        return Ok(Some(ParsedLine { action: LineAction::run(move |_| Ok(text.to_owned()))?, notes: Vec::new() }));
     }
     let Some(command) = COMMANDS.iter().find(|command| command.name == name) else {
         if is_missing_tool(line) {
@@ -344,21 +351,21 @@ pub(super) fn read(line: &str) -> Result<Option<ReadLine>, CommandError> {
             return Err(CommandError::invalid(format!("`{name}` is not supported; the available tools are {}", tools.join(", "))));
         }
         let hint = match nearest(name, COMMANDS.iter().map(|command| command.name)) {
-            Some(near) => format!("did you mean `{near}`?"),
+            Some(suggestion) => format!("did you mean `{suggestion}`?"),
             None => "run `help` to list all commands".to_owned(),
         };
         return Err(CommandError::invalid(format!("unknown command `{name}`; {hint}")));
     };
     let mut options = Options::read(rest, &command.options)?;
     check_background(command, &options)?;
-    let action = (command.read)(&mut options)?;
-    Ok(Some(ReadLine { action, notes: options.notes }))
+    let action = (command.parse)(&mut options)?;
+    Ok(Some(ParsedLine { action, notes: options.notes }))
 }
 
 /// Rejects `&` for any command other than a consumer, because only consumers can run in the background.
 fn check_background(command: &CommandSpec, options: &Options) -> Result<(), CommandError> {
-    let can_stay = ["consume", "kafka-console-consumer.sh"].contains(&command.name);
-    if options.in_background && !can_stay {
+    let supports_background = ["consume", "kafka-console-consumer.sh"].contains(&command.name);
+    if options.in_background && !supports_background {
         return Err(CommandError::invalid(format!("`{}` cannot run in the background; only consumers accept &", command.name)));
     }
     Ok(())
@@ -407,7 +414,7 @@ fn is_missing_tool(line: &str) -> bool {
     MISSING_TOOLS.split_whitespace().any(|tool| tool == name)
 }
 
-fn read_tool(tool: &'static CommandSpec, words: &[String]) -> Result<ReadLine, CommandError> {
+fn parse_tool(tool: &'static CommandSpec, words: &[String]) -> Result<ParsedLine, CommandError> {
     // Check for `--help` before parsing the options, so that it also works on a line with an invalid option.
     let information = if words.iter().any(|word| word == "--help") {
         Some(help::tool(tool))
@@ -415,12 +422,12 @@ fn read_tool(tool: &'static CommandSpec, words: &[String]) -> Result<ReadLine, C
         words.iter().any(|word| word == "--version").then(help::version)
     };
     if let Some(text) = information {
-        return Ok(ReadLine { action: LineAction::run(|_| Ok(text))?, notes: Vec::new() });
+        return Ok(ParsedLine { action: LineAction::run(|_| Ok(text))?, notes: Vec::new() });
     }
     let mut options = Options::read(words, &tool.options)?;
     check_background(tool, &options)?;
     // A tool that has subcommands parses its own positional argument.
-    if let Some(word) = options.words.first().filter(|_| tool.words.is_empty()) {
+    if let Some(word) = options.words.first().filter(|_| tool.completions.is_empty()) {
         return Err(CommandError::invalid(format!("unexpected argument `{word}` for {}", tool.name)));
     }
     // Kafka's console tools configure their clients from the `--command-config` file. Kafka's other tools read only connection
@@ -431,8 +438,8 @@ fn read_tool(tool: &'static CommandSpec, words: &[String]) -> Result<ReadLine, C
         properties_file(file)?;
         options.notes.push("--command-config has no effect because the cluster runs in this process".to_owned());
     }
-    let action = (tool.read)(&mut options)?;
-    Ok(ReadLine { action, notes: options.notes })
+    let action = (tool.parse)(&mut options)?;
+    Ok(ParsedLine { action, notes: options.notes })
 }
 
 /// Returns the action option on a tool's command line, such as `--create`. Exactly one action must be present.
@@ -472,33 +479,34 @@ pub struct Completer {
 
 impl Completer {
     /// Creates a completer for several clusters, which handles lines such as `crash west/b1` and `west topics list`.
-    pub fn of_clusters(clusters: impl Iterator<Item = (String, Self)>) -> Self {
+    pub fn from_clusters(clusters: impl Iterator<Item = (String, Self)>) -> Self {
         let clusters: Vec<(String, Self)> = clusters.collect();
-        let within = clusters.iter().flat_map(|(cluster, own)| own.names.iter().map(move |name| format!("{cluster}/{name}")));
-        Self { names: clusters.iter().map(|(cluster, _)| cluster.clone()).chain(within).collect(), clusters }
+        let qualified =
+            clusters.iter().flat_map(|(cluster, completer)| completer.names.iter().map(move |name| format!("{cluster}/{name}")));
+        Self { names: clusters.iter().map(|(cluster, _)| cluster.clone()).chain(qualified).collect(), clusters }
     }
 
     /// Returns the byte offset at which the last word starts, and that word's completions.
     #[must_use]
     pub fn complete(&self, line: &str) -> (usize, Vec<String>) {
-        for (cluster, own) in &self.clusters {
+        for (cluster, completer) in &self.clusters {
             if let Some(rest) = line.strip_prefix(cluster.as_str()).and_then(|rest| rest.strip_prefix(' ')) {
-                let (start, words) = own.complete(rest);
+                let (start, words) = completer.complete(rest);
                 return (line.len() - rest.len() + start, words);
             }
         }
         let start = line.rfind(char::is_whitespace).map_or(0, |index| index + 1);
-        let beginning = line.get(start..).unwrap_or_default();
+        let prefix = line.get(start..).unwrap_or_default();
         let first = line.split_whitespace().next().filter(|_| start > 0);
         let all: Vec<String> = match first {
             None | Some("help") => COMMANDS.iter().map(|command| command.name.to_owned()).collect(),
             Some(first) => {
                 let Some(command) = COMMANDS.iter().find(|command| command.name == first) else { return (start, Vec::new()) };
                 let options = command.options.effective().map(|option| format!("--{option}"));
-                command.words.iter().map(|word| (*word).to_owned()).chain(options).chain(self.names.iter().cloned()).collect()
+                command.completions.iter().map(|word| (*word).to_owned()).chain(options).chain(self.names.iter().cloned()).collect()
             }
         };
-        (start, all.into_iter().filter(|word| word.starts_with(beginning)).map(|word| word + " ").collect())
+        (start, all.into_iter().filter(|word| word.starts_with(prefix)).map(|word| word + " ").collect())
     }
 }
 
@@ -507,7 +515,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_tool_is_found_by_any_path() {
+    fn finds_tool_by_any_path() {
         for call in [
             "kafka-topics.sh --list",
             "kafka-topics --list",
@@ -525,24 +533,24 @@ mod tests {
     }
 
     #[test]
-    fn invalid_lines_of_tools_are_rejected_before_they_run() {
+    fn rejects_invalid_tool_arguments_before_running() {
         let quickstart = "bin/kafka-topics.sh --create --topic quickstart-events --bootstrap-server localhost:9092";
-        assert_eq!(read(quickstart).ok().flatten().map(|line| line.notes.len()), Some(1));
-        for wrong in [
+        assert_eq!(parse(quickstart).ok().flatten().map(|line| line.notes.len()), Some(1));
+        for invalid in [
             "kafka-topics.sh --create --describe --topic t",
             "kafka-topics.sh --create t",
             "kafka-consumer-groups.sh --group g --reset-offsets --to-earliest --all-topics --execute --dry-run",
             "kafka-get-offsets.sh --time soon --topic t",
             "kafka-configs.sh --alter --entity-type topics --add-config a=b",
         ] {
-            assert!(read(wrong).is_err(), "{wrong}");
+            assert!(parse(invalid).is_err(), "{invalid}");
         }
     }
 
     #[test]
-    fn words_are_completed_by_the_command_before_them() {
+    fn completes_arguments_for_command() {
         let completer = Completer { names: vec!["payments".to_owned(), "b1".to_owned()], clusters: Vec::new() };
-        let two = Completer::of_clusters(["west", "east"].into_iter().map(|name| (name.to_owned(), completer.clone())));
+        let two = Completer::from_clusters(["west", "east"].into_iter().map(|name| (name.to_owned(), completer.clone())));
         assert_eq!(two.complete("crash east/b"), (6, vec!["east/b1 ".to_owned()]));
         assert_eq!(two.complete("west consume pay"), (13, vec!["payments ".to_owned()]));
         assert_eq!(completer.complete("topi").1, ["topics "]);

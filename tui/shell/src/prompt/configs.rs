@@ -17,7 +17,7 @@ use super::options::{AllowedOptions, Options, one_pair, pairs, split_list};
 
 /// The resource that a configuration belongs to.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum ConfigOwner {
+pub(super) enum ConfigEntity {
     Topic(String),
     /// A broker, written as `1` or `b1`.
     Broker(String),
@@ -26,7 +26,7 @@ pub(super) enum ConfigOwner {
 }
 
 /// Formats the resource as it is written in an admin command.
-impl fmt::Display for ConfigOwner {
+impl fmt::Display for ConfigEntity {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Topic(topic) => write!(f, "topic {topic}"),
@@ -36,7 +36,7 @@ impl fmt::Display for ConfigOwner {
     }
 }
 
-impl ConfigOwner {
+impl ConfigEntity {
     /// Returns the name to use for this resource in error messages.
     pub(super) fn subject(&self) -> String {
         if let Self::Topic(topic) = self { topic.clone() } else { self.to_string() }
@@ -47,7 +47,7 @@ impl ConfigOwner {
     }
 
     /// Returns the configuration source that Kafka reports for values that were set directly on this resource.
-    fn own_source(&self) -> ConfigSource {
+    fn dynamic_source(&self) -> ConfigSource {
         match self {
             Self::Topic(_) => ConfigSource::Topic,
             Self::Broker(_) => ConfigSource::DynamicBroker,
@@ -60,15 +60,15 @@ impl ConfigOwner {
     }
 }
 
-pub(super) const OPTIONS: AllowedOptions = AllowedOptions { bare: "all", ..AllowedOptions::NONE };
+pub(super) const OPTIONS: AllowedOptions = AllowedOptions { flags: "all", ..AllowedOptions::NONE };
 
 pub(super) fn read(options: &mut Options) -> Result<LineAction, CommandError> {
     let words = options.words();
     let Some((action, rest)) = words.split_first() else { return Err(usage_error("configs")) };
     let (resource, rest) = match rest {
-        ["topic", name, rest @ ..] => (ConfigOwner::Topic((*name).to_owned()), rest),
-        ["broker", name, rest @ ..] => (ConfigOwner::Broker(server_names(name)), rest),
-        ["cluster", rest @ ..] => (ConfigOwner::Cluster, rest),
+        ["topic", name, rest @ ..] => (ConfigEntity::Topic((*name).to_owned()), rest),
+        ["broker", name, rest @ ..] => (ConfigEntity::Broker(server_names(name)), rest),
+        ["cluster", rest @ ..] => (ConfigEntity::Cluster, rest),
         _ => return Err(usage_error("configs")),
     };
     match (*action, rest) {
@@ -93,7 +93,7 @@ pub(super) fn read(options: &mut Options) -> Result<LineAction, CommandError> {
 pub(super) const TOOL_OPTIONS: AllowedOptions = AllowedOptions {
     valued: "entity-type entity-name topic broker add-config command-config",
     repeated: "delete-config",
-    bare: "alter describe all entity-default broker-defaults",
+    flags: "alter describe all entity-default broker-defaults",
     unsupported: "add-config-file broker-logger client client-defaults client-metrics group ip ip-defaults user user-defaults",
     ..AllowedOptions::NONE
 };
@@ -104,12 +104,12 @@ const OTHER_TYPES: [&str; 6] = ["clients", "users", "ips", "client-metrics", "gr
 /// The entities that a command selects.
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Entities {
-    One(ConfigOwner),
+    One(ConfigEntity),
     AllTopics,
     AllBrokers,
 }
 
-pub(super) fn read_tool(options: &mut Options) -> Result<LineAction, CommandError> {
+pub(super) fn parse_tool(options: &mut Options) -> Result<LineAction, CommandError> {
     let action = tool_action(options, &["alter", "describe"])?;
     options.reject_with("describe", &["add-config", "delete-config"])?;
     let entities = Entities::read(options)?;
@@ -118,7 +118,7 @@ pub(super) fn read_tool(options: &mut Options) -> Result<LineAction, CommandErro
         return LineAction::run(move |cluster| describe_all(&mut cluster.live, &entities, all));
     }
     note_unused(options, action, "all");
-    let wrong = match entities {
+    let error_message = match entities {
         Entities::One(resource) => {
             let set = options.all("add-config").map(pairs).collect::<Result<Vec<_>, _>>()?.concat();
             let deleted: Vec<_> = options.all("delete-config").flat_map(split_list).map(str::to_owned).collect();
@@ -130,7 +130,7 @@ pub(super) fn read_tool(options: &mut Options) -> Result<LineAction, CommandErro
         Entities::AllTopics => "An entity name must be specified with --alter of topics",
         Entities::AllBrokers => "An entity-name or default entity must be specified with --alter of users, clients, brokers or ips",
     };
-    Err(CommandError::invalid(wrong))
+    Err(CommandError::invalid(error_message))
 }
 
 impl Entities {
@@ -141,49 +141,49 @@ impl Entities {
         let mut flags = flags.into_iter().filter(|(flag, _)| options.has(flag));
         let kind = options.get("entity-type");
         if let Some(kind) = kind.filter(|kind| !["topics", "brokers"].contains(kind)) {
-            let wrong = if OTHER_TYPES.contains(&kind) {
+            let error_message = if OTHER_TYPES.contains(&kind) {
                 format!("the simulator does not support the entity type {kind}; use topics or brokers")
             } else {
                 format!("Invalid entity type {kind}, the entity type must be one of topics, brokers, {}", OTHER_TYPES.join(", "))
             };
-            return Err(CommandError::invalid(wrong));
+            return Err(CommandError::invalid(error_message));
         }
         let (name, is_default) = (options.get("entity-name"), options.has("entity-default"));
-        let Some((flag, flag_kind)) = flags.next() else { return Self::of_type(kind, name, is_default) };
-        let wrong = match flags.next().map(|(_, other)| other).or(kind) {
+        let Some((flag, flag_kind)) = flags.next() else { return Self::from_type(kind, name, is_default) };
+        let error_message = match flags.next().map(|(_, other)| other).or(kind) {
             Some(other) if other == flag_kind => format!("Duplicate entity type(s) specified: {other}"),
             Some(_) => "Only 'users' and 'clients' entity types may be specified together".to_owned(),
             None if name.is_some() || is_default => {
                 "--entity-{type,name,default} should not be used in conjunction with specific entity flags".to_owned()
             }
-            None if flag == "broker-defaults" => return Self::of_type(Some(flag_kind), None, true),
-            None => return Self::of_type(Some(flag_kind), options.get(flag), false),
+            None if flag == "broker-defaults" => return Self::from_type(Some(flag_kind), None, true),
+            None => return Self::from_type(Some(flag_kind), options.get(flag), false),
         };
-        Err(CommandError::invalid(wrong))
+        Err(CommandError::invalid(error_message))
     }
 
-    fn of_type(kind: Option<&str>, name: Option<&str>, is_default: bool) -> Result<Self, CommandError> {
-        let wrong = match (kind, name, is_default) {
+    fn from_type(kind: Option<&str>, name: Option<&str>, is_default: bool) -> Result<Self, CommandError> {
+        let error_message = match (kind, name, is_default) {
             (None, ..) => "At least one entity type must be specified".to_owned(),
             (Some(_), Some(_), true) => "--entity-name and --entity-default cannot be specified together".to_owned(),
             (Some("topics"), None, true) => {
                 "topics have no default entity. An entity name must be specified with --alter of topics".to_owned()
             }
             (Some("topics"), None, false) => return Ok(Self::AllTopics),
-            (Some("topics"), Some(topic), false) => return Ok(Self::One(ConfigOwner::Topic(topic.to_owned()))),
-            (Some(_), None, true) => return Ok(Self::One(ConfigOwner::Cluster)),
+            (Some("topics"), Some(topic), false) => return Ok(Self::One(ConfigEntity::Topic(topic.to_owned()))),
+            (Some(_), None, true) => return Ok(Self::One(ConfigEntity::Cluster)),
             (Some(_), None, false) => return Ok(Self::AllBrokers),
-            (Some(_), Some(id), false) if id.parse::<u32>().is_ok() => return Ok(Self::One(ConfigOwner::Broker(id.to_owned()))),
+            (Some(_), Some(id), false) if id.parse::<u32>().is_ok() => return Ok(Self::One(ConfigEntity::Broker(id.to_owned()))),
             (Some(_), Some(id), false) => {
                 format!("The entity name for brokers must be a valid integer broker id, but it is: {id}")
             }
         };
-        Err(CommandError::invalid(wrong))
+        Err(CommandError::invalid(error_message))
     }
 }
 
 /// Sets and deletes configuration keys. As in Kafka, nothing changes if any key is invalid.
-fn alter(live: &mut Live, resource: &ConfigOwner, set: &[(String, String)], deleted: &[String]) -> Result<String, CommandError> {
+fn alter(live: &mut Live, resource: &ConfigEntity, set: &[(String, String)], deleted: &[String]) -> Result<String, CommandError> {
     if set.is_empty() && deleted.is_empty() {
         return Err(CommandError::invalid("specify at least one key to set or delete"));
     }
@@ -194,7 +194,7 @@ fn alter(live: &mut Live, resource: &ConfigOwner, set: &[(String, String)], dele
     if set.iter().any(|(key, _)| deleted.contains(key)) {
         return Err(CommandError::invalid("Error due to duplicate config keys: the same key cannot be both set and deleted"));
     }
-    if let ConfigOwner::Topic(_) = resource {
+    if let ConfigEntity::Topic(_) = resource {
         check_topic(set)?;
     } else {
         check_whitespace(set)?;
@@ -206,7 +206,7 @@ fn alter(live: &mut Live, resource: &ConfigOwner, set: &[(String, String)], dele
     if !set.is_empty() {
         let pairs: String = set.iter().map(|(key, value)| format!(" {key}={value}")).collect();
         admin::request(live, &format!("set {resource}{pairs}"), &resource.subject(), ErrorCode::InvalidConfig)
-            .map_err(|error| explained(error, resource, set))?;
+            .map_err(|error| explain_rejection(error, resource, set))?;
     }
     if !deleted.is_empty() {
         let keys: String = deleted.iter().map(|key| format!(" {key}")).collect();
@@ -214,7 +214,7 @@ fn alter(live: &mut Live, resource: &ConfigOwner, set: &[(String, String)], dele
             .map_err(|error| missing_broker(error, resource, "incrementalAlterConfigs"))?;
     }
     let updated = match resource {
-        ConfigOwner::Cluster => "default config for brokers in the cluster".to_owned(),
+        ConfigEntity::Cluster => "default config for brokers in the cluster".to_owned(),
         _ => format!("config for {resource}"),
     };
     Ok(format!("{}Completed updating {updated}.", notes_without_effect(resource.owner(), set)))
@@ -239,33 +239,34 @@ fn check_dynamic<'k>(keys: impl Iterator<Item = &'k String>) -> Result<(), Comma
 }
 
 fn describe_all(live: &mut Live, entities: &Entities, all: bool) -> Result<String, CommandError> {
-    let resources: Vec<ConfigOwner> = match entities {
+    let resources: Vec<ConfigEntity> = match entities {
         Entities::One(resource) => vec![resource.clone()],
-        Entities::AllTopics => admin::topics(live)?.into_iter().map(|topic| ConfigOwner::Topic(topic.name)).collect(),
+        Entities::AllTopics => admin::topics(live)?.into_iter().map(|topic| ConfigEntity::Topic(topic.name)).collect(),
         Entities::AllBrokers => {
             // Skip fenced brokers, because a request to a fenced broker would block until that broker returns.
             let brokers = live.servers().filter_map(|(process, _)| match process {
-                ProcessId::Broker(broker) if live.is_unfenced(broker) => Some(ConfigOwner::Broker(broker.0.to_string())),
+                ProcessId::Broker(broker) if live.is_unfenced(broker) => Some(ConfigEntity::Broker(broker.0.to_string())),
                 _ => None,
             });
             // Kafka's tool prints the cluster-wide broker defaults last.
-            brokers.chain([ConfigOwner::Cluster]).collect()
+            brokers.chain([ConfigEntity::Cluster]).collect()
         }
     };
     resources.iter().map(|resource| describe(live, resource, all)).collect()
 }
 
 /// Formats the configuration keys that were set on a resource, or every key if `all` is true.
-fn describe(live: &mut Live, resource: &ConfigOwner, all: bool) -> Result<String, CommandError> {
+fn describe(live: &mut Live, resource: &ConfigEntity, all: bool) -> Result<String, CommandError> {
     resource.check_name()?;
     let mut configs = admin::configs(live, resource).map_err(|error| missing_broker(error, resource, "describeConfigs"))?;
-    configs.sort_by(|one, other| one.key.cmp(&other.key));
+    configs.sort_by(|a, b| a.key.cmp(&b.key));
     let kind = if all { "All" } else { "Dynamic" };
     let mut text = match resource {
-        ConfigOwner::Cluster => "Default configs for brokers in the cluster are:\n".to_owned(),
+        ConfigEntity::Cluster => "Default configs for brokers in the cluster are:\n".to_owned(),
         _ => format!("{kind} configs for {resource} are:\n"),
     };
-    for DescribedConfig { key, value, source } in configs.iter().filter(|config| all || config.source == resource.own_source()) {
+    for DescribedConfig { key, value, source } in configs.iter().filter(|config| all || config.source == resource.dynamic_source())
+    {
         // By default, Kafka has no selector class and reads from the leader. `LeaderSelector` is only the name that scenarios use
         // for this default.
         let is_null = value.is_empty() || (key == "replica.selector.class" && value == "LeaderSelector");
@@ -273,10 +274,15 @@ fn describe(live: &mut Live, resource: &ConfigOwner, all: bool) -> Result<String
             text += &format!("  {key}=null sensitive=false synonyms={{}}\n");
             continue;
         }
-        text += &format!("  {key}={value} sensitive=false synonyms={{{}:{key}={value}}}\n", source_word(*source));
+        text += &format!("  {key}={value} sensitive=false synonyms={{{}:{key}={value}}}\n", source_name(*source));
     }
-    if all && *resource != ConfigOwner::Cluster {
-        let hidden = resource.owner().known().iter().filter(|known| configs.iter().all(|config| config.key != **known)).count();
+    if all && *resource != ConfigEntity::Cluster {
+        let hidden = resource
+            .owner()
+            .ignored_keys()
+            .iter()
+            .filter(|candidate| configs.iter().all(|config| config.key != **candidate))
+            .count();
         text += &format!("note: {hidden} other Kafka keys are not shown because they have no effect in the simulator\n");
     }
     Ok(text)
@@ -286,8 +292,9 @@ fn describe(live: &mut Live, resource: &ConfigOwner, all: bool) -> Result<String
 pub(super) fn check_topic(set: &[(String, String)]) -> Result<(), CommandError> {
     check_whitespace(set)?;
     if set.iter().any(|(key, value)| key == "remote.storage.enable" && value.eq_ignore_ascii_case("true")) {
-        let wrong = "Tiered Storage functionality is disabled in the broker. Topic cannot be configured with remote log storage.";
-        return Err(CommandError::new(ErrorCode::InvalidConfig, wrong));
+        let error_message =
+            "Tiered Storage functionality is disabled in the broker. Topic cannot be configured with remote log storage.";
+        return Err(CommandError::new(ErrorCode::InvalidConfig, error_message));
     }
     Ok(())
 }
@@ -302,57 +309,58 @@ fn check_whitespace(set: &[(String, String)]) -> Result<(), CommandError> {
 }
 
 /// Rejects configuration keys that cannot be deleted.
-fn check_deleted(resource: &ConfigOwner, deleted: &[String]) -> Result<(), CommandError> {
+fn check_deleted(resource: &ConfigEntity, deleted: &[String]) -> Result<(), CommandError> {
     let owner = resource.owner();
     for key in deleted {
         match owner.lookup(key) {
             Lookup::Unknown(_) => {
-                let wrong = format!("unknown {} configuration key `{key}`", owner.word());
-                return Err(CommandError::new(ErrorCode::InvalidConfig, wrong));
+                let error_message = format!("unknown {} configuration key `{key}`", owner.as_str());
+                return Err(CommandError::new(ErrorCode::InvalidConfig, error_message));
             }
-            Lookup::Modelled(_) if owner == Owner::Broker => return Err(read_at_startup(key)),
+            Lookup::Modelled(_) if owner == Owner::Broker => return Err(static_key_error(key)),
             Lookup::Modelled(_) | Lookup::TopicDefault(_) | Lookup::Known => {}
         }
     }
     Ok(())
 }
 
-fn read_at_startup(key: &str) -> CommandError {
-    let here = if is_dynamic_broker_key(key) { " in the simulator (Kafka allows this change)" } else { "" };
-    CommandError::invalid(format!("`{key}` is read at startup and cannot be changed on a running broker{here}"))
+fn static_key_error(key: &str) -> CommandError {
+    let qualifier = if is_dynamic_broker_key(key) { " in the simulator (Kafka allows this change)" } else { "" };
+    CommandError::invalid(format!("`{key}` is read at startup and cannot be changed on a running broker{qualifier}"))
 }
 
 /// Converts a timeout for an unavailable broker into Kafka's error message. Kafka's tool waits for such a broker until the request
 /// times out.
-fn missing_broker(error: CommandError, resource: &ConfigOwner, call: &str) -> CommandError {
+fn missing_broker(error: CommandError, resource: &ConfigEntity, call: &str) -> CommandError {
     // A request for one broker's configuration must go to that broker, not to any live broker.
-    if error.is(ErrorCode::RequestTimedOut) && matches!(resource, ConfigOwner::Broker(_)) {
-        let wrong = format!("Timed out waiting for a node assignment. Call: {call} ({resource} does not exist, or is down)");
-        return CommandError::new(ErrorCode::RequestTimedOut, wrong);
+    if error.is(ErrorCode::RequestTimedOut) && matches!(resource, ConfigEntity::Broker(_)) {
+        let error_message =
+            format!("Timed out waiting for a node assignment. Call: {call} ({resource} does not exist, or is down)");
+        return CommandError::new(ErrorCode::RequestTimedOut, error_message);
     }
     error
 }
 
 /// Replaces an error's message with the reason why the first invalid configuration entry was rejected. The original message is kept
 /// if the reason cannot be determined from the entry alone.
-fn explained(error: CommandError, resource: &ConfigOwner, set: &[(String, String)]) -> CommandError {
+fn explain_rejection(error: CommandError, resource: &ConfigEntity, set: &[(String, String)]) -> CommandError {
     let error = missing_broker(error, resource, "incrementalAlterConfigs");
     let owner = resource.owner();
     if error.is(ErrorCode::InvalidRequest) && owner == Owner::Broker {
         let key = set.iter().find(|(key, _)| matches!(owner.lookup(key), Lookup::Modelled(_)));
-        return key.map_or(error, |(key, _)| read_at_startup(key));
+        return key.map_or(error, |(key, _)| static_key_error(key));
     }
     if !error.is(ErrorCode::InvalidConfig) {
         return error;
     }
     // The controller uses `min.insync.replicas` to determine the eligible leader replicas (KIP-966), so the value must not depend
     // on which broker is the leader.
-    if matches!(resource, ConfigOwner::Broker(_)) && set.iter().any(|(key, _)| key == "min.insync.replicas") {
-        let wrong = "Broker-level min.insync.replicas cannot be altered while ELR is enabled.";
-        return CommandError::new(ErrorCode::InvalidConfig, wrong);
+    if matches!(resource, ConfigEntity::Broker(_)) && set.iter().any(|(key, _)| key == "min.insync.replicas") {
+        let error_message = "Broker-level min.insync.replicas cannot be altered while ELR is enabled.";
+        return CommandError::new(ErrorCode::InvalidConfig, error_message);
     }
-    let wrong = set.iter().find_map(|(key, value)| invalid_value(owner, key, value));
-    wrong.map_or(error, |wrong| CommandError::new(ErrorCode::InvalidConfig, wrong))
+    let error_message = set.iter().find_map(|(key, value)| invalid_value(owner, key, value));
+    error_message.map_or(error, |error_message| CommandError::new(ErrorCode::InvalidConfig, error_message))
 }
 
 /// Explains why a value is invalid. Returns `None` if the value is valid or the key is unknown.
@@ -370,12 +378,12 @@ fn invalid_value(owner: Owner, key: &str, value: &str) -> Option<String> {
     match set {
         Err(error @ ConfigError::BadValue { .. }) => Some(error.to_string()),
         Err(ConfigError::UnknownKey(_)) => None,
-        Ok(()) => owner.check_range(key, value).err().map(|why| format!("invalid value `{value}` for `{key}`: {why}")),
+        Ok(()) => owner.check_range(key, value).err().map(|reason| format!("invalid value `{value}` for `{key}`: {reason}")),
     }
 }
 
 /// Returns the name that `kafka-configs.sh --describe` prints for a configuration source.
-fn source_word(source: ConfigSource) -> &'static str {
+fn source_name(source: ConfigSource) -> &'static str {
     match source {
         ConfigSource::Topic => "DYNAMIC_TOPIC_CONFIG",
         ConfigSource::Group => "DYNAMIC_GROUP_CONFIG",
@@ -425,16 +433,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn entities_are_named_by_type_or_by_flag() {
+    fn parses_entities_by_type_or_flag() {
         let entities = |line: &str| {
-            let words = super::super::words::split(line).expect("valid words");
+            let words = super::super::tokenizer::split(line).expect("valid words");
             Entities::read(&Options::read(&words, &TOOL_OPTIONS).expect("valid options")).expect("valid entities")
         };
-        let topic = || Entities::One(ConfigOwner::Topic("t".to_owned()));
+        let topic = || Entities::One(ConfigEntity::Topic("t".to_owned()));
         assert_eq!(entities("--entity-type topics --entity-name t"), topic());
         assert_eq!(entities("--topic t"), topic());
         assert_eq!(entities("--entity-type topics"), Entities::AllTopics);
         assert_eq!(entities("--entity-type brokers"), Entities::AllBrokers);
-        assert_eq!(entities("--entity-type brokers --entity-default"), Entities::One(ConfigOwner::Cluster));
+        assert_eq!(entities("--entity-type brokers --entity-default"), Entities::One(ConfigEntity::Cluster));
     }
 }

@@ -10,15 +10,15 @@ use tribunal::error::ErrorCode;
 use tribunal::event::counted;
 use tribunal::event::{ClientFact, Event, Fact, ReadRecord};
 use tribunal::ids::{Offset, PartitionIndex, ProcessId, TopicPartition};
-use tribunal::live::{Live, ReaderText};
+use tribunal::live::{ConsumerOptions, Live};
 use tribunal::time::Duration;
 
 use super::admin::{self, TopicBounds};
 use super::client_config::{ClientConfig, reject_both};
-use super::cluster::{PromptCluster, remember};
+use super::cluster::{PromptCluster, push_unique};
 use super::commands::{LineAction, usage_error};
 use super::error::CommandError;
-use super::formatter::{Formatter, ReadFrom};
+use super::formatter::{Formatter, RecordSource};
 use super::members;
 use super::options::{AllowedOptions, Options};
 
@@ -28,7 +28,7 @@ const READ_TIMEOUT: Duration = Duration::from_secs(60);
 
 pub(super) const OPTIONS: AllowedOptions = AllowedOptions {
     valued: "group partition offset max-messages isolation-level",
-    bare: "from-beginning",
+    flags: "from-beginning",
     ..AllowedOptions::NONE
 };
 
@@ -62,7 +62,7 @@ pub(super) fn read(options: &mut Options) -> Result<LineAction, CommandError> {
         max_messages: options.number("max-messages")?,
         idle_timeout: None,
         config,
-        formatter: Formatter::Place,
+        formatter: Formatter::Location,
     };
     run(options, request)
 }
@@ -72,7 +72,7 @@ pub(super) const TOOL_OPTIONS: AllowedOptions = AllowedOptions {
         topic group partition offset max-messages timeout-ms isolation-level formatter formatter-config consumer.config \
         command-config key-deserializer value-deserializer",
     repeated: "property formatter-property consumer-property command-property",
-    bare: "from-beginning skip-message-on-error",
+    flags: "from-beginning skip-message-on-error",
     unsupported: "include enable-systest-events",
     ..AllowedOptions::NONE
 };
@@ -81,7 +81,7 @@ pub(super) const TOOL_OPTIONS: AllowedOptions = AllowedOptions {
 const RENAMED: [[&str; 2]; 3] =
     [["property", "formatter-property"], ["consumer-property", "command-property"], ["consumer.config", "command-config"]];
 
-pub(super) fn read_tool(options: &mut Options) -> Result<LineAction, CommandError> {
+pub(super) fn parse_tool(options: &mut Options) -> Result<LineAction, CommandError> {
     let request = tool_request(options)?;
     run(options, request)
 }
@@ -104,8 +104,8 @@ fn tool_request(options: &mut Options) -> Result<ConsumeRequest, CommandError> {
     }
     let group = match (options.get("group"), config.take("group.id")) {
         (Some(group), Some(other)) if group != other => {
-            let wrong = "The group ids provided in different places do not match. Detected group ids";
-            return Err(CommandError::invalid(format!("{wrong}: '{group}', '{other}'")));
+            let error_message = "The group ids provided in different places do not match. Detected group ids";
+            return Err(CommandError::invalid(format!("{error_message}: '{group}', '{other}'")));
         }
         (group, other) => group.map(str::to_owned).or(other),
     };
@@ -114,9 +114,9 @@ fn tool_request(options: &mut Options) -> Result<ConsumeRequest, CommandError> {
     match reset.as_deref() {
         None | Some("earliest") => {}
         Some(reset) if from_beginning => {
-            let wrong =
+            let error_message =
                 format!("Can't simultaneously specify --from-beginning and 'auto.offset.reset={reset}', please remove one option");
-            return Err(CommandError::invalid(wrong));
+            return Err(CommandError::invalid(error_message));
         }
         Some("latest") => {}
         Some(other) => config.set("auto.offset.reset", other),
@@ -133,16 +133,16 @@ fn tool_request(options: &mut Options) -> Result<ConsumeRequest, CommandError> {
         offset: options.get("offset").map(str::to_owned),
         max_messages: max_messages.map(|max| usize::try_from(max).unwrap_or(0)),
         idle_timeout: options.number("timeout-ms")?.map(Duration::from_millis),
-        config: config.checked(options)?,
+        config: config.validated(options)?,
         formatter,
     })
 }
 
 /// Rejects options that cannot be combined, and deserializers that are not supported.
 fn check_combination(options: &Options) -> Result<(), CommandError> {
-    let both = |one: &str, other: &str| options.has(one) && options.has(other);
+    let both = |a: &str, b: &str| options.has(a) && options.has(b);
     let is_text = |class: &str| class.rsplit('.').next() == Some("StringDeserializer");
-    let wrong = if both("from-beginning", "offset") {
+    let error_message = if both("from-beginning", "offset") {
         "Options from-beginning and offset cannot be specified together."
     } else if !["key-deserializer", "value-deserializer"].iter().filter_map(|name| options.get(name)).all(is_text) {
         "only StringDeserializer is supported, because the simulator prints keys and values as text"
@@ -153,14 +153,14 @@ fn check_combination(options: &Options) -> Result<(), CommandError> {
     } else {
         return Ok(());
     };
-    Err(CommandError::invalid(wrong))
+    Err(CommandError::invalid(error_message))
 }
 
 /// Runs a consumer until it reaches the topic's current end offsets or has read `max_messages` records.
 fn consume(cluster: &mut PromptCluster, request: &ConsumeRequest) -> Result<String, CommandError> {
     let topic = &request.topic;
     if let Some(group) = &request.group {
-        remember(&mut cluster.groups, group);
+        push_unique(&mut cluster.groups, group);
         admin::check_group_id(group)?;
     }
     let live = &mut cluster.live;
@@ -177,10 +177,10 @@ fn consume(cluster: &mut PromptCluster, request: &ConsumeRequest) -> Result<Stri
     }
     let consumer = consumer(request, &bounds)?;
     let timestamp_type = request.formatter.timestamp_type(live, topic)?;
-    let invalid = |mistake| CommandError::from_mistake(ErrorCode::InvalidRequest, &mistake);
-    let (id, process) = live.start_reader(&consumer).map_err(invalid)?;
+    let invalid = |error| CommandError::from_scenario_error(ErrorCode::InvalidRequest, &error);
+    let (id, process) = live.start_consumer(&consumer).map_err(invalid)?;
     let max = request.max_messages.unwrap_or(usize::MAX);
-    let mut progress = ReadSoFar::default();
+    let mut progress = ConsumeProgress::default();
     let mut is_complete = live.run_for(READ_TIMEOUT, |event| {
         progress.observe(event, process, &bounds);
         progress.is_finished(&bounds) || progress.records.len() >= max
@@ -196,13 +196,13 @@ fn consume(cluster: &mut PromptCluster, request: &ConsumeRequest) -> Result<Stri
         });
         idle = (!has_more).then_some(timeout);
     }
-    live.stop_reader(&id, process, request.group.is_some()).map_err(invalid)?;
+    live.stop_consumer(&id, process, request.group.is_some()).map_err(invalid)?;
     // The last poll may have returned more records than `--max-messages` allows.
     progress.records.truncate(max);
     let mut text = String::new();
     for (partition, record) in &progress.records {
         let partition = TopicPartition::new(bounds.topic, *partition);
-        let from = ReadFrom { topic, partition, timestamp_type: &timestamp_type };
+        let from = RecordSource { topic, partition, timestamp_type: &timestamp_type };
         text += &request.formatter.format(live, &from, record);
     }
     if !text.is_empty() && !text.ends_with('\n') {
@@ -213,9 +213,9 @@ fn consume(cluster: &mut PromptCluster, request: &ConsumeRequest) -> Result<Stri
     let has_no_reset = request.config.iter().any(|(key, value)| key == "auto.offset.reset" && value == "none");
     match (is_complete, progress.error) {
         (true, _) => Ok(text),
-        (false, Some(ErrorCode::OffsetOutOfRange)) if has_no_reset => Err(undefined_offset(topic).after(&text)),
-        (false, Some(code)) => Err(CommandError::from_code(code, topic).after(&text)),
-        (false, None) => Err(CommandError::new(ErrorCode::RequestTimedOut, progress.missing(&bounds, topic)).after(&text)),
+        (false, Some(ErrorCode::OffsetOutOfRange)) if has_no_reset => Err(undefined_offset(topic).with_output(&text)),
+        (false, Some(code)) => Err(CommandError::from_code(code, topic).with_output(&text)),
+        (false, None) => Err(CommandError::new(ErrorCode::RequestTimedOut, progress.missing(&bounds, topic)).with_output(&text)),
     }
 }
 
@@ -230,7 +230,7 @@ fn end_at_open_transactions(live: &mut Live, topic: &str, bounds: &mut TopicBoun
 }
 
 /// Builds the scenario definition of the consumer for a request.
-pub(super) fn consumer(request: &ConsumeRequest, bounds: &TopicBounds) -> Result<ReaderText, CommandError> {
+pub(super) fn consumer(request: &ConsumeRequest, bounds: &TopicBounds) -> Result<ConsumerOptions, CommandError> {
     if request.from_beginning && request.offset.is_some() {
         return Err(CommandError::invalid("Options from-beginning and offset cannot be specified together."));
     }
@@ -239,8 +239,8 @@ pub(super) fn consumer(request: &ConsumeRequest, bounds: &TopicBounds) -> Result
         (Some("latest"), _) | (None, false) => "\"end\"".to_owned(),
         (Some(offset), _) => {
             let valid = "Valid values are 'earliest', 'latest', or a non-negative long.";
-            let wrong = |_| CommandError::invalid(format!("The provided offset value '{offset}' is incorrect. {valid}"));
-            let offset: u64 = offset.parse().map_err(wrong)?;
+            let error_message = |_| CommandError::invalid(format!("The provided offset value '{offset}' is incorrect. {valid}"));
+            let offset: u64 = offset.parse().map_err(error_message)?;
             if request.partition.is_none() {
                 return Err(CommandError::invalid("--offset requires --partition"));
             }
@@ -276,24 +276,24 @@ pub(super) fn consumer(request: &ConsumeRequest, bounds: &TopicBounds) -> Result
         _ => (!has_group).then_some(start),
     };
     let partitions = bounds.partitions.keys().map(|partition| partition.0).collect();
-    Ok(ReaderText { group: request.group.clone(), topic: request.topic.clone(), partitions, from, config, is_slow })
+    Ok(ConsumerOptions { group: request.group.clone(), topic: request.topic.clone(), partitions, from, config, is_slow })
 }
 
 /// Returns the error for a partition that has no committed offset when `auto.offset.reset` is `none`.
 fn undefined_offset(topic: &str) -> CommandError {
-    let wrong = format!("Undefined offset with no reset policy for partitions of {topic} (auto.offset.reset=none)");
-    CommandError::new(ErrorCode::OffsetOutOfRange, wrong)
+    let error_message = format!("Undefined offset with no reset policy for partitions of {topic} (auto.offset.reset=none)");
+    CommandError::new(ErrorCode::OffsetOutOfRange, error_message)
 }
 
 /// A consumer's positions and the records that it has read so far.
 #[derive(Debug, Default)]
-struct ReadSoFar {
+struct ConsumeProgress {
     positions: BTreeMap<PartitionIndex, Offset>,
     records: Vec<(PartitionIndex, ReadRecord)>,
     error: Option<ErrorCode>,
 }
 
-impl ReadSoFar {
+impl ConsumeProgress {
     fn observe(&mut self, event: &Event, consumer: ProcessId, bounds: &TopicBounds) {
         let Fact::Client(fact) = &event.fact else { return };
         if event.process != consumer {
@@ -338,7 +338,7 @@ impl ReadSoFar {
 }
 
 fn summary(request: &ConsumeRequest, count: usize, id: &str) -> String {
-    if request.formatter != Formatter::Place {
+    if request.formatter != Formatter::Location {
         return format!("Processed a total of {count} messages\n");
     }
     let hint = match (count, request.from_beginning, &request.group) {
@@ -359,13 +359,13 @@ mod tests {
     use super::*;
 
     fn request(line: &str) -> Result<(ConsumeRequest, usize), CommandError> {
-        let words = super::super::words::split(&format!("--topic t {line}"))?;
+        let words = super::super::tokenizer::split(&format!("--topic t {line}"))?;
         let mut options = Options::read(&words, &TOOL_OPTIONS)?;
         Ok((tool_request(&mut options)?, options.notes.len()))
     }
 
     #[test]
-    fn properties_of_the_console_consumer_set_its_configuration() {
+    fn console_consumer_properties_set_config() {
         let (read, notes) = request("--consumer-property fetch.min.bytes=9").expect("valid options");
         let config = vec![("fetch.min.bytes".to_owned(), "9".to_owned())];
         assert_eq!((read.config, notes), (config, 1), "a note says that the option is deprecated");

@@ -23,7 +23,7 @@ use crate::dump::{self, RecordFormat};
 pub(super) const TOOL_OPTIONS: AllowedOptions = AllowedOptions {
     valued: "files",
     optional: "offsets-decoder transaction-log-decoder cluster-metadata-decoder",
-    bare: "print-data-log deep-iteration",
+    flags: "print-data-log deep-iteration",
     ignored: "max-message-size max-bytes",
     unsupported: "\
         index-sanity-check verify-index-only value-decoder-class key-decoder-class skip-record-metadata \
@@ -35,13 +35,13 @@ pub(super) const TOOL_OPTIONS: AllowedOptions = AllowedOptions {
 const WITH_RECORDS: [&str; 5] =
     ["print-data-log", "deep-iteration", "offsets-decoder", "transaction-log-decoder", "cluster-metadata-decoder"];
 
-pub(super) fn read_tool(options: &mut Options) -> Result<LineAction, CommandError> {
+pub(super) fn parse_tool(options: &mut Options) -> Result<LineAction, CommandError> {
     let files: Vec<String> = split_list(options.required("files")?).into_iter().map(str::to_owned).collect();
     let has_records = WITH_RECORDS.iter().any(|option| options.has(option));
     LineAction::run(move |cluster| {
         let mut text = String::new();
         for file in &files {
-            text += &dump_file(&mut cluster.live, file, has_records).map_err(|error| error.after(&text))?;
+            text += &dump_file(&mut cluster.live, file, has_records).map_err(|error| error.with_output(&text))?;
         }
         Ok(text)
     })
@@ -60,21 +60,21 @@ fn dump_file(live: &mut Live, file: &str, has_records: bool) -> Result<String, C
     let base = base
         .ok_or_else(|| CommandError::invalid(format!("`{name}` is not a log segment; the simulator can dump only .log files")))?;
     let servers: BTreeMap<String, ProcessId> = live.servers().map(|(process, _)| (process.to_string(), process)).collect();
-    let named = before.last().and_then(|name| servers.get(*name)).copied();
+    let named_server = before.last().and_then(|name| servers.get(*name)).copied();
     let (partition, leader) = if log == TopicPartition::METADATA.to_string() {
         (TopicPartition::METADATA, live.controller())
     } else {
         let found = admin::topics(live)?.into_iter().find_map(|topic| {
             let index: u32 = log.strip_prefix(topic.name.as_str())?.strip_prefix('-')?.parse().ok()?;
-            let known = topic.partitions.iter().find(|known| known.partition.0 == index)?;
-            Some((TopicPartition::new(topic.id, known.partition), known.leader.map(ProcessId::Broker)))
+            let partition_info = topic.partitions.iter().find(|partition_info| partition_info.partition.0 == index)?;
+            Some((TopicPartition::new(topic.id, partition_info.partition), partition_info.leader.map(ProcessId::Broker)))
         });
         found.ok_or_else(missing)?
     };
-    let server = named.or(leader).ok_or_else(missing)?;
+    let server = named_server.or(leader).ok_or_else(missing)?;
     let dumped = dump_log(partition, live.disk(server)).ok_or_else(missing)?;
     let segment = dumped.segments.iter().find(|segment| segment.base == base).ok_or_else(missing)?;
-    let format = RecordFormat::of(partition, live.names());
+    let format = RecordFormat::for_partition(partition, live.names());
     let batches = segment.batches.iter().map(|batch| {
         // Report every batch as durable, because Kafka's tool cannot know which data a power failure would lose.
         let batch = BatchDump { is_durable: true, ..batch.clone() };

@@ -26,24 +26,24 @@ impl CommandError {
 
     /// Creates an error for a partially failed command whose output describes the failure.
     pub(super) fn partial(output: impl Into<String>) -> Self {
-        Self::invalid("").after(&output.into())
+        Self::invalid("").with_output(&output.into())
     }
 
     /// Creates an error for a part of the command that the scenario parser rejected.
-    pub(super) fn from_mistake(code: ErrorCode, mistake: &ScenarioError) -> Self {
-        let help = mistake.help.as_ref().map(|help| format!(" ({help})")).unwrap_or_default();
-        Self::new(code, format!("{}{help}", mistake.message))
+    pub(super) fn from_scenario_error(code: ErrorCode, error: &ScenarioError) -> Self {
+        let help = error.help.as_ref().map(|help| format!(" ({help})")).unwrap_or_default();
+        Self::new(code, format!("{}{help}", error.message))
     }
 
     /// Prepends `output` to the error's output.
-    pub(super) fn after(mut self, output: &str) -> Self {
+    pub(super) fn with_output(mut self, output: &str) -> Self {
         self.output.insert_str(0, output);
         self
     }
 
     /// Prefixes the error's message with a description of the operation that failed.
-    pub(super) fn explained(self, failed: &str) -> Self {
-        Self { message: format!("{failed}: {}", self.message), ..self }
+    pub(super) fn with_context(self, context: &str) -> Self {
+        Self { message: format!("{context}: {}", self.message), ..self }
     }
 
     pub(super) fn message(&self) -> &str {

@@ -1,4 +1,4 @@
-//! The fault commands: `crash`, `power-off`, `restart`, `pause`, `resume`, `cut`, `loss`, `delay`, `answer`, `skew`, `drift` and
+//! The fault commands: `crash`, `power-off`, `restart`, `pause`, `resume`, `cut`, `loss`, `delay`, `response_fault`, `skew`, `drift` and
 //! `heal`.
 //!
 //! Each command is translated into a scenario fault, which targets processes (`b1`) or roles (`leader(orders-0)`).
@@ -8,9 +8,9 @@ use std::fmt;
 
 use tribunal::error::ErrorCode;
 use tribunal::ids::{BrokerId, ProcessId};
-use tribunal::live::{Live, Struck};
+use tribunal::live::{InjectionResult, Live};
 use tribunal::scenario::fault_kinds::{Ending, FaultKind};
-use tribunal::scenario::{AnswerSpec, Document, Literal};
+use tribunal::scenario::{Document, Literal, ResponseFault};
 use tribunal::time::Duration;
 
 use super::cluster::PromptCluster;
@@ -51,7 +51,7 @@ impl Side {
 
     /// Returns whether `names` includes every target on this side.
     fn is_within(&self, names: &[String]) -> bool {
-        let has_all = |own: &[String]| own.iter().all(|name| names.contains(name));
+        let has_all = |members: &[String]| members.iter().all(|name| names.contains(name));
         has_all(&self.targets) || has_all(&self.processes)
     }
 }
@@ -69,24 +69,24 @@ pub(super) fn process_fault(kind: &'static str, options: &Options) -> Result<Lin
         let (live, names) = (&mut cluster.live, targets.join(", "));
         let is_restart = kind == "restart";
         // Do not add a fault to the session if it would have no effect.
-        let fault = Document::of(kind, list(&targets));
+        let fault = Document::from_entry(kind, list(&targets));
         let matched = live.targets_of(fault.clone()).unwrap_or_default().concat();
-        if are_all(live, &matched, is_restart) {
+        if all_in_state(live, &matched, is_restart) {
             return Ok(format!("{names}: already {}", if is_restart { "up" } else { "down" }));
         }
-        let struck = start(live, fault, None)?;
+        let injected = start(live, fault, None)?;
         if is_restart {
-            restart_after_shutdown(live, &struck)?;
+            restart_after_shutdown(live, &injected)?;
         }
         let is_client = |processes: &[ProcessId]| processes.iter().all(|process| matches!(process, ProcessId::Client(_)));
         // Skip any role that matched no process. The fault still fires if another target matched.
-        let hit = targets.iter().zip(&struck.matched).filter(|(_, processes)| !processes.is_empty());
-        let (clients, servers): (Vec<_>, Vec<_>) = hit.partition(|(_, processes)| is_client(processes));
+        let affected = targets.iter().zip(&injected.matched).filter(|(_, processes)| !processes.is_empty());
+        let (clients, servers): (Vec<_>, Vec<_>) = affected.partition(|(_, processes)| is_client(processes));
         // Clients store no files, so the output for a client does not mention its data.
         let (server_result, client_result) = match kind {
             "crash" => ("down (killed; files are intact)", "down (killed)"),
             "power-off" => ("down (power failure; unsynced data is lost)", "down (power failure)"),
-            _ if serves_again(live, &struck) => ("restarted and in service", "restarted"),
+            _ if wait_until_serving(live, &injected) => ("restarted and in service", "restarted"),
             _ => ("restarted; log recovery is in progress", "restarted"),
         };
         let mut text = String::new();
@@ -115,9 +115,9 @@ pub(super) fn stop_servers(options: &Options) -> Result<LineAction, CommandError
     let targets = targets("stop", options)?;
     LineAction::run(move |cluster| {
         let (live, names) = (&mut cluster.live, targets.join(", "));
-        let fault = Document::of("shutdown", list(&targets));
+        let fault = Document::from_entry("shutdown", list(&targets));
         let mut matched = live.targets_of(fault.clone()).unwrap_or_default();
-        if are_all(live, &matched.concat(), false) {
+        if all_in_state(live, &matched.concat(), false) {
             return Ok(format!("{names}: already down"));
         }
         // A broker needs the controller's permission to shut down, so the dedicated controllers stop last, after the combined
@@ -129,15 +129,15 @@ pub(super) fn stop_servers(options: &Options) -> Result<LineAction, CommandError
         }
         if stages.len() > 1 {
             for stage in stages.values() {
-                start(live, Document::of("shutdown", list(&names_of(live, stage))), None)?;
+                start(live, Document::from_entry("shutdown", list(&names_of(live, stage))), None)?;
                 wait_for_shutdown(live, stage)?;
             }
         } else {
             matched = start(live, fault, None)?.matched;
             wait_for_shutdown(live, &matched.concat())?;
         }
-        let named = targets.iter().zip(&matched).map(|(target, processes)| with_processes(live, target, processes));
-        Ok(format!("{}  {}: down (controlled shutdown complete)", live.now(), named.collect::<Vec<_>>().join(", ")))
+        let labels = targets.iter().zip(&matched).map(|(target, processes)| with_processes(live, target, processes));
+        Ok(format!("{}  {}: down (controlled shutdown complete)", live.now(), labels.collect::<Vec<_>>().join(", ")))
     })
 }
 
@@ -152,17 +152,17 @@ fn wait_for_shutdown(live: &mut Live, processes: &[ProcessId]) -> Result<(), Com
 
 /// Restarts the targets that a `restart` skipped because they were still shutting down. Otherwise, those targets would terminate
 /// after the restart and stay down.
-fn restart_after_shutdown(live: &mut Live, struck: &Struck) -> Result<(), CommandError> {
-    let stopping = shutting_down(live, &struck.matched.concat());
+fn restart_after_shutdown(live: &mut Live, injected: &InjectionResult) -> Result<(), CommandError> {
+    let stopping = shutting_down(live, &injected.matched.concat());
     if !stopping.is_empty() {
         wait_for_shutdown(live, &stopping)?;
-        start(live, Document::of("restart", list(&names_of(live, &stopping))), None)?;
+        start(live, Document::from_entry("restart", list(&names_of(live, &stopping))), None)?;
     }
     Ok(())
 }
 
 /// Returns whether there are processes and all of them are up, or all of them are down. A process that is shutting down is neither.
-fn are_all(live: &Live, processes: &[ProcessId], up: bool) -> bool {
+fn all_in_state(live: &Live, processes: &[ProcessId], up: bool) -> bool {
     let mut states = live.world().processes().filter(|(process, _)| processes.contains(process));
     !processes.is_empty() && states.all(|(process, is_up)| is_up == up && !live.world().is_shutting_down(process))
 }
@@ -177,9 +177,9 @@ fn names_of(live: &Live, processes: &[ProcessId]) -> Vec<String> {
 
 pub(super) fn pause(options: &mut Options) -> Result<LineAction, CommandError> {
     let targets = targets("pause", options)?;
-    let (fault, description) = (Document::of("pause", list(&targets)), format!("pause {}", targets.join(", ")));
+    let (fault, description) = (Document::from_entry("pause", list(&targets)), format!("pause {}", targets.join(", ")));
     let sides = vec![Side { targets, processes: Vec::new() }];
-    lasting(fault, sides, description)
+    start_open_ended(fault, sides, description)
 }
 
 pub(super) fn resume(options: &mut Options) -> Result<LineAction, CommandError> {
@@ -189,51 +189,52 @@ pub(super) fn resume(options: &mut Options) -> Result<LineAction, CommandError> 
     })
 }
 
-pub(super) const CUT_OPTIONS: AllowedOptions = AllowedOptions { bare: "one-way", valued: "flap-every", ..AllowedOptions::NONE };
+pub(super) const CUT_OPTIONS: AllowedOptions = AllowedOptions { flags: "one-way", valued: "flap-every", ..AllowedOptions::NONE };
 
-pub(super) fn cut(options: &mut Options) -> Result<LineAction, CommandError> {
+pub(super) fn partition_link(options: &mut Options) -> Result<LineAction, CommandError> {
     let [a, b] = options.words()[..] else { return Err(usage_error("cut")) };
     let (a, b) = (server_names(a), server_names(b));
     let (one_way, every) = (options.has("one-way"), options.get("flap-every"));
     let arrow = if one_way { "->" } else { "|" };
-    let often = every.map_or_else(String::new, |every| format!(", on and off every {every}"));
-    let fault = Document::of("cut", vec![side(&a), side(&b)]).with_some("one-way", one_way.then_some(true));
+    let interval_text = every.map_or_else(String::new, |every| format!(", on and off every {every}"));
+    let fault = Document::from_entry("cut", vec![side(&a), side(&b)]).with_some("one-way", one_way.then_some(true));
     let fault = fault.with_some("flap-every", every.map(in_one_unit));
-    let description = format!("cut {a} {arrow} {b}{often}");
-    lasting(fault, vec![Side::new(&a), Side::new(&b)], description)
+    let description = format!("cut {a} {arrow} {b}{interval_text}");
+    start_open_ended(fault, vec![Side::new(&a), Side::new(&b)], description)
 }
 
 pub(super) fn loss(options: &mut Options) -> Result<LineAction, CommandError> {
     let [from, to, percent] = options.words()[..] else { return Err(usage_error("loss")) };
     let (from, to, percent) = (server_names(from), server_names(to), percent.trim_end_matches('%'));
     // TOML also accepts `inf` and `1e9`, which are not valid percentages in a scenario.
-    let is_decimal = percent.chars().all(|letter| letter.is_ascii_digit() || letter == '.');
+    let is_decimal = percent.chars().all(|ch| ch.is_ascii_digit() || ch == '.');
     let Some(number) = Literal::parse(percent, "loss").ok().filter(|_| is_decimal) else {
         return Err(CommandError::invalid(format!("invalid percentage `{percent}`: expected a value such as 10%")));
     };
-    let fault = Document::of("loss", link(&from, &to).with("percent", number));
+    let fault = Document::from_entry("loss", link(&from, &to).with("percent", number));
     let description = format!("loss {from} -> {to} {percent}%");
-    lasting(fault, vec![Side::new(&from), Side::new(&to)], description)
+    start_open_ended(fault, vec![Side::new(&from), Side::new(&to)], description)
 }
 
 pub(super) fn delay(options: &mut Options) -> Result<LineAction, CommandError> {
-    let (from, to, by, most) = match options.words()[..] {
+    let (from, to, by, max) = match options.words()[..] {
         [from, to, by] => (from, to, by, None),
-        [from, to, by, most] => (from, to, by, Some(most)),
+        [from, to, by, max] => (from, to, by, Some(max)),
         _ => return Err(usage_error("delay")),
     };
     let (from, to) = (server_names(from), server_names(to));
-    let fault = Document::of("delay", link(&from, &to).with("by", in_one_unit(by)).with_some("up-to", most.map(in_one_unit)));
-    let description = format!("delay {from} -> {to} {by}{}", most.map_or_else(String::new, |most| format!(" to {most}")));
-    lasting(fault, vec![Side::new(&from), Side::new(&to)], description)
+    let fault =
+        Document::from_entry("delay", link(&from, &to).with("by", in_one_unit(by)).with_some("up-to", max.map(in_one_unit)));
+    let description = format!("delay {from} -> {to} {by}{}", max.map_or_else(String::new, |max| format!(" to {max}")));
+    start_open_ended(fault, vec![Side::new(&from), Side::new(&to)], description)
 }
 
-pub(super) fn answer(options: &mut Options) -> Result<LineAction, CommandError> {
+pub(super) fn response_fault(options: &mut Options) -> Result<LineAction, CommandError> {
     let [text] = options.words()[..] else { return Err(usage_error("response")) };
-    let spec = AnswerSpec::read(text).map_err(CommandError::invalid)?;
-    let (fault, description) = (Document::of("response", text), format!("response {text}"));
+    let spec = ResponseFault::read(text).map_err(CommandError::invalid)?;
+    let (fault, description) = (Document::from_entry("response", text), format!("response {text}"));
     if spec.times.is_none() {
-        return lasting(fault, Vec::new(), description);
+        return start_open_ended(fault, Vec::new(), description);
     }
     LineAction::run(move |cluster| {
         start(&mut cluster.live, fault, None)?;
@@ -244,10 +245,10 @@ pub(super) fn answer(options: &mut Options) -> Result<LineAction, CommandError> 
 pub(super) fn skew(options: &mut Options) -> Result<LineAction, CommandError> {
     let [process, by] = options.words()[..] else { return Err(usage_error("skew")) };
     let (process, by) = (server_names(process), by.to_owned());
-    let fault = Document::of("clock-jump", Document::of("process", &process).with("by", in_one_unit(&by)));
+    let fault = Document::from_entry("clock-jump", Document::from_entry("process", &process).with("by", in_one_unit(&by)));
     LineAction::run(move |cluster| {
-        let struck = start(&mut cluster.live, fault, None)?;
-        let matched: Vec<ProcessId> = struck.matched.concat();
+        let injected = start(&mut cluster.live, fault, None)?;
+        let matched: Vec<ProcessId> = injected.matched.concat();
         let process = in_brackets(&cluster.live, &process, &matched);
         Ok(format!("{}  the wall clock of {process} jumps by {by}", cluster.live.now()))
     })
@@ -259,9 +260,9 @@ pub(super) fn drift(options: &mut Options) -> Result<LineAction, CommandError> {
     let ppm: i64 = ppm.parse().map_err(|_| {
         CommandError::invalid(format!("invalid drift rate `{ppm}`: expected an integer in ppm, such as 20000 for 2%"))
     })?;
-    let fault = Document::of("clock-drift", Document::of("process", &process).with("ppm", ppm));
+    let fault = Document::from_entry("clock-drift", Document::from_entry("process", &process).with("ppm", ppm));
     let description = format!("drift {process} {ppm} ppm");
-    lasting(fault, vec![Side::new(&process)], description)
+    start_open_ended(fault, vec![Side::new(&process)], description)
 }
 
 pub(super) fn heal(options: &mut Options) -> Result<LineAction, CommandError> {
@@ -295,7 +296,7 @@ pub(super) fn server_names(text: &str) -> String {
 }
 
 /// Starts a fault that stays active until a command ends it. The cluster assigns a number that identifies the fault.
-fn lasting(fault: Document, sides: Vec<Side>, description: String) -> Result<LineAction, CommandError> {
+fn start_open_ended(fault: Document, sides: Vec<Side>, description: String) -> Result<LineAction, CommandError> {
     let ending = FaultKind::from_document(&fault).expect("the command is in the table of faults").ending;
     let active = ActiveFault { number: 0, sides, description, ended_by: ending.verb() };
     LineAction::run(move |cluster| {
@@ -304,8 +305,8 @@ fn lasting(fault: Document, sides: Vec<Side>, description: String) -> Result<Lin
         if ending == Ending::Resume && targets.all(|name| live.is_named_up(name) == Some(false)) {
             return Err(CommandError::invalid("cannot pause a process that is down"));
         }
-        let struck = start(live, fault, ending.key())?;
-        let active = active.struck(live, &struck);
+        let injected = start(live, fault, ending.key())?;
+        let active = active.mark_injected(live, &injected);
         let text = format!("{}  {active}, until `{}`", live.now(), active.ended_by);
         cluster.faults.push(active);
         Ok(text)
@@ -314,9 +315,9 @@ fn lasting(fault: Document, sides: Vec<Side>, description: String) -> Result<Lin
 
 impl ActiveFault {
     /// Stores the details that are known once the fault has fired: its number and the processes that its roles matched.
-    fn struck(mut self, live: &Live, struck: &Struck) -> Self {
-        self.number = struck.number;
-        let mut matched = struck.matched.iter();
+    fn mark_injected(mut self, live: &Live, injected: &InjectionResult) -> Self {
+        self.number = injected.number;
+        let mut matched = injected.matched.iter();
         for side in &mut self.sides {
             for (target, processes) in side.targets.iter().zip(matched.by_ref()) {
                 side.processes.extend(processes.iter().map(|process| live.name_of(*process)));
@@ -330,8 +331,8 @@ impl ActiveFault {
 /// Waits until the restarted brokers are back in service, so that a script can continue with the next broker. This wait applies
 /// only if the cluster serves external clients. Without external clients, no time passes between commands, and waiting would hide
 /// the events during the restart.
-fn serves_again(live: &mut Live, struck: &Struck) -> bool {
-    let brokers = struck.matched.iter().flatten().filter_map(|process| match process {
+fn wait_until_serving(live: &mut Live, injected: &InjectionResult) -> bool {
+    let brokers = injected.matched.iter().flatten().filter_map(|process| match process {
         ProcessId::Broker(broker) => Some(*broker),
         _ => None,
     });
@@ -357,9 +358,9 @@ fn in_brackets(live: &Live, target: &str, processes: &[ProcessId]) -> String {
 }
 
 /// Starts a fault. `duration_key` is the scenario key for the fault's duration, if the fault has a duration.
-fn start(live: &mut Live, fault: Document, duration_key: Option<&'static str>) -> Result<Struck, CommandError> {
+fn start(live: &mut Live, fault: Document, duration_key: Option<&'static str>) -> Result<InjectionResult, CommandError> {
     let started =
-        live.inject(fault, duration_key).map_err(|mistake| CommandError::from_mistake(ErrorCode::InvalidRequest, &mistake))?;
+        live.inject(fault, duration_key).map_err(|error| CommandError::from_scenario_error(ErrorCode::InvalidRequest, &error))?;
     // A role can match no process, for example when a partition has no leader.
     if started.was_missed {
         return Err(CommandError::invalid("the fault's target matches no process, so nothing happened"));
@@ -387,7 +388,7 @@ fn end(cluster: &mut PromptCluster, is_selected: impl Fn(&ActiveFault) -> bool) 
 }
 
 fn link(from: &str, to: &str) -> Document {
-    Document::of("from", side(from)).with("to", side(to))
+    Document::from_entry("from", side(from)).with("to", side(to))
 }
 
 /// Returns one side of a link, such as `b1` or `b1,b2`. A role is not split, because it can contain a comma.

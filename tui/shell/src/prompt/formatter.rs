@@ -9,7 +9,7 @@ use tribunal::record::Record;
 
 use super::admin;
 use super::client_config::{Properties, properties_file};
-use super::configs::ConfigOwner;
+use super::configs::ConfigEntity;
 use super::error::CommandError;
 use super::options::Options;
 
@@ -17,7 +17,7 @@ use super::options::Options;
 pub(super) enum Formatter {
     /// The shell's own format, such as `orders-0 @3  key: value`.
     #[default]
-    Place,
+    Location,
     /// Kafka's `DefaultMessageFormatter`.
     Default(DefaultFormat),
     /// Kafka's `NoOpMessageFormatter`.
@@ -96,21 +96,21 @@ impl Formatter {
         if !matches!(self, Self::Default(format) if format.parts.contains(&PrintedPart::Timestamp)) {
             return Ok(String::new());
         }
-        let configs = admin::configs(live, &ConfigOwner::Topic(topic.to_owned()))?;
+        let configs = admin::configs(live, &ConfigEntity::Topic(topic.to_owned()))?;
         let config = configs.into_iter().find(|config| config.key == "message.timestamp.type");
         Ok(config.map_or_else(|| "CreateTime".to_owned(), |config| config.value))
     }
 
     /// Formats a record from the data that the broker sent, because the consumer's event contains only part of the value.
-    pub(super) fn format(&self, live: &mut Live, read: &ReadFrom<'_>, record: &ReadRecord) -> String {
-        let ReadFrom { topic, partition, timestamp_type } = *read;
+    pub(super) fn format(&self, live: &mut Live, source: &RecordSource<'_>, record: &ReadRecord) -> String {
+        let RecordSource { topic, partition, timestamp_type } = *source;
         let Some(fetched) = live.fetched(partition, record.offset).cloned() else {
-            return with_place(live, topic, partition, record.offset);
+            return with_location(live, topic, partition, record.offset);
         };
         let text = |bytes: &[u8]| printable(&String::from_utf8_lossy(bytes));
         let (key, value) = (fetched.key.as_deref().map(text), fetched.value.as_deref().map(text));
         let format = match self {
-            Self::Place => return with_place(live, topic, partition, record.offset),
+            Self::Location => return with_location(live, topic, partition, record.offset),
             Self::NoOp => return String::new(),
             Self::Offsets => return committed_offset(live, &fetched).unwrap_or_default(),
             Self::Default(format) => format,
@@ -136,7 +136,7 @@ impl Formatter {
 }
 
 /// The partition from which a record was read.
-pub(super) struct ReadFrom<'t> {
+pub(super) struct RecordSource<'t> {
     pub(super) topic: &'t str,
     pub(super) partition: TopicPartition,
     /// See [`Formatter::timestamp_type`].
@@ -144,7 +144,7 @@ pub(super) struct ReadFrom<'t> {
 }
 
 /// Formats a record as a line with its partition, offset, key and value.
-pub(super) fn with_place(live: &Live, topic: &str, partition: TopicPartition, offset: tribunal::ids::Offset) -> String {
+pub(super) fn with_location(live: &Live, topic: &str, partition: TopicPartition, offset: tribunal::ids::Offset) -> String {
     let text = |bytes: &[u8]| printable(&String::from_utf8_lossy(bytes));
     let content = live.fetched(partition, offset).map(|record| {
         let key = record.key.as_deref().map(|key| format!("{}: ", text(key))).unwrap_or_default();
@@ -155,8 +155,8 @@ pub(super) fn with_place(live: &Live, topic: &str, partition: TopicPartition, of
 
 /// Escapes all control characters except tabs, so that a record cannot send commands to the terminal.
 fn printable(text: &str) -> String {
-    let is_plain = |letter: char| !letter.is_control() || letter == '\t';
-    text.chars().map(|letter| if is_plain(letter) { letter.to_string() } else { letter.escape_default().to_string() }).collect()
+    let is_plain = |ch: char| !ch.is_control() || ch == '\t';
+    text.chars().map(|ch| if is_plain(ch) { ch.to_string() } else { ch.escape_default().to_string() }).collect()
 }
 
 /// Formats a committed offset or its tombstone as JSON. Returns `None` for any other kind of record in `__consumer_offsets`.
@@ -187,9 +187,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn properties_choose_the_parts_that_are_printed() {
+    fn properties_select_printed_fields() {
         let parts = |line: &str| {
-            let words = super::super::words::split(line).expect("valid words");
+            let words = super::super::tokenizer::split(line).expect("valid words");
             let mut options = Options::read(&words, &super::super::consume::TOOL_OPTIONS).expect("valid options");
             match Formatter::read(&mut options).expect("valid properties") {
                 Formatter::Default(format) => format.parts,

@@ -18,7 +18,7 @@ use super::options::{AllowedOptions, Options, split_list};
 
 pub(super) const OPTIONS: AllowedOptions = AllowedOptions {
     valued: "topic to-offset shift-by to-datetime by-duration",
-    bare: "to-earliest to-latest to-current dry-run execute",
+    flags: "to-earliest to-latest to-current dry-run execute",
     ..AllowedOptions::NONE
 };
 
@@ -114,7 +114,7 @@ impl ResetTarget {
 
 impl Reset {
     /// Reads the options of `kafka-consumer-groups.sh --reset-offsets`.
-    pub(super) fn read_tool(options: &Options, group: String) -> Result<Self, CommandError> {
+    pub(super) fn parse_tool(options: &Options, group: String) -> Result<Self, CommandError> {
         let mode = match (options.has("execute"), options.has("dry-run")) {
             (true, true) => return Err(CommandError::invalid("--reset-offsets accepts only one of --dry-run and --execute")),
             (true, false) => ResetMode::Execute,
@@ -135,27 +135,28 @@ impl Reset {
 /// Parses a timestamp such as `2026-01-01T00:00:01.500`. The timestamp may end with `Z` or with an offset such as `+02:00`, and it
 /// defaults to UTC. The time of day, the seconds and the fractional seconds are optional.
 fn datetime(text: &str) -> Result<Timestamp, CommandError> {
-    let wrong =
+    let error_message =
         || CommandError::invalid(format!("invalid timestamp `{text}`: expected a value such as 2026-01-01T00:00:01.500 (UTC)"));
-    let read = text.parse::<Datetime>().map_err(|_| wrong())?;
-    let date = read.date.ok_or_else(wrong)?;
+    let read = text.parse::<Datetime>().map_err(|_| error_message())?;
+    let date = read.date.ok_or_else(error_message)?;
     let time = read.time.unwrap_or(Time { hour: 0, minute: 0, second: None, nanosecond: None });
     let time = Time { second: Some(time.second.unwrap_or(0)), ..time };
     let in_utc = Datetime { date: Some(date), time: Some(time), offset: Some(ZoneOffset::Z) }.to_string();
-    let since_1970 = humantime::parse_rfc3339(&in_utc).ok().and_then(|at| at.duration_since(UNIX_EPOCH).ok()).ok_or_else(wrong)?;
+    let since_1970 =
+        humantime::parse_rfc3339(&in_utc).ok().and_then(|at| at.duration_since(UNIX_EPOCH).ok()).ok_or_else(error_message)?;
     let offset_minutes = match read.offset {
         Some(ZoneOffset::Custom { minutes }) => i64::from(minutes),
         Some(ZoneOffset::Z) | None => 0,
     };
-    let ms = i64::try_from(since_1970.as_millis()).map_err(|_| wrong())?;
+    let ms = i64::try_from(since_1970.as_millis()).map_err(|_| error_message())?;
     Ok(Timestamp(ms - offset_minutes * 60_000))
 }
 
 /// Rejects a timestamp without milliseconds, as Kafka's tool does.
 fn check_tool_datetime(text: &str) -> Result<(), CommandError> {
     let Some((_, time)) = text.split_once('T') else {
-        let wrong = "Error parsing timestamp. It does not contain a 'T' according to ISO8601 format";
-        return Err(CommandError::invalid(format!("{wrong}: `{text}`")));
+        let error_message = "Error parsing timestamp. It does not contain a 'T' according to ISO8601 format";
+        return Err(CommandError::invalid(format!("{error_message}: `{text}`")));
     };
     if time.contains('.') {
         return Ok(());
@@ -227,7 +228,7 @@ fn new_offsets(
     }
     bounds.partitions.retain(|partition, _| partitions.is_empty() || partitions.contains(&partition.0));
     let committed = admin::committed(live, group)?;
-    let now = live.wall();
+    let now = live.wall_time();
     let at_time = match to {
         ResetTarget::Time(at) => admin::offsets_for_time(live, topic, *at)?,
         ResetTarget::Before(duration) => admin::offsets_for_time(live, topic, now.minus(*duration))?,
@@ -312,6 +313,6 @@ pub(super) fn delete(live: &mut Live, group: &str, topics: &[TopicPartitions]) -
     }
     match last_error {
         None => Ok(format!("Request succeeded for deleting offsets from group {group}.\n\n{table}")),
-        Some(error) => Err(error.after(&table)),
+        Some(error) => Err(error.with_output(&table)),
     }
 }

@@ -19,13 +19,13 @@ use super::error::CommandError;
 use super::group_offsets::{self, Reset, TopicPartitions};
 use super::options::{AllowedOptions, Options, split_list};
 
-pub(super) const OPTIONS: AllowedOptions = AllowedOptions { bare: "members", optional: "state", ..AllowedOptions::NONE };
+pub(super) const OPTIONS: AllowedOptions = AllowedOptions { flags: "members", optional: "state", ..AllowedOptions::NONE };
 
 pub(super) fn read(options: &mut Options) -> Result<LineAction, CommandError> {
     match options.words()[..] {
         ["list"] => {
             options.accept_only("groups list", &["state"])?;
-            let filter = ListedGroups { states: word_list(options, "state"), types: None };
+            let filter = ListOptions { states: value_list(options, "state"), types: None };
             LineAction::run(move |cluster| list(&mut cluster.live, &filter))
         }
         ["describe", group] => {
@@ -56,7 +56,7 @@ pub(super) const TOOL_OPTIONS: AllowedOptions = AllowedOptions {
     valued: "to-offset shift-by to-datetime by-duration command-config",
     repeated: "group topic",
     optional: "state type",
-    bare: "\
+    flags: "\
         list describe delete reset-offsets delete-offsets members offsets verbose execute dry-run to-earliest to-latest \
         to-current all-groups all-topics",
     ignored: "timeout",
@@ -84,11 +84,11 @@ const AVAILABLE_WITH: [(&str, &[&str]); 5] = [
 const RESET_OPTIONS: &str =
     "execute dry-run all-topics to-earliest to-latest to-current to-offset shift-by to-datetime by-duration";
 
-pub(super) fn read_tool(options: &mut Options) -> Result<LineAction, CommandError> {
+pub(super) fn parse_tool(options: &mut Options) -> Result<LineAction, CommandError> {
     let action = tool_action(options, &["list", "describe", "delete", "reset-offsets", "delete-offsets"])?;
     if let Some((option, _)) = AVAILABLE_WITH.iter().find(|(option, actions)| options.has(option) && !actions.contains(&action)) {
-        let wrong = format!("Option(s) [{option}] are unavailable given other options on the command line");
-        return Err(CommandError::invalid(wrong));
+        let error_message = format!("Option(s) [{option}] are unavailable given other options on the command line");
+        return Err(CommandError::invalid(error_message));
     }
     reject_misplaced(options, action, &VALID_WITH)?;
     if action != "reset-offsets" {
@@ -97,7 +97,7 @@ pub(super) fn read_tool(options: &mut Options) -> Result<LineAction, CommandErro
     options.reject_with("all-groups", &["group"])?;
     match action {
         "list" => {
-            let filter = ListedGroups { states: word_list(options, "state"), types: word_list(options, "type") };
+            let filter = ListOptions { states: value_list(options, "state"), types: value_list(options, "type") };
             LineAction::run(move |cluster| list(&mut cluster.live, &filter))
         }
         "describe" => {
@@ -107,16 +107,16 @@ pub(super) fn read_tool(options: &mut Options) -> Result<LineAction, CommandErro
         "delete" if options.has("topic") => {
             // Older Kafka releases deleted only the offsets of the topic given with `--topic`. Without this error, the command
             // would delete the whole group.
-            let wrong = "The consumer does not support topic-specific offset deletion from a consumer group: use --delete-offsets \
+            let error_message = "The consumer does not support topic-specific offset deletion from a consumer group: use --delete-offsets \
              --group GROUP --topic TOPIC instead";
-            Err(CommandError::invalid(wrong))
+            Err(CommandError::invalid(error_message))
         }
         "delete" => {
             let groups = GroupFilter::read(options, action)?;
             LineAction::run(move |cluster| delete(&mut cluster.live, &groups))
         }
         "reset-offsets" => {
-            let reset = Reset::read_tool(options, one_group(options)?)?;
+            let reset = Reset::parse_tool(options, one_group(options)?)?;
             LineAction::run(move |cluster| group_offsets::reset(&mut cluster.live, &reset))
         }
         _ => {
@@ -142,7 +142,7 @@ fn one_group(options: &Options) -> Result<String, CommandError> {
 }
 
 /// Returns an option's value as a list. If the option has no value, the list is empty.
-fn word_list(options: &Options, name: &str) -> Option<Vec<String>> {
+fn value_list(options: &Options, name: &str) -> Option<Vec<String>> {
     options.get(name).map(|list| split_list(list).into_iter().map(str::to_owned).collect())
 }
 
@@ -174,7 +174,7 @@ impl GroupFilter {
 
 /// The optional columns and filters of `list`. Each field that is `Some` adds a column to the output. A non-empty list also limits
 /// the output to the groups that match one of its values.
-struct ListedGroups {
+struct ListOptions {
     states: Option<Vec<String>>,
     types: Option<Vec<String>>,
 }
@@ -182,9 +182,9 @@ struct ListedGroups {
 const STATES: [&str; 7] = ["CompletingRebalance", "Assigning", "PreparingRebalance", "Stable", "Reconciling", "Empty", "Dead"];
 const TYPES: [&str; 2] = ["Consumer", "Classic"];
 
-fn list(live: &mut Live, filter: &ListedGroups) -> Result<String, CommandError> {
-    let states = filter.states.as_deref().map(|words| known_words(words, "state", &STATES)).transpose()?;
-    let types = filter.types.as_deref().map(|words| known_words(words, "type", &TYPES)).transpose()?;
+fn list(live: &mut Live, filter: &ListOptions) -> Result<String, CommandError> {
+    let states = filter.states.as_deref().map(|words| canonical_values(words, "state", &STATES)).transpose()?;
+    let types = filter.types.as_deref().map(|words| canonical_values(words, "type", &TYPES)).transpose()?;
     let mut groups = list_groups(live)?;
     let has = |words: &Option<Vec<&str>>, word: &str| words.as_ref().is_none_or(|words| words.is_empty() || words.contains(&word));
     groups.retain(|_, (kind, state)| has(&types, &format!("{kind:?}")) && has(&states, &format!("{state:?}")));
@@ -201,11 +201,11 @@ fn list(live: &mut Live, filter: &ListedGroups) -> Result<String, CommandError> 
 }
 
 /// Returns the values in Kafka's capitalization, or an error if any value is unknown.
-fn known_words(words: &[String], what: &str, known: &[&'static str]) -> Result<Vec<&'static str>, CommandError> {
-    let find = |word: &String| known.iter().copied().find(|known| known.eq_ignore_ascii_case(word));
+fn canonical_values(words: &[String], noun: &str, allowed: &[&'static str]) -> Result<Vec<&'static str>, CommandError> {
+    let find = |word: &String| allowed.iter().copied().find(|allowed| allowed.eq_ignore_ascii_case(word));
     words.iter().map(find).collect::<Option<_>>().ok_or_else(|| {
-        let (list, valid) = (words.join(","), known.join(", "));
-        CommandError::invalid(format!("Invalid {what} list '{list}'. Valid {what}s are: {valid}"))
+        let (list, valid) = (words.join(","), allowed.join(", "));
+        CommandError::invalid(format!("Invalid {noun} list '{list}'. Valid {noun}s are: {valid}"))
     })
 }
 
@@ -254,7 +254,7 @@ impl GroupColumns {
 fn describe(live: &mut Live, groups: &GroupFilter, view: GroupColumns) -> Result<String, CommandError> {
     let mut texts = Vec::new();
     for group in groups.find(live)? {
-        texts.push(describe_group(live, &group, view).map_err(|error| error.after(&texts.join("\n")))?);
+        texts.push(describe_group(live, &group, view).map_err(|error| error.with_output(&texts.join("\n")))?);
     }
     Ok(texts.join("\n"))
 }
@@ -262,7 +262,7 @@ fn describe(live: &mut Live, groups: &GroupFilter, view: GroupColumns) -> Result
 fn describe_group(live: &mut Live, group: &str, view: GroupColumns) -> Result<String, CommandError> {
     let (coordinator, mut described) = admin::group(live, group)?;
     // Hide the client's extra assignment data, which is stored under a name that no real topic can have.
-    described.members.iter_mut().for_each(|member| member.assignment.retain(|named| !named.topic.starts_with('\0')));
+    described.members.iter_mut().for_each(|member| member.assignment.retain(|assigned| !assigned.topic.starts_with('\0')));
     // A coordinator reports a nonexistent group as dead.
     if described.state == GroupState::Dead {
         return Err(CommandError::from_code(ErrorCode::GroupIdNotFound, group));
@@ -308,8 +308,8 @@ fn member_width<'m>(members: impl Iterator<Item = &'m MemberId>) -> usize {
 /// Formats an assignment, such as `bills:1,orders:0,2`. An empty assignment is printed as `-`.
 fn assignment_text(assignment: &[NamedPartition]) -> String {
     let mut topics: BTreeMap<&str, Vec<String>> = BTreeMap::new();
-    for named in assignment {
-        topics.entry(&named.topic).or_default().push(named.partition.to_string());
+    for assigned in assignment {
+        topics.entry(&assigned.topic).or_default().push(assigned.partition.to_string());
     }
     let topics: Vec<_> = topics.iter().map(|(topic, partitions)| format!("{topic}:{}", partitions.join(","))).collect();
     if topics.is_empty() { "-".to_owned() } else { one_line(topics.join(",")).into_owned() }
@@ -320,7 +320,7 @@ fn offsets(live: &mut Live, group: &str, described: &DescribedGroup, with_epochs
     let committed = admin::committed(live, group)?;
     let mut owners: BTreeMap<(String, PartitionIndex), &DescribedMember> = BTreeMap::new();
     for member in &described.members {
-        owners.extend(member.assignment.iter().map(|named| ((named.topic.clone(), named.partition), member)));
+        owners.extend(member.assignment.iter().map(|assigned| ((assigned.topic.clone(), assigned.partition), member)));
     }
     // List an assigned partition even if the group has not committed an offset for it yet.
     let keys: BTreeSet<_> = committed.keys().chain(owners.keys()).cloned().collect();
@@ -388,7 +388,7 @@ fn delete(live: &mut Live, groups: &GroupFilter) -> Result<String, CommandError>
             if !deleted.is_empty() {
                 text += &format!("These consumer groups were deleted successfully: {deleted}\n");
             }
-            Err(last.after(&text))
+            Err(last.with_output(&text))
         }
     }
 }
@@ -398,16 +398,16 @@ mod tests {
     use super::*;
 
     fn options(line: &str) -> Options {
-        let words = super::super::words::split(line).expect("valid words");
+        let words = super::super::tokenizer::split(line).expect("valid words");
         Options::read(&words, &TOOL_OPTIONS).expect("valid options")
     }
 
     #[test]
-    fn options_choose_what_is_described() {
+    fn options_select_describe_table() {
         let view = |line: &str| GroupColumns::read(&mut options(line)).expect("one view");
         assert_eq!(view("--describe --all-groups"), GroupColumns::Offsets { with_epochs: false });
         assert_eq!(view("--describe --group g --members --verbose"), GroupColumns::Members { with_assignments: true });
         assert!(GroupColumns::read(&mut options("--describe --group g --members --state")).is_err());
-        assert_eq!(word_list(&options("--list --state"), "state"), Some(Vec::new()));
+        assert_eq!(value_list(&options("--list --state"), "state"), Some(Vec::new()));
     }
 }

@@ -61,9 +61,9 @@ fn long_entry(usage: &Usage) -> String {
 /// remaining lines.
 fn wrapped(text: &str, first_indent: usize, indent: usize) -> String {
     let mut depth = 0_i32;
-    let is_gap = |letter: char| {
-        depth += i32::from(letter == '[') - i32::from(letter == ']');
-        letter == ' ' && depth == 0
+    let is_gap = |ch: char| {
+        depth += i32::from(ch == '[') - i32::from(ch == ']');
+        ch == ' ' && depth == 0
     };
     let mut lines = Vec::new();
     let mut line = " ".repeat(first_indent);
@@ -84,7 +84,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_help_fits_a_terminal() {
+    fn help_fits_terminal_width() {
         let tools: String = COMMANDS.iter().filter(|command| command.is_tool()).map(tool).collect();
         let text = all() + &tools;
         let wide: Vec<&str> = text.lines().filter(|line| line.chars().count() > WIDTH).collect();

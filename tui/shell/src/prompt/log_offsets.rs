@@ -20,25 +20,25 @@ use super::topics::TopicFilter;
 
 pub(super) const TOOL_OPTIONS: AllowedOptions = AllowedOptions {
     valued: "topic partitions topic-partitions time command-config",
-    bare: "exclude-internal-topics",
+    flags: "exclude-internal-topics",
     ..AllowedOptions::NONE
 };
 
-pub(super) fn read_tool(options: &mut Options) -> Result<LineAction, CommandError> {
-    let (spec, filters) = (WantedOffset::read(options.get("time"))?, PartitionFilter::read(options)?);
+pub(super) fn parse_tool(options: &mut Options) -> Result<LineAction, CommandError> {
+    let (spec, filters) = (OffsetQuery::read(options.get("time"))?, PartitionFilter::read(options)?);
     let hide_internal = options.has("exclude-internal-topics");
     LineAction::run(move |cluster| offsets(&mut cluster.live, &filters, spec, hide_internal))
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum WantedOffset {
+enum OffsetQuery {
     Earliest,
     Latest,
     /// The first record at or after this timestamp.
     Time(Timestamp),
 }
 
-impl WantedOffset {
+impl OffsetQuery {
     fn read(time: Option<&str>) -> Result<Self, CommandError> {
         match time {
             None | Some("-1" | "latest") => Ok(Self::Latest),
@@ -48,8 +48,9 @@ impl WantedOffset {
                 Err(CommandError::invalid(format!("Kafka's option --time {time} is not supported by the simulator")))
             }
             Some(time) => time.parse().ok().filter(|ms| *ms >= 0).map(|ms| Self::Time(Timestamp(ms))).ok_or_else(|| {
-                let wrong = format!("Malformed time argument {time}. Please use -1 or latest / -2 or earliest, or ms since 1970");
-                CommandError::invalid(wrong)
+                let error_message =
+                    format!("Malformed time argument {time}. Please use -1 or latest / -2 or earliest, or ms since 1970");
+                CommandError::invalid(error_message)
             }),
         }
     }
@@ -71,17 +72,19 @@ struct PartitionRange {
 impl PartitionRange {
     const ALL: Self = Self { start: 0, end: u32::MAX };
 
-    fn one(partition: u32) -> Self {
+    fn single(partition: u32) -> Self {
         Self { start: partition, end: partition.saturating_add(1) }
     }
 
     /// Parses `3`, `0-2`, `2-` or `-2`. As in Kafka, the end of a range is exclusive.
     fn read(text: &str) -> Result<Self, CommandError> {
-        let wrong = || CommandError::invalid(format!("`{text}` is not a partition number or a partition range such as 0-2"));
-        let number = |text: &str, default: u32| if text.is_empty() { Ok(default) } else { text.parse().map_err(|_| wrong()) };
+        let error_message =
+            || CommandError::invalid(format!("`{text}` is not a partition number or a partition range such as 0-2"));
+        let number =
+            |text: &str, default: u32| if text.is_empty() { Ok(default) } else { text.parse().map_err(|_| error_message()) };
         match text.split_once('-') {
             Some((start, end)) => Ok(Self { start: number(start, 0)?, end: number(end, u32::MAX)? }),
-            None => text.parse().map(Self::one).map_err(|_| wrong()),
+            None => text.parse().map(Self::single).map_err(|_| error_message()),
         }
     }
 }
@@ -108,10 +111,13 @@ impl PartitionFilter {
             }
             (_, _, Some(_)) => Err(CommandError::invalid("--topic-partitions cannot be used with --topic or --partitions")),
             (_, Some(list), None) => {
-                let wrong = "--partitions expects a comma separated list of numeric partition ids, but received";
-                let number = |text: &str| text.parse().map_err(|_| CommandError::invalid(format!("{wrong}: {list}")));
+                let error_message = "--partitions expects a comma separated list of numeric partition ids, but received";
+                let number = |text: &str| text.parse().map_err(|_| CommandError::invalid(format!("{error_message}: {list}")));
                 let numbers = split_list(list).into_iter().map(number).collect::<Result<Vec<_>, _>>()?;
-                Ok(numbers.into_iter().map(|one| Self { topics: topics.clone(), partitions: PartitionRange::one(one) }).collect())
+                Ok(numbers
+                    .into_iter()
+                    .map(|range| Self { topics: topics.clone(), partitions: PartitionRange::single(range) })
+                    .collect())
             }
             (_, None, None) => Ok(vec![Self { topics, partitions: PartitionRange::ALL }]),
         }
@@ -120,7 +126,7 @@ impl PartitionFilter {
 
 /// Prints `topic:partition:offset` for each selected partition. A timestamp lookup omits partitions that have no record at or after
 /// the timestamp.
-fn offsets(live: &mut Live, filters: &[PartitionFilter], spec: WantedOffset, hide_internal: bool) -> Result<String, CommandError> {
+fn offsets(live: &mut Live, filters: &[PartitionFilter], spec: OffsetQuery, hide_internal: bool) -> Result<String, CommandError> {
     let mut text = String::new();
     let mut has_match = false;
     for MetadataTopic { name: topic, partitions, .. } in admin::topics(live)? {
@@ -135,12 +141,12 @@ fn offsets(live: &mut Live, filters: &[PartitionFilter], spec: WantedOffset, hid
     if has_match { Ok(text) } else { Err(CommandError::invalid("Could not match any topic-partitions with the specified filters")) }
 }
 
-fn topic_offsets(live: &mut Live, topic: &str, spec: WantedOffset) -> Result<BTreeMap<PartitionIndex, Offset>, CommandError> {
-    if let WantedOffset::Time(at) = spec {
+fn topic_offsets(live: &mut Live, topic: &str, spec: OffsetQuery) -> Result<BTreeMap<PartitionIndex, Offset>, CommandError> {
+    if let OffsetQuery::Time(at) = spec {
         return admin::offsets_for_time(live, topic, at);
     }
     let partitions = admin::bounds(live, topic)?.partitions.into_iter();
-    Ok(partitions.map(|(partition, log)| (partition, if spec == WantedOffset::Earliest { log.start } else { log.end })).collect())
+    Ok(partitions.map(|(partition, log)| (partition, if spec == OffsetQuery::Earliest { log.start } else { log.end })).collect())
 }
 
 pub(super) const DELETE_OPTIONS: AllowedOptions =
@@ -206,10 +212,10 @@ fn read_deletions(file: &Path) -> Result<Vec<DeletionItem>, CommandError> {
         let offset = item.get("offset").and_then(Value::as_i64).filter(|offset| *offset >= -1)?;
         Some(DeletionItem { topic, partition, before: u64::try_from(offset).ok() })
     };
-    let wrong = |item: &Value| {
+    let error_message = |item: &Value| {
         CommandError::invalid(format!("{name}: {item} must have a topic, a partition and an offset (-1 means the end of the log)"))
     };
-    partitions.iter().map(|item| deletion(item).ok_or_else(|| wrong(item))).collect()
+    partitions.iter().map(|item| deletion(item).ok_or_else(|| error_message(item))).collect()
 }
 
 #[cfg(test)]
@@ -217,9 +223,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn filters_are_for_all_partitions_or_for_some() {
+    fn parses_partition_filters() {
         let filters = |line: &str| {
-            let words = super::super::words::split(line)?;
+            let words = super::super::tokenizer::split(line)?;
             PartitionFilter::read(&Options::read(&words, &TOOL_OPTIONS)?)
         };
         let read = |line: &str| {
@@ -234,10 +240,10 @@ mod tests {
         assert_eq!(read(""), [":0-"]);
         assert_eq!(read("--topic t --partitions 0,3"), ["t:0-1", "t:3-4"]);
         assert_eq!(read("--topic-partitions t:1,u,v:0-2,w:2-,:0"), ["t:1-2", "u:0-", "v:0-2", "w:2-", ":0-1"]);
-        for wrong in ["--topic t --topic-partitions t:1", "--topic-partitions t:x", "--topic t --partitions one"] {
-            assert!(filters(wrong).is_err(), "{wrong}");
+        for invalid in ["--topic t --topic-partitions t:1", "--topic-partitions t:x", "--topic t --partitions one"] {
+            assert!(filters(invalid).is_err(), "{invalid}");
         }
-        assert_eq!(WantedOffset::read(Some("-2")).expect("a valid time"), WantedOffset::Earliest);
-        assert!(WantedOffset::read(Some("soon")).is_err());
+        assert_eq!(OffsetQuery::read(Some("-2")).expect("a valid time"), OffsetQuery::Earliest);
+        assert!(OffsetQuery::read(Some("soon")).is_err());
     }
 }

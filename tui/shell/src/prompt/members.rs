@@ -9,7 +9,7 @@ use std::fmt::{self, Write as _};
 use tribunal::error::ErrorCode;
 use tribunal::event::{ClientFact, Event, Fact, ShareFact};
 use tribunal::ids::ProcessId;
-use tribunal::live::ShareConsumerText;
+use tribunal::live::ShareConsumerOptions;
 use tribunal::time::Duration;
 
 use super::admin;
@@ -18,21 +18,21 @@ use super::commands::{LineAction, usage_error};
 use super::consume::{ConsumeRequest, consumer};
 use super::error::CommandError;
 use super::faults;
-use super::formatter::{self, Formatter, ReadFrom};
+use super::formatter::{self, Formatter, RecordSource};
 use super::options::{AllowedOptions, Options};
 
 /// The time limit for a new member to receive its assignment. The rebalance has to wait for the other members' next heartbeats.
 const JOIN_TIMEOUT: Duration = Duration::from_secs(15);
 /// The time for which background consumers keep running after each command. A newly acknowledged record reaches these consumers
 /// within a few milliseconds.
-const MOMENT: Duration = Duration::from_millis(100);
+const BACKGROUND_RUN_TIME: Duration = Duration::from_millis(100);
 
 pub(super) const OPTIONS: AllowedOptions =
-    AllowedOptions { valued: "group isolation-level share-group fails-on", bare: "from-beginning", ..AllowedOptions::NONE };
+    AllowedOptions { valued: "group isolation-level share-group fails-on", flags: "from-beginning", ..AllowedOptions::NONE };
 
 /// A background consumer.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct StayingConsumer {
+pub(super) struct BackgroundConsumer {
     pub(super) name: String,
     process: ProcessId,
     topic: String,
@@ -41,7 +41,7 @@ pub(super) struct StayingConsumer {
     formatter: Formatter,
 }
 
-impl fmt::Display for StayingConsumer {
+impl fmt::Display for BackgroundConsumer {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "consuming {}", self.topic)?;
         let kind = if self.is_share_consumer { "share group" } else { "group" };
@@ -51,10 +51,10 @@ impl fmt::Display for StayingConsumer {
 
 /// Parses `start consumer [NAME] [TOPIC]`.
 pub(super) fn read_start(options: &mut Options) -> Result<LineAction, CommandError> {
-    let Some(("consumer", words)) = options.words.split_first().map(|(first, rest)| (first.as_str(), rest.to_vec())) else {
+    let Some(("consumer", description)) = options.words.split_first().map(|(first, rest)| (first.as_str(), rest.to_vec())) else {
         return Err(usage_error("start"));
     };
-    if words.len() > 2 {
+    if description.len() > 2 {
         return Err(usage_error("start"));
     }
     let share_group = options.get("share-group").map(str::to_owned);
@@ -72,13 +72,13 @@ pub(super) fn read_start(options: &mut Options) -> Result<LineAction, CommandErr
         ..ConsumeRequest::default()
     };
     LineAction::run(move |cluster| {
-        let (name, topic) = match words.as_slice() {
+        let (name, topic) = match description.as_slice() {
             [name, topic] => (Some(name.clone()), topic.clone()),
             [topic] if cluster.topics.contains(topic) => (None, topic.clone()),
-            words => (words.first().cloned(), only_topic(cluster)?),
+            description => (description.first().cloned(), only_topic(cluster)?),
         };
         let Some(group) = share_group else { return start(cluster, name.as_deref(), &ConsumeRequest { topic, ..request }) };
-        let mut consumer = ShareConsumerText::new(&group, &topic);
+        let mut consumer = ShareConsumerOptions::new(&group, &topic);
         consumer.fails_on = fails_on;
         start_share_consumer(cluster, name.as_deref(), consumer)
     })
@@ -103,7 +103,7 @@ pub(super) fn start(cluster: &mut PromptCluster, name: Option<&str>, request: &C
     }
     if let Some(group) = &request.group {
         admin::check_group_id(group)?;
-        super::cluster::remember(&mut cluster.groups, group);
+        super::cluster::push_unique(&mut cluster.groups, group);
     }
     let mut bounds = admin::bounds(&mut cluster.live, &request.topic)?;
     if let Some(selected) = request.partition {
@@ -113,28 +113,28 @@ pub(super) fn start(cluster: &mut PromptCluster, name: Option<&str>, request: &C
             return Err(CommandError::from_code(ErrorCode::UnknownTopicOrPartition, &partition_name));
         }
     }
-    let reader = consumer(request, &bounds)?;
-    let started = cluster.live.start_member(name, &reader);
-    let (name, process) = started.map_err(|mistake| CommandError::from_mistake(ErrorCode::InvalidRequest, &mistake))?;
+    let consumer_options = consumer(request, &bounds)?;
+    let started = cluster.live.start_member(name, &consumer_options);
+    let (name, process) = started.map_err(|error| CommandError::from_scenario_error(ErrorCode::InvalidRequest, &error))?;
     if request.group.is_some() {
         let is_assigned =
             |event: &Event| event.process == process && matches!(event.fact, Fact::Client(ClientFact::PartitionsAssigned { .. }));
         cluster.live.run_for(JOIN_TIMEOUT, is_assigned);
     }
     let (topic, group, formatter) = (request.topic.clone(), request.group.clone(), request.formatter.clone());
-    Ok(register(cluster, StayingConsumer { name, process, topic, group, is_share_consumer: false, formatter }))
+    Ok(register(cluster, BackgroundConsumer { name, process, topic, group, is_share_consumer: false, formatter }))
 }
 
 /// Starts a share consumer and waits until it can receive the records that are produced from then on.
 fn start_share_consumer(
     cluster: &mut PromptCluster,
     name: Option<&str>,
-    consumer: ShareConsumerText,
+    consumer: ShareConsumerOptions,
 ) -> Result<String, CommandError> {
     admin::check_group_id(&consumer.group)?;
     admin::bounds(&mut cluster.live, &consumer.topic)?;
     let started = cluster.live.start_share_member(name, &consumer);
-    let (name, process) = started.map_err(|mistake| CommandError::from_mistake(ErrorCode::InvalidRequest, &mistake))?;
+    let (name, process) = started.map_err(|error| CommandError::from_scenario_error(ErrorCode::InvalidRequest, &error))?;
     cluster.live.run_for(JOIN_TIMEOUT, |event| match &event.fact {
         Fact::Share(ShareFact::ShareAssignmentDecided { group, assignment }) => {
             **group == consumer.group && assignment.members.iter().any(|(_, partitions)| !partitions.is_empty())
@@ -142,10 +142,13 @@ fn start_share_consumer(
         _ => false,
     });
     let (topic, group) = (consumer.topic, Some(consumer.group));
-    Ok(register(cluster, StayingConsumer { name, process, topic, group, is_share_consumer: true, formatter: Formatter::Place }))
+    Ok(register(
+        cluster,
+        BackgroundConsumer { name, process, topic, group, is_share_consumer: true, formatter: Formatter::Location },
+    ))
 }
 
-fn register(cluster: &mut PromptCluster, member: StayingConsumer) -> String {
+fn register(cluster: &mut PromptCluster, member: BackgroundConsumer) -> String {
     let text = format!("{}  {} started, {member} until `stop {}`", cluster.live.now(), member.name, member.name);
     cluster.consumers.push(member);
     text
@@ -154,59 +157,60 @@ fn register(cluster: &mut PromptCluster, member: StayingConsumer) -> String {
 /// Parses `stop NAME`, which stops a background consumer or a server.
 pub(super) fn read_stop(options: &mut Options) -> Result<LineAction, CommandError> {
     // Also accept `stop consumer c1`, which mirrors `start consumer c1`.
-    let words = options.words.strip_prefix(&["consumer".to_owned()]).unwrap_or(&options.words);
-    if words.iter().any(|name| faults::is_server(name)) {
+    let description = options.words.strip_prefix(&["consumer".to_owned()]).unwrap_or(&options.words);
+    if description.iter().any(|name| faults::is_server(name)) {
         return faults::stop_servers(options);
     }
-    let [name] = words else { return Err(usage_error("stop")) };
+    let [name] = description else { return Err(usage_error("stop")) };
     let name = name.clone();
     LineAction::run(move |cluster| {
         let Some(index) = cluster.consumers.iter().position(|member| member.name == name) else {
             let names: Vec<&str> = cluster.consumers.iter().map(|member| member.name.as_str()).collect();
-            let known = if names.is_empty() {
+            let hint = if names.is_empty() {
                 "no background consumers are running".to_owned()
             } else {
                 format!("the background consumers are {}", names.join(", "))
             };
-            return Err(CommandError::invalid(format!("unknown background consumer `{name}`; {known}")));
+            return Err(CommandError::invalid(format!("unknown background consumer `{name}`; {hint}")));
         };
         let member = cluster.consumers.remove(index);
         if cluster.live.is_named_up(&member.name) == Some(true) {
-            let stopped = cluster.live.stop_reader(&member.name, member.process, member.group.is_some());
-            stopped.map_err(|mistake| CommandError::from_mistake(ErrorCode::InvalidRequest, &mistake))?;
+            let stopped = cluster.live.stop_consumer(&member.name, member.process, member.group.is_some());
+            stopped.map_err(|error| CommandError::from_scenario_error(ErrorCode::InvalidRequest, &error))?;
         }
         Ok(format!("{}  {} stopped", cluster.live.now(), member.name))
     })
 }
 
-/// Runs the background consumers briefly and returns a report of their activity. `news` contains the events that occurred during
+/// Runs the background consumers briefly and returns a report of their activity. `new_events` contains the events that occurred during
 /// the command.
-pub(super) fn follow(cluster: &mut PromptCluster, mut news: Vec<Event>) -> String {
+pub(super) fn run_background(cluster: &mut PromptCluster, mut new_events: Vec<Event>) -> String {
     if cluster.consumers.is_empty() {
         return String::new();
     }
-    cluster.live.wait(MOMENT);
-    news.extend(cluster.live.take_news());
+    cluster.live.wait(BACKGROUND_RUN_TIME);
+    new_events.extend(cluster.live.take_notifications());
     let mut text = String::new();
-    for event in &news {
+    for event in &new_events {
         let Some(member) = cluster.consumers.iter().find(|member| member.process == event.process) else { continue };
         let (name, topic, formatter) = (member.name.clone(), member.topic.clone(), member.formatter.clone());
         match &event.fact {
             Fact::Share(ShareFact::ShareRecordProcessed { partition, offset, delivery_count, .. }) => {
-                let record = formatter::with_place(&cluster.live, &topic, *partition, *offset);
-                let again = if *delivery_count > 1 { format!("  (delivery {delivery_count})") } else { String::new() };
-                writeln!(text, "{name}  {}{again}", record.trim_end_matches('\n')).expect("writing to a `String` cannot fail");
+                let record = formatter::with_location(&cluster.live, &topic, *partition, *offset);
+                let redelivery_note = if *delivery_count > 1 { format!("  (delivery {delivery_count})") } else { String::new() };
+                writeln!(text, "{name}  {}{redelivery_note}", record.trim_end_matches('\n'))
+                    .expect("writing to a `String` cannot fail");
             }
             Fact::Client(ClientFact::PollReturned { poll }) => {
-                let from = ReadFrom { topic: &topic, partition: poll.partition, timestamp_type: "CreateTime" };
+                let from = RecordSource { topic: &topic, partition: poll.partition, timestamp_type: "CreateTime" };
                 for record in &poll.records {
                     write!(text, "{name}  {}", formatter.format(&mut cluster.live, &from, record))
                         .expect("writing to a `String` cannot fail");
                 }
             }
             _ => {
-                let words = event.text(cluster.live.names(), &[]).words;
-                writeln!(text, "{name}  {words} ({})", event.at).expect("writing to a `String` cannot fail");
+                let description = event.text(cluster.live.names(), &[]).words;
+                writeln!(text, "{name}  {description} ({})", event.at).expect("writing to a `String` cannot fail");
             }
         }
     }
@@ -218,43 +222,44 @@ mod tests {
     use crate::prompt::PromptSession;
 
     /// Executes each line in the shell session and returns the output of the last line.
-    fn last(session: &mut PromptSession, lines: &[&str]) -> String {
+    fn last_output(session: &mut PromptSession, lines: &[&str]) -> String {
         lines.iter().map(|line| session.execute(line).text).last().unwrap_or_default()
     }
 
     #[test]
-    fn a_consumer_stays_and_a_second_one_makes_a_rebalance() {
+    fn second_background_consumer_triggers_rebalance() {
         let mut session = PromptSession::new(1);
-        let started = last(&mut session, &["topics create t --partitions 2 --replication-factor 3", "start consumer c1 --group g"]);
+        let started =
+            last_output(&mut session, &["topics create t --partitions 2 --replication-factor 3", "start consumer c1 --group g"]);
         assert!(started.contains("c1 started") && started.contains("c1  is assigned t-0, t-1"), "{started}");
-        assert_eq!(last(&mut session, &["produce t --partition 0 x"]), "t-0 at offset 0\nc1  t-0 @0  x");
-        let joined = last(&mut session, &["consume t --group g &"]);
+        assert_eq!(last_output(&mut session, &["produce t --partition 0 x"]), "t-0 at offset 0\nc1  t-0 @0  x");
+        let joined = last_output(&mut session, &["consume t --group g &"]);
         assert!(joined.contains("c1  revokes t-0, t-1") && joined.contains("c2  is assigned t-1"), "{joined}");
-        let taken = last(&mut session, &["crash c1", "wait 1m"]);
-        assert!(taken.contains("c2  is assigned t-0, t-1"), "{taken}");
-        let status = last(&mut session, &["status"]);
+        let output = last_output(&mut session, &["crash c1", "wait 1m"]);
+        assert!(output.contains("c2  is assigned t-0, t-1"), "{output}");
+        let status = last_output(&mut session, &["status"]);
         assert!(status.contains("c1  down, consuming t in group g") && status.contains("c2  up"), "{status}");
-        assert!(last(&mut session, &["stop c2"]).contains("c2 stopped"));
+        assert!(last_output(&mut session, &["stop c2"]).contains("c2 stopped"));
     }
 
     #[test]
-    fn the_members_of_a_share_group_take_turns_and_a_bad_record_is_archived() {
+    fn share_group_spreads_records_and_archives_bad_one() {
         let mut session = PromptSession::new(1);
         let start = |name| format!("start consumer {name} --share-group g --fails-on bad");
-        let started = last(&mut session, &["topics create t --replication-factor 3", &start("w1"), &start("w2")]);
+        let started = last_output(&mut session, &["topics create t --replication-factor 3", &start("w1"), &start("w2")]);
         assert!(started.contains("w2 started, consuming t in share group g"), "{started}");
-        let taken = ["produce t x", "produce t y"].map(|line| session.execute(line).text).join("\n");
-        assert!(["w1  t-0 @", "w2  t-0 @", "@0  x", "@1  y"].iter().all(|part| taken.contains(part)), "{taken}");
+        let output = ["produce t x", "produce t y"].map(|line| session.execute(line).text).join("\n");
+        assert!(["w1  t-0 @", "w2  t-0 @", "@0  x", "@1  y"].iter().all(|part| output.contains(part)), "{output}");
         let failed = ["produce t bad", "wait 5s"].map(|line| session.execute(line).text).join("\n");
         assert_eq!(failed.matches("fails to process offset 2").count(), 5, "{failed}");
-        assert!(last(&mut session, &["stop w1", "produce t z"]).contains("w2  t-0 @3  z"));
-        assert!(last(&mut session, &["start consumer --group g"]).contains("both a consumer group and a share group"));
+        assert!(last_output(&mut session, &["stop w1", "produce t z"]).contains("w2  t-0 @3  z"));
+        assert!(last_output(&mut session, &["start consumer --group g"]).contains("both a consumer group and a share group"));
     }
 
     #[test]
-    fn a_wrong_start_says_what_is_missing_and_changes_nothing() {
+    fn invalid_start_reports_error_and_changes_nothing() {
         let mut session = PromptSession::new(1);
-        for (line, answer) in [
+        for (line, expected) in [
             ("start consumer", "no topic exists yet"),
             ("start", "usage"),
             ("start consumer --share-group g --from-beginning", "cannot be used with --share-group"),
@@ -264,18 +269,18 @@ mod tests {
             ("kafka-console-consumer.sh --topic t --max-messages 1 &", "--max-messages"),
         ] {
             let reply = session.execute(line);
-            assert!(reply.is_error && reply.text.contains(answer), "{line}: {}", reply.text);
+            assert!(reply.is_error && reply.text.contains(expected), "{line}: {}", reply.text);
         }
-        last(&mut session, &["topics create t", "topics create u"]);
-        assert!(last(&mut session, &["start consumer"]).contains("the topics are t, u"));
-        last(&mut session, &["consume t"]);
-        assert!(last(&mut session, &["start consumer c1 t"]).contains("choose another name, such as `c2`"));
+        last_output(&mut session, &["topics create t", "topics create u"]);
+        assert!(last_output(&mut session, &["start consumer"]).contains("the topics are t, u"));
+        last_output(&mut session, &["consume t"]);
+        assert!(last_output(&mut session, &["start consumer c1 t"]).contains("choose another name, such as `c2`"));
     }
 
     #[test]
-    fn a_command_that_took_long_says_why_and_the_quickstart_needs_no_server() {
+    fn explains_slow_command_and_skips_server_setup() {
         let mut session = PromptSession::new(1);
-        let slow = last(&mut session, &["topics create t --replication-factor 3", "cut b1 b2", "produce t --acks all x"]);
+        let slow = last_output(&mut session, &["topics create t --replication-factor 3", "cut b1 b2", "produce t --acks all x"]);
         assert!(slow.contains(" s: b") && slow.contains("until the ISR shrank to"), "{slow}");
         for line in
             ["bin/kafka-server-start.sh config/server.properties", "KAFKA_CLUSTER_ID=\"$(bin/kafka-storage.sh random-uuid)\""]

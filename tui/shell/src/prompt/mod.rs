@@ -12,7 +12,7 @@
 //!   commands. Each file contains the shell's own command, the equivalent Kafka tool and their shared logic.
 //! * `members` runs background consumers, and `delays` explains why a command was slow.
 //! * `cluster` holds the state that commands operate on, `admin` sends admin requests, and `error` defines the error type.
-//! * `words`, `options`, `client_config` and `times` parse the parts of a line. `record_lines` and `formatter` convert between
+//! * `tokenizer`, `options`, `client_config` and `times` parse the parts of a line. `record_lines` and `formatter` convert between
 //!   records and lines of text.
 //!
 //! Invariant: the same lines with the same seed produce the same replies, and a line that cannot be parsed changes nothing.
@@ -39,10 +39,14 @@ mod record_lines;
 mod save;
 mod session;
 mod times;
+mod tokenizer;
 mod topics;
 mod transactions;
-mod words;
 
 pub use commands::Completer;
-pub use session::{AfterLine, LineReply, PromptSession};
-pub use words::split_words;
+pub use session::{LineReply, NextAction, PromptSession};
+pub use tokenizer::split_words;
+
+// These former names remain available for existing programs.
+#[doc(hidden)]
+pub use self::NextAction as AfterLine;

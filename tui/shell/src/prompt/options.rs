@@ -17,7 +17,7 @@ pub(super) struct AllowedOptions {
     /// Options whose value is optional.
     pub(super) optional: &'static str,
     /// Options that take no value.
-    pub(super) bare: &'static str,
+    pub(super) flags: &'static str,
     /// Options of Kafka's tool that require a value and are accepted but ignored.
     pub(super) ignored: &'static str,
     /// Options of Kafka's tool that the shell rejects as unsupported.
@@ -32,18 +32,18 @@ enum ValueRule {
 }
 
 impl AllowedOptions {
-    pub(super) const NONE: Self = Self { valued: "", repeated: "", optional: "", bare: "", ignored: "", unsupported: "" };
+    pub(super) const NONE: Self = Self { valued: "", repeated: "", optional: "", flags: "", ignored: "", unsupported: "" };
 
     /// Returns the usage string of each option, for `--help`.
     pub(super) fn usages(&self) -> Vec<String> {
         let usages = |names: &str, value: &str| names.split_whitespace().map(|name| format!("--{name}{value}")).collect::<Vec<_>>();
-        let Self { bare, valued, repeated, optional, .. } = self;
-        [usages(bare, ""), usages(valued, " VALUE"), usages(repeated, " VALUE"), usages(optional, " [VALUE]")].concat()
+        let Self { flags, valued, repeated, optional, .. } = self;
+        [usages(flags, ""), usages(valued, " VALUE"), usages(repeated, " VALUE"), usages(optional, " [VALUE]")].concat()
     }
 
     /// Returns the options that have an effect.
     pub(super) fn effective(&self) -> impl Iterator<Item = &'static str> + use<> {
-        [self.bare, self.valued, self.repeated, self.optional].into_iter().flat_map(str::split_whitespace)
+        [self.flags, self.valued, self.repeated, self.optional].into_iter().flat_map(str::split_whitespace)
     }
 
     /// Returns the options that are accepted but ignored.
@@ -55,10 +55,10 @@ impl AllowedOptions {
     fn find(&self, name: &str) -> Result<&'static str, CommandError> {
         let all = || self.effective().chain(self.without_effect()).chain(self.unsupported.split_whitespace());
         // Try an exact match first, because one name can be a prefix of another, as with `--topic` and `--topic-partitions`.
-        if let Some(exact) = all().find(|known| *known == name) {
+        if let Some(exact) = all().find(|candidate| *candidate == name) {
             return Ok(exact);
         }
-        let matches: Vec<_> = all().filter(|known| !name.is_empty() && known.starts_with(name)).collect();
+        let matches: Vec<_> = all().filter(|candidate| !name.is_empty() && candidate.starts_with(name)).collect();
         match matches[..] {
             [only] => Ok(only),
             [] => Err(self.unknown(name)),
@@ -70,7 +70,7 @@ impl AllowedOptions {
         let hint = match nearest(name, self.effective()) {
             // Tutorials for older Kafka releases use these options.
             _ if ["zookeeper", "broker-list"].contains(&name) => "since Kafka 4.0, use --bootstrap-server instead".to_owned(),
-            Some(near) => format!("did you mean --{near}?"),
+            Some(suggestion) => format!("did you mean --{suggestion}?"),
             None if self.effective().next().is_none() => "this command has no options".to_owned(),
             None => format!("the options are {}", dashed(self.effective())),
         };
@@ -78,7 +78,7 @@ impl AllowedOptions {
     }
 
     fn value_rule(&self, name: &str) -> ValueRule {
-        if has_name(self.bare, name) {
+        if has_name(self.flags, name) {
             ValueRule::None
         } else if has_name(self.optional, name) {
             ValueRule::Optional
@@ -97,7 +97,7 @@ pub(super) struct Options {
     pub(super) notes: Vec<String>,
     /// Whether the line ends with `&`.
     pub(super) in_background: bool,
-    given: Vec<(String, String)>,
+    values: Vec<(String, String)>,
 }
 
 impl Options {
@@ -144,10 +144,10 @@ impl Options {
         } else if has_name(allowed.ignored, name) {
             self.notes.push(format!("--{name} has no effect in the simulator"));
         } else if self.has(name) && allowed.value_rule(name) != ValueRule::None && !has_name(allowed.repeated, name) {
-            let wrong = format!("Found multiple arguments for option {name}, but you asked for only one");
-            return Err(CommandError::invalid(wrong));
+            let error_message = format!("Found multiple arguments for option {name}, but you asked for only one");
+            return Err(CommandError::invalid(error_message));
         } else {
-            self.given.push((name.to_owned(), value));
+            self.values.push((name.to_owned(), value));
         }
         Ok(())
     }
@@ -159,17 +159,17 @@ impl Options {
 
     /// Rejects every option that is not in `accepted`. Subcommands use this method because they share one list of options.
     pub(super) fn accept_only(&self, command: &str, accepted: &[&str]) -> Result<(), CommandError> {
-        match self.given.iter().find(|(name, _)| !accepted.contains(&name.as_str())) {
+        match self.values.iter().find(|(name, _)| !accepted.contains(&name.as_str())) {
             Some((name, _)) => Err(CommandError::invalid(format!("`{command}` does not accept --{name}"))),
             None => Ok(()),
         }
     }
 
-    /// Rejects the options in `others` if the option `given` is present.
-    pub(super) fn reject_with(&self, given: &str, others: &[&str]) -> Result<(), CommandError> {
+    /// Rejects the options in `others` if the option `option_name` is present.
+    pub(super) fn reject_with(&self, option_name: &str, others: &[&str]) -> Result<(), CommandError> {
         match others.iter().find(|other| self.has(other)) {
-            Some(other) if self.has(given) => {
-                Err(CommandError::invalid(format!("Option \"[{other}]\" can't be used with option \"[{given}]\"")))
+            Some(other) if self.has(option_name) => {
+                Err(CommandError::invalid(format!("Option \"[{other}]\" can't be used with option \"[{option_name}]\"")))
             }
             _ => Ok(()),
         }
@@ -181,12 +181,12 @@ impl Options {
 
     /// Returns an option's value. If the option is repeated, the last value wins.
     pub(super) fn get(&self, name: &str) -> Option<&str> {
-        self.given.iter().rfind(|(given, _)| given == name).map(|(_, value)| value.as_str())
+        self.values.iter().rfind(|(option_name, _)| option_name == name).map(|(_, value)| value.as_str())
     }
 
     /// Returns all values of an option.
     pub(super) fn all(&self, name: &str) -> impl Iterator<Item = &str> {
-        self.given.iter().filter(move |(given, _)| given == name).map(|(_, value)| value.as_str())
+        self.values.iter().filter(move |(option_name, _)| option_name == name).map(|(_, value)| value.as_str())
     }
 
     pub(super) fn required(&self, name: &str) -> Result<&str, CommandError> {
@@ -198,14 +198,14 @@ impl Options {
         let Some(value) = self.get(name) else { return Ok(None) };
         let digits = value.trim_start_matches('-');
         let is_number = !digits.is_empty() && digits.chars().all(|digit| digit.is_ascii_digit());
-        let why = if is_number { "the value is out of range" } else { "expected an integer" };
-        let wrong = |_| CommandError::invalid(format!("Cannot parse argument '{value}' of option {name}: {why}"));
-        value.parse().map(Some).map_err(wrong)
+        let reason = if is_number { "the value is out of range" } else { "expected an integer" };
+        let error_message = |_| CommandError::invalid(format!("Cannot parse argument '{value}' of option {name}: {reason}"));
+        value.parse().map(Some).map_err(error_message)
     }
 }
 
 fn has_name(names: &str, name: &str) -> bool {
-    names.split_whitespace().any(|known| known == name)
+    names.split_whitespace().any(|candidate| candidate == name)
 }
 
 fn dashed(names: impl Iterator<Item = &'static str>) -> String {
@@ -231,8 +231,8 @@ fn without_brackets(value: &str) -> &str {
 /// Parses one pair whose value can contain commas, such as `cleanup.policy=compact,delete`.
 pub(super) fn one_pair(text: &str) -> Result<(String, String), CommandError> {
     let pair = text.split_once('=').filter(|(key, _)| !key.trim().is_empty());
-    let wrong = || CommandError::invalid(format!("`{text}` is not of the form KEY=VALUE"));
-    pair.map(|(key, value)| (key.trim().to_owned(), value.trim().to_owned())).ok_or_else(wrong)
+    let error_message = || CommandError::invalid(format!("`{text}` is not of the form KEY=VALUE"));
+    pair.map(|(key, value)| (key.trim().to_owned(), value.trim().to_owned())).ok_or_else(error_message)
 }
 
 /// Parses `a=b,c=d`. A list item without `=` is appended to the previous value, as in `cleanup.policy=compact,delete`.
@@ -251,9 +251,9 @@ pub(super) fn loose_pairs(text: &str) -> Result<Vec<(String, String)>, CommandEr
 /// Splits a list at the commas that are outside brackets, and omits empty parts.
 pub(super) fn split_list(text: &str) -> Vec<&str> {
     let mut depth = 0_i32;
-    let is_separator = move |letter: char| {
-        depth += i32::from(letter == '[') - i32::from(letter == ']');
-        letter == ',' && depth <= 0
+    let is_separator = move |ch: char| {
+        depth += i32::from(ch == '[') - i32::from(ch == ']');
+        ch == ',' && depth <= 0
     };
     text.split(is_separator).map(str::trim).filter(|part| !part.is_empty()).collect()
 }
@@ -266,7 +266,7 @@ mod tests {
         valued: "topic",
         repeated: "config",
         optional: "state",
-        bare: "create",
+        flags: "create",
         ignored: "timeout-ms",
         unsupported: "include",
     };
@@ -276,7 +276,7 @@ mod tests {
     }
 
     #[test]
-    fn options_stand_anywhere_and_may_be_written_with_an_equals_sign() {
+    fn accepts_options_anywhere_and_with_equals() {
         let options = read(&["a", "--topic=orders", "--create", "--bootstrap-server", "x:9092", "b"]).expect("valid options");
         assert_eq!((options.get("topic"), options.has("create")), (Some("orders"), true));
         assert_eq!(options.words, ["a", "b"]);
@@ -284,7 +284,7 @@ mod tests {
     }
 
     #[test]
-    fn the_error_for_a_wrong_option_names_the_right_one() {
+    fn unknown_option_error_suggests_name() {
         assert!(read(&["--topik", "x"]).is_err_and(|error| error.to_string().contains("--topic")));
         assert!(read(&["--topic"]).is_err());
         assert!(read(&["--zookeeper", "x"]).is_err_and(|error| error.to_string().contains("not a recognized option")));
@@ -292,13 +292,13 @@ mod tests {
     }
 
     #[test]
-    fn an_option_is_given_once_unless_it_may_be_repeated() {
+    fn rejects_duplicate_unless_repeatable() {
         assert!(read(&["--topic", "a", "--topic", "b"]).is_err_and(|error| error.to_string().contains("multiple arguments")));
         assert_eq!(read(&["--config", "a=1", "--config", "b=2"]).expect("valid options").all("config").count(), 2);
     }
 
     #[test]
-    fn some_options_have_an_optional_value() {
+    fn accepts_optional_values() {
         let state = |words: &[&str]| read(words).expect("valid options").get("state").map(str::to_owned);
         assert_eq!(state(&["--state", "Stable"]).as_deref(), Some("Stable"));
         assert_eq!(state(&["--state", "--create"]).as_deref(), Some(""));

@@ -6,19 +6,23 @@
 use tribunal::config::Owner;
 use tribunal::error::ErrorCode;
 use tribunal::event::counted;
-use tribunal::live::{Live, RecordText, Sent};
+use tribunal::live::{Live, RecordOptions, SendOutcome};
 
 use super::admin;
 use super::client_config::{ClientConfig, Properties, reject_both};
-use super::cluster::{PromptCluster, remember};
+use super::cluster::{PromptCluster, push_unique};
 use super::commands::{LineAction, usage_error};
 use super::error::CommandError;
 use super::options::{AllowedOptions, Options, loose_pairs};
 use super::record_lines::{HeaderFormat, LineFormat, LineProducer, ProducerRecord};
 use super::transactions;
 
-pub(super) const OPTIONS: AllowedOptions =
-    AllowedOptions { valued: "key partition acks transactional-id", repeated: "header", bare: "tombstone", ..AllowedOptions::NONE };
+pub(super) const OPTIONS: AllowedOptions = AllowedOptions {
+    valued: "key partition acks transactional-id",
+    repeated: "header",
+    flags: "tombstone",
+    ..AllowedOptions::NONE
+};
 
 pub(super) fn read(options: &mut Options) -> Result<LineAction, CommandError> {
     let headers = options.all("header").map(loose_pairs).collect::<Result<Vec<_>, _>>()?.concat();
@@ -46,7 +50,7 @@ pub(super) fn read(options: &mut Options) -> Result<LineAction, CommandError> {
     let record = ProducerRecord { topic, key: options.get("key").map(str::to_owned), value, partition, headers };
     LineAction::run(move |cluster| {
         let sent = send(cluster, &record, &config)?;
-        Ok(sent.note.map(|note| note + "\n").unwrap_or_default() + &sent.place)
+        Ok(sent.note.map(|note| note + "\n").unwrap_or_default() + &sent.location)
     })
 }
 
@@ -57,7 +61,7 @@ pub(super) const TOOL_OPTIONS: AllowedOptions = AllowedOptions {
         line-reader",
     repeated: "property reader-property producer-property command-property",
     optional: "compression-codec",
-    bare: "sync",
+    flags: "sync",
     ignored: "socket-buffer-size",
     unsupported: "reader-config",
 };
@@ -81,7 +85,7 @@ const OPTION_KEYS: [(&str, &str, Option<&str>); 10] = [
 const RENAMED: [[&str; 2]; 3] =
     [["reader-property", "property"], ["command-property", "producer-property"], ["command-config", "producer.config"]];
 
-pub(super) fn read_tool(options: &mut Options) -> Result<LineAction, CommandError> {
+pub(super) fn parse_tool(options: &mut Options) -> Result<LineAction, CommandError> {
     line_producer(options).map(LineAction::SendLines)
 }
 
@@ -120,11 +124,11 @@ fn line_producer(options: &mut Options) -> Result<LineProducer, CommandError> {
     if let Some(codec) = options.get("compression-codec") {
         config.set("compression.type", if codec.is_empty() { "gzip" } else { codec });
     }
-    let config = config.checked(options)?;
+    let config = config.validated(options)?;
     if config.iter().any(|(key, _)| key == "transactional.id") {
-        let wrong = "Cannot perform a 'send' before completing a call to initTransactions when transactions are enabled.";
+        let error_message = "Cannot perform a 'send' before completing a call to initTransactions when transactions are enabled.";
         return Err(CommandError::invalid(format!(
-            "{wrong} (use `produce TOPIC --transactional-id ID`, which calls initTransactions)"
+            "{error_message} (use `produce TOPIC --transactional-id ID`, which calls initTransactions)"
         )));
     }
     Ok(LineProducer { topic, format, config, stops_at_error: true })
@@ -133,7 +137,7 @@ fn line_producer(options: &mut Options) -> Result<LineProducer, CommandError> {
 /// A record that was stored.
 pub(super) struct StoredRecord {
     /// The record's location, such as `orders-0 at offset 3`.
-    pub(super) place: String,
+    pub(super) location: String,
     /// A note for the user if sending this record caused the topic to be created automatically.
     pub(super) note: Option<String>,
 }
@@ -146,7 +150,7 @@ pub(super) fn send(
 ) -> Result<StoredRecord, CommandError> {
     let topic = &record.topic;
     // Even if the command fails, its producer keeps running and requests the topic's metadata.
-    remember(&mut cluster.produced, topic);
+    push_unique(&mut cluster.producer_topics, topic);
     admin::check_topic_name(topic)?;
     let is_known = cluster.topics.contains(topic);
     let live = &mut cluster.live;
@@ -162,40 +166,40 @@ pub(super) fn send(
         transactions::begin(cluster, id, topic)?;
     }
     let live = &mut cluster.live;
-    let text = RecordText {
+    let text = RecordOptions {
         key: record.key.clone(),
         value: record.value.clone(),
         partition: record.partition,
         headers: record.headers.clone(),
     };
     let sent = live.send_with(topic, config, &text);
-    let place = match sent.map_err(|mistake| CommandError::from_mistake(ErrorCode::InvalidRequest, &mistake))? {
-        Sent::Acknowledged(at, Some(offset)) => format!("{topic}-{} at offset {offset}", at.partition.0),
-        Sent::Acknowledged(at, None) => {
+    let location = match sent.map_err(|error| CommandError::from_scenario_error(ErrorCode::InvalidRequest, &error))? {
+        SendOutcome::Acknowledged(at, Some(offset)) => format!("{topic}-{} at offset {offset}", at.partition.0),
+        SendOutcome::Acknowledged(at, None) => {
             format!("{topic}-{} at an unknown offset (with acks=0, the broker sends no response)", at.partition.0)
         }
         // The request was sent but no response arrived, so a broker may still have stored the record.
-        Sent::Unknown(code) => {
-            let why = CommandError::from_code(code, topic).summary();
-            return Err(CommandError::new(code, format!("the record may or may not have been stored ({why})")));
+        SendOutcome::Unknown(code) => {
+            let reason = CommandError::from_code(code, topic).summary();
+            return Err(CommandError::new(code, format!("the record may or may not have been stored ({reason})")));
         }
-        Sent::Refused(code @ ErrorCode::RequestTimedOut) => {
-            let wrong = format!(
+        SendOutcome::Refused(code @ ErrorCode::RequestTimedOut) => {
+            let error_message = format!(
                 "the record timed out before it was sent: either {topic} has no reachable leader, or earlier records are \
                  still waiting for in-sync replicas"
             );
-            return Err(CommandError::new(code, wrong));
+            return Err(CommandError::new(code, error_message));
         }
-        Sent::Refused(code) => {
+        SendOutcome::Refused(code) => {
             // The topic may have been created even though the record was rejected.
             let is_new = !exists && admin::topic(live, topic).is_ok();
             let note = if is_new { creation_note(live, topic) + "\n" } else { String::new() };
-            return Err(CommandError::from_code(code, topic).after(&note));
+            return Err(CommandError::from_code(code, topic).with_output(&note));
         }
     };
     let note = (!exists).then(|| creation_note(live, topic));
-    remember(&mut cluster.topics, topic);
-    Ok(StoredRecord { place, note })
+    push_unique(&mut cluster.topics, topic);
+    Ok(StoredRecord { location, note })
 }
 
 /// Returns whether a topic exists. Returns an error if the topic does not exist and its name looks like a partition (`orders-0`),
@@ -222,12 +226,12 @@ mod tests {
     use super::*;
 
     fn producer(line: &str) -> Result<LineProducer, CommandError> {
-        let words = super::super::words::split(&format!("--topic t {line}"))?;
+        let words = super::super::tokenizer::split(&format!("--topic t {line}"))?;
         line_producer(&mut Options::read(&words, &TOOL_OPTIONS)?)
     }
 
     #[test]
-    fn the_properties_of_the_console_producer_set_the_format_of_its_lines() {
+    fn console_producer_properties_set_line_format() {
         let format = |line: &str| producer(line).expect("valid options").format;
         assert_eq!(format(""), LineFormat::default());
         let keyed = LineFormat { key_separator: Some(":".to_owned()), ..LineFormat::default() };
@@ -243,7 +247,7 @@ mod tests {
     }
 
     #[test]
-    fn options_of_the_console_producer_set_keys_of_the_producer() {
+    fn console_producer_options_set_config() {
         let value = |line: &str, key: &str| {
             let config = producer(line).expect("valid options").config;
             config.into_iter().find(|(name, _)| name == key).map(|(_, value)| value)

@@ -205,7 +205,7 @@ mod tests {
     }
 
     #[test]
-    fn a_line_is_split_into_headers_key_and_value() {
+    fn splits_line_into_headers_key_and_value() {
         let record = format().read("t", "a:1,b:2\tk=v=w", 1).expect("all separators are there");
         let header = |key: &str, value: &str| (key.to_owned(), value.to_owned());
         assert_eq!(record.headers, [header("a", "1"), header("b", "2")]);
@@ -213,13 +213,13 @@ mod tests {
     }
 
     #[test]
-    fn the_null_marker_stands_for_null_in_each_part() {
+    fn null_marker_applies_to_every_field() {
         let record = format().read("t", "NIL\tNIL=NIL", 1).expect("all separators are there");
         assert_eq!((record.headers.len(), record.key, record.value), (0, None, None));
     }
 
     #[test]
-    fn a_missing_separator_is_an_error_unless_errors_are_ignored() {
+    fn missing_separator_fails_unless_ignored() {
         let error = |line: &str, number: usize| format().read("t", line, number).expect_err("an invalid line").to_string();
         assert!(error("k=v", 3).contains("No headers delimiter found on line number 3: 'k=v'"));
         assert!(error("a\tk=v", 1).contains("in the header `a`"));

@@ -14,8 +14,8 @@ pub(super) fn save(cluster: &mut PromptCluster, file: &Path) -> Result<String, C
     let name = file.display();
     cluster.paths.check_unused("`save`", file).map_err(|error| CommandError::invalid(error.to_string()))?;
     if let Some(saved) = cluster.live.save_trace(file) {
-        let is_whole = saved.map_err(CommandError::invalid)?;
-        let note = if is_whole {
+        let is_complete = saved.map_err(CommandError::invalid)?;
+        let note = if is_complete {
             ""
         } else {
             "\nnote: only the beginning of the session was saved, because a longer trace would be too large to open"
@@ -27,9 +27,9 @@ pub(super) fn save(cluster: &mut PromptCluster, file: &Path) -> Result<String, C
     }
     // Parse the scenario before writing it, so that the saved file is always valid.
     let scenario = cluster.scenario()?;
-    let wrong = |error: io::Error| CommandError::invalid(format!("cannot write {name}, so the file is unchanged: {error}"));
-    replace(file, &cluster.live.save()).map_err(wrong)?;
-    let outcome = Trial::of(&scenario).keep_trace(false).run(scenario.seed);
+    let error_message = |error: io::Error| CommandError::invalid(format!("cannot write {name}, so the file is unchanged: {error}"));
+    replace(file, &cluster.live.save()).map_err(error_message)?;
+    let outcome = Trial::new(&scenario).keep_trace(false).run(scenario.seed);
     // The file has already been written, so an interrupt during the checks must not be reported as a failure.
     cluster.take_interrupt();
     let saved = format!("Saved the session to {name}. Replay it with `tribunal run {name}` or `tribunal watch {name}`.");

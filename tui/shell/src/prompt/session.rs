@@ -5,15 +5,15 @@
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
-use tribunal::live::{Live, Recorded};
+use tribunal::live::{Live, RecordingExtent};
 use tribunal::scenario::{FaultAction, Scenario};
 
-use super::cluster::{PromptCluster, remember};
-use super::commands::{self, Completer, LineAction, ReadLine, find_tool};
+use super::cluster::{PromptCluster, push_unique};
+use super::commands::{self, Completer, LineAction, ParsedLine, find_tool};
 use super::error::CommandError;
 use super::faults::SERVER_TIME_MAX;
 use super::record_lines::{InputLine, ProducerInput};
-use super::{delays, members, produce, words};
+use super::{delays, members, produce, tokenizer};
 
 /// A session that runs commands against a simulated cluster of three brokers and one controller.
 pub struct PromptSession {
@@ -30,11 +30,11 @@ pub struct LineReply {
     pub text: String,
     /// Whether the line was rejected or any part of its command failed.
     pub is_error: bool,
-    pub next: AfterLine,
+    pub next: NextAction,
 }
 
 /// The action that the caller must take after the shell has executed a line.
-pub enum AfterLine {
+pub enum NextAction {
     Continue,
     /// Open the terminal UI with this scenario, which reproduces the commands that the session has run so far.
     Watch(Box<Scenario>),
@@ -42,8 +42,8 @@ pub enum AfterLine {
 }
 
 impl LineReply {
-    fn of(text: &str) -> Self {
-        Self { text: text.trim_end().to_owned(), is_error: false, next: AfterLine::Continue }
+    fn new(text: &str) -> Self {
+        Self { text: text.trim_end().to_owned(), is_error: false, next: NextAction::Continue }
     }
 }
 
@@ -56,8 +56,8 @@ impl PromptSession {
 
     /// Creates a session for a cluster that is already running.
     #[must_use]
-    pub fn of(live: Live) -> Self {
-        Self { cluster: PromptCluster::of(live), input: None, continued: String::new() }
+    pub fn from_live(live: Live) -> Self {
+        Self { cluster: PromptCluster::from_live(live), input: None, continued: String::new() }
     }
 
     /// Prevents `save` from overwriting the inputs and outputs of the command that runs this session.
@@ -94,13 +94,13 @@ impl PromptSession {
     }
 
     /// Finishes writing the session file (see [`Live::finish_recording`]).
-    pub fn finish_recording(&mut self) -> Option<Result<Recorded, String>> {
+    pub fn finish_recording(&mut self) -> Option<Result<RecordingExtent, String>> {
         self.cluster.live.finish_recording()
     }
 
     /// Returns the reason why the simulation cannot continue.
     #[must_use]
-    pub fn ending(&self) -> String {
+    pub fn stop_reason(&self) -> String {
         let failure = self.cluster.failure();
         if failure.is_empty() {
             "the session has reached the maximum duration or the maximum number of events for a run".to_owned()
@@ -111,36 +111,37 @@ impl PromptSession {
 
     /// Injects a fault immediately. `keys` contains the lines of a scenario's `[[faults]]` table, without `at`. Unless the fault
     /// has `after`, returns after it has fired or, for a `shutdown`, after the processes have stopped.
-    pub fn strike(&mut self, keys: &str) -> LineReply {
+    pub fn inject(&mut self, keys: &str) -> LineReply {
         match self.cluster.live.fault(keys, None) {
-            Ok(struck) if struck.was_missed => {
-                LineReply { is_error: true, ..LineReply::of(&format!("the fault's target matches no process: {keys}")) }
+            Ok(injected) if injected.was_missed => {
+                LineReply { is_error: true, ..LineReply::new(&format!("the fault's target matches no process: {keys}")) }
             }
-            Ok(struck) => {
+            Ok(injected) => {
                 // A shutdown takes time, and a script must not continue with the next server until the shutdown is complete.
                 let faults = self.cluster.live.fault_specs();
-                if faults.get(struck.number).is_some_and(|fault| matches!(fault.action, FaultAction::ShutDown { .. })) {
-                    self.cluster.live.wait_for_end(&struck.matched.concat(), SERVER_TIME_MAX);
+                if faults.get(injected.number).is_some_and(|fault| matches!(fault.action, FaultAction::ShutDown { .. })) {
+                    self.cluster.live.wait_for_end(&injected.matched.concat(), SERVER_TIME_MAX);
                 }
-                LineReply::of("")
+                LineReply::new("")
             }
-            Err(mistake) => LineReply { is_error: true, ..LineReply::of(&mistake.to_string()) },
+            Err(error) => LineReply { is_error: true, ..LineReply::new(&error.to_string()) },
         }
     }
 
     /// Executes one line, which must not include its line terminator.
     pub fn execute(&mut self, line: &str) -> LineReply {
-        let begun = self.cluster.live.now();
+        let started = self.cluster.live.now();
         let reply = self.execute_line(line);
-        let news = self.cluster.live.take_news();
+        let new_events = self.cluster.live.take_notifications();
         let PromptCluster { live, isr, .. } = &mut self.cluster;
-        let delay = delays::reason(live, isr, begun, &news);
+        let delay = delays::reason(live, isr, started, &new_events);
         // Do not add explanations to the output of Kafka's tools, which must match the real tools.
         let delay = if is_wait(line) || find_tool(line).is_some() { String::new() } else { delay };
         // Do not run the background consumers while a producer is reading input, because that would add a delay to every line.
-        let followed = if self.input.is_none() { members::follow(&mut self.cluster, news) } else { String::new() };
+        let background_output =
+            if self.input.is_none() { members::run_background(&mut self.cluster, new_events) } else { String::new() };
         let halts = self.cluster.take_halts();
-        let parts = [halts.as_str(), &reply.text, &delay, &followed].map(str::trim_end);
+        let parts = [halts.as_str(), &reply.text, &delay, &background_output].map(str::trim_end);
         let parts: Vec<&str> = parts.into_iter().filter(|part| !part.is_empty()).collect();
         LineReply { text: parts.join("\n"), ..reply }
     }
@@ -152,13 +153,13 @@ impl PromptSession {
         if let Some(beginning) = line.trim_end().strip_suffix('\\') {
             self.continued += beginning;
             self.continued.push(' ');
-            return LineReply::of("");
+            return LineReply::new("");
         }
         let line = std::mem::take(&mut self.continued) + line;
         let (read, delimiter) = read_with_here_document(&line);
         match read {
-            Ok(None) => LineReply::of(""),
-            Ok(Some(ReadLine { action, notes })) => {
+            Ok(None) => LineReply::new(""),
+            Ok(Some(ParsedLine { action, notes })) => {
                 let notes: String = notes.iter().map(|note| format!("note: {note}\n")).collect();
                 self.run(action, &notes, delimiter)
             }
@@ -173,12 +174,12 @@ impl PromptSession {
     }
 
     /// Rejects a line that is too long or is not valid text. If the line was input for a producer, it is counted as unsent.
-    pub fn reject_line(&mut self, why: &str) -> LineReply {
+    pub fn reject_line(&mut self, reason: &str) -> LineReply {
         if let Some(input) = &mut self.input {
             input.skip_line();
         }
         self.continued.clear();
-        self.fail(&CommandError::invalid(why))
+        self.fail(&CommandError::invalid(reason))
     }
 
     /// Ends a producer's input or discards a continued line. Returns `None` if there is no producer input or continued line.
@@ -214,43 +215,43 @@ impl PromptSession {
 
     /// Clears any interrupt that arrived after the last command finished. Call this method before reading the next line. Any
     /// interrupt after this call applies to the next command, even if that command has not started yet.
-    pub fn forget_interrupt(&self) {
+    pub fn clear_interrupt(&self) {
         self.cluster.take_interrupt();
     }
 
     fn run(&mut self, action: LineAction, notes: &str, delimiter: Option<String>) -> LineReply {
-        let done = match action {
-            LineAction::Quit => return LineReply { next: AfterLine::Quit, ..LineReply::of("") },
-            LineAction::Watch => self.cluster.scenario().map(|scenario| (AfterLine::Watch(Box::new(scenario)), String::new())),
+        let result = match action {
+            LineAction::Quit => return LineReply { next: NextAction::Quit, ..LineReply::new("") },
+            LineAction::Watch => self.cluster.scenario().map(|scenario| (NextAction::Watch(Box::new(scenario)), String::new())),
             LineAction::SendLines(producer) => {
                 let exists = produce::topic_exists(&mut self.cluster.live, &producer.topic);
                 if let Ok(true) = exists {
-                    remember(&mut self.cluster.topics, &producer.topic);
+                    push_unique(&mut self.cluster.topics, &producer.topic);
                 }
                 let exists = self.unless_interrupted(exists);
                 // If the producer fails to start, skip its input lines.
                 self.input = Some(ProducerInput::new(exists.is_ok().then_some(producer), delimiter));
-                exists.map(|_| (AfterLine::Continue, String::new()))
+                exists.map(|_| (NextAction::Continue, String::new()))
             }
             LineAction::Run(run) => {
-                let done = run(&mut self.cluster);
+                let result = run(&mut self.cluster);
                 // A command that reads no input ignores its here-document.
                 self.input = delimiter.map(|delimiter| ProducerInput::new(None, Some(delimiter)));
-                self.unless_interrupted(done).map(|text| (AfterLine::Continue, text))
+                self.unless_interrupted(result).map(|text| (NextAction::Continue, text))
             }
         };
-        match done {
-            Ok((next, text)) => LineReply { next, ..LineReply::of(&format!("{notes}{text}")) },
-            Err(error) => self.fail(&error.after(notes)),
+        match result {
+            Ok((next, text)) => LineReply { next, ..LineReply::new(&format!("{notes}{text}")) },
+            Err(error) => self.fail(&error.with_output(notes)),
         }
     }
 
     /// Handles one line of a producer's input.
     fn take_input(&mut self, line: &str) -> LineReply {
-        let Some(input) = &mut self.input else { return LineReply::of("") };
+        let Some(input) = &mut self.input else { return LineReply::new("") };
         match input.read(line) {
-            InputLine::Skipped => LineReply::of(""),
-            InputLine::End => LineReply::of(&self.end_input().unwrap_or_default()),
+            InputLine::Skipped => LineReply::new(""),
+            InputLine::End => LineReply::new(&self.end_input().unwrap_or_default()),
             InputLine::Command => {
                 let summary = self.end_input().unwrap_or_default();
                 let reply = self.execute_line(line);
@@ -264,7 +265,7 @@ impl PromptSession {
                     input.count_record(sent.is_ok());
                 }
                 match sent {
-                    Ok(sent) => LineReply::of(&sent.note.unwrap_or_default()),
+                    Ok(sent) => LineReply::new(&sent.note.unwrap_or_default()),
                     Err(error) => self.fail(&error),
                 }
             }
@@ -273,9 +274,9 @@ impl PromptSession {
 
     /// If the command was interrupted, stops any producer and replaces the command's result with an interruption error. The
     /// command's own error would only be a side effect of the interrupt.
-    fn unless_interrupted<T>(&mut self, done: Result<T, CommandError>) -> Result<T, CommandError> {
+    fn unless_interrupted<T>(&mut self, result: Result<T, CommandError>) -> Result<T, CommandError> {
         if !self.cluster.take_interrupt() {
-            return done;
+            return result;
         }
         if let Some(input) = &mut self.input {
             input.stop_producer();
@@ -285,7 +286,7 @@ impl PromptSession {
     }
 
     fn fail(&self, error: &CommandError) -> LineReply {
-        LineReply { is_error: true, ..LineReply::of(&format!("{error}{}", self.cluster.failure())) }
+        LineReply { is_error: true, ..LineReply::new(&format!("{error}{}", self.cluster.failure())) }
     }
 }
 
@@ -295,19 +296,19 @@ fn is_wait(line: &str) -> bool {
 }
 
 /// Parses a line that may end with a here-document operator, and also returns the here-document's delimiter.
-fn read_with_here_document(line: &str) -> (Result<Option<ReadLine>, CommandError>, Option<String>) {
-    let (before, delimiter) = words::here_document(line);
-    let read = commands::read(before);
+fn read_with_here_document(line: &str) -> (Result<Option<ParsedLine>, CommandError>, Option<String>) {
+    let (before, delimiter) = tokenizer::here_document(line);
+    let read = commands::parse(before);
     // For a command that reads no input, `<<` is ordinary text.
     let has_input =
-        matches!(&read, Ok(Some(ReadLine { action: LineAction::SendLines(_), .. })) | Err(_)) || find_tool(line).is_some();
-    if delimiter.is_some() && !has_input { (commands::read(line), None) } else { (read, delimiter) }
+        matches!(&read, Ok(Some(ParsedLine { action: LineAction::SendLines(_), .. })) | Err(_)) || find_tool(line).is_some();
+    if delimiter.is_some() && !has_input { (commands::parse(line), None) } else { (read, delimiter) }
 }
 
 /// Returns whether the lines after a rejected command are probably records. Records are expected if the command starts a producer
 /// that has no inline record and does not read from a file or a pipe.
 fn expects_records(line: &str) -> bool {
-    let Ok(words) = words::split(line) else { return false };
+    let Ok(words) = tokenizer::split(line) else { return false };
     if words.iter().any(|word| word == "|" || word.starts_with('<')) {
         return false;
     }
@@ -330,7 +331,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_producer_without_a_record_takes_the_next_lines() {
+    fn only_producer_without_record_reads_input_lines() {
         for line in ["produce t", "produce --topic t", "produce t --foo", "produce --topic=t --foo=1"] {
             assert!(expects_records(line), "{line}");
         }
@@ -340,7 +341,7 @@ mod tests {
     }
 
     #[test]
-    fn a_line_gives_output_or_an_error_and_the_session_continues() {
+    fn session_continues_after_error() {
         let mut session = PromptSession::new(1);
         assert_eq!(session.execute("topics create t").text, "Created topic t.");
         assert_eq!(session.execute("produce t \\").text, "");
@@ -348,15 +349,15 @@ mod tests {
         assert_eq!(session.execute("--key k v").text, "t-0 at offset 0");
         assert!(session.execute("topix").is_error);
         assert!(session.execute("consume t --from-beginning").text.starts_with("t-0 @0  k: v\n"));
-        assert!(matches!(session.execute("watch").next, AfterLine::Watch(_)));
-        assert!(matches!(session.execute("quit").next, AfterLine::Quit));
+        assert!(matches!(session.execute("watch").next, NextAction::Watch(_)));
+        assert!(matches!(session.execute("quit").next, NextAction::Quit));
     }
 
     #[test]
-    fn the_input_of_a_producer_ends_with_an_empty_line() {
+    fn empty_line_ends_producer_input() {
         let mut session = PromptSession::new(1);
         for line in ["produce t", "status", "quit"] {
-            assert!(matches!(session.execute(line).next, AfterLine::Continue));
+            assert!(matches!(session.execute(line).next, NextAction::Continue));
         }
         assert_eq!(session.execute("").text, "2 records sent to t");
         assert_eq!(session.end_input(), None);

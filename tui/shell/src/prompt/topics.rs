@@ -11,9 +11,9 @@ use tribunal::live::Live;
 use tribunal::pattern::Pattern;
 use tribunal::protocol::{ConfigSource, MetadataPartition, MetadataTopic};
 
-use super::cluster::{PromptCluster, remember};
+use super::cluster::{PromptCluster, push_unique};
 use super::commands::{LineAction, reject_misplaced, tool_action, usage_error};
-use super::configs::ConfigOwner;
+use super::configs::ConfigEntity;
 use super::error::CommandError;
 use super::options::{AllowedOptions, Options, loose_pairs, one_pair};
 use super::{admin, configs};
@@ -21,7 +21,7 @@ use super::{admin, configs};
 pub(super) const OPTIONS: AllowedOptions = AllowedOptions {
     valued: "partitions replication-factor",
     repeated: "config",
-    bare: "if-not-exists if-exists",
+    flags: "if-not-exists if-exists",
     ..AllowedOptions::NONE
 };
 
@@ -35,9 +35,11 @@ pub(super) fn read(options: &mut Options) -> Result<LineAction, CommandError> {
         }
         ["describe"] | ["describe", _] => {
             options.accept_only("topics describe", &[])?;
-            let described =
-                Described { topics: options.words.get(1).map(|topic| TopicFilter::name(topic)), ..Described::default() };
-            LineAction::run(move |cluster| describe(&mut cluster.live, &described))
+            let describe_options = DescribeOptions {
+                topics: options.words.get(1).map(|topic| TopicFilter::name(topic)),
+                ..DescribeOptions::default()
+            };
+            LineAction::run(move |cluster| describe(&mut cluster.live, &describe_options))
         }
         ["list"] => {
             options.accept_only("topics list", &[])?;
@@ -61,7 +63,7 @@ pub(super) fn read(options: &mut Options) -> Result<LineAction, CommandError> {
 pub(super) const TOOL_OPTIONS: AllowedOptions = AllowedOptions {
     valued: "topic partitions replication-factor command-config",
     repeated: "config",
-    bare: "\
+    flags: "\
         create describe list delete alter if-not-exists if-exists under-replicated-partitions unavailable-partitions \
         under-min-isr-partitions at-min-isr-partitions topics-with-overrides exclude-internal",
     unsupported: "replica-assignment topic-id partition-size-limit-per-response delete-config",
@@ -83,7 +85,7 @@ const VALID_WITH: [(&str, &[&str]); 11] = [
     ("topics-with-overrides", &["describe"]),
 ];
 
-pub(super) fn read_tool(options: &mut Options) -> Result<LineAction, CommandError> {
+pub(super) fn parse_tool(options: &mut Options) -> Result<LineAction, CommandError> {
     let action = tool_action(options, &["list", "describe", "create", "alter", "delete"])?;
     reject_misplaced(options, action, &VALID_WITH)?;
     let (if_exists, hide_internal) = (options.has("if-exists"), options.has("exclude-internal"));
@@ -92,8 +94,8 @@ pub(super) fn read_tool(options: &mut Options) -> Result<LineAction, CommandErro
         "list" => LineAction::run(move |cluster| list(&mut cluster.live, filter.as_ref(), hide_internal)),
         "describe" => {
             let (with_overrides, problems) = (options.has("topics-with-overrides"), PartitionProblem::read(options)?);
-            let described = Described { topics: filter, if_exists, problems, with_overrides, hide_internal };
-            LineAction::run(move |cluster| describe(&mut cluster.live, &described))
+            let describe_options = DescribeOptions { topics: filter, if_exists, problems, with_overrides, hide_internal };
+            LineAction::run(move |cluster| describe(&mut cluster.live, &describe_options))
         }
         "create" => {
             let configs = options.all("config").map(one_pair).collect::<Result<Vec<_>, _>>()?;
@@ -129,7 +131,7 @@ impl TopicFilter {
     /// spaces and surrounding quotes.
     pub(super) fn pattern(text: &str) -> Result<Self, CommandError> {
         let regex = text.trim().replace(',', "|").replace(' ', "");
-        let pattern = Pattern::read(regex.trim_matches(['"', '\'']));
+        let pattern = Pattern::compile(regex.trim_matches(['"', '\'']));
         let pattern = pattern.map_err(|code| CommandError::new(code, format!("`{text}` is an invalid regex")))?;
         Ok(Self { text: text.to_owned(), pattern: Some(pattern) })
     }
@@ -154,8 +156,8 @@ impl TopicFilter {
     }
 
     fn not_found(&self) -> CommandError {
-        let wrong = format!("Topic '{}' does not exist as expected", self.text);
-        CommandError::new(ErrorCode::UnknownTopicOrPartition, wrong)
+        let error_message = format!("Topic '{}' does not exist as expected", self.text);
+        CommandError::new(ErrorCode::UnknownTopicOrPartition, error_message)
     }
 }
 
@@ -188,17 +190,18 @@ fn create(cluster: &mut PromptCluster, new: &TopicToCreate) -> Result<String, Co
     let brokers = live.servers().filter(|(process, _)| matches!(process, ProcessId::Broker(_))).count();
     // Fenced brokers count too, because they can be assigned replicas even though they cannot be leaders.
     if usize::from(factor) > brokers {
-        let wrong = format!(
+        let error_message = format!(
             "Unable to replicate the partition {factor} time(s): The target replication factor of {factor} cannot be reached because \
              only {brokers} broker(s) are registered"
         );
-        return Err(CommandError::new(ErrorCode::InvalidReplicationFactor, wrong));
+        return Err(CommandError::new(ErrorCode::InvalidReplicationFactor, error_message));
     }
     configs::check_topic(&new.configs)?;
     let pairs: String = new.configs.iter().map(|(key, value)| format!(" {key}={value}")).collect();
     let command = format!("create-topic {topic} partitions={partitions} replication-factor={factor}{pairs}");
-    let answer = live.order(&command).map_err(|mistake| CommandError::from_mistake(ErrorCode::InvalidConfig, &mistake))?;
-    let text = match answer.code {
+    let response =
+        live.run_admin_command(&command).map_err(|error| CommandError::from_scenario_error(ErrorCode::InvalidConfig, &error))?;
+    let text = match response.code {
         None => {
             let notes = configs::notes_without_effect(Owner::Topic, &new.configs);
             format!("{notes}{}Created topic {topic}.", collision_warning(topic))
@@ -210,7 +213,7 @@ fn create(cluster: &mut PromptCluster, new: &TopicToCreate) -> Result<String, Co
         Some(ErrorCode::InvalidTopicException) => return Err(collision(live, topic)?),
         Some(code) => return Err(CommandError::from_code(code, topic)),
     };
-    remember(&mut cluster.topics, topic);
+    push_unique(&mut cluster.topics, topic);
     Ok(text)
 }
 
@@ -225,12 +228,12 @@ fn collision_warning(topic: &str) -> &'static str {
 
 /// Explains why a valid name was rejected. Metric names replace `.` with `_`, so the name collides with an existing topic.
 fn collision(live: &mut Live, topic: &str) -> Result<CommandError, CommandError> {
-    let in_metrics = |name: &str| name.replace('.', "_");
-    let other = admin::topics(live)?.into_iter().find(|other| in_metrics(&other.name) == in_metrics(topic));
+    let metric_name = |name: &str| name.replace('.', "_");
+    let other = admin::topics(live)?.into_iter().find(|other| metric_name(&other.name) == metric_name(topic));
     Ok(match other {
         Some(other) => {
-            let wrong = format!("Topic '{topic}' collides with existing topic: {}", other.name);
-            CommandError::new(ErrorCode::InvalidTopicException, wrong)
+            let error_message = format!("Topic '{topic}' collides with existing topic: {}", other.name);
+            CommandError::new(ErrorCode::InvalidTopicException, error_message)
         }
         None => CommandError::from_code(ErrorCode::InvalidTopicException, topic),
     })
@@ -238,13 +241,13 @@ fn collision(live: &mut Live, topic: &str) -> Result<CommandError, CommandError>
 
 fn count(text: &str, option: &str, code: ErrorCode) -> Result<u16, CommandError> {
     let number = text.parse::<u16>().ok().filter(|number| (1..=10_000).contains(number));
-    let why = if text.parse::<i128>().is_ok() { "the simulator accepts values from 1 to 10000" } else { "expected an integer" };
-    number.ok_or_else(|| CommandError::new(code, format!("Cannot parse argument '{text}' of option {option}: {why}")))
+    let reason = if text.parse::<i128>().is_ok() { "the simulator accepts values from 1 to 10000" } else { "expected an integer" };
+    number.ok_or_else(|| CommandError::new(code, format!("Cannot parse argument '{text}' of option {option}: {reason}")))
 }
 
 /// The filter for the topics and partitions that `describe` prints.
 #[derive(Default)]
-struct Described {
+struct DescribeOptions {
     /// The topics to print, or `None` for all topics.
     topics: Option<TopicFilter>,
     if_exists: bool,
@@ -285,30 +288,30 @@ impl PartitionProblem {
     }
 }
 
-fn describe(live: &mut Live, described: &Described) -> Result<String, CommandError> {
-    let mut topics = match &described.topics {
-        Some(filter) => filter.find(live, described.if_exists)?,
+fn describe(live: &mut Live, describe_options: &DescribeOptions) -> Result<String, CommandError> {
+    let mut topics = match &describe_options.topics {
+        Some(filter) => filter.find(live, describe_options.if_exists)?,
         None => admin::topics(live)?,
     };
-    topics.retain(|topic| !(described.hide_internal && is_internal(&topic.name)));
-    if let Some(filter) = described.topics.as_ref().filter(|_| topics.is_empty() && !described.if_exists) {
+    topics.retain(|topic| !(describe_options.hide_internal && is_internal(&topic.name)));
+    if let Some(filter) = describe_options.topics.as_ref().filter(|_| topics.is_empty() && !describe_options.if_exists) {
         return Err(filter.not_found());
     }
     let mut text = String::new();
     for topic in &topics {
-        let configs = admin::configs(live, &ConfigOwner::Topic(topic.name.clone()))?;
+        let configs = admin::configs(live, &ConfigEntity::Topic(topic.name.clone()))?;
         // As in Kafka, the overrides include settings that apply to all brokers.
-        let own = configs.iter().filter(|config| config.source != ConfigSource::Default);
-        let own = own.map(|config| format!("{}={}", config.key, config.value)).collect::<Vec<_>>().join(",");
+        let overrides = configs.iter().filter(|config| config.source != ConfigSource::Default);
+        let overrides = overrides.map(|config| format!("{}={}", config.key, config.value)).collect::<Vec<_>>().join(",");
         let min_isr = configs.iter().find(|config| config.key == "min.insync.replicas");
         let min_isr = min_isr.and_then(|config| config.value.parse().ok()).unwrap_or(1);
-        let problems = &described.problems;
+        let problems = &describe_options.problems;
         // Kafka's tool has three modes: it prints only the partitions with a problem, only the topics with overrides, or
         // everything.
-        if problems.is_empty() && !(described.with_overrides && own.is_empty()) {
-            text += &topic_line(topic, &own);
+        if problems.is_empty() && !(describe_options.with_overrides && overrides.is_empty()) {
+            text += &topic_line(topic, &overrides);
         }
-        if !described.with_overrides {
+        if !describe_options.with_overrides {
             let is_shown =
                 |it: &&MetadataPartition| problems.is_empty() || problems.iter().any(|problem| problem.applies_to(it, min_isr));
             text.extend(topic.partitions.iter().filter(is_shown).map(|partition| partition_line(live, topic, partition)));
@@ -344,8 +347,8 @@ fn list(live: &mut Live, filter: Option<&TopicFilter>, hide_internal: bool) -> R
         Some(filter) => filter.find(live, true)?,
         None => admin::topics(live)?,
     };
-    let shown = topics.iter().filter(|topic| !(hide_internal && is_internal(&topic.name)));
-    Ok(shown.map(|topic| format!("{}\n", topic.name)).collect())
+    let visible = topics.iter().filter(|topic| !(hide_internal && is_internal(&topic.name)));
+    Ok(visible.map(|topic| format!("{}\n", topic.name)).collect())
 }
 
 fn delete(cluster: &mut PromptCluster, topics: &TopicFilter, if_exists: bool) -> Result<String, CommandError> {
@@ -353,10 +356,10 @@ fn delete(cluster: &mut PromptCluster, topics: &TopicFilter, if_exists: bool) ->
     let mut recreated = Vec::new();
     for MetadataTopic { name, .. } in topics.find(&mut cluster.live, if_exists)? {
         admin::request(&mut cluster.live, &format!("delete-topic {name}"), &name, ErrorCode::InvalidRequest)
-            .map_err(|error| error.after(&text))?;
+            .map_err(|error| error.with_output(&text))?;
         text += &format!("Deleted topic {name}.\n");
-        cluster.topics.retain(|known| *known != name);
-        if cluster.produced.contains(&name) {
+        cluster.topics.retain(|candidate| *candidate != name);
+        if cluster.producer_topics.contains(&name) {
             recreated.push(name);
         }
     }
@@ -377,12 +380,13 @@ fn alter(live: &mut Live, topics: &TopicFilter, partitions: &str, if_exists: boo
     for MetadataTopic { name, partitions, .. } in topics.find(live, if_exists)? {
         // Kafka never removes partitions, because their records would be lost.
         if partitions.len() >= usize::from(count) {
-            let has = partitions.len();
-            let wrong = format!("The topic {name} currently has {has} partition(s); {count} would not be an increase.");
-            return Err(CommandError::new(ErrorCode::InvalidPartitions, wrong).after(&text));
+            let current_count = partitions.len();
+            let error_message =
+                format!("The topic {name} currently has {current_count} partition(s); {count} would not be an increase.");
+            return Err(CommandError::new(ErrorCode::InvalidPartitions, error_message).with_output(&text));
         }
         admin::request(live, &format!("create-partitions {name} {count}"), &name, ErrorCode::InvalidPartitions)
-            .map_err(|error| error.after(&text))?;
+            .map_err(|error| error.with_output(&text))?;
         text += &format!("{name} now has {count} partitions. Records with the same key may now be split across two partitions.\n");
     }
     Ok(text)
@@ -393,7 +397,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_pattern_is_a_list_of_names_and_regular_expressions() {
+    fn pattern_matches_names_and_regexes() {
         let is_match = |text: &str, topic: &str| TopicFilter::pattern(text).expect("a valid pattern").matches(topic);
         assert!(is_match("orders,test", "orders") && is_match("orders, test", "test"));
         assert!(is_match("or.*", "orders") && !is_match("or.*", "the-orders"));

@@ -8,7 +8,7 @@ use tribunal::error::ErrorCode;
 use tribunal::event::keys::one_line;
 use tribunal::event::{TransactionCall, TransactionFacts, TransactionState};
 use tribunal::ids::{BrokerId, Offset, PartitionIndex, ProducerEpoch, ProducerId, ProducerIdentity, TopicPartition};
-use tribunal::live::{Live, Transacted};
+use tribunal::live::{Live, TransactionCallOutcome};
 use tribunal::pattern::Pattern;
 use tribunal::protocol::{DescribedProducer, MetadataTopic};
 use tribunal::time::Timestamp;
@@ -37,8 +37,8 @@ fn end(id: &str, call: TransactionCall) -> Result<LineAction, CommandError> {
     let id = id.to_owned();
     LineAction::run(move |cluster| {
         let Some(producer) = cluster.transactional.get(&id).cloned() else {
-            let wrong = format!("no producer in this session has the transactional ID {id}");
-            return Err(CommandError::new(ErrorCode::TransactionalIdNotFound, wrong));
+            let error_message = format!("no producer in this session has the transactional ID {id}");
+            return Err(CommandError::new(ErrorCode::TransactionalIdNotFound, error_message));
         };
         transact(cluster, &id, &producer, call)?;
         Ok(format!("{id} {}\n", if call == TransactionCall::Commit { "committed" } else { "aborted" }))
@@ -53,12 +53,12 @@ pub(super) fn producer_config(id: &str) -> Vec<(String, String)> {
 /// Ensures that the producer with the transactional ID `id` has an open transaction in which it can send records to `topic`.
 pub(super) fn begin(cluster: &mut PromptCluster, id: &str, topic: &str) -> Result<(), CommandError> {
     admin::check_transactional_id(id)?;
-    let known = cluster.transactional.get(id).cloned();
-    if let Some(known) = known.as_ref().filter(|known| known.topic != topic) {
-        let wrong = format!("the producer with transactional ID {id} already sends to {}", known.topic);
-        return Err(CommandError::invalid(format!("{wrong}, and a producer in the shell can use only one topic")));
+    let existing = cluster.transactional.get(id).cloned();
+    if let Some(existing) = existing.as_ref().filter(|existing| existing.topic != topic) {
+        let error_message = format!("the producer with transactional ID {id} already sends to {}", existing.topic);
+        return Err(CommandError::invalid(format!("{error_message}, and a producer in the shell can use only one topic")));
     }
-    let mut producer = known.unwrap_or_else(|| OpenProducer { topic: topic.to_owned(), is_ready: false, is_open: false });
+    let mut producer = existing.unwrap_or_else(|| OpenProducer { topic: topic.to_owned(), is_ready: false, is_open: false });
     if !producer.is_ready {
         transact(cluster, id, &producer, TransactionCall::Init)?;
         producer.is_ready = true;
@@ -68,19 +68,21 @@ pub(super) fn begin(cluster: &mut PromptCluster, id: &str, topic: &str) -> Resul
 
 fn transact(cluster: &mut PromptCluster, id: &str, producer: &OpenProducer, call: TransactionCall) -> Result<(), CommandError> {
     let result = cluster.live.transact(&producer.topic, &producer_config(id), call);
-    let result = result.map_err(|mistake| CommandError::from_mistake(ErrorCode::InvalidRequest, &mistake))?;
+    let result = result.map_err(|error| CommandError::from_scenario_error(ErrorCode::InvalidRequest, &error))?;
     let is_ended = matches!(call, TransactionCall::Commit | TransactionCall::Abort);
     let mut now = producer.clone();
-    now.is_ready |= call == TransactionCall::Init && result == Transacted::Done;
+    now.is_ready |= call == TransactionCall::Init && result == TransactionCallOutcome::Done;
     // A failed commit leaves the transaction open, so the application has to abort it.
-    now.is_open = if result == Transacted::Done { !is_ended && call != TransactionCall::Init } else { producer.is_open };
+    now.is_open =
+        if result == TransactionCallOutcome::Done { !is_ended && call != TransactionCall::Init } else { producer.is_open };
     cluster.transactional.insert(id.to_owned(), now);
     match result {
-        Transacted::Done => Ok(()),
-        Transacted::Failed(code) => Err(CommandError::new(code, format!("{} failed for {id}", call.text()))),
-        Transacted::Refused(state) => {
-            let wrong = format!("cannot call {} now: the producer with transactional ID {id} {}", call.text(), state.text());
-            Err(CommandError::new(ErrorCode::InvalidTxnState, wrong))
+        TransactionCallOutcome::Done => Ok(()),
+        TransactionCallOutcome::Failed(code) => Err(CommandError::new(code, format!("{} failed for {id}", call.text()))),
+        TransactionCallOutcome::Refused(state) => {
+            let error_message =
+                format!("cannot call {} now: the producer with transactional ID {id} {}", call.text(), state.text());
+            Err(CommandError::new(ErrorCode::InvalidTxnState, error_message))
         }
     }
 }
@@ -102,19 +104,19 @@ const TOOL_COMMANDS: [(&str, &str); 6] = [
     ("forceTerminateTransaction", "transactionalId |"),
 ];
 
-pub(super) fn read_tool(options: &mut Options) -> Result<LineAction, CommandError> {
+pub(super) fn parse_tool(options: &mut Options) -> Result<LineAction, CommandError> {
     let [command] = options.words()[..] else {
         return Err(CommandError::invalid(match options.words.get(1) {
             None => "too few arguments: specify a command, such as list or describe".to_owned(),
             Some(word) => format!("unrecognized arguments: '{word}'"),
         }));
     };
-    let Some((command, known)) = TOOL_COMMANDS.iter().copied().find(|(name, _)| *name == command) else {
+    let Some((command, accepted)) = TOOL_COMMANDS.iter().copied().find(|(name, _)| *name == command) else {
         let names = TOOL_COMMANDS.map(|(name, _)| format!("'{name}'")).join(", ");
         return Err(CommandError::invalid(format!("invalid choice: '{command}' (choose from {names})")));
     };
-    let (required, others) = known.split_once('|').unwrap_or((known, ""));
-    let is_known = |name: &str| required.split_whitespace().chain(others.split_whitespace()).any(|known| known == name);
+    let (required, others) = accepted.split_once('|').unwrap_or((accepted, ""));
+    let is_known = |name: &str| required.split_whitespace().chain(others.split_whitespace()).any(|accepted| accepted == name);
     let names = TOOL_OPTIONS.effective().filter(|name| *name != "command-config");
     if let Some(name) = names.filter(|name| !is_known(name)).find(|name| options.has(name)) {
         return Err(CommandError::invalid(format!("unrecognized arguments: '--{name}'")));
@@ -181,35 +183,35 @@ struct TransactionFilter {
 impl TransactionFilter {
     fn read(options: &Options) -> Result<Self, CommandError> {
         let pattern = options.get("transactional-id-pattern").filter(|pattern| !pattern.is_empty());
-        let wrong =
+        let error_message =
             |text: &str| CommandError::invalid(format!("the transactional ID pattern `{text}` is not a regular expression"));
-        let pattern = pattern.map(|text| Pattern::read(text).map_err(|_| wrong(text))).transpose()?;
+        let pattern = pattern.map(|text| Pattern::compile(text).map_err(|_| error_message(text))).transpose()?;
         Ok(Self { duration: options.number("duration-filter")?.filter(|ms| *ms >= 0), pattern })
     }
 }
 
 fn list(live: &mut Live, filter: &TransactionFilter) -> Result<String, CommandError> {
     let mut table = AlignedTable::new(&["TransactionalId", "Coordinator", "ProducerId", "TransactionState"]);
-    let now = live.wall();
+    let now = live.wall_time();
     for id in admin::transactional_ids(live)? {
         if filter.pattern.as_ref().is_some_and(|pattern| !pattern.matches(&id)) {
             continue;
         }
         // A transactional ID can expire after it is listed and before it is described.
-        let Ok((coordinator, facts)) = admin::transaction(live, &id) else { continue };
+        let Ok((coordinator, metadata)) = admin::transaction(live, &id) else { continue };
         // Kafka measures the duration from the start of this transactional ID's last transaction, even if that transaction has
         // ended. If the ID has never been used for a transaction, the start time is -1.
-        if filter.duration.is_some_and(|least| now.0 - facts.started.unwrap_or(Timestamp::NONE).0 <= least) {
+        if filter.duration.is_some_and(|min| now.0 - metadata.started.unwrap_or(Timestamp::NONE).0 <= min) {
             continue;
         }
-        let (coordinator, producer) = (or_none(coordinator.map(|broker| broker.0)), facts.producer.id.to_string());
-        table.row([id, coordinator, producer, facts.state.text().to_owned()]);
+        let (coordinator, producer) = (or_none(coordinator.map(|broker| broker.0)), metadata.producer.id.to_string());
+        table.row([id, coordinator, producer, metadata.state.text().to_owned()]);
     }
     Ok(table.text())
 }
 
 fn describe(live: &mut Live, id: &str) -> Result<String, CommandError> {
-    let (coordinator, facts) = admin::transaction(live, id)?;
+    let (coordinator, metadata) = admin::transaction(live, id)?;
     let topics = admin::topics(live)?;
     let mut table = AlignedTable::new(&[
         "CoordinatorId",
@@ -222,25 +224,25 @@ fn describe(live: &mut Live, id: &str) -> Result<String, CommandError> {
         "TransactionDurationMs",
         "TopicPartitions",
     ]);
-    let partitions: Vec<_> = facts.partitions.iter().map(|partition| name_of(*partition, &topics)).collect();
+    let partitions: Vec<_> = metadata.partitions.iter().map(|partition| name_of(*partition, &topics)).collect();
     table.row([
         or_none(coordinator.map(|broker| broker.0)),
         id.to_owned(),
-        facts.producer.id.to_string(),
-        facts.producer.epoch.to_string(),
-        facts.state.text().to_owned(),
-        (facts.timeout.0 / 1_000).to_string(),
-        or_none(facts.started.map(|started| started.0)),
-        or_none(facts.started.map(|started| live.wall().0 - started.0)),
+        metadata.producer.id.to_string(),
+        metadata.producer.epoch.to_string(),
+        metadata.state.text().to_owned(),
+        (metadata.timeout.0 / 1_000).to_string(),
+        or_none(metadata.started.map(|started| started.0)),
+        or_none(metadata.started.map(|started| live.wall_time().0 - started.0)),
         partitions.join(","),
     ]);
     Ok(table.text())
 }
 
 fn describe_producers(live: &mut Live, partition_name: &TopicAndIndex, broker: Option<BrokerId>) -> Result<String, CommandError> {
-    let known = admin::producers(live, &partition_name.to_string(), broker).map_err(|error| {
-        let of = broker.map_or_else(|| "leader".to_owned(), |broker| format!("broker {}", broker.0));
-        error.explained(&format!("Failed to describe producers for partition {partition_name} on {of}"))
+    let active_producers = admin::producers(live, &partition_name.to_string(), broker).map_err(|error| {
+        let replica_name = broker.map_or_else(|| "leader".to_owned(), |broker| format!("broker {}", broker.0));
+        error.with_context(&format!("Failed to describe producers for partition {partition_name} on {replica_name}"))
     })?;
     let mut table = AlignedTable::new(&[
         "ProducerId",
@@ -250,14 +252,14 @@ fn describe_producers(live: &mut Live, partition_name: &TopicAndIndex, broker: O
         "LastTimestamp",
         "CurrentTransactionStartOffset",
     ]);
-    for known in known {
+    for active_producers in active_producers {
         table.row([
-            known.producer.id.to_string(),
-            known.producer.epoch.to_string(),
-            known.coordinator_epoch.to_string(),
-            known.last_sequence.map_or_else(|| "-1".to_owned(), |sequence| sequence.0.to_string()),
-            known.last_timestamp.0.to_string(),
-            or_none(known.open_since),
+            active_producers.producer.id.to_string(),
+            active_producers.producer.epoch.to_string(),
+            active_producers.coordinator_epoch.to_string(),
+            active_producers.last_sequence.map_or_else(|| "-1".to_owned(), |sequence| sequence.0.to_string()),
+            active_producers.last_timestamp.0.to_string(),
+            or_none(active_producers.open_since),
         ]);
     }
     Ok(table.text())
@@ -292,11 +294,11 @@ fn abort(live: &mut Live, partition_name: &TopicAndIndex, target: &AbortTarget) 
     let (producer, coordinator_epoch) = match *target {
         AbortTarget::Producer { producer, coordinator_epoch } => (producer, coordinator_epoch),
         AbortTarget::StartOffset(offset) => {
-            let known = admin::producers(live, &partition_name.to_string(), None)?;
-            let Some(found) = known.iter().find(|known| known.open_since == Some(offset)) else {
-                let wrong =
+            let active_producers = admin::producers(live, &partition_name.to_string(), None)?;
+            let Some(found) = active_producers.iter().find(|active_producers| active_producers.open_since == Some(offset)) else {
+                let error_message =
                     format!("Could not find any open transactions starting at offset {offset} on partition {partition_name}");
-                return Err(CommandError::invalid(wrong));
+                return Err(CommandError::invalid(error_message));
             };
             (found.producer, found.coordinator_epoch)
         }
@@ -312,7 +314,7 @@ struct SearchScope {
     topic: Option<String>,
     partition: Option<PartitionIndex>,
     /// The maximum transaction timeout in milliseconds. A transaction that stays open beyond this timeout may be hanging.
-    longest: i64,
+    max_timeout_ms: i64,
 }
 
 impl SearchScope {
@@ -320,24 +322,25 @@ impl SearchScope {
         let (broker, partition) = (options.number("broker-id")?.map(BrokerId), options.number("partition")?.map(PartitionIndex));
         let topic = options.get("topic").map(str::to_owned);
         if topic.is_none() && broker.is_none() {
-            let wrong = "The `find-hanging` command requires either --topic or --broker-id to limit the scope of the search";
-            return Err(CommandError::invalid(wrong));
+            let error_message =
+                "The `find-hanging` command requires either --topic or --broker-id to limit the scope of the search";
+            return Err(CommandError::invalid(error_message));
         }
         if topic.is_none() && partition.is_some() {
             return Err(CommandError::invalid("The --partition argument requires --topic to be provided"));
         }
         let minutes: i64 = options.number("max-transaction-timeout")?.unwrap_or(15);
-        Ok(Self { broker, topic, partition, longest: minutes.saturating_mul(60_000) })
+        Ok(Self { broker, topic, partition, max_timeout_ms: minutes.saturating_mul(60_000) })
     }
 
     fn partitions(&self, topics: &[MetadataTopic]) -> Vec<(TopicAndIndex, TopicPartition)> {
         let mut found = Vec::new();
         for topic in topics.iter().filter(|topic| self.topic.as_ref().is_none_or(|name| *name == topic.name)) {
-            for known in &topic.partitions {
-                let is_on = self.broker.is_none_or(|broker| known.replicas.contains(&broker));
-                if is_on && self.partition.is_none_or(|partition| partition == known.partition) {
-                    let partition_name = TopicAndIndex { topic: topic.name.clone(), partition: known.partition };
-                    found.push((partition_name, TopicPartition::new(topic.id, known.partition)));
+            for partition_info in &topic.partitions {
+                let is_on_broker = self.broker.is_none_or(|broker| partition_info.replicas.contains(&broker));
+                if is_on_broker && self.partition.is_none_or(|partition| partition == partition_info.partition) {
+                    let partition_name = TopicAndIndex { topic: topic.name.clone(), partition: partition_info.partition };
+                    found.push((partition_name, TopicPartition::new(topic.id, partition_info.partition)));
                 }
             }
         }
@@ -361,29 +364,38 @@ fn find_hanging(live: &mut Live, scope: &SearchScope) -> Result<String, CommandE
     let topics = admin::topics(live)?;
     let mut open = Vec::new();
     for (partition_name, partition) in scope.partitions(&topics) {
-        let now = live.wall();
-        let known = admin::producers(live, &partition_name.to_string(), scope.broker)?;
-        let is_old = |known: &DescribedProducer| known.open_since.is_some() && now.0 - known.last_timestamp.0 > scope.longest;
-        open.extend(known.into_iter().filter(is_old).map(|known| (partition_name.clone(), partition, known)));
+        let now = live.wall_time();
+        let active_producers = admin::producers(live, &partition_name.to_string(), scope.broker)?;
+        let is_old = |active_producers: &DescribedProducer| {
+            active_producers.open_since.is_some() && now.0 - active_producers.last_timestamp.0 > scope.max_timeout_ms
+        };
+        open.extend(
+            active_producers
+                .into_iter()
+                .filter(is_old)
+                .map(|active_producers| (partition_name.clone(), partition, active_producers)),
+        );
     }
     let mut transactions = BTreeMap::new();
     if !open.is_empty() {
         for id in admin::transactional_ids(live)? {
-            if let Ok((_, facts)) = admin::transaction(live, &id) {
-                transactions.insert(facts.producer.id, facts);
+            if let Ok((_, metadata)) = admin::transaction(live, &id) {
+                transactions.insert(metadata.producer.id, metadata);
             }
         }
     }
-    for (partition_name, _, known) in open.iter().filter(|(_, partition, known)| hangs(known, *partition, &transactions)) {
+    for (partition_name, _, active_producers) in
+        open.iter().filter(|(_, partition, active_producers)| is_hanging(active_producers, *partition, &transactions))
+    {
         table.row([
             partition_name.topic.clone(),
             partition_name.partition.to_string(),
-            known.producer.id.to_string(),
-            known.producer.epoch.to_string(),
-            known.coordinator_epoch.to_string(),
-            or_none(known.open_since),
-            known.last_timestamp.0.to_string(),
-            ((live.wall().0 - known.last_timestamp.0) / 60_000).to_string(),
+            active_producers.producer.id.to_string(),
+            active_producers.producer.epoch.to_string(),
+            active_producers.coordinator_epoch.to_string(),
+            or_none(active_producers.open_since),
+            active_producers.last_timestamp.0.to_string(),
+            ((live.wall_time().0 - active_producers.last_timestamp.0) / 60_000).to_string(),
         ]);
     }
     Ok(table.text())
@@ -391,9 +403,10 @@ fn find_hanging(live: &mut Live, scope: &SearchScope) -> Result<String, CommandE
 
 /// Returns whether a transaction that is open in a partition will never be ended by a coordinator. The logic follows Kafka's
 /// `TransactionsCommand`.
-fn hangs(open: &DescribedProducer, partition: TopicPartition, known: &BTreeMap<ProducerId, TransactionFacts>) -> bool {
-    let is_ended = |facts: &TransactionFacts| !facts.partitions.contains(&partition) || facts.state == TransactionState::Empty;
-    known.get(&open.producer.id).is_none_or(is_ended)
+fn is_hanging(open: &DescribedProducer, partition: TopicPartition, transactions: &BTreeMap<ProducerId, TransactionFacts>) -> bool {
+    let is_ended =
+        |metadata: &TransactionFacts| !metadata.partitions.contains(&partition) || metadata.state == TransactionState::Empty;
+    transactions.get(&open.producer.id).is_none_or(is_ended)
 }
 
 /// Returns a partition's name, such as `orders-0`, even if its topic has been deleted.
@@ -439,9 +452,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_transaction_hangs_if_its_coordinator_has_ended_it_or_forgotten_its_partition() {
+    fn detects_hanging_transactions() {
         let producer = ProducerIdentity { id: ProducerId(7), epoch: ProducerEpoch(3) };
-        let [one, other] = [0, 1].map(|index| TopicPartition::new(TopicId(1), PartitionIndex(index)));
+        let [first, other] = [0, 1].map(|index| TopicPartition::new(TopicId(1), PartitionIndex(index)));
         let open = DescribedProducer {
             producer,
             last_sequence: Some(Sequence(0)),
@@ -449,19 +462,19 @@ mod tests {
             coordinator_epoch: -1,
             open_since: Some(Offset(4)),
         };
-        let known = |state, partitions: &[TopicPartition]| {
+        let transactions = |state, partitions: &[TopicPartition]| {
             let (partitions, timeout) = (partitions.to_vec(), Duration::from_secs(60));
             BTreeMap::from([(producer.id, TransactionFacts { producer, state, partitions, timeout, started: None })])
         };
-        assert!(!hangs(&open, one, &known(TransactionState::Ongoing, &[one, other])));
-        assert!(!hangs(&open, one, &known(TransactionState::PrepareAbort, &[one])));
-        assert!(hangs(&open, one, &known(TransactionState::Ongoing, &[other])));
-        assert!(hangs(&open, one, &known(TransactionState::CompleteAbort, &[])));
-        assert!(hangs(&open, one, &BTreeMap::new()), "the id has expired");
+        assert!(!is_hanging(&open, first, &transactions(TransactionState::Ongoing, &[first, other])));
+        assert!(!is_hanging(&open, first, &transactions(TransactionState::PrepareAbort, &[first])));
+        assert!(is_hanging(&open, first, &transactions(TransactionState::Ongoing, &[other])));
+        assert!(is_hanging(&open, first, &transactions(TransactionState::CompleteAbort, &[])));
+        assert!(is_hanging(&open, first, &BTreeMap::new()), "the id has expired");
     }
 
     #[test]
-    fn wrong_lines_get_the_errors_of_kafkas_tool() {
+    fn invalid_arguments_return_kafka_errors() {
         for (line, phrase) in [
             ("", "too few arguments"),
             ("frobnicate", "invalid choice: 'frobnicate'"),
@@ -477,8 +490,8 @@ mod tests {
             ("find-hanging --broker-id 1 --partition 0", "The --partition argument requires --topic"),
             ("list --transactional-id-pattern (", "not a regular expression"),
         ] {
-            let words = super::super::words::split(line).expect("valid quotation marks");
-            let read = Options::read(&words, &TOOL_OPTIONS).and_then(|mut options| read_tool(&mut options));
+            let words = super::super::tokenizer::split(line).expect("valid quotation marks");
+            let read = Options::read(&words, &TOOL_OPTIONS).and_then(|mut options| parse_tool(&mut options));
             let error = read.err().expect("a wrong line").to_string();
             assert!(error.contains(phrase), "{line}: {error}");
         }

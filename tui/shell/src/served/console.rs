@@ -19,7 +19,7 @@ pub trait Console {
     fn strike(&mut self, keys: &str) -> LineReply;
     /// Executes an operation of the control API. With two clusters, `cluster` must name one of them.
     fn request(&mut self, cluster: Option<&str>, request: ApiRequest) -> ApiResult;
-    fn reject_line(&mut self, why: &str) -> LineReply;
+    fn reject_line(&mut self, reason: &str) -> LineReply;
     /// Returns the next terminal prompt and its tab completer.
     fn next_prompt(&self) -> (String, Completer);
     /// Saves the trace of the cluster that received the last command.
@@ -33,7 +33,7 @@ impl Console for ServedSession {
     }
 
     fn ending(&self) -> Option<String> {
-        self.prompt.is_over().then(|| self.prompt.ending())
+        self.prompt.is_over().then(|| self.prompt.stop_reason())
     }
 
     fn execute(&mut self, line: &str) -> LineReply {
@@ -41,7 +41,7 @@ impl Console for ServedSession {
     }
 
     fn strike(&mut self, keys: &str) -> LineReply {
-        self.prompt.strike(keys)
+        self.prompt.inject(keys)
     }
 
     fn request(&mut self, cluster: Option<&str>, request: ApiRequest) -> ApiResult {
@@ -52,8 +52,8 @@ impl Console for ServedSession {
         }
     }
 
-    fn reject_line(&mut self, why: &str) -> LineReply {
-        self.prompt.reject_line(why)
+    fn reject_line(&mut self, reason: &str) -> LineReply {
+        self.prompt.reject_line(reason)
     }
 
     fn next_prompt(&self) -> (String, Completer) {

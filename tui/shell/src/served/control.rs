@@ -4,14 +4,14 @@ use std::ops::ControlFlow;
 
 use serde_json::json;
 use tribunal_console::problem::Problem;
-use tribunal_serve::Caller;
+use tribunal_serve::WakeHandle;
 use tribunal_serve::control::ControlErrorKind;
 use tribunal_serve::control::api::{ApiRequest, ApiResult};
 use tribunal_serve::control::port::{self, ControlHandler};
 use tribunal_serve::security::ControlToken;
 
 use super::console::Console;
-use crate::prompt::{AfterLine, LineReply};
+use crate::prompt::{LineReply, NextAction};
 
 /// A control port that passes its requests to a [`Console`].
 pub struct Control {
@@ -28,13 +28,13 @@ impl From<port::Control> for Control {
 
 impl Control {
     /// Listens on a port of 127.0.0.1 or on a new Unix socket. If `token` is set, every request must contain that token.
-    pub fn open(address: &str, token: Option<ControlToken>, caller: &Caller) -> Result<Self, Problem> {
+    pub fn open(address: &str, token: Option<ControlToken>, caller: &WakeHandle) -> Result<Self, Problem> {
         Ok(port::Control::open(address, token, caller)?.into())
     }
 
     /// Executes the pending control commands. Returns `false` if the program should exit.
-    pub fn obey(&self, session: &mut dyn Console) -> bool {
-        self.port.obey(&mut ShellHandler(session))
+    pub fn execute_pending(&self, session: &mut dyn Console) -> bool {
+        self.port.execute_pending(&mut ShellHandler(session))
     }
 }
 
@@ -43,7 +43,7 @@ struct ShellHandler<'a>(&'a mut dyn Console);
 impl ControlHandler for ShellHandler<'_> {
     fn run_command(&mut self, line: &str) -> (ApiResult, ControlFlow<()>) {
         let reply = self.0.execute(line);
-        let next = if matches!(reply.next, AfterLine::Quit) { ControlFlow::Break(()) } else { ControlFlow::Continue(()) };
+        let next = if matches!(reply.next, NextAction::Quit) { ControlFlow::Break(()) } else { ControlFlow::Continue(()) };
         (to_api_result(reply, ControlErrorKind::Rejected), next)
     }
 
@@ -58,8 +58,8 @@ impl ControlHandler for ShellHandler<'_> {
 
 fn to_api_result(LineReply { text, is_error, next }: LineReply, kind: ControlErrorKind) -> ApiResult {
     match next {
-        AfterLine::Watch(_) => Err(kind.error("`watch` requires a terminal; use `save FILE` to save the run instead")),
-        AfterLine::Continue | AfterLine::Quit if is_error => Err(kind.error(text)),
-        AfterLine::Continue | AfterLine::Quit => Ok(json!({ "text": text })),
+        NextAction::Watch(_) => Err(kind.error("`watch` requires a terminal; use `save FILE` to save the run instead")),
+        NextAction::Continue | NextAction::Quit if is_error => Err(kind.error(text)),
+        NextAction::Continue | NextAction::Quit => Ok(json!({ "text": text })),
     }
 }

@@ -4,10 +4,10 @@ use std::io::IsTerminal as _;
 use std::sync::mpsc::{Receiver, Sender, SyncSender, channel, sync_channel};
 
 use crate::prompt::Completer;
-use tribunal_serve::Caller;
+use tribunal_serve::WakeHandle;
 
 use super::console::Console;
-use crate::edit::{Edited, LineEditor};
+use crate::edit::{EditResult, LineEditor};
 use crate::input::{NextLine, PipedLines};
 
 pub enum ConsoleLine {
@@ -51,7 +51,7 @@ impl ConsoleLines {
 
     /// Starts reading standard input.
     #[allow(clippy::disallowed_methods, reason = "the thread only waits for input, so runs stay deterministic")]
-    pub fn read(caller: &Caller, session: &dyn Console) -> Self {
+    pub fn read(caller: &WakeHandle, session: &dyn Console) -> Self {
         let (sender, lines) = channel();
         let caller = caller.clone();
         let is_terminal = std::io::stdin().is_terminal() && std::io::stdout().is_terminal();
@@ -74,7 +74,7 @@ impl ConsoleLines {
             #[cfg(unix)]
             terminal,
         };
-        read.answered(session);
+        read.show_prompt(session);
         read
     }
 
@@ -87,7 +87,7 @@ impl ConsoleLines {
     }
 
     /// Shows the next prompt. Call this method after printing the reply to a line.
-    pub fn answered(&self, session: &dyn Console) {
+    pub fn show_prompt(&self, session: &dyn Console) {
         self.next_prompt(session)();
     }
 
@@ -103,12 +103,12 @@ impl ConsoleLines {
     }
 }
 
-fn read_pipe(lines: &Sender<ConsoleLine>, caller: &Caller) {
+fn read_pipe(lines: &Sender<ConsoleLine>, caller: &WakeHandle) {
     let mut piped = PipedLines::open();
     loop {
         let line = match piped.read() {
             Ok(NextLine::Line(line)) => ConsoleLine::Text(line),
-            Ok(line @ (NextLine::NotText(_) | NextLine::TooLong)) => ConsoleLine::Refused(line.refusal()),
+            Ok(line @ (NextLine::NotText(_) | NextLine::TooLong)) => ConsoleLine::Refused(line.error_message()),
             Ok(NextLine::End | NextLine::Cancelled) => break,
             Err(problem) => {
                 problem.print();
@@ -118,24 +118,24 @@ fn read_pipe(lines: &Sender<ConsoleLine>, caller: &Caller) {
         if lines.send(line).is_err() {
             return;
         }
-        caller.call();
+        caller.wake();
     }
     // The receiver is dropped when the program exits.
     let _ = lines.send(ConsoleLine::End);
-    caller.call();
+    caller.wake();
 }
 
-fn edit_lines(lines: &Sender<ConsoleLine>, prompts: &Receiver<(String, Completer)>, caller: &Caller) {
+fn edit_lines(lines: &Sender<ConsoleLine>, prompts: &Receiver<(String, Completer)>, caller: &WakeHandle) {
     let Ok(mut editor) = LineEditor::open() else { return };
     while let Ok((prompt, completer)) = prompts.recv() {
         let line = match editor.read(&prompt, completer) {
-            Ok(Edited::Line(line)) => ConsoleLine::Text(line),
+            Ok(EditResult::Line(line)) => ConsoleLine::Text(line),
             // Both Ctrl-C and Ctrl-D exit the program, just as Ctrl-C does when there is no prompt.
-            Ok(Edited::Cancelled | Edited::End) | Err(_) => ConsoleLine::End,
+            Ok(EditResult::Cancelled | EditResult::End) | Err(_) => ConsoleLine::End,
         };
         if lines.send(line).is_err() {
             return;
         }
-        caller.call();
+        caller.wake();
     }
 }

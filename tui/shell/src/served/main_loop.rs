@@ -6,13 +6,13 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use tribunal_console::output;
 use tribunal_console::problem::Problem;
 use tribunal_console::source::{self, RecordedRun};
-use tribunal_serve::Caller;
+use tribunal_serve::WakeHandle;
 
 use super::console::Console;
 use super::control::Control;
 use super::lines::{ConsoleLine, ConsoleLines};
-use super::{print_notes, print_refusals};
-use crate::prompt::AfterLine;
+use super::{print_notes, print_rejections};
+use crate::prompt::NextAction;
 
 /// Shows a run for the shell's `watch` command. The program supplies this function, because the terminal UI is a separate crate.
 pub type Viewer = fn(RecordedRun) -> Result<(), Problem>;
@@ -21,7 +21,7 @@ pub type Viewer = fn(RecordedRun) -> Result<(), Problem>;
 /// closed.
 pub(super) fn run(
     session: &mut dyn Console,
-    caller: &Caller,
+    caller: &WakeHandle,
     stop: &AtomicBool,
     control: Option<&Control>,
     lines: &mut ConsoleLines,
@@ -29,26 +29,26 @@ pub(super) fn run(
 ) -> Result<(), Problem> {
     while !stop.load(Ordering::Relaxed) && session.ending().is_none() {
         session.serve()?;
-        caller.hear();
+        caller.clear_wakeup();
         print_notes(caller, "");
-        print_refusals(caller);
-        if control.is_some_and(|control| !control.obey(session)) {
+        print_rejections(caller);
+        if control.is_some_and(|control| !control.execute_pending(session)) {
             return Ok(());
         }
         while let Some(line) = lines.next_line() {
-            if !take(line, session, lines, viewer)? {
+            if !execute_line(line, session, lines, viewer)? {
                 return Ok(());
             }
         }
     }
-    session.ending().map_or(Ok(()), |why| Err(Problem::new(why)))
+    session.ending().map_or(Ok(()), |reason| Err(Problem::new(reason)))
 }
 
 /// Executes a line of shell input. Returns `false` if the program should exit.
-fn take(line: ConsoleLine, session: &mut dyn Console, lines: &mut ConsoleLines, viewer: Viewer) -> Result<bool, Problem> {
+fn execute_line(line: ConsoleLine, session: &mut dyn Console, lines: &mut ConsoleLines, viewer: Viewer) -> Result<bool, Problem> {
     let reply = match line {
         ConsoleLine::Text(line) => session.execute(&line),
-        ConsoleLine::Refused(why) => session.reject_line(&why),
+        ConsoleLine::Refused(reason) => session.reject_line(&reason),
         // Keep serving at the end of a script, because clients may still be running.
         ConsoleLine::End if !lines.is_terminal() => return Ok(true),
         ConsoleLine::End => return Ok(false),
@@ -57,18 +57,18 @@ fn take(line: ConsoleLine, session: &mut dyn Console, lines: &mut ConsoleLines, 
         output::line(&reply.text)?;
     }
     match reply.next {
-        AfterLine::Continue => {}
-        AfterLine::Watch(_) => {
+        NextAction::Continue => {}
+        NextAction::Watch(_) => {
             // An error such as a full disk must not stop the cluster.
             if let Err(problem) = watch(session, lines, viewer) {
                 problem.print();
-                lines.answered(session);
+                lines.show_prompt(session);
             }
             return Ok(true);
         }
-        AfterLine::Quit => return Ok(false),
+        NextAction::Quit => return Ok(false),
     }
-    lines.answered(session);
+    lines.show_prompt(session);
     Ok(true)
 }
 
@@ -94,7 +94,7 @@ fn watch(session: &mut dyn Console, lines: &ConsoleLines, viewer: Viewer) -> Res
 /// Returns a flag that is set on Ctrl-C, on SIGTERM or when the terminal is closed. A second signal exits the program immediately.
 #[cfg(unix)]
 #[allow(clippy::disallowed_methods, reason = "the thread waits for signals")]
-pub(super) fn end_on_signal(caller: &Caller) -> Result<Arc<AtomicBool>, Problem> {
+pub(super) fn end_on_signal(caller: &WakeHandle) -> Result<Arc<AtomicBool>, Problem> {
     use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
 
     let stop = Arc::new(AtomicBool::new(false));
@@ -106,13 +106,13 @@ pub(super) fn end_on_signal(caller: &Caller) -> Result<Arc<AtomicBool>, Problem>
     std::thread::spawn(move || {
         for _ in &mut signals {
             flag.store(true, Ordering::Relaxed);
-            caller.call();
+            caller.wake();
         }
     });
     Ok(stop)
 }
 
 #[cfg(not(unix))]
-pub(super) fn end_on_signal(_: &Caller) -> Result<Arc<AtomicBool>, Problem> {
+pub(super) fn end_on_signal(_: &WakeHandle) -> Result<Arc<AtomicBool>, Problem> {
     Ok(Arc::default())
 }

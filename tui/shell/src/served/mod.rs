@@ -10,25 +10,29 @@ mod routing;
 pub mod security;
 pub mod session;
 pub mod start;
-pub mod two;
+pub mod two_clusters;
 pub mod watch;
 
 use std::io::Write as _;
 
 use tribunal_console::output;
-use tribunal_serve::Caller;
+use tribunal_serve::WakeHandle;
 #[doc(hidden)]
 pub use tribunal_serve::{control::api, runner::without_effect};
 
 /// Prints the pending notes to standard error. With two clusters, `label` identifies the cluster.
-pub fn print_notes(caller: &Caller, label: &str) {
-    caller.take_notes().iter().for_each(|note| output::note(&format!("{label}note: {}", output::in_line(note))));
+pub fn print_notes(caller: &WakeHandle, label: &str) {
+    caller.take_diagnostics().iter().for_each(|note| output::note(&format!("{label}note: {}", output::escape_line(note))));
 }
 
 /// Prints the rejected client requests to standard error, because the clients' own error messages rarely explain the rejection.
-pub fn print_refusals(caller: &Caller) {
-    for refusal in caller.take_refusals() {
+pub fn print_rejections(caller: &WakeHandle) {
+    for rejection in caller.take_rejections() {
         // The cluster keeps running even if standard error is closed.
-        let _ = writeln!(std::io::stderr(), "{}", output::shown(&refusal.replace('\n', " ")));
+        let _ = writeln!(std::io::stderr(), "{}", output::shown(&rejection.replace('\n', " ")));
     }
 }
+
+// These former names remain available for existing programs.
+#[doc(hidden)]
+pub use self::{print_rejections as print_refusals, two_clusters as two};

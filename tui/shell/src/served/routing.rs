@@ -9,10 +9,10 @@ use tribunal_console::files::quoted;
 
 use crate::prompt::split_words;
 
-use crate::pair::file_of;
+use crate::pair::file_for_cluster;
 
 /// The commands that have the same effect in either cluster.
-const OF_NEITHER: [&str; 5] = ["wait", "step", "help", "quit", "exit"];
+const GLOBAL_COMMANDS: [&str; 5] = ["wait", "step", "help", "quit", "exit"];
 
 /// Returns the kind of fault that takes the same targets as a shell command.
 fn fault_kind(command: &str) -> Option<FaultKind> {
@@ -56,18 +56,21 @@ impl Router {
         let (syntax, is_link) = (kind.map(|kind| kind.targets), kind.is_some_and(FaultKind::is_link));
         match words[..] {
             [] => Ok(Route::One(0, line.to_owned())),
-            [command, ..] if OF_NEITHER.contains(&command) => Ok(Route::One(0, line.to_owned())),
+            [command, ..] if GLOBAL_COMMANDS.contains(&command) => Ok(Route::One(0, line.to_owned())),
             ["status"] | ["heal"] | ["heal", "all"] => to_both(),
             ["save", file] => {
-                let line = |name: &String| format!("save {}", quoted(&file_of(Path::new(file), name).to_string_lossy()));
+                let line = |name: &String| format!("save {}", quoted(&file_for_cluster(Path::new(file), name).to_string_lossy()));
                 Ok(Route::Each(self.names.iter().map(line).enumerate().collect()))
             }
             [command, ref targets @ ..] if syntax == Some(TargetSyntax::Value) && !targets.is_empty() => {
-                self.processes(command, targets)
+                self.route_to_processes(command, targets)
             }
-            [_, one, other, ..] if is_link && self.index_of(one).and(self.index_of(other)).is_some() => to_both(),
-            _ if is_link || matches!(syntax, Some(TargetSyntax::Field(_))) => self.within_one(line, &words),
-            _ => self.by_address(&words).map(|index| Route::One(index, line.to_owned())).ok_or_else(|| self.which(line)),
+            [_, a, b, ..] if is_link && self.index_of(a).and(self.index_of(b)).is_some() => to_both(),
+            _ if is_link || matches!(syntax, Some(TargetSyntax::Field(_))) => self.route_to_one_cluster(line, &words),
+            _ => self
+                .by_address(&words)
+                .map(|index| Route::One(index, line.to_owned()))
+                .ok_or_else(|| self.ambiguous_cluster_error(line)),
         }
     }
 
@@ -99,7 +102,7 @@ impl Router {
     }
 
     fn index_of(&self, name: &str) -> Option<usize> {
-        self.names.iter().position(|known| known == name)
+        self.names.iter().position(|candidate| candidate == name)
     }
 
     /// Splits a name such as `west/b1` into the cluster's index and `b1`.
@@ -109,13 +112,13 @@ impl Router {
     }
 
     /// Routes a command that targets processes, such as `crash west/b1 east/b2` or `power-off west`.
-    fn processes(&self, command: &str, targets: &[&str]) -> Result<Route, String> {
+    fn route_to_processes(&self, command: &str, targets: &[&str]) -> Result<Route, String> {
         let mut lines: Vec<(usize, String)> = Vec::new();
         for target in targets {
             // Wrap the name in `region(…)`, because `stop` interprets a bare name as a consumer.
-            let whole = if command == "stop" { format!("region({target})") } else { (*target).to_owned() };
-            let found = self.split(target).or_else(|| Some((self.index_of(target)?, whole.as_str())));
-            let (index, target) = found.ok_or_else(|| self.which_process(command, target))?;
+            let all_servers = if command == "stop" { format!("region({target})") } else { (*target).to_owned() };
+            let found = self.split(target).or_else(|| Some((self.index_of(target)?, all_servers.as_str())));
+            let (index, target) = found.ok_or_else(|| self.ambiguous_process_error(command, target))?;
             match lines.iter_mut().find(|(other, _)| *other == index) {
                 Some((_, line)) => *line += &format!(" {}", quoted(target)),
                 None => lines.push((index, format!("{command} {}", quoted(target)))),
@@ -126,17 +129,18 @@ impl Router {
 
     /// Routes a command whose processes are all in one cluster, such as `cut west/b1 west/b2,west/b3`, `cut west/b1 east` or
     /// `skew west/b1 2h`.
-    fn within_one(&self, line: &str, words: &[&str]) -> Result<Route, String> {
+    fn route_to_one_cluster(&self, line: &str, words: &[&str]) -> Result<Route, String> {
         let mut clusters = Vec::new();
-        let mut bare = |name: &str| {
+        let mut unqualified = |name: &str| {
             let found = self.split(name);
             clusters.extend(found.map(|(index, _)| index));
             found.map_or(name, |(_, rest)| rest).to_owned()
         };
-        let words: Vec<String> = words.iter().map(|word| word.split(',').map(&mut bare).collect::<Vec<_>>().join(",")).collect();
+        let words: Vec<String> =
+            words.iter().map(|word| word.split(',').map(&mut unqualified).collect::<Vec<_>>().join(",")).collect();
         let [west, east] = &self.names;
         match clusters.first() {
-            None => Err(self.which(line)),
+            None => Err(self.ambiguous_cluster_error(line)),
             Some(index) if clusters.iter().all(|other| other == index) => {
                 Ok(Route::Each(vec![(*index, words.iter().map(|word| quoted(word).to_string()).collect::<Vec<_>>().join(" "))]))
             }
@@ -153,19 +157,19 @@ impl Router {
         let at = words.iter().position(|word| word.starts_with("--bootstrap-server"))?;
         let value = words.get(at)?.split_once('=').map(|(_, value)| value).or_else(|| words.get(at + 1).copied())?;
         let port = |address: &str| address.rsplit_once(':').map(|(_, port)| port.to_owned());
-        let wanted = port(value.split(',').next()?)?;
-        self.bootstraps.iter().position(|brokers| brokers.split(',').filter_map(port).any(|known| known == wanted))
+        let requested = port(value.split(',').next()?)?;
+        self.bootstraps.iter().position(|brokers| brokers.split(',').filter_map(port).any(|candidate| candidate == requested))
     }
 
-    fn which(&self, line: &str) -> String {
+    fn ambiguous_cluster_error(&self, line: &str) -> String {
         let ([west, east], line) = (&self.names, line.trim());
         format!("specify one of the two clusters, as in `{west} {line}` or `{east} {line}`; `help` lists all commands")
     }
 
-    fn which_process(&self, command: &str, target: &str) -> String {
+    fn ambiguous_process_error(&self, command: &str, target: &str) -> String {
         let [west, east] = &self.names;
-        let bare = target.split_once('/').map_or(target, |(_, bare)| bare);
-        format!("`{target}` does not identify a cluster: use `{command} {west}/{bare}` or `{command} {east}/{bare}`")
+        let unqualified = target.split_once('/').map_or(target, |(_, unqualified)| unqualified);
+        format!("`{target}` does not identify a cluster: use `{command} {west}/{unqualified}` or `{command} {east}/{unqualified}`")
     }
 
     /// Returns the section that is appended to the output of `help`.
@@ -201,7 +205,7 @@ mod tests {
     }
 
     #[test]
-    fn a_line_goes_to_the_clusters_that_it_names() {
+    fn routes_line_to_named_clusters() {
         let cases: [(&str, &[&str]); 10] = [
             ("east produce t west/b1", &["1 produce t west/b1"]),
             ("crash west/b1 east/leader(t-0) west/b2", &["0 crash b1 b2", "1 crash leader(t-0)"]),
@@ -220,7 +224,7 @@ mod tests {
     }
 
     #[test]
-    fn a_line_that_names_no_cluster_is_told_what_to_write() {
+    fn line_without_cluster_gets_hint() {
         for (line, help) in [
             ("crash b1", "`crash west/b1` or `crash east/b1`"),
             ("crash north/b1", "`crash west/b1`"),
@@ -228,12 +232,12 @@ mod tests {
             ("cut b1 b2", "`east cut b1 b2`"),
             ("cut west/b1 east/b1", "`cut west east`"),
         ] {
-            assert!(routed(line).is_err_and(|why| why.contains(help)), "{line}");
+            assert!(routed(line).is_err_and(|reason| reason.contains(help)), "{line}");
         }
     }
 
     #[test]
-    fn a_fault_goes_to_its_cluster_and_one_of_the_line_to_both() {
+    fn routes_fault_to_its_cluster_and_link_fault_to_both() {
         let router = router();
         assert_eq!(router.route_fault("crash = 'east/b1'"), Ok(vec![(1, "crash = \"b1\"".to_owned())]));
         assert_eq!(router.route_fault("cut = [\"west\", \"east\"]").map(|each| each.len()), Ok(2));

@@ -5,14 +5,14 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use tribunal::live::{ClusterText, Live};
+use tribunal::live::{ClusterDefinition, Live};
 use tribunal::scenario::{Scenario, is_user_name};
 use tribunal_console::files::{CommandPaths, OutputKind};
 use tribunal_console::output;
 use tribunal_console::problem::Problem;
 #[doc(hidden)]
 pub use tribunal_serve::runner::users_of;
-use tribunal_serve::security::{ControlToken, MECHANISMS_KEY, OAUTHBEARER, Protected, Protection, Protocol, UserFiles};
+use tribunal_serve::security::{ClientSecurity, ControlToken, MECHANISMS_KEY, OAUTHBEARER, Protection, Protocol, UserFiles};
 
 #[derive(Args, Clone, Debug)]
 pub struct SecurityOptions {
@@ -47,37 +47,37 @@ pub fn check_name(name: &str) -> Result<(), Problem> {
 impl SecurityOptions {
     /// Returns the options for one of two clusters. Each cluster keeps its certificates and passwords in a subdirectory named after
     /// it.
-    pub fn of_cluster(&self, name: &str) -> Self {
-        let own = |folder: &Option<PathBuf>| folder.as_ref().map(|folder| folder.join(name));
-        Self { tls: own(&self.tls), passwords: own(&self.passwords), ..self.clone() }
+    pub fn for_cluster(&self, name: &str) -> Self {
+        let subdirectory = |directory: &Option<PathBuf>| directory.as_ref().map(|directory| directory.join(name));
+        Self { tls: subdirectory(&self.tls), passwords: subdirectory(&self.passwords), ..self.clone() }
     }
 
     /// Returns the directory of credentials, or `None` if the cluster is not secured.
-    pub fn folder(&self) -> Option<&PathBuf> {
+    pub fn directory(&self) -> Option<&PathBuf> {
         self.tls.as_ref().or(self.passwords.as_ref())
     }
 
     /// Adds the credential files and client configurations to `paths`.
     pub fn declare_outputs(&self, paths: CommandPaths, scenario: Option<&Scenario>) -> Result<CommandPaths, Problem> {
-        let Some(folder) = self.folder() else { return Ok(paths) };
+        let Some(directory) = self.directory() else { return Ok(paths) };
         let users = users_of(scenario).into_iter().chain(self.user.iter().map(String::as_str)).map(Some);
         let files = users.chain([None]).flat_map(|user| {
-            let files = UserFiles::of(folder, user);
+            let files = UserFiles::new(directory, user);
             let token = files.token();
             let UserFiles { authority, password, certificate, key, keystore, properties, conf } = files;
             [authority, password, token, certificate, key, keystore, properties, conf]
         });
         let option = if self.tls.is_some() { "--tls" } else { "--passwords" };
-        Ok(paths.writing(option, files.chain([ControlToken::path(folder)]).collect::<BTreeSet<_>>(), OutputKind::Managed)?)
+        Ok(paths.writing(option, files.chain([ControlToken::path(directory)]).collect::<BTreeSet<_>>(), OutputKind::Managed)?)
     }
 
     /// Adds the users given with `--user` to the cluster, and returns the cluster with the security settings of its ports. Returns
     /// an error if there are users but no directory for their credentials, or if authentication is enabled without users.
     pub fn apply(
         &self,
-        mut cluster: ClusterText,
+        mut cluster: ClusterDefinition,
         scenario: Option<&Scenario>,
-    ) -> Result<(ClusterText, Option<Protection>), Problem> {
+    ) -> Result<(ClusterDefinition, Option<Protection>), Problem> {
         let mut users = users_of(scenario);
         for name in &self.user {
             check_name(name)?;
@@ -99,20 +99,23 @@ impl SecurityOptions {
         if self.tls.is_none() && scenario.is_some_and(|scenario| !scenario.security.certificates.is_empty()) {
             return Err(Problem::with_help("the scenario defines certificates, but TLS is not enabled", "pass --tls DIRECTORY"));
         }
-        let folder = self.folder().cloned();
-        if folder.is_none() && !users.is_empty() {
+        let directory = self.directory().cloned();
+        if directory.is_none() && !users.is_empty() {
             return Err(Problem::with_help(
                 "a directory is required for the users' passwords",
                 "pass --tls DIRECTORY, or --passwords DIRECTORY to authenticate without TLS",
             ));
         }
-        Ok((cluster, folder.map(|folder| Protection { folder, tls: self.tls.is_some(), client_certificates: self.mtls })))
+        Ok((
+            cluster,
+            directory.map(|directory| Protection { folder: directory, tls: self.tls.is_some(), client_certificates: self.mtls }),
+        ))
     }
 }
 
 /// Returns the warning, if any, to print when other machines can reach the ports.
-pub fn warning(Protected { protocol, users, .. }: &Protected, live: &Live, host: &str) -> Option<String> {
-    if protocol.is_open_to_all() {
+pub fn warning(ClientSecurity { protocol, users, .. }: &ClientSecurity, live: &Live, host: &str) -> Option<String> {
+    if protocol.allows_anonymous() {
         return Some(format!("warning: anyone who can reach {host} can read and write records"));
     }
     let is_listed = live.cluster_setting(MECHANISMS_KEY).is_some_and(|mechanisms| mechanisms.contains(OAUTHBEARER));
@@ -128,14 +131,21 @@ pub fn warning(Protected { protocol, users, .. }: &Protected, live: &Live, host:
 
 /// Returns a summary such as `security: SASL_SSL for alice, bob; client configuration: certs/alice.properties (Java),
 /// certs/alice.conf (librdkafka)`.
-pub fn described(Protected { protocol, users, .. }: &Protected, folder: &Path) -> String {
-    let files = UserFiles::of(folder, users.first().map(String::as_str));
-    let who = match (protocol, users.join(", ")) {
+pub fn summary(ClientSecurity { protocol, users, .. }: &ClientSecurity, directory: &Path) -> String {
+    let files = UserFiles::new(directory, users.first().map(String::as_str));
+    let principals = match (protocol, users.join(", ")) {
         (Protocol::Ssl, _) => "without users".to_owned(),
         (Protocol::MutualSsl, users) => format!("with certificates for {users}"),
         (_, users) => format!("for {users}"),
     };
     let (java, others) = (files.properties.display(), files.conf.display());
-    output::shown(&format!("security: {} {who}; client configuration: {java} (Java), {others} (librdkafka)", protocol.name()))
-        .to_string()
+    output::shown(&format!(
+        "security: {} {principals}; client configuration: {java} (Java), {others} (librdkafka)",
+        protocol.name()
+    ))
+    .to_string()
 }
+
+// These former names remain available for existing programs.
+#[doc(hidden)]
+pub use self::summary as described;

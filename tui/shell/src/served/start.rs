@@ -1,25 +1,25 @@
 //! Starts the clusters of `tribunal serve` and opens their ports.
 //!
 //! The cluster runs on the main thread. A separate thread reads the shell commands, because reading blocks. With two clusters, each
-//! cluster has a dedicated thread (see `two`).
+//! cluster has a dedicated thread (see `two_clusters`).
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use clap::Args;
-use tribunal::live::outside::Gate;
-use tribunal::live::{ClusterText, Live};
+use tribunal::live::external_clients::Gateway;
+use tribunal::live::{ClusterDefinition, Live};
 use tribunal::scenario::Scenario;
 use tribunal::time::Timestamp;
 use tribunal_console::files::{CommandPaths, OutputKind};
 use tribunal_console::problem::{ExitVerdict, Problem};
 use tribunal_console::remote::RemoteSender;
 use tribunal_console::{output, source};
-use tribunal_serve::application::Watched;
+use tribunal_serve::application::MonitoredHost;
 use tribunal_serve::control::ClusterControl;
 use tribunal_serve::security::ControlToken;
-use tribunal_serve::{AddressError, Advertised, Caller, Listen, OpenError, Opened};
+use tribunal_serve::{AddressError, Advertised, Listen, OpenCluster, OpenError, WakeHandle};
 
 use super::cluster_flags::ClusterFlags;
 use super::console::Console;
@@ -28,10 +28,10 @@ use super::lines::ConsoleLines;
 use super::main_loop::{self, Viewer, end_on_signal};
 use super::security::{self, SecurityOptions};
 use super::session::ServedSession;
-use super::two::TwoClusters;
+use super::two_clusters::TwoClusters;
 use super::watch::{LiveView, LiveViewer, Tap};
 use super::{parent, without_effect};
-use crate::pair::thread::{LineEnd, start_both};
+use crate::pair::thread::{LinkEnd, start_both};
 use crate::pair::{self, ClusterAddress};
 use crate::prompt::PromptSession;
 
@@ -73,7 +73,7 @@ pub struct ServeOptions {
 }
 
 /// What the user sees while the clusters run.
-enum Front {
+enum Frontend {
     Prompt(Viewer),
     View(LiveView),
 }
@@ -89,26 +89,32 @@ impl ServeOptions {
         let tap = live.map(|_| channel.0.clone());
         let (mut session, opened) = self.open(scenario.as_ref(), &address, tribunal_serve::now(), None, tap)?;
         session.prompt.protect(paths);
-        let started = (session.live().now(), session.live().wall());
-        let front = live.map_or(Front::Prompt(viewer), |viewer| Front::View(LiveView { viewer, channel, started }));
-        let ended = self.attend(&mut session, &opened.caller, &[("", &opened)], self.security.folder().cloned().as_slice(), front);
+        let started = (session.live().now(), session.live().wall_time());
+        let frontend = live.map_or(Frontend::Prompt(viewer), |viewer| Frontend::View(LiveView { viewer, channel, started }));
+        let result = self.run_until_exit(
+            &mut session,
+            &opened.caller,
+            &[("", &opened)],
+            self.security.directory().cloned().as_slice(),
+            frontend,
+        );
         finish_recording(&mut session, self.session.as_deref(), self.has_prompt())?;
-        ended
+        result
     }
 
     /// Like [`ServeOptions::serve`], but serves two clusters.
     pub fn serve_two(&self, names: [&String; 2], viewer: Viewer) -> Result<ExitVerdict, Problem> {
         let pair = &pair::read(names[0], names[1])?;
         let ([west, east], [west_address, east_address]) = (pair, pair::addresses(pair, &self.port, &self.advertise)?);
-        let file_of = |cluster: &str| self.session.as_deref().map(|file| pair::file_of(file, cluster));
-        let of_cluster = |name: &str| Self { session: file_of(name), security: self.security.of_cluster(name), ..self.clone() };
+        let file_of = |cluster: &str| self.session.as_deref().map(|file| pair::file_for_cluster(file, cluster));
+        let for_cluster = |name: &str| Self { session: file_of(name), security: self.security.for_cluster(name), ..self.clone() };
         let paths = self.shared_paths(names)?;
         let paths =
-            pair.iter().try_fold(paths, |paths, scenario| of_cluster(&scenario.name).declare_outputs(paths, Some(scenario)))?;
+            pair.iter().try_fold(paths, |paths, scenario| for_cluster(&scenario.name).declare_outputs(paths, Some(scenario)))?;
         let now = tribunal_serve::now();
         let starts = [(west.clone(), west_address), (east.clone(), east_address)].map(|(scenario, address)| {
-            let (options, paths) = (of_cluster(&scenario.name), paths.clone());
-            move |end: LineEnd| {
+            let (options, paths) = (for_cluster(&scenario.name), paths.clone());
+            move |end: LinkEnd| {
                 let (mut session, opened) = options.open(Some(&scenario), &address, now, Some(end), None)?;
                 session.prompt.protect(paths);
                 Ok((session, opened))
@@ -116,20 +122,21 @@ impl ServeOptions {
         });
         let clusters = start_both(pair, starts)?;
         let [west, east] = clusters.each_ref().map(|cluster| (format!("{}.", cluster.name), cluster.opened.clone()));
-        let mut two = TwoClusters::of(clusters);
-        let folders: Vec<PathBuf> = pair.iter().filter_map(|it| self.security.of_cluster(&it.name).folder().cloned()).collect();
-        let ended = self.attend(
-            &mut two,
-            &Caller::of_this_thread(),
+        let mut console = TwoClusters::new(clusters);
+        let directories: Vec<PathBuf> =
+            pair.iter().filter_map(|it| self.security.for_cluster(&it.name).directory().cloned()).collect();
+        let result = self.run_until_exit(
+            &mut console,
+            &WakeHandle::for_current_thread(),
             &[(&west.0, &west.1), (&east.0, &east.1)],
-            &folders,
-            Front::Prompt(viewer),
+            &directories,
+            Frontend::Prompt(viewer),
         );
-        for cluster in &two.clusters {
+        for cluster in &console.clusters {
             let (file, has_prompt) = (file_of(&cluster.name), self.has_prompt());
-            cluster.ask(move |session| finish_recording(session, file.as_deref(), has_prompt))??;
+            cluster.call(move |session| finish_recording(session, file.as_deref(), has_prompt))??;
         }
-        ended
+        result
     }
 
     fn exits_with_parent(&self) -> bool {
@@ -151,36 +158,36 @@ impl ServeOptions {
         Ok(self.security.declare_outputs(paths, scenario)?.writing("--session", &self.session, OutputKind::Recording)?)
     }
 
-    /// Starts a cluster and opens its brokers' ports. `line` is the link to the other cluster, if there are two clusters. `tap` receives all events.
+    /// Starts a cluster and opens its brokers' ports. `link` is the link to the other cluster, if there are two clusters. `tap` receives all events.
     fn open(
         &self,
-        given: Option<&Scenario>,
+        base_scenario: Option<&Scenario>,
         address: &ClusterAddress,
         now: Timestamp,
-        line: Option<LineEnd>,
+        link: Option<LinkEnd>,
         tap: Option<RemoteSender>,
-    ) -> Result<(ServedSession, Opened), Problem> {
+    ) -> Result<(ServedSession, OpenCluster), Problem> {
         let options = self.cluster.options();
-        let changed = options.apply(given)?;
+        let changed = options.apply(base_scenario)?;
         let scenario = changed.as_ref();
-        let (cluster, left_out) = ClusterText::served(scenario, now)?;
+        let (cluster, omitted) = ClusterDefinition::served(scenario, now)?;
         let (cluster, protection) = self.security.apply(cluster, scenario)?;
         let mut live = Live::start_cluster(self.seed, cluster)?;
         options.create_topics(&mut live).map_err(|error| Problem::new(error.message))?;
         if let Some(file) = &self.session {
             live.record_session(file).map_err(Problem::new)?;
         }
-        let label = scenario.filter(|_| line.is_some()).map(|scenario| format!("{}: ", scenario.name)).unwrap_or_default();
+        let label = scenario.filter(|_| link.is_some()).map(|scenario| format!("{}: ", scenario.name)).unwrap_or_default();
         let listen = Listen { host: &self.host, port: address.port, advertised: address.advertised.as_ref() };
         let (started, mut monitor) = (live.now(), None);
-        let opened = tribunal_serve::open_protected(&mut live, listen, protection.as_ref(), |mut host| {
-            line.into_iter().for_each(|line| line.connect(&mut host, started));
+        let opened = tribunal_serve::open_secured(&mut live, listen, protection.as_ref(), |mut host| {
+            link.into_iter().for_each(|link| link.connect(&mut host, started));
             if self.control.is_none() {
-                return tapped(host, tap);
+                return with_tap(host, tap);
             }
-            let (watched, _) = Watched::new(host);
+            let (watched, _) = MonitoredHost::new(host);
             monitor = Some(watched.monitor());
-            tapped(watched, tap)
+            with_tap(watched, tap)
         });
         let (opened, protected) = opened.map_err(|error| match error {
             OpenError::Security(_) | OpenError::Address(AddressError::Unresolved { .. } | AddressError::OtherCount { .. }) => {
@@ -191,8 +198,8 @@ impl ServeOptions {
             }
         })?;
         // Programs read the `control:` and `ready:` lines from standard output, so everything else goes to standard error.
-        if !left_out.is_empty() {
-            let names = left_out.join(", ");
+        if !omitted.is_empty() {
+            let names = omitted.join(", ");
             output::note(&format!("{label}The scenario's clients ({names}) are not started, because your clients replace them."));
         }
         for key in scenario.into_iter().flat_map(without_effect) {
@@ -202,47 +209,48 @@ impl ServeOptions {
             output::note(&format!("{label}{warning}"));
         }
         if let Some(protection) = &protection {
-            output::note(&format!("{label}{}", security::described(&protected, &protection.folder)));
+            output::note(&format!("{label}{}", security::summary(&protected, &protection.folder)));
         }
-        let control = monitor.map(|monitor| ClusterControl::new(monitor, given.cloned(), "the cluster's bootstrap servers"));
-        Ok((ServedSession { prompt: PromptSession::of(live), control }, opened))
+        let control =
+            monitor.map(|monitor| ClusterControl::new(monitor, base_scenario.cloned(), "the cluster's bootstrap servers"));
+        Ok((ServedSession { prompt: PromptSession::from_live(live), control }, opened))
     }
 
     /// Announces that the clusters are ready, and then executes commands until the program exits. Each cluster is paired with the
-    /// prefix to print before its `bootstrap.servers`. `folders` lists the credential directories of secured clusters.
-    fn attend(
+    /// prefix to print before its `bootstrap.servers`. `directories` lists the credential directories of secured clusters.
+    fn run_until_exit(
         &self,
         console: &mut dyn Console,
-        caller: &Caller,
-        clusters: &[(&str, &Opened)],
-        folders: &[PathBuf],
-        front: Front,
+        caller: &WakeHandle,
+        clusters: &[(&str, &OpenCluster)],
+        directories: &[PathBuf],
+        frontend: Frontend,
     ) -> Result<ExitVerdict, Problem> {
         let stop = end_on_signal(caller)?;
         if self.exits_with_parent() {
             let (stop, caller) = (Arc::clone(&stop), caller.clone());
             parent::watch(move || {
                 stop.store(true, Ordering::Relaxed);
-                caller.call();
+                caller.wake();
             });
         }
         // Open the control port before printing the `ready:` line, which scripts wait for.
-        let token = (!folders.is_empty()).then(ControlToken::generate);
+        let token = (!directories.is_empty()).then(ControlToken::generate);
         let control = self.control.as_deref().map(|address| Control::open(address, token.clone(), caller)).transpose()?;
         if let Some(control) = &control {
-            for (token, folder) in token.as_ref().into_iter().cycle().zip(folders) {
-                token.save(folder).map_err(Problem::new)?;
-                let file = ControlToken::path(folder).display().to_string();
+            for (token, directory) in token.as_ref().into_iter().cycle().zip(directories) {
+                token.save(directory).map_err(Problem::new)?;
+                let file = ControlToken::path(directory).display().to_string();
                 output::note(&format!("security: control requests must contain the token in {file}"));
             }
             output::line(&format!("control: {}", output::shown(&control.address)))?;
         }
         let ready = clusters.iter().map(|(prefix, opened)| format!("ready: {prefix}bootstrap.servers={}", opened.bootstrap));
         output::line(&ready.collect::<Vec<_>>().join("\n"))?;
-        match (front, clusters) {
-            (Front::View(view), [(_, opened), ..]) => view.run(console, opened, &stop, control.as_ref())?,
-            (Front::View(_), []) => {}
-            (Front::Prompt(viewer), _) => {
+        match (frontend, clusters) {
+            (Frontend::View(view), [(_, opened), ..]) => view.run(console, opened, &stop, control.as_ref())?,
+            (Frontend::View(_), []) => {}
+            (Frontend::Prompt(viewer), _) => {
                 let mut lines = if self.has_prompt() { ConsoleLines::read(caller, console) } else { ConsoleLines::none() };
                 main_loop::run(console, caller, &stop, control.as_ref(), &mut lines, viewer)?;
             }
@@ -252,7 +260,7 @@ impl ServeOptions {
 }
 
 /// Returns `gate`, which also sends its events to `tap` if that is set.
-fn tapped(gate: impl Gate + 'static, tap: Option<RemoteSender>) -> Box<dyn Gate> {
+fn with_tap(gate: impl Gateway + 'static, tap: Option<RemoteSender>) -> Box<dyn Gateway> {
     match tap {
         Some(view) => Box::new(Tap::new(gate, view)),
         None => Box::new(gate),

@@ -7,13 +7,13 @@ use std::sync::mpsc::channel;
 
 use tribunal::event::{Event, RunFacts};
 use tribunal::ids::ProcessId;
-use tribunal::live::outside::{Gate, Pace};
+use tribunal::live::external_clients::{ExchangeStatus, Gateway};
 use tribunal::sim::world::World;
 use tribunal::time::{Duration, Instant, Timestamp};
 use tribunal::trace::TraceError;
 use tribunal_console::problem::Problem;
 use tribunal_console::remote::{Remote, RemoteCommand, RemoteReceiver, RemoteSender, RemoteUpdate};
-use tribunal_serve::Opened;
+use tribunal_serve::OpenCluster;
 
 use super::console::Console;
 use super::control::Control;
@@ -24,7 +24,7 @@ const BATCH: Duration = Duration::from_millis(100);
 /// Shows a served cluster until the user quits. The program supplies this function, because the view is a separate crate.
 pub type LiveViewer = fn(Remote) -> Result<(), Problem>;
 
-/// A [`Gate`] that also sends all events to the view.
+/// A [`Gateway`] that also sends all events to the view.
 pub(super) struct Tap<G> {
     gate: G,
     /// The channel to the view, or `None` if the view has fallen behind.
@@ -39,8 +39,8 @@ impl<G> Tap<G> {
     }
 }
 
-impl<G: Gate> Gate for Tap<G> {
-    fn exchange(&mut self, world: &mut World, until: Instant) -> Pace {
+impl<G: Gateway> Gateway for Tap<G> {
+    fn exchange(&mut self, world: &mut World, until: Instant) -> ExchangeStatus {
         if world.now().since(self.sent_until) >= BATCH {
             // More events can follow at the current instant.
             self.sent_until = Instant(world.now().0 - 1);
@@ -82,7 +82,7 @@ impl LiveView {
     pub fn run(
         self,
         session: &mut dyn Console,
-        opened: &Opened,
+        opened: &OpenCluster,
         stop: &AtomicBool,
         control: Option<&Control>,
     ) -> Result<(), Problem> {
@@ -90,20 +90,20 @@ impl LiveView {
         let (closer, waker) = (sender.clone(), caller.clone());
         let remote = Remote::new(updates, opened.bootstrap.clone(), started, move |command| {
             drop(sender.send(Some(command)));
-            waker.call();
+            waker.wake();
         });
         let waker = caller.clone();
         let thread = std::thread::spawn(move || {
-            let shown = viewer(remote);
+            let view_result = viewer(remote);
             drop(closer.send(None));
-            waker.call();
-            shown
+            waker.wake();
+            view_result
         });
         'serving: while !stop.load(Ordering::Relaxed) && session.ending().is_none() && session.serve().is_ok() {
-            caller.hear();
+            caller.clear_wakeup();
             // Text on standard output or standard error would damage the view.
-            let mut messages = [caller.take_notes(), caller.take_refusals()].concat();
-            if control.is_some_and(|control| !control.obey(session)) {
+            let mut messages = [caller.take_diagnostics(), caller.take_rejections()].concat();
+            if control.is_some_and(|control| !control.execute_pending(session)) {
                 break;
             }
             for command in commands.try_iter() {
@@ -118,6 +118,6 @@ impl LiveView {
         }
         view.send(RemoteUpdate::Ended);
         thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))?;
-        session.ending().map_or(Ok(()), |why| Err(Problem::new(why)))
+        session.ending().map_or(Ok(()), |reason| Err(Problem::new(reason)))
     }
 }

@@ -19,15 +19,15 @@ impl Foreground {
         use rustix::process::{Pid, Signal, getpgrp, kill_process_group};
         use rustix::termios::{tcgetpgrp, tcsetpgrp};
 
-        let (terminal, own) = (std::io::stdin(), getpgrp());
-        if tcgetpgrp(&terminal).ok()? != own {
+        let (terminal, own_group) = (std::io::stdin(), getpgrp());
+        if tcgetpgrp(&terminal).ok()? != own_group {
             return None;
         }
         let group = Pid::from_raw(i32::try_from(leader).ok()?)?;
         tcsetpgrp(&terminal, group).ok()?;
         // Resume the process group, which may already have been stopped for reading from the terminal.
         let _ = kill_process_group(group, Signal::CONT);
-        Some(Self { before: own })
+        Some(Self { before: own_group })
     }
 }
 
@@ -37,11 +37,11 @@ impl Drop for Foreground {
         use nix::sys::signal::{SigSet, Signal};
 
         // The operating system stops a background process group that takes over the terminal, unless SIGTTOU is blocked.
-        let mut stops = SigSet::empty();
-        stops.add(Signal::SIGTTOU);
-        if stops.thread_block().is_ok() {
+        let mut stop_signals = SigSet::empty();
+        stop_signals.add(Signal::SIGTTOU);
+        if stop_signals.thread_block().is_ok() {
             let _ = rustix::termios::tcsetpgrp(std::io::stdin(), self.before);
-            let _ = stops.thread_unblock();
+            let _ = stop_signals.thread_unblock();
         }
     }
 }

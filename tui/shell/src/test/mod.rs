@@ -1,10 +1,10 @@
 //! The command line of `tribunal test`. This module parses the options, connects `tribunal_serve::runner` to the shell and the
 //! terminal, and prints the results.
 
-mod flags;
 mod foreground;
 mod outputs;
-mod two;
+mod response_faults;
+mod two_clusters;
 
 use std::ffi::OsString;
 use std::path::PathBuf;
@@ -25,17 +25,17 @@ use tribunal_serve::runner::{
     self, ApplicationExit, ApplicationProcess, ClusterVerdict, ExpectedCount, ExpectedPairs, ExpectedValues, InputElsewhere,
     Interrupt, LastValues, TestCluster, TestPlan, head_start,
 };
-use tribunal_serve::{Advertised, Caller, Host, Listen, Opened};
+use tribunal_serve::{Advertised, Host, Listen, OpenCluster, WakeHandle};
 
-use crate::pair::thread::LineEnd;
+use crate::pair::thread::LinkEnd;
 use crate::pair::{self, ClusterAddress};
 use crate::prompt::PromptSession;
 use crate::served::control::Control;
-use crate::served::print_refusals;
+use crate::served::print_rejections;
 use crate::served::security::check_name;
 use crate::served::session::ServedSession;
 use foreground::Foreground;
-use two::TwoTests;
+use two_clusters::TwoClusterTest;
 
 /// Run your application against a simulated cluster, inject the faults of a scenario, and check what happened to the application's
 /// records.
@@ -75,10 +75,10 @@ pub struct Test {
     /// Inject a fault into the responses of one API. OffsetCommit=drop processes the request and then closes the connection,
     /// Produce=2s delays the response, and Produce=NOT_ENOUGH_REPLICAS rejects the request. You can append these options, separated
     /// by commas: times=3 or always, from=2 (start at the second request), client=ID, topic=orders or orders-0, and group=ID.
-    #[arg(long = "response-fault", alias = "answer", value_name = "API=FAULT", value_parser = flags::read)]
+    #[arg(long = "response-fault", alias = "answer", value_name = "API=FAULT", value_parser = response_faults::read)]
     answer: Vec<String>,
     #[command(flatten)]
-    user: flags::UserOptions,
+    user: response_faults::UserOptions,
     /// The port of the first broker. The other brokers use consecutive ports. If you specify 0, each broker gets a free port. For
     /// two clusters, specify two ports, as in 9092,9192.
     #[arg(long, default_value = "0", value_delimiter = ',')]
@@ -120,7 +120,7 @@ fn allowances() -> impl TypedValueParser<Value = Allowance> {
 
 /// One run of the application.
 #[derive(Clone, Copy, Debug)]
-struct Round {
+struct Repetition {
     seed: u64,
     is_last: bool,
     /// Whether this run may be saved. A run may be saved only if no earlier run failed.
@@ -135,18 +135,18 @@ struct ForegroundApplication {
 }
 
 /// The state of a cluster while the application runs.
-struct UnderTest {
+struct ClusterUnderTest {
     session: ServedSession,
     cluster: TestCluster,
 }
 
-impl UnderTest {
+impl ClusterUnderTest {
     fn parts(&mut self) -> (&mut Live, &ClusterControl) {
         split_session(&mut self.session)
     }
 
     fn end_of_command(&mut self) {
-        self.parts().1.seen().borrow_mut().end_of_command();
+        self.parts().1.observations().borrow_mut().end_of_command();
     }
 
     /// Keeps the cluster running briefly after the application has exited.
@@ -159,18 +159,18 @@ impl UnderTest {
 impl Test {
     pub fn execute(&self) -> Result<ExitVerdict, Problem> {
         if let (Some(first), Some(second)) = (&self.scenario, &self.second) {
-            let two = TwoTests::of(self, first, second)?;
-            return self.repeat(|round, interrupt| two.run(round, interrupt));
+            let two = TwoClusterTest::new(self, first, second)?;
+            return self.repeat(|repetition, interrupt| two.run(repetition, interrupt));
         }
         let scenario = self.scenario.as_deref().map(source::find).transpose()?;
         let address = pair::single_address(&self.port, &self.advertise)?;
         self.check_paths(std::slice::from_ref(self))?;
-        let wanted = self.expect.iter().map(LastValues::open).collect::<Result<Vec<_>, _>>()?;
-        self.repeat(|round, interrupt| self.run((scenario.as_ref(), &wanted), &address, round, interrupt))
+        let expected_values = self.expect.iter().map(LastValues::open).collect::<Result<Vec<_>, _>>()?;
+        self.repeat(|repetition, interrupt| self.run((scenario.as_ref(), &expected_values), &address, repetition, interrupt))
     }
 
     /// Calls `run` for each repetition. `run` executes the application once and returns whether the test passed.
-    fn repeat(&self, run: impl Fn(Round, &Interrupt) -> Result<bool, Problem>) -> Result<ExitVerdict, Problem> {
+    fn repeat(&self, run: impl Fn(Repetition, &Interrupt) -> Result<bool, Problem>) -> Result<ExitVerdict, Problem> {
         let interrupt = catch_signals()?;
         let mut failed = Vec::new();
         let mut runs = 0;
@@ -178,20 +178,20 @@ impl Test {
             let seed = self.seed.wrapping_add(u64::from(number));
             let is_last = number + 1 == self.repeat;
             runs += 1;
-            if !run(Round { seed, is_last, may_record: failed.is_empty() }, &interrupt)? {
+            if !run(Repetition { seed, is_last, may_record: failed.is_empty() }, &interrupt)? {
                 failed.push(seed);
             }
             if interrupt.load(Ordering::Relaxed) {
                 break;
             }
             if output::is_closed() && !is_last {
-                return output::cut_short(!failed.is_empty());
+                return output::early_exit_verdict(!failed.is_empty());
             }
         }
         if self.repeat > 1 && !self.json {
             let seeds: Vec<String> = failed.iter().take(10).map(u64::to_string).collect();
-            let named = if failed.is_empty() { String::new() } else { format!(" (--seed {})", seeds.join(", ")) };
-            output::line(&format!("\n{} of {} failed{named}", failed.len(), counted(runs, "run")))?;
+            let failed_seeds = if failed.is_empty() { String::new() } else { format!(" (--seed {})", seeds.join(", ")) };
+            output::line(&format!("\n{} of {} failed{failed_seeds}", failed.len(), counted(runs, "run")))?;
         }
         Ok(if failed.is_empty() { ExitVerdict::Met } else { ExitVerdict::NotMet })
     }
@@ -199,34 +199,34 @@ impl Test {
     /// Runs the application once. Returns whether the test passed.
     fn run(
         &self,
-        (scenario, wanted): (Option<&Scenario>, &[ExpectedValues]),
+        (scenario, expected_values): (Option<&Scenario>, &[ExpectedValues]),
         address: &ClusterAddress,
-        round: Round,
+        repetition: Repetition,
         interrupt: &Interrupt,
     ) -> Result<bool, Problem> {
-        let start = (round, tribunal_serve::now(), head_start(scenario.into_iter(), round.seed));
-        let (mut under, Opened { caller, bootstrap, .. }) = self.begin(scenario, address, start, None)?;
-        let (variables, is_secured) = (under.cluster.variables_as("kafka"), under.cluster.is_secured());
+        let start = (repetition, tribunal_serve::now(), head_start(scenario.into_iter(), repetition.seed));
+        let (mut tested, OpenCluster { caller, bootstrap, .. }) = self.begin(scenario, address, start, None)?;
+        let (variables, is_secured) = (tested.cluster.variables_as("kafka"), tested.cluster.is_secured());
         let (mut application, control) = self.start_command((&bootstrap, is_secured), variables, &caller, interrupt)?;
-        let (end, took) = loop {
-            under.session.serve_clients();
-            caller.hear();
+        let (end, elapsed) = loop {
+            tested.session.serve_clients();
+            caller.clear_wakeup();
             // The test ends with the application, so `quit` has no effect.
-            control.obey(&mut under.session);
-            print_refusals(&caller);
+            control.execute_pending(&mut tested.session);
+            print_rejections(&caller);
             if let Some(end) = application.process.end() {
                 break end;
             }
-            if under.session.live().is_over() {
+            if tested.session.live().is_over() {
                 return Err(Problem::new("the simulated cluster reached the maximum duration of a run"));
             }
         };
-        under.end_of_command();
-        under.settle(&end);
-        let told = self.judge(&mut under, (scenario, wanted), Vec::new(), (round.seed, end, took));
-        self.print(&told)?;
-        self.keep(under.session.live(), round, told.verdict.failures.is_empty())?;
-        Ok(told.verdict.failures.is_empty())
+        tested.end_of_command();
+        tested.settle(&end);
+        let cluster_verdict = self.evaluate(&mut tested, (scenario, expected_values), Vec::new(), (repetition.seed, end, elapsed));
+        self.print(&cluster_verdict)?;
+        self.save_outputs(tested.session.live(), repetition, cluster_verdict.verdict.failures.is_empty())?;
+        Ok(cluster_verdict.verdict.failures.is_empty())
     }
 
     /// Converts the options to the runner's form.
@@ -246,22 +246,22 @@ impl Test {
         plan
     }
 
-    /// Starts a cluster with a shell. `line` is the link to the other cluster, if there are two clusters.
+    /// Starts a cluster with a shell. `link` is the link to the other cluster, if there are two clusters.
     fn begin(
         &self,
         scenario: Option<&Scenario>,
         address: &ClusterAddress,
-        (round, now, head_start): (Round, Timestamp, Duration),
-        line: Option<LineEnd>,
-    ) -> Result<(UnderTest, Opened), Problem> {
+        (repetition, now, warmup): (Repetition, Timestamp, Duration),
+        link: Option<LinkEnd>,
+    ) -> Result<(ClusterUnderTest, OpenCluster), Problem> {
         self.user.user.as_deref().map_or(Ok(()), check_name)?;
         let mut plan = self.plan();
-        plan.session = self.session.clone().filter(|_| round.may_record);
+        plan.session = self.session.clone().filter(|_| repetition.may_record);
         let listen = Listen { host: "127.0.0.1", port: address.port, advertised: address.advertised.as_ref() };
-        let connect = line.map(|line| move |host: &mut Host, started| line.connect(host, started));
-        let (cluster, live, control, opened) = plan.begin(scenario, listen, (round.seed, now, head_start), connect)?;
-        let session = ServedSession { prompt: PromptSession::of(live), control: Some(control) };
-        Ok((UnderTest { session, cluster }, opened))
+        let connect = link.map(|link| move |host: &mut Host, started| link.connect(host, started));
+        let (cluster, live, control, opened) = plan.begin(scenario, listen, (repetition.seed, now, warmup), connect)?;
+        let session = ServedSession { prompt: PromptSession::from_live(live), control: Some(control) };
+        Ok((ClusterUnderTest { session, cluster }, opened))
     }
 
     /// Opens the control port, and starts the application in the terminal's foreground.
@@ -269,21 +269,21 @@ impl Test {
         &self,
         (bootstrap, is_secured): (&str, bool),
         variables: Vec<(String, OsString)>,
-        caller: &Caller,
+        caller: &WakeHandle,
         interrupt: &Interrupt,
     ) -> Result<(ForegroundApplication, Control), Problem> {
         let (process, port) = self.plan().start_command((bootstrap, is_secured), variables, caller, interrupt)?;
         Ok((ForegroundApplication { _foreground: Foreground::give_to(process.id()), process }, port.into()))
     }
 
-    fn judge(
+    fn evaluate(
         &self,
-        under: &mut UnderTest,
+        tested: &mut ClusterUnderTest,
         expected: (Option<&Scenario>, &[ExpectedValues]),
-        across: Vec<InputElsewhere>,
+        cross_cluster: Vec<InputElsewhere>,
         run: (u64, ApplicationExit, Wait),
     ) -> ClusterVerdict {
-        self.plan().judge(&mut under.cluster, split_session(&mut under.session), expected, across, run)
+        self.plan().judge(&mut tested.cluster, split_session(&mut tested.session), expected, cross_cluster, run)
     }
 
     fn print(&self, result: &ClusterVerdict) -> Result<(), Problem> {
@@ -291,13 +291,13 @@ impl Test {
     }
 
     /// Writes the `--record` and `--session` files if this repetition of the test is the one that should be saved.
-    fn keep(&self, live: &mut Live, round: Round, is_met: bool) -> Result<(), Problem> {
-        if !round.may_record || (is_met && !round.is_last) {
+    fn save_outputs(&self, live: &mut Live, repetition: Repetition, has_passed: bool) -> Result<(), Problem> {
+        if !repetition.may_record || (has_passed && !repetition.is_last) {
             return Ok(());
         }
         if let Some(file) = &self.record {
-            let is_whole = live.save_trace(file).unwrap_or(Ok(true)).map_err(Problem::new)?;
-            let part = if is_whole { "" } else { "the beginning of " };
+            let is_complete = live.save_trace(file).unwrap_or(Ok(true)).map_err(Problem::new)?;
+            let part = if is_complete { "" } else { "the beginning of " };
             if !self.json {
                 let file = file.display().to_string();
                 output::line(&format!("Saved {part}the run to {}. View it with `tribunal watch`.", output::shown(&file)))?;

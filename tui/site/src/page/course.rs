@@ -7,12 +7,12 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use tribunal::ids::Step;
 use tribunal_course::learn::grade::{first_seed, grade};
-use tribunal_course::learn::receipt::{ENDING, Receipt, is_name};
-use tribunal_course::learn::text::explained;
+use tribunal_course::learn::submission::{SUFFIX, Submission, is_name};
+use tribunal_course::learn::text::failure_rows;
 use tribunal_course::learn::{Exercise, Report, RunSpec, StudentAnswer, shop};
 
 use super::link::FrameLink;
-use super::run::Texts;
+use super::run::ScenarioSources;
 use super::{PageDownload, PageError};
 
 /// A request from the web page about the course.
@@ -56,7 +56,7 @@ pub enum CourseRequest {
 pub enum CourseReply {
     List(Vec<ListedExercise>),
     Task(ExerciseTask),
-    Graded(Graded),
+    Graded(GradeReply),
     /// A hint or a solution.
     Words(String),
     Receipt(PageDownload),
@@ -88,7 +88,7 @@ pub struct ExerciseTask {
 }
 
 #[derive(Clone, Debug, Serialize)]
-pub struct Graded {
+pub struct GradeReply {
     pub is_passed: bool,
     /// The goals, each with a flag that says whether the answer meets it.
     pub goals: Vec<(String, bool)>,
@@ -104,15 +104,15 @@ pub struct Graded {
 
 /// Handles a course request. If a graded run's scenario is not embedded, its text is added to `texts` so that a link can refer to
 /// it.
-pub(super) fn answer(request: CourseRequest, texts: &mut Texts) -> Result<CourseReply, PageError> {
+pub(super) fn handle(request: CourseRequest, texts: &mut ScenarioSources) -> Result<CourseReply, PageError> {
     match request {
-        CourseRequest::List => Ok(CourseReply::List(exercises(None).iter().map(listed).collect())),
+        CourseRequest::List => Ok(CourseReply::List(exercises(None).iter().map(list_entry).collect())),
         CourseRequest::Task { id, text, name } => find(&id, &name).map(|exercise| CourseReply::Task(task(&exercise, text))),
         CourseRequest::Grade { id, text, name } => {
             let exercise = find(&id, &name)?;
-            let read = StudentAnswer::read(&exercise, &exercise.scenario()?, &exercise.file(), &text)?;
-            let report = grade(&exercise, &read, first_seed(salt(&name)))?;
-            Ok(CourseReply::Graded(graded(&exercise, &report, texts)))
+            let parsed = StudentAnswer::read(&exercise, &exercise.scenario()?, &exercise.file(), &text)?;
+            let report = grade(&exercise, &parsed, first_seed(salt(&name)))?;
+            Ok(CourseReply::Graded(grade_reply(&exercise, &report, texts)))
         }
         CourseRequest::Hint { id, number, name } => {
             let exercise = find(&id, &name)?;
@@ -120,15 +120,15 @@ pub(super) fn answer(request: CourseRequest, texts: &mut Texts) -> Result<Course
             hint.cloned().map(CourseReply::Words).ok_or_else(|| PageError::new("there is no such hint"))
         }
         CourseRequest::Solution { id, name } => find(&id, &name).map(|exercise| {
-            let own = exercise.shop.as_ref().map(shop::ShopPiece::solution);
-            CourseReply::Words(own.unwrap_or_else(|| exercise.solution.trim().to_owned()))
+            let shop_solution = exercise.shop.as_ref().map(shop::ShopStage::solution);
+            CourseReply::Words(shop_solution.unwrap_or_else(|| exercise.solution.trim().to_owned()))
         }),
         CourseRequest::Receipt { name, answers } => {
             if !is_name(&name) {
                 return Err(PageError::new("a name may contain only letters, digits, `-`, `_` and `.`"));
             }
-            let receipt = Receipt::with(Some(name.clone()), answers);
-            Ok(CourseReply::Receipt(PageDownload { name: format!("{name}{ENDING}"), text: receipt.text() }))
+            let submission = Submission::new(Some(name.clone()), answers);
+            Ok(CourseReply::Receipt(PageDownload { name: format!("{name}{SUFFIX}"), text: submission.text() }))
         }
     }
 }
@@ -148,43 +148,48 @@ fn find(id: &str, name: &str) -> Result<Exercise, PageError> {
     found.ok_or_else(|| PageError::new(format!("there is no exercise `{id}` on this page")))
 }
 
-fn listed(exercise: &Exercise) -> ListedExercise {
+fn list_entry(exercise: &Exercise) -> ListedExercise {
     let Exercise { id, title, minutes, shop, .. } = exercise;
     ListedExercise { id, title: title.clone(), minutes: *minutes, is_shop: shop.is_some() }
 }
 
-fn task(exercise: &Exercise, given: Option<String>) -> ExerciseTask {
+fn task(exercise: &Exercise, saved_text: Option<String>) -> ExerciseTask {
     // If the student already has a `shop.toml`, add the sections that it still lacks.
-    let grown = |text: String| exercise.shop.as_ref().and_then(|piece| shop::grown(&text, piece)).unwrap_or(text);
+    let extend =
+        |text: String| exercise.shop.as_ref().and_then(|stage| shop::append_missing_sections(&text, stage)).unwrap_or(text);
     ExerciseTask {
         id: exercise.id,
         title: exercise.title.clone(),
         minutes: exercise.minutes,
         paragraphs: exercise.task.trim().split("\n\n").map(str::to_owned).collect(),
         file: exercise.file(),
-        text: given.map_or_else(|| format!("{}\n", exercise.starter.trim()), grown),
+        text: saved_text.map_or_else(|| format!("{}\n", exercise.starter.trim()), extend),
         hints: exercise.hints.len(),
         story: exercise.shop.is_none().then(|| exercise.story.clone()),
     }
 }
 
-fn graded(exercise: &Exercise, report: &Report, texts: &mut Texts) -> Graded {
-    Graded {
+fn grade_reply(exercise: &Exercise, report: &Report, texts: &mut ScenarioSources) -> GradeReply {
+    GradeReply {
         is_passed: report.is_passed(),
         goals: report.goals.iter().map(|goal| (goal.text.clone(), goal.miss.is_none())).collect(),
-        miss: report.first_miss().map(|(_, miss)| explained(miss)).unwrap_or_default(),
+        miss: report.first_failure().map(|(_, failure)| failure_rows(failure)).unwrap_or_default(),
         note: report.is_passed().then(|| exercise.note.trim().to_owned()),
         link: report.run().map(|run| link(run, texts)),
     }
 }
 
 /// Returns the link to a run that the grader performed.
-fn link(run: &RunSpec, texts: &mut Texts) -> String {
-    let facts = run.recorded.as_ref().and_then(|recorded| recorded.0.run());
-    let Some(facts) = facts else { return FrameLink::of_command(&run.command()).to_string() };
+fn link(run: &RunSpec, texts: &mut ScenarioSources) -> String {
+    let run_info = run.recorded.as_ref().and_then(|recorded| recorded.0.run());
+    let Some(run_info) = run_info else { return FrameLink::from_command(&run.command()).to_string() };
     // No embedded scenario produces this run, so use the recorded text, which includes the grader's settings and faults.
     let file = run.story.replace(".trace", ".toml");
-    texts.insert(file.clone(), facts.text.clone());
-    let link = FrameLink { story: file, options: vec![("seed".to_owned(), facts.seed.to_string())] };
+    texts.insert(file.clone(), run_info.text.clone());
+    let link = FrameLink { story: file, options: vec![("seed".to_owned(), run_info.seed.to_string())] };
     run.at.map_or(link.clone(), |Step(at)| link.with("at", at.to_string())).to_string()
 }
+
+// These former names remain available for existing programs.
+#[doc(hidden)]
+pub use self::GradeReply as Graded;

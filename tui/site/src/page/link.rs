@@ -34,8 +34,8 @@ impl FrameLink {
     /// Parses a URL fragment, with or without the leading `#`. Returns an error message if the fragment has an unknown option.
     pub fn parse(text: &str) -> Result<Self, String> {
         let text = text.trim().trim_start_matches('#');
-        let (story, options) = text.split_once('?').unwrap_or((text, ""));
-        let mut link = Self { story: decoded(story), options: Vec::new() };
+        let (scenario_name, options) = text.split_once('?').unwrap_or((text, ""));
+        let mut link = Self { story: percent_decode(scenario_name), options: Vec::new() };
         for part in options.split('&').filter(|part| !part.is_empty()) {
             let (name, value) = part.split_once('=').unwrap_or((part, ""));
             // Links from earlier releases use the former name of this option.
@@ -43,7 +43,7 @@ impl FrameLink {
             if !OPTIONS.contains(&name) {
                 return Err(format!("unknown option `{name}` in the link; expected one of: {}", OPTIONS.join(", ")));
             }
-            let value = decoded(value);
+            let value = percent_decode(value);
             link.options.push((name.to_owned(), if name == "fault" { long_fault(&value) } else { value }));
         }
         Ok(link)
@@ -51,20 +51,20 @@ impl FrameLink {
 
     /// Returns the link for a command such as `tribunal watch 06-lost-ack --at 431`.
     #[must_use]
-    pub fn of_command(command: &str) -> Self {
+    pub fn from_command(command: &str) -> Self {
         let mut words = shlex::split(command).unwrap_or_default().into_iter().skip(2);
-        let story = words.next().unwrap_or_default();
+        let scenario_name = words.next().unwrap_or_default();
         let mut options = Vec::new();
         while let (Some(name), Some(value)) = (words.next(), words.next()) {
             options.push((name.trim_start_matches("--").to_owned(), value));
         }
-        Self { story, options }
+        Self { story: scenario_name, options }
     }
 
     /// Returns the value of an option. If the option is repeated, the last value wins, as on the command line.
     #[must_use]
     pub fn get(&self, name: &str) -> Option<&str> {
-        self.options.iter().rev().find(|(known, _)| known == name).map(|(_, value)| value.as_str())
+        self.options.iter().rev().find(|(candidate, _)| candidate == name).map(|(_, value)| value.as_str())
     }
 
     #[must_use]
@@ -76,16 +76,16 @@ impl FrameLink {
 
 impl Display for FrameLink {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}", encoded(&self.story))?;
+        write!(f, "{}", percent_encode(&self.story))?;
         for (index, (name, value)) in self.options.iter().enumerate() {
             let value = if name == "fault" { short_fault(value) } else { value.clone() };
-            write!(f, "{}{name}={}", if index == 0 { '?' } else { '&' }, encoded(&value))?;
+            write!(f, "{}{name}={}", if index == 0 { '?' } else { '&' }, percent_encode(&value))?;
         }
         Ok(())
     }
 }
 
-fn encoded(text: &str) -> String {
+fn percent_encode(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
     for byte in text.bytes() {
         match byte {
@@ -98,7 +98,7 @@ fn encoded(text: &str) -> String {
 }
 
 /// Decodes percent-encoded text. A `%` that is not followed by two hex digits is kept, because people also write links by hand.
-fn decoded(text: &str) -> String {
+fn percent_decode(text: &str) -> String {
     let mut bytes = Vec::with_capacity(text.len());
     let mut rest = text.as_bytes();
     while let Some((first, after)) = rest.split_first() {
@@ -130,57 +130,61 @@ fn long_fault(short: &str) -> String {
     }
     let mut out = String::with_capacity(short.len() * 2);
     let mut rest = short;
-    while let Some(sign) = rest.chars().next() {
-        let word = rest.split(['=', ',', '{', '}', '[', ']']).next().unwrap_or_default();
-        if word.is_empty() {
-            match sign {
+    while let Some(ch) = rest.chars().next() {
+        let token = rest.split(['=', ',', '{', '}', '[', ']']).next().unwrap_or_default();
+        if token.is_empty() {
+            match ch {
                 '=' => out.push_str(" = "),
                 ',' => out.push_str(", "),
                 '{' => out.push_str("{ "),
                 '}' => out.push_str(" }"),
                 other => out.push(other),
             }
-            rest = rest.get(sign.len_utf8()..).unwrap_or_default();
+            rest = rest.get(ch.len_utf8()..).unwrap_or_default();
             continue;
         }
-        rest = rest.get(word.len()..).unwrap_or_default();
-        let word = word.trim();
-        let is_bare = rest.starts_with('=') || word.parse::<i64>().is_ok() || matches!(word, "true" | "false");
-        if is_bare { out.push_str(word) } else { write!(out, "\"{word}\"").expect("writing to a String cannot fail") }
+        rest = rest.get(token.len()..).unwrap_or_default();
+        let token = token.trim();
+        let is_bare = rest.starts_with('=') || token.parse::<i64>().is_ok() || matches!(token, "true" | "false");
+        if is_bare { out.push_str(token) } else { write!(out, "\"{token}\"").expect("writing to a String cannot fail") }
     }
     out
 }
 
 /// Compresses a string and encodes it as URL-safe Base64.
 #[must_use]
-pub fn packed(text: &str) -> String {
+pub fn compress(text: &str) -> String {
     let mut bytes = Vec::new();
-    let mut packer = DeflateEncoder::new(text.as_bytes(), Compression::best());
-    packer.read_to_end(&mut bytes).expect("reading from memory cannot fail");
+    let mut encoder = DeflateEncoder::new(text.as_bytes(), Compression::best());
+    encoder.read_to_end(&mut bytes).expect("reading from memory cannot fail");
     URL_SAFE_NO_PAD.encode(bytes)
 }
 
-/// Decodes a text that [`packed`] produced. Returns an error if the input is corrupt or the text is too long.
-pub fn unpacked(packed: &str) -> Result<String, String> {
-    let damaged = || "the scenario in the link is corrupt; check that you copied the whole link".to_owned();
-    let bytes = URL_SAFE_NO_PAD.decode(packed).map_err(|_| damaged())?;
+/// Decodes a text that [`compress`] produced. Returns an error if the input is corrupt or the text is too long.
+pub fn decompress(compressed: &str) -> Result<String, String> {
+    let corrupt = || "the scenario in the link is corrupt; check that you copied the whole link".to_owned();
+    let bytes = URL_SAFE_NO_PAD.decode(compressed).map_err(|_| corrupt())?;
     let mut text = Vec::new();
-    DeflateDecoder::new(bytes.as_slice()).take(TEXT_MAX + 1).read_to_end(&mut text).map_err(|_| damaged())?;
+    DeflateDecoder::new(bytes.as_slice()).take(TEXT_MAX + 1).read_to_end(&mut text).map_err(|_| corrupt())?;
     if u64::try_from(text.len()).unwrap_or(u64::MAX) > TEXT_MAX {
         return Err("the scenario in the link is larger than 1 MiB".to_owned());
     }
-    String::from_utf8(text).map_err(|_| damaged())
+    String::from_utf8(text).map_err(|_| corrupt())
 }
+
+// These former names remain available for existing programs.
+#[doc(hidden)]
+pub use self::{compress as packed, decompress as unpacked};
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
-    fn a_link_has_the_options_of_the_command() {
+    fn link_preserves_command_options() {
         let command = "tribunal watch 06-lost-ack --seed 0x7 --set producer.p1.acks=all --fault 'at = \"2s\", crash = \"b1\"' \
                        --choose 'loss b2->b3 fetch-response #17 = drop' --at 431 --view messages";
-        let link = FrameLink::of_command(command);
+        let link = FrameLink::from_command(command);
         let text = link.to_string();
         assert_eq!(
             text,
@@ -191,15 +195,15 @@ mod tests {
     }
 
     #[test]
-    fn a_link_may_use_the_former_name_of_randomness() {
+    fn accepts_legacy_randomness_option() {
         assert_eq!(
             FrameLink::parse("00-tour?luck=seeded"),
-            Ok(FrameLink::of_command("tribunal watch 00-tour --randomness seeded"))
+            Ok(FrameLink::from_command("tribunal watch 00-tour --randomness seeded"))
         );
     }
 
     #[test]
-    fn every_fault_is_found_again() {
+    fn faults_round_trip() {
         for fault in [
             "at = \"1.284s\", crash = \"leader(orders-0)\", restart-after = \"1s\"",
             "at = \"2s\", cut = [\"b1\", [\"b2\", \"b3\"]], heal-after = \"3s\"",
@@ -216,7 +220,7 @@ mod tests {
     }
 
     #[test]
-    fn a_wrong_link_says_what_is_wrong_and_any_text_is_read_without_a_panic() {
+    fn rejects_invalid_links_without_panic() {
         assert!(FrameLink::parse("a?colour=red").is_err_and(|error| error.contains("`colour`")));
         for text in ["", "#", "?", "a?&&", "a?at", "%", "%4", "%zz", "a?set=%C3", "a?fault==,,{[", "a?fault=%F0%9F%A6%80="] {
             let _ = FrameLink::parse(text);
@@ -224,13 +228,13 @@ mod tests {
     }
 
     #[test]
-    fn a_text_is_packed_and_damage_is_noticed() {
+    fn compression_round_trips_and_detects_corruption() {
         let text = "name = \"orders\"\n".repeat(200);
-        let packed = packed(&text);
-        assert!(packed.len() < 100, "{}", packed.len());
-        assert_eq!(unpacked(&packed), Ok(text));
-        assert!(unpacked(&packed[..20]).is_err());
-        assert!(unpacked("%").is_err());
-        assert!(unpacked(&super::packed(&" ".repeat(2 << 20))).is_err_and(|error| error.contains("1 MiB")));
+        let compressed = compress(&text);
+        assert!(compressed.len() < 100, "{}", compressed.len());
+        assert_eq!(decompress(&compressed), Ok(text));
+        assert!(decompress(&compressed[..20]).is_err());
+        assert!(decompress("%").is_err());
+        assert!(decompress(&compress(&" ".repeat(2 << 20))).is_err_and(|error| error.contains("1 MiB")));
     }
 }

@@ -10,19 +10,19 @@
 //! * [`course`] serves the exercises.
 //! * [`link`] encodes a run and one of its frames as a URL fragment.
 //! * [`run`](mod@run) executes the run that a link describes.
-//! * [`picture`] regenerates the animation with the user's settings and faults.
+//! * [`animation`] regenerates the animation with the user's settings and faults.
 //! * [`play`] serves the playground.
-//! * [`rows`](mod@rows) converts a frame to styled text, and [`words`] describes a frame for screen readers.
+//! * [`rows`](mod@rows) converts a frame to styled text, and [`alt_text`] describes a frame for screen readers.
 //!
 //! Invariant: every request gets a reply, and no request leaves the web page unusable.
 
+pub mod alt_text;
+pub mod animation;
 pub mod course;
 pub mod link;
-pub mod picture;
 pub mod play;
 pub mod rows;
 pub mod run;
-pub mod words;
 
 use std::collections::BTreeSet;
 
@@ -32,19 +32,19 @@ use tribunal::Scenario;
 use tribunal::guide::Question;
 use tribunal::scenario::{FaultAction, FaultSpec, ScenarioError, embedded};
 use tribunal::time::Duration;
-use tribunal_console::stories::{Choice, first_sentence, groups};
+use tribunal_console::catalog::{Choice, first_sentence, groups};
 use tribunal_play::Playground;
 use tribunal_screen::screen::keys::{self, BINDINGS, Binding, KeyCode, KeyContext, PressedKey};
 use tribunal_screen::screen::layout::SIZE_MIN;
 use tribunal_screen::screen::model::{ScreenEffect, ScreenOverlay};
-use tribunal_screen::screen::offers::offers;
+use tribunal_screen::screen::shortcuts::shortcuts;
 use tribunal_screen::screen::{self, Model, ScreenMessage};
 
+use animation::{AnimationReply, AnimationRequest};
 use course::{CourseReply, CourseRequest};
-use link::{FrameLink, packed};
-use picture::{PictureReply, PictureRequest};
+use link::{FrameLink, compress};
 use play::{PlayReply, PlayRequest};
-use run::Texts;
+use run::ScenarioSources;
 
 /// The maximum length of a link. Some chat applications truncate longer links.
 const LINK_MAX: usize = 8_000;
@@ -77,7 +77,7 @@ pub enum PageRequest {
     /// A request about the exercises.
     Course { about: CourseRequest },
     /// Fetches the animation for the user's choices.
-    Picture { about: PictureRequest },
+    Picture { about: AnimationRequest },
     /// Fetches the thumbnail of an embedded scenario, as SVG text.
     Thumbnail { name: String },
     /// A request about the playground. `narrow` selects the diagram for a phone.
@@ -87,9 +87,9 @@ pub enum PageRequest {
 #[derive(Clone, Debug, Default, Serialize)]
 pub struct PageReply {
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub shown: Option<ShownFrame>,
+    pub shown: Option<RenderedFrame>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub stories: Option<Vec<StoryList>>,
+    pub stories: Option<Vec<ScenarioList>>,
     /// The text of the scenario, or the SVG text of a thumbnail.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub text: Option<String>,
@@ -102,7 +102,7 @@ pub struct PageReply {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub course: Option<CourseReply>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub picture: Option<PictureReply>,
+    pub picture: Option<AnimationReply>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub play: Option<Box<PlayReply>>,
     /// A link that the page must open.
@@ -116,9 +116,9 @@ pub struct PageReply {
 
 /// A rendered frame with its link, command and buttons.
 #[derive(Clone, Debug, Serialize)]
-pub struct ShownFrame {
+pub struct RenderedFrame {
     pub title: String,
-    pub rows: Vec<Vec<rows::RowPiece>>,
+    pub rows: Vec<Vec<rows::RowSpan>>,
     /// A description of the frame for screen readers.
     pub says: String,
     /// The URL fragment that reproduces this frame.
@@ -151,15 +151,15 @@ pub struct Button {
 }
 
 #[derive(Clone, Debug, Serialize)]
-pub struct StoryList {
+pub struct ScenarioList {
     pub name: &'static str,
     pub about: &'static str,
-    pub stories: Vec<ListedStory>,
+    pub stories: Vec<ListedScenario>,
 }
 
 /// A scenario in the list.
 #[derive(Clone, Debug, Default, Serialize)]
-pub struct ListedStory {
+pub struct ListedScenario {
     pub name: String,
     /// The lesson's title, or an empty string.
     pub title: String,
@@ -218,13 +218,13 @@ impl From<ScenarioError> for PageError {
 pub struct Page {
     model: Option<Model>,
     playground: Option<Playground>,
-    texts: Texts,
+    sources: ScenarioSources,
     size: Size,
 }
 
 impl Default for Page {
     fn default() -> Self {
-        Self { model: None, playground: None, texts: Texts::new(), size: Size::new(100, 30) }
+        Self { model: None, playground: None, sources: ScenarioSources::new(), size: Size::new(100, 30) }
     }
 }
 
@@ -232,11 +232,11 @@ impl Page {
     /// Creates a page with one scenario file already loaded.
     #[must_use]
     pub fn with_file(name: &str, text: &str) -> Self {
-        Self { texts: Texts::from([(name.to_owned(), text.to_owned())]), ..Self::default() }
+        Self { sources: ScenarioSources::from([(name.to_owned(), text.to_owned())]), ..Self::default() }
     }
 
     /// Handles a JSON request and returns a JSON reply.
-    pub fn answer(&mut self, request: &str) -> String {
+    pub fn handle_json(&mut self, request: &str) -> String {
         let reply = match serde_json::from_str(request) {
             Ok(request) => self.handle(request),
             Err(error) => PageReply { error: Some(PageError::new(format!("invalid request: {error}"))), ..PageReply::default() },
@@ -246,9 +246,9 @@ impl Page {
 
     pub fn handle(&mut self, request: PageRequest) -> PageReply {
         let mut reply = PageReply::default();
-        let done = match request {
+        let result = match request {
             PageRequest::Stories => {
-                reply.stories = Some(stories());
+                reply.stories = Some(scenario_lists());
                 return reply;
             }
             PageRequest::Text => {
@@ -263,24 +263,24 @@ impl Page {
                 return reply;
             }
             PageRequest::Course { about } => {
-                match course::answer(about, &mut self.texts) {
-                    Ok(answer) => reply.course = Some(answer),
+                match course::handle(about, &mut self.sources) {
+                    Ok(response) => reply.course = Some(response),
                     Err(error) => reply.error = Some(error),
                 }
                 return reply;
             }
             PageRequest::Picture { about } => {
-                match picture::answer(&about) {
-                    Ok(answer) => reply.picture = Some(answer),
+                match animation::handle(&about) {
+                    Ok(response) => reply.picture = Some(response),
                     Err(error) => reply.error = Some(error),
                 }
                 return reply;
             }
             // A scenario without a thumbnail is still listed, so a failure is not reported.
-            PageRequest::Thumbnail { name } => return PageReply { text: picture::thumbnail(&name).ok(), ..reply },
+            PageRequest::Thumbnail { name } => return PageReply { text: animation::thumbnail(&name).ok(), ..reply },
             PageRequest::Play { about, narrow } => {
-                let answer = play::answer(about, narrow, &mut self.playground, &mut self.texts);
-                return answer.unwrap_or_else(|error| PageReply { error: Some(error), ..reply });
+                let response = play::handle(about, narrow, &mut self.playground, &mut self.sources);
+                return response.unwrap_or_else(|error| PageReply { error: Some(error), ..reply });
             }
             PageRequest::Open { link } => self.open(&link),
             PageRequest::Run { text } => self.run(text),
@@ -289,12 +289,12 @@ impl Page {
                 Ok(())
             }
             PageRequest::Key { key, shift } => {
-                self.update(|model| pressed(&key, shift).and_then(|key| keys::message(key, &model.overlay)))
+                self.update(|model| parse_key(&key, shift).and_then(|key| keys::message(key, &model.overlay)))
             }
             PageRequest::Button { name } => self.update(|model| {
                 let button = buttons(model).into_iter().find(|(binding, _)| binding.name == name);
                 // In a multiple-choice question, the name of each button is the letter of its choice.
-                let letter = || keys::message(pressed(&name, false)?, &model.overlay);
+                let letter = || keys::message(parse_key(&name, false)?, &model.overlay);
                 button.map(|(binding, _)| (binding.action)()).or_else(letter)
             }),
             PageRequest::Passed { ms } => self.update(|_| Some(ScreenMessage::Passed(Duration::from_millis(ms)))),
@@ -306,9 +306,9 @@ impl Page {
                 Ok(())
             }
         };
-        reply.error = done.err();
-        self.carry_out(&mut reply);
-        reply.shown = self.shown();
+        reply.error = result.err();
+        self.perform_effects(&mut reply);
+        reply.shown = self.render();
         reply
     }
 
@@ -319,7 +319,7 @@ impl Page {
     fn open(&mut self, link: &str) -> Result<(), PageError> {
         // On an error, keep the previous run so that the web page still has something to show.
         let link = FrameLink::parse(link)?;
-        let mut model = run::open(&link, &mut self.texts)?;
+        let mut model = run::open(&link, &mut self.sources)?;
         if link.get("at").is_none() && link.get("moment").is_none() && model.fork.is_none() {
             model.open_at_first_record();
         }
@@ -329,18 +329,18 @@ impl Page {
 
     fn run(&mut self, text: String) -> Result<(), PageError> {
         let scenario = Scenario::read(&text, "scenario.toml")?;
-        let before = self.model.as_ref().map(|model| FrameLink::of_command(&model.command())).unwrap_or_default();
+        let before = self.model.as_ref().map(|model| FrameLink::from_command(&model.command())).unwrap_or_default();
         // The scenario text already contains the faults and choices of the previous run.
         let options = before.options.into_iter().filter(|(option, _)| matches!(option.as_str(), "seed" | "set")).collect();
-        let story = match embedded(&scenario.name) {
-            Some((name, known)) if known == text => name.to_owned(),
+        let scenario_name = match embedded(&scenario.name) {
+            Some((name, embedded_text)) if embedded_text == text => name.to_owned(),
             _ => {
                 let name = format!("{}.toml", scenario.name);
-                self.texts.insert(name.clone(), text);
+                self.sources.insert(name.clone(), text);
                 name
             }
         };
-        self.model = Some(run::open(&FrameLink { story, options }, &mut self.texts)?);
+        self.model = Some(run::open(&FrameLink { story: scenario_name, options }, &mut self.sources)?);
         Ok(())
     }
 
@@ -353,7 +353,7 @@ impl Page {
     }
 
     /// Performs the side effects that the model has requested.
-    fn carry_out(&mut self, reply: &mut PageReply) {
+    fn perform_effects(&mut self, reply: &mut PageReply) {
         let Some(model) = &mut self.model else { return };
         reply.leaves = std::mem::take(&mut model.is_done);
         match model.effect.take() {
@@ -367,38 +367,38 @@ impl Page {
                 reply.copy = Some(text);
             }
             // The web page has only one thread, so a long analysis would freeze it.
-            Some(ScreenEffect::Shrink) => model.notice = Some(in_a_terminal(model, "tribunal shrink", "")),
-            Some(ScreenEffect::Doom) => model.notice = Some(in_a_terminal(model, "tribunal explain", " --doom")),
+            Some(ScreenEffect::Shrink) => model.notice = Some(terminal_hint(model, "tribunal shrink", "")),
+            Some(ScreenEffect::Doom) => model.notice = Some(terminal_hint(model, "tribunal explain", " --doom")),
             Some(ScreenEffect::Playground) => {
-                let link = FrameLink::of_command(&model.recording.command).with("at", format!("{}us", model.view.at().0));
+                let link = FrameLink::from_command(&model.recording.command).with("at", format!("{}us", model.view.at().0));
                 reply.go_to = Some(format!("{}/{link}", play::PLAY));
             }
             None => {}
         }
     }
 
-    fn shown(&self) -> Option<ShownFrame> {
+    fn render(&self) -> Option<RenderedFrame> {
         let model = self.model.as_ref()?;
-        let (link, link_lacks) = self.link(model);
-        let button = |(binding, word): (&Binding, &str)| Button {
+        let (link, link_warning) = self.link(model);
+        let button = |(binding, label): (&Binding, &str)| Button {
             name: binding.name.to_owned(),
             text: binding.name.split(' ').next().unwrap_or_default().to_owned(),
-            word: word.to_owned(),
+            word: label.to_owned(),
             help: binding.help.to_owned(),
         };
         let question = model.open_question().filter(|_| model.overlay == ScreenOverlay::Question);
-        let choices = question.into_iter().flat_map(Question::lettered).map(|(letter, choice)| Button {
+        let choices = question.into_iter().flat_map(Question::lettered_choices).map(|(letter, choice)| Button {
             name: letter.to_string(),
             text: letter.to_string(),
             word: choice.to_owned(),
             help: format!("{letter}: {choice}"),
         });
-        Some(ShownFrame {
+        Some(RenderedFrame {
             title: model.recording.scenario_name().to_owned(),
             rows: rows::rows(&screen::frame(model, self.area())),
-            says: words::narration(model),
+            says: alt_text::narration(model),
             link,
-            link_lacks,
+            link_lacks: link_warning,
             command: model.command(),
             file: self.file(model).map(|(name, _)| name.to_owned()),
             buttons: choices.chain(buttons(model).into_iter().map(button)).collect(),
@@ -410,27 +410,27 @@ impl Page {
 
     /// Returns the file name and text of the current scenario if the scenario is not embedded.
     fn file(&self, model: &Model) -> Option<(&str, &str)> {
-        let story = FrameLink::of_command(&model.recording.command).story;
-        self.texts.get_key_value(&story).map(|(name, text)| (name.as_str(), text.as_str()))
+        let scenario_name = FrameLink::from_command(&model.recording.command).story;
+        self.sources.get_key_value(&scenario_name).map(|(name, text)| (name.as_str(), text.as_str()))
     }
 
     /// Returns the link to the frame, and a warning if the link cannot include the scenario.
     fn link(&self, model: &Model) -> (String, Option<String>) {
-        let mut link = FrameLink::of_command(&model.command());
-        if let Some(index) = model.guide.index.filter(|_| model.moment().is_some()) {
+        let mut link = FrameLink::from_command(&model.command());
+        if let Some(index) = model.guide.index.filter(|_| model.guide_step().is_some()) {
             link = link.with("moment", (index + 1).to_string());
         }
         let Some((name, text)) = self.file(model) else { return (link.to_string(), None) };
         // A scenario above this size cannot fit in a link even when compressed, so skip the compression, which would run at every
         // step.
         if text.len() <= 10 * LINK_MAX {
-            let whole = link.clone().with("toml", packed(text)).to_string();
-            if whole.len() <= LINK_MAX {
-                return (whole, None);
+            let full_link = link.clone().with("toml", compress(text)).to_string();
+            if full_link.len() <= LINK_MAX {
+                return (full_link, None);
             }
         }
-        let lacks = format!("{name} is too long to include in a link. Share the file together with the command instead.");
-        (link.to_string(), Some(lacks))
+        let warning = format!("{name} is too long to include in a link. Share the file together with the command instead.");
+        (link.to_string(), Some(warning))
     }
 }
 
@@ -446,39 +446,40 @@ fn prompt_of(overlay: &ScreenOverlay) -> &'static str {
 
 /// Extra buttons, with labels, for users who have no keyboard. `Tab` needs a button in any case, because a browser uses that key to
 /// move the focus.
-const MISSED: [(&str, &str); 4] = [("Tab", "pane"), ("z", "zoom"), ("p", "playground"), ("S", "save")];
+const EXTRA_BUTTONS: [(&str, &str); 4] = [("Tab", "pane"), ("z", "zoom"), ("p", "playground"), ("S", "save")];
 
 /// Returns all keyboard shortcuts that are currently available, each with its label.
 fn buttons(model: &Model) -> Vec<(&'static Binding, &'static str)> {
-    let offered = offers(model);
+    let available = shortcuts(model);
     let mut buttons: Vec<_> =
-        offered.iter().flat_map(|offer| offer.bindings.iter().map(|binding| (*binding, offer.word))).collect();
-    let is_missed = |name: &str| name != "S" || model.fork.is_some();
+        available.iter().flat_map(|shortcut| shortcut.bindings.iter().map(|binding| (*binding, shortcut.word))).collect();
+    let is_extra = |name: &str| name != "S" || model.fork.is_some();
     if keys::context(&model.overlay) == KeyContext::Screen {
-        let missed = MISSED.iter().filter(|(name, _)| is_missed(name)).filter_map(|(name, word)| {
+        let extra = EXTRA_BUTTONS.iter().filter(|(name, _)| is_extra(name)).filter_map(|(name, label)| {
             let binding = BINDINGS.iter().find(|binding| binding.context == KeyContext::Screen && binding.name == *name)?;
-            Some((binding, *word))
+            Some((binding, *label))
         });
         // Insert the extra buttons before the help and quit buttons.
         let end = buttons.len().saturating_sub(2);
-        buttons.splice(end..end, missed.collect::<Vec<_>>());
+        buttons.splice(end..end, extra.collect::<Vec<_>>());
     }
     buttons
 }
 
-fn stories() -> Vec<StoryList> {
-    let group = |group: tribunal_console::stories::StoryGroup| StoryList {
+fn scenario_lists() -> Vec<ScenarioList> {
+    let group = |group: tribunal_console::catalog::ScenarioCategory| ScenarioList {
         name: group.name,
         about: group.about,
-        stories: group.choices.into_iter().map(listed).collect(),
+        stories: group.choices.into_iter().map(list_entry).collect(),
     };
     groups().into_iter().map(group).collect()
 }
 
-fn listed(choice: Choice) -> ListedStory {
-    let listed = ListedStory { story: first_sentence(&choice.story).to_owned(), name: choice.name, ..ListedStory::default() };
-    let Some(Ok(scenario)) = Scenario::embedded(&listed.name) else { return listed };
-    let word = |fault: &FaultSpec| match fault.action {
+fn list_entry(choice: Choice) -> ListedScenario {
+    let list_entry =
+        ListedScenario { story: first_sentence(&choice.story).to_owned(), name: choice.name, ..ListedScenario::default() };
+    let Some(Ok(scenario)) = Scenario::embedded(&list_entry.name) else { return list_entry };
+    let label = |fault: &FaultSpec| match fault.action {
         FaultAction::Crash { .. } => Some("crash"),
         FaultAction::ShutDown { .. } | FaultAction::RollingRestart { .. } | FaultAction::Upgrade { .. } => Some("restart"),
         FaultAction::Pause { .. } => Some("pause"),
@@ -489,20 +490,20 @@ fn listed(choice: Choice) -> ListedStory {
         _ => None,
     };
     let others = [(!scenario.clocks.is_empty()).then_some("clock"), scenario.chaos.as_ref().map(|_| "chaos")];
-    let faults: BTreeSet<&str> = scenario.faults.iter().map(word).chain(others).flatten().collect();
+    let faults: BTreeSet<&str> = scenario.faults.iter().map(label).chain(others).flatten().collect();
     let (producers, consumers) = (scenario.producers.len(), scenario.consumers.len());
-    ListedStory {
+    ListedScenario {
         title: scenario.lesson().title,
         producers,
         brokers: scenario.cluster.brokers,
         consumers,
         faults: faults.into_iter().collect(),
-        ..listed
+        ..list_entry
     }
 }
 
 /// Converts a browser's key name to a [`PressedKey`]. Returns `None` if the key is not supported.
-fn pressed(name: &str, shift: bool) -> Option<PressedKey> {
+fn parse_key(name: &str, shift: bool) -> Option<PressedKey> {
     let mut letters = name.chars();
     if let (Some(letter), None) = (letters.next(), letters.next()) {
         return Some(PressedKey::Char(letter));
@@ -528,9 +529,15 @@ fn pressed(name: &str, shift: bool) -> Option<PressedKey> {
 mod tests;
 
 /// Returns a notice with the terminal command for an operation that the web page cannot perform.
-fn in_a_terminal(model: &Model, command: &str, options: &str) -> String {
+fn terminal_hint(model: &Model, command: &str, options: &str) -> String {
     format!(
         "this takes too long to run in a browser; in a terminal, run {}{options}",
         model.recording.command.replacen("tribunal watch", command, 1)
     )
 }
+
+// These former names remain available for existing programs.
+#[doc(hidden)]
+pub use self::{
+    ListedScenario as ListedStory, RenderedFrame as ShownFrame, ScenarioList as StoryList, alt_text as words, animation as picture,
+};

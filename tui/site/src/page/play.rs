@@ -5,13 +5,13 @@
 
 use serde::{Deserialize, Serialize};
 use tribunal_console::position::read_time;
-use tribunal_play::{Display, Effect, Menu, MenuId, Message, Mood, Playground, Setting};
+use tribunal_play::{Display, Effect, Menu, MenuId, Message, Playground, Setting, Severity};
 use tribunal_screen::flow::Target;
 
-use super::link::{FrameLink, packed};
-use super::run::{self, Texts};
+use super::link::{FrameLink, compress};
+use super::run::{self, ScenarioSources};
 use super::{LINK_MAX, PageDownload, PageError, PageReply};
-use crate::scene::flow::{LOOK, canvas, cells, still};
+use crate::scene::flow::{STYLE_SHEET, canvas, cells, render_frame};
 
 /// The start of a link to the playground.
 pub const PLAY: &str = "play";
@@ -49,38 +49,38 @@ pub struct PlayReply {
     pub link: Option<String>,
 }
 
-fn open(link: &str, texts: &mut Texts) -> Result<Playground, PageError> {
+fn open(link: &str, sources: &mut ScenarioSources) -> Result<Playground, PageError> {
     let mut link = FrameLink::parse(link)?;
-    let Some(story) = link.story.strip_prefix("play/") else { return Ok(Playground::default()) };
-    link.story = story.to_owned();
-    let (scenario, seed) = run::changed(&link, texts)?;
-    Ok(Playground::of(&scenario, seed, link.get("at").map(read_time).transpose()?)?)
+    let Some(scenario_name) = link.story.strip_prefix("play/") else { return Ok(Playground::default()) };
+    link.story = scenario_name.to_owned();
+    let (scenario, seed) = run::modified_scenario(&link, sources)?;
+    Ok(Playground::from_scenario(&scenario, seed, link.get("at").map(read_time).transpose()?)?)
 }
 
 fn link(playground: &mut Playground) -> Result<String, PageError> {
     let saved = playground.save()?;
     let link = FrameLink { story: format!("{PLAY}/{FILE}"), options: Vec::new() };
-    let link = link.with("at", format!("{}us", playground.now().0)).with("toml", packed(&saved.text)).to_string();
+    let link = link.with("at", format!("{}us", playground.now().0)).with("toml", compress(&saved.text)).to_string();
     if link.len() > LINK_MAX {
         return Err(PageError::new("This session is too long for a link. Save it as a scenario and share the file instead."));
     }
     playground.mark_saved();
-    saved.warning.into_iter().for_each(|warning| playground.notify(Mood::Bad, warning));
+    saved.warning.into_iter().for_each(|warning| playground.notify(Severity::Bad, warning));
     Ok(link)
 }
 
 /// Handles a request. `session` is the tab's playground, if one is open.
-pub(super) fn answer(
+pub(super) fn handle(
     request: PlayRequest,
     is_narrow: bool,
     session: &mut Option<Playground>,
-    texts: &mut Texts,
+    sources: &mut ScenarioSources,
 ) -> Result<PageReply, PageError> {
     let is_opened = matches!(request, PlayRequest::Open(_));
     if let PlayRequest::Open(link) = &request
         && (link != PLAY || session.is_none())
     {
-        *session = Some(open(link, texts)?);
+        *session = Some(open(link, sources)?);
     }
     let playground =
         session.as_mut().ok_or_else(|| PageError::new("The playground was closed. Reload the page to open it again."))?;
@@ -94,18 +94,20 @@ pub(super) fn answer(
         let saved = playground.save()?;
         playground.mark_saved();
         match saved.warning {
-            Some(warning) => playground.notify(Mood::Bad, warning),
-            None => playground.notify(Mood::Good, format!("Downloaded. Use `tribunal watch {FILE}` or `tribunal play {FILE}`.")),
+            Some(warning) => playground.notify(Severity::Bad, warning),
+            None => {
+                playground.notify(Severity::Good, format!("Downloaded. Use `tribunal watch {FILE}` or `tribunal play {FILE}`."))
+            }
         }
         save = Some(PageDownload { name: FILE.to_owned(), text: saved.text });
     }
-    let play = PlayReply { look: is_opened.then_some(LOOK), link: shared, ..shown(playground, is_narrow) };
+    let play = PlayReply { look: is_opened.then_some(STYLE_SHEET), link: shared, ..render(playground, is_narrow) };
     Ok(PageReply { play: Some(Box::new(play)), save, ..PageReply::default() })
 }
 
-fn shown(playground: &Playground, is_narrow: bool) -> PlayReply {
+fn render(playground: &Playground, is_narrow: bool) -> PlayReply {
     let grid = if is_narrow { NARROW } else { WIDE };
-    let (frame, flight) = playground.diagram(grid);
+    let (frame, progress) = playground.diagram(grid);
     let targets = frame.targets.iter().filter_map(|target| {
         let Target::Process { process, at, width } = target else { return None };
         playground.menu_of(*process).map(|(name, menu)| (name, menu, cells(*at, *width)))
@@ -114,7 +116,7 @@ fn shown(playground: &Playground, is_narrow: bool) -> PlayReply {
         display: playground.display(),
         columns: playground.columns().iter().filter_map(|id| playground.menu(id)).collect(),
         settings: Setting::ALL.into_iter().filter_map(|setting| playground.menu(&MenuId::Setting(setting))).collect(),
-        svg: still(&frame, flight),
+        svg: render_frame(&frame, progress),
         size: canvas(grid),
         says: frame.description(),
         targets: targets.collect(),

@@ -7,42 +7,42 @@ use tribunal_screen::screen::theme;
 
 /// A span of text in one style.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct RowPiece {
+pub struct RowSpan {
     pub text: String,
     /// The CSS classes of the piece, such as `f-leader b-bar strong`.
     pub class: String,
 }
 
 #[must_use]
-pub fn rows(buffer: &Buffer) -> Vec<Vec<RowPiece>> {
+pub fn rows(buffer: &Buffer) -> Vec<Vec<RowSpan>> {
     buffer.content.chunks(usize::from(buffer.area.width).max(1)).map(row).collect()
 }
 
-fn row(cells: &[Cell]) -> Vec<RowPiece> {
-    let mut pieces: Vec<RowPiece> = Vec::new();
+fn row(cells: &[Cell]) -> Vec<RowSpan> {
+    let mut spans: Vec<RowSpan> = Vec::new();
     let mut is_open = false;
     for cell in cells {
         let class = class(cell);
         // The browser takes these symbols from a fallback font, where they may be wider than one column. Each symbol therefore gets
         // its own fixed-width element.
-        let is_sign = !cell.symbol().chars().all(|sign| matches!(sign, ' '..='~' | '\u{a0}'..='\u{24f}' | '\u{2500}'..='\u{259f}'));
-        match pieces.last_mut().filter(|piece| is_open && !is_sign && piece.class == class) {
-            Some(piece) => piece.text.push_str(cell.symbol()),
+        let is_symbol = !cell.symbol().chars().all(|ch| matches!(ch, ' '..='~' | '\u{a0}'..='\u{24f}' | '\u{2500}'..='\u{259f}'));
+        match spans.last_mut().filter(|span| is_open && !is_symbol && span.class == class) {
+            Some(span) => span.text.push_str(cell.symbol()),
             None => {
-                let class = if is_sign { format!("{class} sign") } else { class };
-                pieces.push(RowPiece { text: cell.symbol().to_owned(), class });
+                let class = if is_symbol { format!("{class} sign") } else { class };
+                spans.push(RowSpan { text: cell.symbol().to_owned(), class });
             }
         }
-        is_open = !is_sign;
+        is_open = !is_symbol;
     }
-    pieces
+    spans
 }
 
 fn class(cell: &Cell) -> String {
     // A cell that an overlay has cleared has no colors, so it uses the page's default colors.
     let mut class = format!("f-{}", theme::role(cell.fg).unwrap_or("text"));
-    if let Some(ground) = theme::role(cell.bg).filter(|ground| *ground != "ink") {
-        class += &format!(" b-{ground}");
+    if let Some(background) = theme::role(cell.bg).filter(|background| *background != "ink") {
+        class += &format!(" b-{background}");
     }
     for (modifier, name) in [(Modifier::BOLD, "strong"), (Modifier::UNDERLINED, "underlined"), (Modifier::CROSSED_OUT, "crossed")] {
         if cell.modifier.contains(modifier) {
@@ -52,6 +52,10 @@ fn class(cell: &Cell) -> String {
     class
 }
 
+// These former names remain available for existing programs.
+#[doc(hidden)]
+pub use self::RowSpan as RowPiece;
+
 #[cfg(test)]
 mod tests {
     use ratatui_core::layout::Rect;
@@ -60,15 +64,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_piece_has_one_style_and_a_rare_sign_is_a_piece() {
+    fn splits_spans_by_style_and_rare_symbols() {
         let mut buffer = Buffer::empty(Rect::new(0, 0, 9, 1));
         buffer.set_string(0, 0, "ab", theme::leader());
         buffer.set_string(2, 0, "─→c", theme::text().bg(theme::BAR));
         buffer.set_string(5, 0, "d", Style::new());
-        let pieces = rows(&buffer).remove(0);
-        let pieces: Vec<_> = pieces.iter().map(|piece| (piece.text.as_str(), piece.class.as_str())).collect();
+        let spans = rows(&buffer).remove(0);
+        let spans: Vec<_> = spans.iter().map(|span| (span.text.as_str(), span.class.as_str())).collect();
         assert_eq!(
-            pieces,
+            spans,
             [
                 ("ab", "f-leader strong"),
                 ("─", "f-text b-bar"),

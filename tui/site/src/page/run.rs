@@ -3,71 +3,71 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use tribunal::choice::Luck;
+use tribunal::choice::Randomness;
 use tribunal::event::Event;
 use tribunal::scenario::{Scenario, ScenarioError, embedded};
-use tribunal::trace::life;
+use tribunal::trace::record_history;
+use tribunal_console::catalog::suggestion;
 use tribunal_console::files::quoted;
 use tribunal_console::position::find_step;
-use tribunal_console::stories::suggestion;
 use tribunal_screen::screen::record::{TooLong, record as record_run};
 use tribunal_screen::screen::{Model, Recording, ViewKind};
 
 use super::PageError;
-use super::link::{FrameLink, unpacked};
+use super::link::{FrameLink, decompress};
 
 /// The maximum number of events in a run. Each event takes about 400 bytes, including all indexes. The web page has at most 2 GiB
 /// of memory, which must hold both a modified run and the original run.
 pub(super) const EVENTS_MAX: u64 = 500_000;
 
 /// The options in a link that affect the simulation. All other options only select the frame to display.
-const OF_RUN: [&str; 5] = ["seed", "set", "fault", "choose", "randomness"];
+const RUN_OPTIONS: [&str; 5] = ["seed", "set", "fault", "choose", "randomness"];
 
 /// The source text of each scenario that is not embedded, keyed by the name used in its link.
-pub type Texts = BTreeMap<String, String>;
+pub type ScenarioSources = BTreeMap<String, String>;
 
-/// Opens a link. If the link contains a scenario, the scenario is added to `texts`.
-pub fn open(link: &FrameLink, texts: &mut Texts) -> Result<Model, PageError> {
-    let (name, base) = scenario(link, texts)?;
+/// Opens a link. If the link contains a scenario, the scenario is added to `sources`.
+pub fn open(link: &FrameLink, sources: &mut ScenarioSources) -> Result<Model, PageError> {
+    let (name, base) = scenario(link, sources)?;
     let seed = link.get("seed").map(seed).transpose()?;
     let mut command = format!("tribunal watch {}", quoted(&name));
-    let mut of_original = command.clone();
+    let mut original_command = command.clone();
     let (mut changed, mut original) = (base.clone(), base);
     let mut is_forked = false;
-    for (option, value) in link.options.iter().filter(|(option, _)| OF_RUN.contains(&option.as_str())) {
+    for (option, value) in link.options.iter().filter(|(option, _)| RUN_OPTIONS.contains(&option.as_str())) {
         let argument = format!(" --{option} {}", quoted(value));
         command += &argument;
-        changed = with(&changed, option, value)?;
+        changed = apply_option(&changed, option, value)?;
         match option.as_str() {
             "fault" | "choose" | "set" => is_forked = true,
             _ => {
-                original = with(&original, option, value)?;
-                of_original += &argument;
+                original = apply_option(&original, option, value)?;
+                original_command += &argument;
             }
         }
     }
-    let mut model = Model::new(Arc::new(record(changed, seed)?.shown_by(command)));
+    let mut model = Model::new(Arc::new(record(changed, seed)?.with_command(command)));
     if is_forked {
-        model = model.compared_with(Arc::new(record(original, seed)?.shown_by(of_original)));
+        model = model.compared_with(Arc::new(record(original, seed)?.with_command(original_command)));
     }
     show(&mut model, link)?;
     Ok(model)
 }
 
 /// Returns the scenario of a link with all of the link's changes, and the seed.
-pub(super) fn changed(link: &FrameLink, texts: &mut Texts) -> Result<(Scenario, u64), PageError> {
-    let (_, base) = scenario(link, texts)?;
+pub(super) fn modified_scenario(link: &FrameLink, sources: &mut ScenarioSources) -> Result<(Scenario, u64), PageError> {
+    let (_, base) = scenario(link, sources)?;
     let seed = link.get("seed").map_or(Ok(base.seed), seed)?;
-    Ok((link.options.iter().try_fold(base, |scenario, (option, value)| with(&scenario, option, value))?, seed))
+    Ok((link.options.iter().try_fold(base, |scenario, (option, value)| apply_option(&scenario, option, value))?, seed))
 }
 
 /// Returns the full name and contents of a link's scenario.
-fn scenario(link: &FrameLink, texts: &mut Texts) -> Result<(String, Scenario), PageError> {
-    if let Some(packed) = link.get("toml") {
-        texts.insert(link.story.clone(), unpacked(packed)?);
+fn scenario(link: &FrameLink, sources: &mut ScenarioSources) -> Result<(String, Scenario), PageError> {
+    if let Some(compressed) = link.get("toml") {
+        sources.insert(link.story.clone(), decompress(compressed)?);
     }
     let name = link.story.as_str();
-    if let Some(text) = texts.get(name) {
+    if let Some(text) = sources.get(name) {
         return Ok((name.to_owned(), Scenario::read(text, name)?));
     }
     match embedded(name) {
@@ -80,7 +80,7 @@ fn scenario(link: &FrameLink, texts: &mut Texts) -> Result<(String, Scenario), P
     }
 }
 
-fn with(scenario: &Scenario, option: &str, value: &str) -> Result<Scenario, PageError> {
+fn apply_option(scenario: &Scenario, option: &str, value: &str) -> Result<Scenario, PageError> {
     let changed: Result<Scenario, ScenarioError> = match option {
         "set" => {
             let (key, value) = value.split_once('=').ok_or_else(|| format!("invalid setting `{value}`: expected KEY=VALUE"))?;
@@ -88,7 +88,7 @@ fn with(scenario: &Scenario, option: &str, value: &str) -> Result<Scenario, Page
         }
         "fault" => scenario.with_fault(value),
         "choose" => scenario.with_pin(value),
-        "randomness" => scenario.with_randomness(if value == "none" { Luck::None } else { Luck::Seeded }),
+        "randomness" => scenario.with_randomness(if value == "none" { Randomness::None } else { Randomness::Seeded }),
         _ => return Ok(scenario.clone()),
     };
     Ok(changed?)
@@ -123,25 +123,30 @@ fn show(model: &mut Model, link: &FrameLink) -> Result<(), PageError> {
     // Compute the default start position even if the link selects another step, because the UI needs to know that position. A
     // comparison of two runs is already at its default start position, which is the first difference.
     if model.fork.is_none() {
-        model.move_to_opening();
+        model.move_to_initial_step();
     }
     if let Some(name) = link.get("partition") {
         let index = model.recording.partitions.iter().position(|partition| partition.name == name);
         model.chosen = Some(index.ok_or_else(|| format!("there is no partition `{name}` in this run"))?);
     }
     if let Some(text) = link.get("follow") {
-        let records = life::find(model.recording.events(), &model.recording.names, text);
+        let records = record_history::find(model.recording.events(), &model.recording.names, text);
         let records = records.map_err(|error| format!("`{text}`: {error}"))?;
         records.first().into_iter().for_each(|record| model.follow(*record));
     }
     if let Some(text) = link.get("at") {
-        let step = find_step(&model.recording.trace, text, Event::is_beat)?;
+        let step = find_step(&model.recording.trace, text, Event::is_key_event)?;
         model.move_to(step);
     }
     if let Some(text) = link.get("moment") {
-        let moments = model.recording.guide.moments.len();
-        let index = text.parse::<usize>().ok().and_then(|number| number.checked_sub(1)).filter(|index| *index < moments);
-        model.open_moment(index.ok_or_else(|| format!("the guide has no stop `{text}`; the number of stops is {moments}"))?);
+        let guide_steps = model.recording.guide.moments.len();
+        let index = text.parse::<usize>().ok().and_then(|number| number.checked_sub(1)).filter(|index| *index < guide_steps);
+        model
+            .open_guide_step(index.ok_or_else(|| format!("the guide has no stop `{text}`; the number of stops is {guide_steps}"))?);
     }
     Ok(())
 }
+
+// These former names remain available for existing programs.
+#[doc(hidden)]
+pub use self::ScenarioSources as Texts;

@@ -12,13 +12,13 @@ use tribunal_console::markup;
 use tribunal_console::text::{reading_time, wrapped};
 use tribunal_screen::flow::{
     ArrowState, CardKind, Fill, Flow, FlowFrame, FlowInput, FlowOptions, GridPoint, Item, Marker, Move, RecordState, Shape,
-    StepKind, Target, along,
+    StepKind, Target, point_along,
 };
-use tribunal_screen::panes::put::width;
+use tribunal_screen::panes::canvas::width;
 
-use super::keyframes::{FADE, Keyframe, Piece, Sheet, card, fitted, flight, path, with_head};
-use super::moment::{BREATH, FLIGHT, NEXT, REST};
-use super::places::{Area, Point};
+use super::keyframes::{FADE, Keyframe, SvgDocument, SvgElement, card, fitted_text, movement_keyframes, path, with_arrowhead};
+use super::layout::{Area, Point};
+use super::step::{MOVE_MS, PAUSE_AFTER_MS, PAUSE_BEFORE_MS, RECORD_GAP_MS};
 use super::{Scene, SceneForm, SceneSentence, SceneTarget, TargetKind};
 
 /// The width and the height of a grid cell, in SVG user units.
@@ -29,8 +29,8 @@ const MARGIN: i64 = 6;
 const FONT: i64 = 15;
 const CAPTION: (i64, i64) = (19, 26);
 /// Steps of the same kind in two compared runs start together if they are at most this far apart in simulated time.
-const SAME: Duration = Duration::from_millis(100);
-pub const LOOK: &str = include_str!("flow.css");
+const SYNC_TOLERANCE: Duration = Duration::from_millis(100);
+pub const STYLE_SHEET: &str = include_str!("flow.css");
 
 /// A run to animate.
 #[derive(Clone, Copy, Debug)]
@@ -57,71 +57,78 @@ struct FlowStep {
 impl FlowStep {
     /// Returns the time that the step's records take to travel.
     fn movement(&self) -> i64 {
-        i64::try_from(self.frame.moves.len()).map_or(0, |moves| if moves == 0 { 0 } else { FLIGHT + (moves - 1) * NEXT / 2 })
+        i64::try_from(self.frame.moves.len())
+            .map_or(0, |moves| if moves == 0 { 0 } else { MOVE_MS + (moves - 1) * RECORD_GAP_MS / 2 })
     }
 
     fn length(&self) -> i64 {
-        reading_time(&self.caption).max(BREATH + self.movement() + REST)
+        reading_time(&self.caption).max(PAUSE_BEFORE_MS + self.movement() + PAUSE_AFTER_MS)
     }
 
     /// Returns the time at which the step's frame replaces the previous one, which is when its first record arrives.
-    fn shown(&self) -> i64 {
-        if self.from == 0 { 0 } else { self.from + self.movement().min(FLIGHT) }
+    fn display_at(&self) -> i64 {
+        if self.from == 0 { 0 } else { self.from + self.movement().min(MOVE_MS) }
     }
 }
 
 impl Scene {
     /// Animates the Flow view of one run, or of two runs whose corresponding steps start at the same time.
     #[must_use]
-    pub fn of_flows(runs: &[FlowRun<'_>], form: SceneForm) -> Vec<Self> {
+    pub fn from_flows(runs: &[FlowRun<'_>], form: SceneForm) -> Vec<Self> {
         let size = match form {
             SceneForm::File => (84, 22),
             SceneForm::Page => (96, 19),
             SceneForm::Half => (66, 20),
             SceneForm::Phone => (52, 26),
         };
-        let mut all: Vec<(String, Vec<FlowStep>)> = runs.iter().map(|run| shots(run, size)).collect();
-        schedule(all.iter_mut().map(|(_, shots)| shots.as_mut_slice()).collect());
-        all.into_iter().zip(runs).map(|((title, shots), run)| scene(title, &shots, &run.trace.names(), form)).collect()
+        let mut all: Vec<(String, Vec<FlowStep>)> = runs.iter().map(|run| flow_steps(run, size)).collect();
+        schedule(all.iter_mut().map(|(_, flow_steps)| flow_steps.as_mut_slice()).collect());
+        all.into_iter().zip(runs).map(|((title, flow_steps), run)| scene(title, &flow_steps, &run.trace.names(), form)).collect()
     }
 
     /// Returns an SVG image of the most important step of a run.
     #[must_use]
     pub fn thumbnail(run: &FlowRun<'_>) -> String {
-        let (title, shots) = shots(run, (66, 13));
-        let best = shots
+        let (title, flow_steps) = flow_steps(run, (66, 13));
+        let best = flow_steps
             .into_iter()
-            .filter(|shot| shot.kind.is_turning_point())
-            .reduce(|best, shot| if shot.kind.outranks(best.kind) { shot } else { best });
+            .filter(|flow_step| flow_step.kind.is_turning_point())
+            .reduce(|best, flow_step| if flow_step.kind.outranks(best.kind) { flow_step } else { best });
         let Some(FlowStep { frame, .. }) = best else { return String::new() };
-        let pieces = frame.items.iter().map(|item| Piece {
+        let svg_elements = frame.items.iter().map(|item| SvgElement {
             layer: layer(&item.shape),
             svg: element(item),
-            keys: vec![Keyframe::shown(0, 100)],
+            keys: vec![Keyframe::fixed(0, 100)],
         });
         let size = canvas((frame.columns, 13));
-        Sheet { title: &title, description: "", size, top: 0, length: 0, class: "", look: LOOK, is_file: true }
-            .write(&pieces.collect::<Vec<_>>())
+        SvgDocument { title: &title, description: "", size, top: 0, length: 0, class: "", style_sheet: STYLE_SHEET, is_file: true }
+            .write(&svg_elements.collect::<Vec<_>>())
     }
 }
 
 /// Returns the title of a run and the frame of each of its steps.
-fn shots(run: &FlowRun<'_>, (columns, rows): (i32, i32)) -> (String, Vec<FlowStep>) {
+fn flow_steps(run: &FlowRun<'_>, (columns, rows): (i32, i32)) -> (String, Vec<FlowStep>) {
     let (events, names) = (&run.trace.events, run.trace.names());
-    let FlowRun { scenario, is_as_written, selected, .. } = *run;
-    let flow =
-        Flow::new(FlowInput { events, names: &names, scenario: Some(scenario), violations: &[], is_as_written, is_brief: true });
+    let FlowRun { scenario, is_as_written: is_unmodified, selected, .. } = *run;
+    let flow = Flow::new(FlowInput {
+        events,
+        names: &names,
+        scenario: Some(scenario),
+        violations: &[],
+        is_as_written: is_unmodified,
+        is_brief: true,
+    });
     let options = FlowOptions { columns, rows, selected, ..FlowOptions::default() };
     let (mut view, mut ahead) = (View::new(), events.iter().peekable());
-    let mut shots = Vec::new();
+    let mut flow_steps = Vec::new();
     for (index, step) in flow.steps().iter().enumerate() {
         while let Some(event) = ahead.next_if(|event| event.step <= step.shown) {
             view.apply(event);
         }
         let (frame, caption) = (flow.frame(events, &view, step.step, &options), flow.caption(events, &view, index));
-        shots.push(FlowStep { kind: step.kind, at: step.at, frame, caption, from: 0, until: 0 });
+        flow_steps.push(FlowStep { kind: step.kind, at: step.at, frame, caption, from: 0, until: 0 });
     }
-    (if flow.title().is_empty() { scenario.name.clone() } else { flow.title().to_owned() }, shots)
+    (if flow.title().is_empty() { scenario.name.clone() } else { flow.title().to_owned() }, flow_steps)
 }
 
 /// Sets the times of all steps. The run whose next step is earliest in simulated time advances, and the other one waits unless its
@@ -129,86 +136,102 @@ fn shots(run: &FlowRun<'_>, (columns, rows): (i32, i32)) -> (String, Vec<FlowSte
 fn schedule(mut runs: Vec<&mut [FlowStep]>) {
     let (mut clock, mut next) = (0, vec![0; runs.len()]);
     loop {
-        let upcoming = || runs.iter().zip(&next).filter_map(|(shots, index)| shots.get(*index));
-        let Some((at, kind)) = upcoming().map(|shot| (shot.at, shot.kind)).min() else { break };
-        let is_due = |shot: &FlowStep| shot.kind == kind && (shot.at.since(at) <= SAME || kind == StepKind::Result);
-        let length = upcoming().filter(|shot| is_due(shot)).map(FlowStep::length).max().unwrap_or(0);
-        for (shots, index) in runs.iter_mut().zip(&mut next) {
-            if let Some(shot) = shots.get_mut(*index).filter(|shot| is_due(shot)) {
-                shot.from = clock;
+        let upcoming = || runs.iter().zip(&next).filter_map(|(flow_steps, index)| flow_steps.get(*index));
+        let Some((at, kind)) = upcoming().map(|flow_step| (flow_step.at, flow_step.kind)).min() else { break };
+        let is_due =
+            |flow_step: &FlowStep| flow_step.kind == kind && (flow_step.at.since(at) <= SYNC_TOLERANCE || kind == StepKind::Result);
+        let length = upcoming().filter(|flow_step| is_due(flow_step)).map(FlowStep::length).max().unwrap_or(0);
+        for (flow_steps, index) in runs.iter_mut().zip(&mut next) {
+            if let Some(flow_step) = flow_steps.get_mut(*index).filter(|flow_step| is_due(flow_step)) {
+                flow_step.from = clock;
                 *index += 1;
             }
             index
                 .checked_sub(1)
-                .and_then(|current| shots.get_mut(current))
+                .and_then(|current| flow_steps.get_mut(current))
                 .into_iter()
-                .for_each(|shot| shot.until = clock + length);
+                .for_each(|flow_step| flow_step.until = clock + length);
         }
         clock += length;
     }
 }
 
-fn scene(title: String, shots: &[FlowStep], names: &Names, form: SceneForm) -> Scene {
-    let length = shots.last().map_or(0, |last| last.until);
-    let columns = shots.first().map_or(0, |first| first.frame.columns);
-    let rows = shots.iter().map(|shot| shot.frame.rows).max().unwrap_or(0);
+fn scene(title: String, flow_steps: &[FlowStep], names: &Names, form: SceneForm) -> Scene {
+    let length = flow_steps.last().map_or(0, |last| last.until);
+    let columns = flow_steps.first().map_or(0, |first| first.frame.columns);
+    let rows = flow_steps.iter().map(|flow_step| flow_step.frame.rows).max().unwrap_or(0);
     let mut size = canvas((columns, rows));
     // Elements that appear and disappear together share one animation.
     let mut groups: BTreeMap<(usize, i64, i64), String> = BTreeMap::new();
-    for (item, from, until) in spans(shots, |frame| &frame.items) {
+    for (item, from, until) in spans(flow_steps, |frame| &frame.items) {
         let is_active = matches!(item.shape, Shape::Arrow { state: ArrowState::Active, .. });
         // An arrow lights up before its record travels.
-        let start = shots.get(from).map_or(0, |shot| if is_active { shot.from } else { shot.shown() });
-        let end = shots.get(until).map_or(i64::MAX, |shot| if is_active { shot.from } else { shot.shown() });
+        let start = flow_steps.get(from).map_or(0, |flow_step| if is_active { flow_step.from } else { flow_step.display_at() });
+        let end =
+            flow_steps.get(until).map_or(i64::MAX, |flow_step| if is_active { flow_step.from } else { flow_step.display_at() });
         *groups.entry((layer(&item.shape), start, end)).or_default() += &element(item);
         if let (Shape::Arrow { path, .. }, true) = (&item.shape, is_active) {
-            let end = shots.get(until).map_or(i64::MAX, FlowStep::shown);
+            let end = flow_steps.get(until).map_or(i64::MAX, FlowStep::display_at);
             *groups.entry((0, start, end)).or_default() += &arrow(path, ArrowState::Idle);
         }
     }
-    let mut pieces: Vec<Piece> =
-        groups.into_iter().map(|((layer, from, until), svg)| Piece { layer, svg, keys: during(from, until) }).collect();
-    for shot in shots {
-        pieces.extend((0..).zip(&shot.frame.moves).map(|(nth, travel)| traveling(travel, shot.from + nth * NEXT / 2)));
+    let mut svg_elements: Vec<SvgElement> =
+        groups.into_iter().map(|((layer, from, until), svg)| SvgElement { layer, svg, keys: during(from, until) }).collect();
+    for flow_step in flow_steps {
+        svg_elements.extend(
+            (0..)
+                .zip(&flow_step.frame.moves)
+                .map(|(nth, movement)| animate_move(movement, flow_step.from + nth * RECORD_GAP_MS / 2)),
+        );
     }
     let mut top = 0;
     if form == SceneForm::File {
-        let lines: Vec<Vec<String>> = shots.iter().map(|shot| wrapped(&shot.caption, columns - 6)).collect();
+        let lines: Vec<Vec<String>> = flow_steps.iter().map(|flow_step| wrapped(&flow_step.caption, columns - 6)).collect();
         top = -(i64::try_from(lines.iter().map(Vec::len).max().unwrap_or(0)).unwrap_or(0) * CAPTION.1 + 18);
-        for (shot, lines) in shots.iter().zip(lines) {
+        for (flow_step, lines) in flow_steps.iter().zip(lines) {
             let line = |(nth, line): (i64, &String)| {
-                fitted((MARGIN + CELL.0, top + CAPTION.1 * nth), line, "say", "start", (CAPTION.0 - 2, size.0 - 30))
+                fitted_text((MARGIN + CELL.0, top + CAPTION.1 * nth), line, "say", "start", (CAPTION.0 - 2, size.0 - 30))
             };
-            let until = if shot.until == length { i64::MAX } else { shot.until };
-            pieces.push(Piece { layer: 6, svg: (1..).zip(&lines).map(line).collect(), keys: during(shot.from, until) });
+            let until = if flow_step.until == length { i64::MAX } else { flow_step.until };
+            svg_elements.push(SvgElement {
+                layer: 6,
+                svg: (1..).zip(&lines).map(line).collect(),
+                keys: during(flow_step.from, until),
+            });
         }
         size.1 -= top;
     }
-    let description = shots.iter().map(|shot| shot.caption.as_str()).collect::<Vec<_>>().join(" ");
-    let sheet = Sheet {
+    let description = flow_steps.iter().map(|flow_step| flow_step.caption.as_str()).collect::<Vec<_>>().join(" ");
+    let sheet = SvgDocument {
         title: &title,
         description: &description,
         size,
         top,
         length,
         class: "",
-        look: LOOK,
+        style_sheet: STYLE_SHEET,
         is_file: form == SceneForm::File,
     };
-    let svg = sheet.write(&pieces);
-    Scene { svg, title, sentences: shots.iter().map(sentence).collect(), targets: targets(shots, names), left_out: String::new() }
+    let svg = sheet.write(&svg_elements);
+    Scene {
+        svg,
+        title,
+        sentences: flow_steps.iter().map(sentence).collect(),
+        targets: targets(flow_steps, names),
+        left_out: String::new(),
+    }
 }
 
 /// Returns each distinct value of the frames with the first frame that has it and the first later frame that does not.
-fn spans<'a, T: Ord>(shots: &'a [FlowStep], values: impl Fn(&'a FlowFrame) -> &'a Vec<T>) -> Vec<(&'a T, usize, usize)> {
+fn spans<'a, T: Ord>(flow_steps: &'a [FlowStep], values: impl Fn(&'a FlowFrame) -> &'a Vec<T>) -> Vec<(&'a T, usize, usize)> {
     let (mut open, mut closed) = (BTreeMap::<&T, usize>::new(), Vec::new());
-    for (index, shot) in shots.iter().enumerate() {
+    for (index, flow_step) in flow_steps.iter().enumerate() {
         let now: BTreeMap<&T, usize> =
-            values(&shot.frame).iter().map(|value| (value, open.get(value).copied().unwrap_or(index))).collect();
+            values(&flow_step.frame).iter().map(|value| (value, open.get(value).copied().unwrap_or(index))).collect();
         closed.extend(open.into_iter().filter(|(value, _)| !now.contains_key(value)).map(|(value, from)| (value, from, index)));
         open = now;
     }
-    closed.extend(open.into_iter().map(|(value, from)| (value, from, shots.len())));
+    closed.extend(open.into_iter().map(|(value, from)| (value, from, flow_steps.len())));
     closed.sort();
     closed
 }
@@ -217,16 +240,16 @@ fn spans<'a, T: Ord>(shots: &'a [FlowStep], values: impl Fn(&'a FlowFrame) -> &'
 /// that two texts never overlap.
 fn during(from: i64, until: i64) -> Vec<Keyframe> {
     let appear = if from == 0 {
-        vec![Keyframe::shown(0, 100)]
+        vec![Keyframe::fixed(0, 100)]
     } else {
-        vec![Keyframe::shown(from, 0), Keyframe::shown(from + FADE / 3, 100)]
+        vec![Keyframe::fixed(from, 0), Keyframe::fixed(from + FADE / 3, 100)]
     };
-    let disappear = [Keyframe::shown(until - 1, 100), Keyframe::shown(until, 0)].into_iter().filter(|_| until != i64::MAX);
+    let disappear = [Keyframe::fixed(until - 1, 100), Keyframe::fixed(until, 0)].into_iter().filter(|_| until != i64::MAX);
     appear.into_iter().chain(disappear).collect()
 }
 
-fn sentence(shot: &FlowStep) -> SceneSentence {
-    let word = match shot.kind {
+fn sentence(flow_step: &FlowStep) -> SceneSentence {
+    let label = match flow_step.kind {
         StepKind::Fault => "fault",
         StepKind::Down => "down",
         StepKind::Election => "leader",
@@ -235,28 +258,41 @@ fn sentence(shot: &FlowStep) -> SceneSentence {
         StepKind::Loss => "loss",
         _ => "",
     };
-    let (from, until, state) = (shot.from, shot.until, shot.frame.description());
-    SceneSentence { text: shot.caption.clone(), from, rests: from + shot.length(), until, at: shot.at, word, state }
+    let (from, until, state) = (flow_step.from, flow_step.until, flow_step.frame.description());
+    SceneSentence {
+        text: flow_step.caption.clone(),
+        from,
+        rests: from + flow_step.length(),
+        until,
+        at: flow_step.at,
+        word: label,
+        state,
+    }
 }
 
-fn targets(shots: &[FlowStep], names: &Names) -> Vec<SceneTarget> {
+fn targets(flow_steps: &[FlowStep], names: &Names) -> Vec<SceneTarget> {
     let name = |process: ProcessId| names.process(process).into_owned();
     let mut targets: Vec<SceneTarget> = Vec::new();
-    for (target, from, until) in spans(shots, |frame| &frame.targets).into_iter().rev() {
+    for (target, from, until) in spans(flow_steps, |frame| &frame.targets).into_iter().rev() {
         let (label, kind) = match target {
             Target::Server { process, at, width } => {
                 let (x, y) = corner(*at);
                 let area = Area { x: x - 4, y, width: i64::from(*width) * CELL.0, height: CELL.1 };
                 (format!("Crash {}", name(*process)), TargetKind::Machine { name: name(*process), area })
             }
-            Target::Link { ends, path } => {
-                let (ends, way) = (ends.map(name), path.iter().copied().map(center).collect::<Vec<_>>());
-                let middle = way.get(way.len().saturating_sub(2)).copied().unwrap_or_default();
-                (format!("Cut the link between {} and {}", ends[0], ends[1]), TargetKind::Link { ends, way, middle })
+            Target::Link { ends: endpoints, path } => {
+                let (endpoints, points) = (endpoints.map(name), path.iter().copied().map(center).collect::<Vec<_>>());
+                let middle = points.get(points.len().saturating_sub(2)).copied().unwrap_or_default();
+                (
+                    format!("Cut the link between {} and {}", endpoints[0], endpoints[1]),
+                    TargetKind::Link { ends: endpoints, way: points, middle },
+                )
             }
             Target::Process { .. } | Target::Partition { .. } | Target::Record { .. } => continue,
         };
-        let time = |index: usize| shots.get(index).map_or_else(|| shots.last().map_or(0, |last| last.until + 1), FlowStep::shown);
+        let time = |index: usize| {
+            flow_steps.get(index).map_or_else(|| flow_steps.last().map_or(0, |last| last.until + 1), FlowStep::display_at)
+        };
         match targets.last_mut().filter(|last| last.kind == kind) {
             Some(last) => last.times.push((time(from), time(until))),
             None => targets.push(SceneTarget { label, kind, times: vec![(time(from), time(until))] }),
@@ -284,8 +320,8 @@ fn layer(shape: &Shape) -> usize {
     }
 }
 
-fn rect(class: &str, (x, y): Point, (width, height): Point, round: i64) -> String {
-    format!("<rect class=\"{class}\" x=\"{x}\" y=\"{y}\" width=\"{width}\" height=\"{height}\" rx=\"{round}\"/>")
+fn rect(class: &str, (x, y): Point, (width, height): Point, radius: i64) -> String {
+    format!("<rect class=\"{class}\" x=\"{x}\" y=\"{y}\" width=\"{width}\" height=\"{height}\" rx=\"{radius}\"/>")
 }
 
 fn element(item: &Item) -> String {
@@ -319,9 +355,9 @@ fn element(item: &Item) -> String {
             let _ = write!(svg, "{}", rect("k1 filled", (x + nth * CELL.0, y + CELL.1 - 3 - height), (CELL.0 - 2, height), 1));
             svg
         }),
-        Shape::Text { text, tone } => fitted((x, baseline), text, tone.name(), "start", (FONT - 1, span(width(text)) + 4)),
+        Shape::Text { text, tone } => fitted_text((x, baseline), text, tone.name(), "start", (FONT - 1, span(width(text)) + 4)),
         Shape::Note { text, tone, width } => {
-            fitted((x + span(*width) / 2, baseline), text, tone.name(), "middle", (FONT - 1, span(*width) + 6))
+            fitted_text((x + span(*width) / 2, baseline), text, tone.name(), "middle", (FONT - 1, span(*width) + 6))
         }
         Shape::Marker(marker) => {
             let (x, y) = center(item.at);
@@ -338,23 +374,23 @@ fn element(item: &Item) -> String {
     }
 }
 
-fn arrow(way: &[GridPoint], state: ArrowState) -> String {
+fn arrow(points: &[GridPoint], state: ArrowState) -> String {
     let class = match state {
         ArrowState::Broken => "wire broken",
         ArrowState::Idle => "wire",
         ArrowState::Active => "wire active",
     };
-    let mut way: Vec<Point> = way.iter().copied().map(center).collect();
+    let mut points: Vec<Point> = points.iter().copied().map(center).collect();
     // The tip reaches the far edge of its cell.
-    if let [.., before, tip] = way.as_mut_slice() {
+    if let [.., before, tip] = points.as_mut_slice() {
         tip.0 += (tip.0 - before.0).signum() * 3;
     }
-    let head = with_head(way.clone(), 8).split_off(way.len());
-    path(class, &way) + &path(&format!("{class} head"), &head)
+    let head = with_arrowhead(points.clone(), 8).split_off(points.len());
+    path(class, &points) + &path(&format!("{class} head"), &head)
 }
 
 /// Returns a record that is centered on the origin.
-fn record((room, label): (i64, &str), color: u8, state: RecordState, is_current: bool) -> String {
+fn record((max_width, label): (i64, &str), color: u8, state: RecordState, is_current: bool) -> String {
     let class = match state {
         RecordState::Removed => return "<circle class=\"removed\" r=\"2\"/>".to_owned(),
         _ if state.is_filled() => "filled",
@@ -364,12 +400,12 @@ fn record((room, label): (i64, &str), color: u8, state: RecordState, is_current:
         _ => "open",
     };
     let glyph = if matches!(state, RecordState::Stored | RecordState::Pending) { String::new() } else { state.glyph().to_string() };
-    let (size, label) = ((room + 3, CELL.1 - 6), if label.is_empty() { &glyph } else { label });
+    let (size, label) = ((max_width + 3, CELL.1 - 6), if label.is_empty() { &glyph } else { label });
     let ring = if is_current { card("ring", (size.0 + 4, size.1 + 4), 6) } else { String::new() };
     let text = if label.is_empty() {
         String::new()
     } else {
-        fitted((0, FONT / 3), label, &format!("on-{class}"), "middle", (FONT - 1, room + 1))
+        fitted_text((0, FONT / 3), label, &format!("on-{class}"), "middle", (FONT - 1, max_width + 1))
     };
     ring + &card(&format!("k{color} {class}"), size, 4) + &text
 }
@@ -385,22 +421,22 @@ pub fn cells(at: GridPoint, width: i32) -> [i64; 4] {
 }
 
 /// Returns the SVG elements of a single frame. `flight` is how far its records have traveled, in thousandths of their way.
-pub fn still(frame: &FlowFrame, flight: Option<i64>) -> String {
+pub fn render_frame(frame: &FlowFrame, flight: Option<i64>) -> String {
     let mut items: Vec<&Item> = frame.items.iter().collect();
     items.sort_by_key(|item| layer(&item.shape));
     let moves = flight.into_iter().flat_map(|thousandths| {
-        frame.moves.iter().map(move |travel| {
-            let (x, y) = along(&travel.path.iter().copied().map(center).collect::<Vec<_>>(), thousandths);
-            format!("<g transform=\"translate({x} {y})\">{}</g>", token(travel))
+        frame.moves.iter().map(move |movement| {
+            let (x, y) = point_along(&movement.path.iter().copied().map(center).collect::<Vec<_>>(), thousandths);
+            format!("<g transform=\"translate({x} {y})\">{}</g>", moving_item(movement))
         })
     });
     items.into_iter().map(element).chain(moves).collect()
 }
 
 /// Returns a traveling record or acknowledgment that is centered on the origin.
-fn token(travel: &Move) -> String {
-    let size = (i64::from(width(&travel.label)).max(1) * CELL.0 + 8, travel.label.as_str());
-    match travel.color {
+fn moving_item(movement: &Move) -> String {
+    let size = (i64::from(width(&movement.label)).max(1) * CELL.0 + 8, movement.label.as_str());
+    match movement.color {
         Some(color) => record(size, color, RecordState::Stored, true),
         None => {
             card("ack", (size.0, CELL.1 - 6), 11)
@@ -409,7 +445,7 @@ fn token(travel: &Move) -> String {
     }
 }
 
-fn traveling(travel: &Move, at: i64) -> Piece {
-    let way: Vec<Point> = travel.path.iter().copied().map(center).collect();
-    Piece { layer: 5, svg: token(travel), keys: flight(&way, at, 100, false) }
+fn animate_move(movement: &Move, at: i64) -> SvgElement {
+    let points: Vec<Point> = movement.path.iter().copied().map(center).collect();
+    SvgElement { layer: 5, svg: moving_item(movement), keys: movement_keyframes(&points, at, 100, false) }
 }

@@ -1,31 +1,31 @@
 //! Builds animations of a run, with one caption per step.
 //!
-//! [`Scene::of_flows`] animates the Flow view (`flow`). [`Scene::of`] follows one record between a producer, three brokers and the
+//! [`Scene::from_flows`] animates the Flow view (`flow`). [`Scene::from_trace`] follows one record between a producer, three brokers and the
 //! consumers, using the modules in the table. Both write their SVG with `keyframes`.
 //!
 //! | topic | module |
 //! |---|---|
-//! | choosing the records to follow | `survey` |
-//! | choosing the processes and offsets to show | `cast` |
-//! | turning events into captioned steps | `moment` · `teller` |
-//! | timing | `plan` |
-//! | layout and drawing | `places` · `film` |
+//! | choosing the records to follow | `record_index` |
+//! | choosing the processes and offsets to show | `participants` |
+//! | turning events into captioned steps | `step` · `builder` |
+//! | timing | `schedule` |
+//! | layout and drawing | `layout` · `film` |
 //! | clickable areas | `targets` |
 //!
 //! The wording of the captions is defined in [`tribunal::trace::narration::caption`].
 //!
 //! Invariant: each frame depends only on the plan and the time of the frame.
 
-mod cast;
-mod film;
+mod builder;
 pub(crate) mod flow;
 mod keyframes;
-mod moment;
-mod places;
-pub(crate) mod plan;
-mod survey;
+mod layout;
+mod participants;
+mod record_index;
+mod render;
+pub(crate) mod schedule;
+mod step;
 mod targets;
-mod teller;
 #[cfg(test)]
 mod tests;
 
@@ -34,13 +34,13 @@ use tribunal::time::Instant;
 use tribunal::trace::Trace;
 use tribunal::trace::narration::counted;
 
-use cast::SceneCast;
 pub use flow::FlowRun;
-use moment::SceneStep;
-pub use places::Area;
-use places::Places;
-use plan::Schedule;
-use survey::Survey;
+pub use layout::Area;
+use layout::SceneLayout;
+use participants::SceneParticipants;
+use record_index::RecordIndex;
+use schedule::Schedule;
+use step::SceneStep;
 pub use targets::{SceneTarget, TargetKind};
 
 /// The context in which an animation is displayed.
@@ -58,7 +58,7 @@ pub enum SceneForm {
 
 /// Selects the record that an animation follows.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Wanted<'a> {
+pub enum RecordSelector<'a> {
     /// The most notable record in the run, such as a record that is lost, aborted, skipped, duplicated or delayed.
     #[default]
     Any,
@@ -77,7 +77,7 @@ pub struct Focus {
     followed: usize,
     /// The consumers of the records. The consumers are stored in `Focus` so that the animations of two compared runs show the same
     /// consumers.
-    readers: Vec<ProcessId>,
+    consumers: Vec<ProcessId>,
     /// The names of all topics that are written to during the run.
     pub topics: Vec<String>,
     pub topic: String,
@@ -116,14 +116,14 @@ pub struct Scene {
 
 /// The reason why a run cannot be animated.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum NoScene {
+pub enum SceneError {
     /// No client writes to the selected topic or partition.
     NoRecord,
     /// No client wrote a record at the selected offset.
     NoOffset(Offset),
 }
 
-impl std::fmt::Display for NoScene {
+impl std::fmt::Display for SceneError {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
             Self::NoRecord => {
@@ -134,36 +134,37 @@ impl std::fmt::Display for NoScene {
     }
 }
 
-impl std::error::Error for NoScene {}
+impl std::error::Error for SceneError {}
 
 impl Focus {
     /// Selects a record to follow. The producer's previous record in the same partition is also selected, to show the normal case.
     ///
     /// # Errors
     ///
-    /// Returns an error if no record matches `wanted`.
-    pub fn of(trace: &Trace, wanted: Wanted<'_>) -> Result<Self, NoScene> {
-        let (survey, names) = (Survey::of(&trace.events), trace.names());
-        let main = match wanted {
-            Wanted::Any => survey.notable(|_| true),
-            Wanted::Topic(topic) => survey.notable(|partition| names.topic(partition.topic) == topic),
-            Wanted::Partition(wanted) => survey.notable(|partition| partition == wanted),
-            Wanted::Record(partition, offset) => {
-                let is_there =
-                    |life: &&survey::RecordLife| life.id.0 == partition && life.stored.iter().any(|(_, at, _)| *at == offset);
-                Some(survey.lives.iter().find(is_there).ok_or(NoScene::NoOffset(offset))?)
+    /// Returns an error if no record matches `selector`.
+    pub fn from_trace(trace: &Trace, selector: RecordSelector<'_>) -> Result<Self, SceneError> {
+        let (record_index, names) = (RecordIndex::from_events(&trace.events), trace.names());
+        let main = match selector {
+            RecordSelector::Any => record_index.most_notable(|_| true),
+            RecordSelector::Topic(topic) => record_index.most_notable(|partition| names.topic(partition.topic) == topic),
+            RecordSelector::Partition(selector) => record_index.most_notable(|partition| partition == selector),
+            RecordSelector::Record(partition, offset) => {
+                let is_at_offset = |history: &&record_index::RecordHistory| {
+                    history.id.0 == partition && history.stored.iter().any(|(_, at, _)| *at == offset)
+                };
+                Some(record_index.histories.iter().find(is_at_offset).ok_or(SceneError::NoOffset(offset))?)
             }
         };
-        let main = main.ok_or(NoScene::NoRecord)?;
-        let earlier = survey.lives.iter().take_while(|life| life.id != main.id);
-        let before = earlier.filter(|life| (life.id.0, life.producer) == (main.id.0, main.producer)).last();
-        let lives: Vec<&survey::RecordLife> = before.into_iter().chain([main]).collect();
-        let records: Vec<Digest> = lives.iter().map(|life| life.id.1).collect();
-        let readers = cast::readers(&survey, main.id.0, &lives, &[]);
-        let is_written = |topic| survey.lives.iter().any(|life| life.id.0.topic == topic);
+        let main = main.ok_or(SceneError::NoRecord)?;
+        let earlier = record_index.histories.iter().take_while(|history| history.id != main.id);
+        let before = earlier.filter(|history| (history.id.0, history.producer) == (main.id.0, main.producer)).last();
+        let histories: Vec<&record_index::RecordHistory> = before.into_iter().chain([main]).collect();
+        let records: Vec<Digest> = histories.iter().map(|history| history.id.1).collect();
+        let consumers = participants::consumers(&record_index, main.id.0, &histories, &[]);
+        let is_written = |topic| record_index.histories.iter().any(|history| history.id.0.topic == topic);
         let topics = names.topics().filter(|(topic, _)| is_written(*topic)).map(|(_, name)| name.to_owned()).collect();
         let topic = names.topic(main.id.0.topic).into_owned();
-        Ok(Self { partition: main.id.0, followed: records.len() - 1, records, readers, topics, topic })
+        Ok(Self { partition: main.id.0, followed: records.len() - 1, records, consumers, topics, topic })
     }
 
     /// Returns a `Focus` that follows the record at the given 0-based index, or `None` if the index is out of range.
@@ -184,9 +185,9 @@ impl Scene {
     /// # Errors
     ///
     /// Returns an error if the followed record is not sent in this run.
-    pub fn of(trace: &Trace, focus: &Focus, form: SceneForm) -> Result<Self, NoScene> {
-        let (cast, moments) = told(trace, focus)?;
-        Ok(Self::drawn(&cast, &Schedule::of(&moments), form))
+    pub fn from_trace(trace: &Trace, focus: &Focus, form: SceneForm) -> Result<Self, SceneError> {
+        let (participants, scene_steps) = build_steps(trace, focus)?;
+        Ok(Self::render(&participants, &Schedule::from_steps(&scene_steps), form))
     }
 
     /// Builds synchronized animations of two runs. Steps that occur in both runs start at the same time.
@@ -194,41 +195,46 @@ impl Scene {
     /// # Errors
     ///
     /// Returns an error unless the followed record is sent in both runs.
-    pub fn beside([one, other]: [&Trace; 2], focus: &Focus, form: SceneForm) -> Result<[Self; 2], NoScene> {
-        let (one, other) = (told(one, focus)?, told(other, focus)?);
-        let [first, second] = Schedule::together(&one.1, &other.1);
-        Ok([Self::drawn(&one.0, &first, form), Self::drawn(&other.0, &second, form)])
+    pub fn side_by_side([a, b]: [&Trace; 2], focus: &Focus, form: SceneForm) -> Result<[Self; 2], SceneError> {
+        let (a, b) = (build_steps(a, focus)?, build_steps(b, focus)?);
+        let [first, second] = Schedule::synchronized(&a.1, &b.1);
+        Ok([Self::render(&a.0, &first, form), Self::render(&b.0, &second, form)])
     }
 
-    fn drawn(cast: &SceneCast, plan: &Schedule, form: SceneForm) -> Self {
-        let places = Places::of(form, cast.readers.len());
-        let title = format!("Where did {} go?", cast.describe([cast.followed]));
-        let sentence = |plan::Sentence { text, from, rests, until, at, word }| SceneSentence {
+    fn render(participants: &SceneParticipants, schedule: &Schedule, form: SceneForm) -> Self {
+        let layout = SceneLayout::new(form, participants.consumers.len());
+        let title = format!("Where did {} go?", participants.describe([participants.followed]));
+        let sentence = |schedule::Sentence { text, from, settled_at: rests, until, at, label }| SceneSentence {
             text,
             from,
             rests,
             until,
             at,
-            word,
-            state: targets::described(plan, cast, until - 1),
+            word: label,
+            state: targets::describe_brokers(schedule, participants, until - 1),
         };
         Self {
-            svg: film::film(&places, plan, cast, &title, form == SceneForm::File),
+            svg: render::render_svg(&layout, schedule, participants, &title, form == SceneForm::File),
             title,
-            sentences: plan.sentences.iter().cloned().map(sentence).collect(),
-            targets: targets::targets(&places, plan, cast),
-            left_out: cast.left_out.clone(),
+            sentences: schedule.sentences.iter().cloned().map(sentence).collect(),
+            targets: targets::targets(&layout, schedule, participants),
+            left_out: participants.omitted.clone(),
         }
     }
 }
 
-fn told(trace: &Trace, focus: &Focus) -> Result<(SceneCast, Vec<SceneStep>), NoScene> {
-    let survey = Survey::of(&trace.events);
-    let mut cast = SceneCast::of(&trace.events, trace.names(), &survey, focus).ok_or(NoScene::NoRecord)?;
-    let (moments, untold) = teller::moments(&trace.events, &survey, &cast);
-    if untold > 0 {
-        let omitted = counted(untold, "step");
-        cast.left_out = format!("{} The captions skip {omitted}.", cast.left_out).trim_start().to_owned();
+fn build_steps(trace: &Trace, focus: &Focus) -> Result<(SceneParticipants, Vec<SceneStep>), SceneError> {
+    let record_index = RecordIndex::from_events(&trace.events);
+    let mut participants =
+        SceneParticipants::select(&trace.events, trace.names(), &record_index, focus).ok_or(SceneError::NoRecord)?;
+    let (scene_steps, dropped_captions) = builder::build_steps(&trace.events, &record_index, &participants);
+    if dropped_captions > 0 {
+        let omitted = counted(dropped_captions, "step");
+        participants.omitted = format!("{} The captions skip {omitted}.", participants.omitted).trim_start().to_owned();
     }
-    Ok((cast, moments))
+    Ok((participants, scene_steps))
 }
+
+// These former names remain available for existing programs.
+#[doc(hidden)]
+pub use self::{RecordSelector as Wanted, SceneError as NoScene};

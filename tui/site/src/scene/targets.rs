@@ -2,10 +2,10 @@
 
 use serde::Serialize;
 
-use super::cast::SceneCast;
-use super::moment::{LinkEnds, Overlay, OverlaySlot, Participant, Spot};
-use super::places::{Area, Places, Point};
-use super::plan::Schedule;
+use super::layout::{Area, Point, SceneLayout};
+use super::participants::SceneParticipants;
+use super::schedule::Schedule;
+use super::step::{Anchor, LinkEnds, Overlay, OverlaySlot, Participant};
 
 /// A clickable area of the animation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -41,37 +41,41 @@ pub enum TargetKind {
 }
 
 /// Returns the clickable areas. If areas overlap, the area that is later in the list is on top.
-pub(super) fn targets(places: &Places, plan: &Schedule, cast: &SceneCast) -> Vec<SceneTarget> {
+pub(super) fn targets(layout: &SceneLayout, schedule: &Schedule, participants: &SceneParticipants) -> Vec<SceneTarget> {
     let mut targets = Vec::new();
-    for link in links(cast) {
-        let way = places.link(link.0, link.1);
+    for link in links(participants) {
+        let points = layout.link(link.0, link.1);
         targets.push(SceneTarget {
-            label: format!("Cut the link between {} and {}", cast.actor(link.0), cast.actor(link.1)),
-            kind: TargetKind::Link { ends: [cast.id(link.0), cast.id(link.1)], middle: places.middle_of(link), way },
-            times: plan.times(|time| plan.is_used(link, time) && plan.works(link, time)),
+            label: format!("Cut the link between {} and {}", participants.actor(link.0), participants.actor(link.1)),
+            kind: TargetKind::Link {
+                ends: [participants.id(link.0), participants.id(link.1)],
+                middle: layout.middle_of(link),
+                way: points,
+            },
+            times: schedule.intervals(|time| schedule.is_used(link, time) && schedule.is_link_up(link, time)),
         });
     }
-    for broker in 0..cast.brokers.len() {
-        let (node, area) = (Participant::Broker(broker), places.broker(broker));
+    for broker in 0..participants.brokers.len() {
+        let (node, area) = (Participant::Broker(broker), layout.broker(broker));
         targets.push(SceneTarget {
-            label: format!("Crash {}", cast.actor(node)),
-            kind: TargetKind::Machine { name: cast.id(node), area },
-            times: plan.times(|time| !plan.is_down(node, time)),
+            label: format!("Crash {}", participants.actor(node)),
+            kind: TargetKind::Machine { name: participants.id(node), area },
+            times: schedule.intervals(|time| !schedule.is_down(node, time)),
         });
     }
-    for span in &plan.spans {
-        let (record, spot, size) = match span.seen {
-            Overlay::Record { broker, slot, record } | Overlay::Hole { broker, slot, record } => {
-                (record, Spot::Slot { broker, slot }, places.slot)
+    for span in &schedule.spans {
+        let (record, anchor_point, size) = match span.overlay {
+            Overlay::Record { broker, slot, record } | Overlay::Placeholder { broker, slot, record } => {
+                (record, Anchor::Slot { broker, slot }, layout.slot)
             }
-            Overlay::Line { client, record, .. } => (record, Spot::Line(client, record), places.chip),
+            Overlay::ListEntry { client, record, .. } => (record, Anchor::ListEntry(client, record), layout.chip),
             _ => continue,
         };
-        let is_first = matches!(spot, Spot::Line(Participant::Shop, _));
+        let is_first = matches!(anchor_point, Anchor::ListEntry(Participant::Producer, _));
         targets.push(SceneTarget {
-            label: format!("Follow {}", cast.describe([record])),
-            kind: TargetKind::Record { record, area: Area::around(places.point(spot), size), is_first },
-            times: vec![(span.from, span.until.min(plan.length + 1))],
+            label: format!("Follow {}", participants.describe([record])),
+            kind: TargetKind::Record { record, area: Area::around(layout.point(anchor_point), size), is_first },
+            times: vec![(span.from, span.until.min(schedule.length + 1))],
         });
     }
     targets.retain(|target| !target.times.is_empty());
@@ -79,28 +83,29 @@ pub(super) fn targets(places: &Places, plan: &Schedule, cast: &SceneCast) -> Vec
 }
 
 /// Returns every network link that would carry traffic if the broker at one end were the leader.
-pub(super) fn links(cast: &SceneCast) -> Vec<LinkEnds> {
-    let brokers = || cast.replicas.iter().copied().map(Participant::Broker);
-    let nodes = [Participant::Shop].into_iter().chain((0..cast.readers.len()).map(Participant::Reader)).chain(brokers());
-    nodes.flat_map(|one| brokers().filter(move |other| one < *other).map(move |other| LinkEnds(one, other))).collect()
+pub(super) fn links(participants: &SceneParticipants) -> Vec<LinkEnds> {
+    let brokers = || participants.replicas.iter().copied().map(Participant::Broker);
+    let nodes =
+        [Participant::Producer].into_iter().chain((0..participants.consumers.len()).map(Participant::Consumer)).chain(brokers());
+    nodes.flat_map(|a| brokers().filter(move |b| a < *b).map(move |b| LinkEnds(a, b))).collect()
 }
 
 /// Describes the brokers at the given time, for example `b1 is the leader and has Alice’s order. b2 has Alice’s order.`
-pub(super) fn described(plan: &Schedule, cast: &SceneCast, time: i64) -> String {
-    let machine = |broker: usize| {
+pub(super) fn describe_brokers(schedule: &Schedule, participants: &SceneParticipants, time: i64) -> String {
+    let describe_broker = |broker: usize| {
         let node = Participant::Broker(broker);
-        let has = |slot| match plan.seen(OverlaySlot::Slot(broker, slot), time) {
+        let has = |slot| match schedule.overlay_at(OverlaySlot::Slot(broker, slot), time) {
             Some(Overlay::Record { record, .. }) => Some(*record),
             _ => None,
         };
-        let records: Vec<usize> = (0..cast.offsets.len()).filter_map(has).collect();
+        let records: Vec<usize> = (0..participants.offsets.len()).filter_map(has).collect();
         let state = match () {
-            () if plan.is_down(node, time) => "is down and ",
-            () if plan.leads(broker, time) => "is the leader and ",
+            () if schedule.is_down(node, time) => "is down and ",
+            () if schedule.leads(broker, time) => "is the leader and ",
             () => "",
         };
-        let held = if records.is_empty() { "none of the records".to_owned() } else { cast.describe(records).to_string() };
-        format!("{} {state}has {held}.", cast.actor(node))
+        let held = if records.is_empty() { "none of the records".to_owned() } else { participants.describe(records).to_string() };
+        format!("{} {state}has {held}.", participants.actor(node))
     };
-    (0..cast.brokers.len()).map(machine).collect::<Vec<_>>().join(" ")
+    (0..participants.brokers.len()).map(describe_broker).collect::<Vec<_>>().join(" ")
 }

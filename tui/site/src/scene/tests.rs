@@ -9,23 +9,24 @@ fn trace(scenario: &Scenario) -> Trace {
     tribunal::run(scenario, scenario.seed).trace.expect("it was kept")
 }
 
-fn scene(trace: &Trace, wanted: Wanted<'_>) -> Scene {
-    Scene::of(trace, &Focus::of(trace, wanted).expect("a record is written"), SceneForm::File).expect("it has a picture")
+fn scene(trace: &Trace, selector: RecordSelector<'_>) -> Scene {
+    Scene::from_trace(trace, &Focus::from_trace(trace, selector).expect("a record is written"), SceneForm::File)
+        .expect("it has a picture")
 }
 
 fn lesson(name: &str) -> Trace {
     trace(&Scenario::embedded(name).expect("it is embedded").expect("it is well formed"))
 }
 
-fn said(scene: &Scene) -> Vec<&str> {
+fn captions(scene: &Scene) -> Vec<&str> {
     scene.sentences.iter().map(|sentence| sentence.text.as_str()).collect()
 }
 
 #[test]
-fn the_picture_tells_what_became_of_an_order() {
-    let lost = scene(&lesson("book/scenarios/bobs-order"), Wanted::Any);
+fn animation_reports_record_outcome() {
+    let lost = scene(&lesson("book/scenarios/bobs-order"), RecordSelector::Any);
     assert_eq!(
-        said(&lost),
+        captions(&lost),
         [
             "A shop sends Alice’s order to b3. b1 and b2 replicate it.",
             "A network partition isolates b3.",
@@ -46,14 +47,14 @@ fn the_picture_tells_what_became_of_an_order() {
 }
 
 #[test]
-fn a_record_is_called_lost_or_safe_only_if_it_is() {
-    let end = |name| said(&scene(&lesson(name), Wanted::Any)).pop().unwrap_or_default().to_owned();
+fn lost_and_safe_captions_are_accurate() {
+    let end = |name| captions(&scene(&lesson(name), RecordSelector::Any)).pop().unwrap_or_default().to_owned();
     assert!(!end("k12").contains("lost"), "its topic was deleted: {}", end("k12"));
     assert_eq!(end("t1"), "Bob’s order is in the log, but its transaction is still open.");
 }
 
 #[test]
-fn keys_of_users_stay_text() {
+fn escapes_record_keys() {
     let text = r#"
         name = "keys"
         duration = "2s"
@@ -61,30 +62,32 @@ fn keys_of_users_stay_text() {
         topics = [{ name = "orders" }]
         producers = [{ id = "p1", topic = "orders", send = [{ at = "1s", key = "<b>&\"", value = "1" }] }]
     "#;
-    let scene = scene(&trace(&Scenario::read(text, "keys.toml").expect("it is well formed")), Wanted::Any);
+    let scene = scene(&trace(&Scenario::read(text, "keys.toml").expect("it is well formed")), RecordSelector::Any);
     assert!(scene.svg.contains("&lt;b&gt;&amp;&quot;") && !scene.svg.contains("<b>"));
 }
 
 #[test]
-fn a_large_run_shows_the_topic_that_is_asked_for_and_says_so() {
+fn large_run_shows_requested_topic_with_note() {
     let run = lesson("01-one-log");
-    assert!(scene(&run, Wanted::Topic("payments")).left_out.starts_with("The animation shows only part of the run (payments-"));
-    assert_eq!(Focus::of(&run, Wanted::Topic("nothing")), Err(NoScene::NoRecord));
+    assert!(
+        scene(&run, RecordSelector::Topic("payments")).left_out.starts_with("The animation shows only part of the run (payments-")
+    );
+    assert_eq!(Focus::from_trace(&run, RecordSelector::Topic("nothing")), Err(SceneError::NoRecord));
 }
 
 #[test]
-fn every_lesson_has_a_picture_that_ends_with_what_became_of_its_record() {
-    let mut ends = String::new();
+fn every_lesson_animation_ends_with_record_outcome() {
+    let mut endings = String::new();
     for (name, _) in LESSONS {
-        let scene = scene(&lesson(name), Wanted::Any);
+        let scene = scene(&lesson(name), RecordSelector::Any);
         assert!(scene.sentences.len() > 1, "{name}");
-        ends += &format!("{name}: {}\n", said(&scene).last().unwrap_or(&""));
+        endings += &format!("{name}: {}\n", captions(&scene).last().unwrap_or(&""));
     }
-    insta::assert_snapshot!(ends);
+    insta::assert_snapshot!(endings);
 }
 
 #[test]
-fn keys_and_names_stay_text_in_a_flow_animation() {
+fn flow_animation_escapes_keys_and_names() {
     let hostile = r#"
 name = "text"
 duration = "4s"
@@ -96,7 +99,8 @@ lesson = { title = "<i>\u001b[31m", layers = ["keys", "group"] }
 "#;
     let scenario = &Scenario::read(hostile, "text.toml").expect("the scenario is valid");
     let trace = &trace(scenario);
-    let svg = &Scene::of_flows(&[FlowRun { trace, scenario, is_as_written: true, selected: None }], SceneForm::File).remove(0).svg;
+    let svg =
+        &Scene::from_flows(&[FlowRun { trace, scenario, is_as_written: true, selected: None }], SceneForm::File).remove(0).svg;
     assert!(
         svg.contains("&lt;b&gt;&amp;") && !svg.contains("<b>") && !svg.contains("<i>") && !svg.contains(['\u{1b}', '\u{202e}'])
     );

@@ -117,11 +117,11 @@ pub(super) fn html(label: &str, code: &str) -> String {
     while done < code.len() {
         let (before, rest) = code.split_at(done);
         let (length, role) = syntax.token(before, rest);
-        let mark = |line: &str| match role {
+        let wrap = |line: &str| match role {
             Some(role) if !line.is_empty() => format!("<span class=\"{}\">{}</span>", role.class(), markup::content(line)),
             _ => markup::content(line),
         };
-        html += &rest.split_at(length).0.split('\n').map(mark).collect::<Vec<_>>().join("\n");
+        html += &rest.split_at(length).0.split('\n').map(wrap).collect::<Vec<_>>().join("\n");
         done += length;
     }
     html
@@ -136,10 +136,10 @@ impl Syntax {
             return (delimited(rest, open, close, false).unwrap_or(rest.len()), Some(TokenKind::Comment));
         }
         let is_key = |length: usize| match self.family {
-            Family::Settings(mark) => {
-                let after = rest.split_at(length).1.trim_start_matches(' ').strip_prefix(mark);
+            Family::Settings(separator) => {
+                let after = rest.split_at(length).1.trim_start_matches(' ').strip_prefix(separator);
                 // A colon also occurs inside YAML values, such as `localhost:9092`.
-                after.is_some_and(|after| mark == '=' || after.starts_with(char::is_whitespace))
+                after.is_some_and(|after| separator == '=' || after.starts_with(char::is_whitespace))
             }
             _ => false,
         };
@@ -219,8 +219,8 @@ mod tests {
     }
 
     #[test]
-    fn each_language_has_its_own_tokens() {
-        for (label, code, wanted) in [
+    fn tokenizes_each_language() {
+        for (label, code, expected) in [
             ("rust", "fn f(c: &Cx<'_>, d: &'a u8) // it's \"x\"\n", "keyword:fn call:f name:Cx comment:// it's \"x\""),
             ("rust", r#"iffy != 0x7f; g!("a\"//", '"')"#, r#"number:0x7f call:g string:"a\"//" string:'"'"#),
             ("rust", "r#\"a \"b\"\nif\"#", "string:r#\"a \"b\" string:if\"#"),
@@ -236,12 +236,12 @@ mod tests {
             ("text", "tribunal run 06-lost-ack --long\n", "call:tribunal name:--long"),
             ("text", "tribunal run x\n  1.000s p1 sends \"a\"\n", ""),
         ] {
-            assert_eq!(tokens(label, code), wanted, "{label}: {code}");
+            assert_eq!(tokens(label, code), expected, "{label}: {code}");
         }
     }
 
     #[test]
-    fn every_listing_in_the_book_is_highlighted_and_keeps_its_text() {
+    fn highlights_book_listings_without_changing_text() {
         let mut listings = 0;
         for (name, markdown) in PAGES {
             let mut events = TextMergeStream::new(Parser::new(markdown));
@@ -261,7 +261,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn incomplete_code_keeps_its_text_and_every_element_ends_on_its_line(
+        fn incomplete_code_keeps_text_and_closes_spans(
             label in "rust|java|python|sql|toml|yaml|sh|xml",
             code in "[ar1é✓\"'#/*<>&=:!\\\\\n -]{0,24}",
         ) {

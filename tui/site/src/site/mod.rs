@@ -18,16 +18,16 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use pulldown_cmark::{CodeBlockKind, CowStr, Event, HeadingLevel, Options, Parser, Tag, TagEnd, TextMergeStream, html};
 use tribunal::scenario::embedded;
-use tribunal_book::{Entry, MovedPage, PAGES, PICTURES, contents, moved};
+use tribunal_book::{Entry, MovedPage, PAGES, PICTURES, contents, redirects};
 use tribunal_console::markup;
 
+use crate::page::animation::ANIMATION;
 use crate::page::link::FrameLink;
-use crate::page::picture::PICTURE;
 use crate::page::play::PLAY;
 use sidebar::{Heading, Sidebar};
 
 /// Encodes an SVG image as a data URL.
-fn data_address(svg: &str) -> String {
+fn data_url(svg: &str) -> String {
     format!("data:image/svg+xml;base64,{}", STANDARD.encode(svg))
 }
 
@@ -46,7 +46,7 @@ pub struct File {
 
 /// The optional resources that are served alongside the book.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Beside<'a> {
+pub struct SiteExtras<'a> {
     /// The URL of the interactive web page relative to the book's first page, such as `../index.html`.
     pub page: Option<&'a str>,
     /// The absolute URL of a script to include in every page.
@@ -54,16 +54,16 @@ pub struct Beside<'a> {
 }
 
 /// Returns all files of the book.
-pub fn files(beside: Beside<'_>) -> impl Iterator<Item = File> {
+pub fn files(extras: SiteExtras<'_>) -> impl Iterator<Item = File> {
     let others = [STYLE, SCRIPT, search::FILE, INDEX].map(str::to_owned);
-    let pages = PAGES.iter().map(|(name, _)| *name).chain(moved().map(|page| page.old)).map(path_of);
-    others.into_iter().chain(pages).filter_map(move |path| file(&path, beside))
+    let pages = PAGES.iter().map(|(name, _)| *name).chain(redirects().map(|page| page.old)).map(path_of);
+    others.into_iter().chain(pages).filter_map(move |path| file(&path, extras))
 }
 
 /// Returns one file of the book. Rendering a page runs the scenarios that the page shows, so a server should render only the
 /// requested file.
 #[must_use]
-pub fn file(path: &str, beside: Beside<'_>) -> Option<File> {
+pub fn file(path: &str, extras: SiteExtras<'_>) -> Option<File> {
     let path = if path.is_empty() { INDEX } else { path };
     let text = match path {
         STYLE => include_str!("book.css").to_owned(),
@@ -71,8 +71,8 @@ pub fn file(path: &str, beside: Beside<'_>) -> Option<File> {
         search::FILE => search::index(),
         INDEX => redirect(MovedPage { old: "index", new: PAGES.first()?.0, anchor: None }),
         _ => match PAGES.iter().find(|(name, _)| path_of(name) == path) {
-            Some((name, markdown)) => page(name, markdown, beside),
-            None => redirect(moved().find(|page| path_of(page.old) == path)?),
+            Some((name, markdown)) => page(name, markdown, extras),
+            None => redirect(redirects().find(|page| path_of(page.old) == path)?),
         },
     };
     Some(File { path: path.to_owned(), text })
@@ -98,16 +98,16 @@ pub fn path_of(name: &str) -> String {
     format!("{name}.html")
 }
 
-fn page(name: &str, markdown: &str, beside: Beside<'_>) -> String {
+fn page(name: &str, markdown: &str, extras: SiteExtras<'_>) -> String {
     let root = "../".repeat(name.matches('/').count());
     let title = title_of(name);
     let mut body = String::new();
-    let runs = beside.page.map(|page| markup::attribute(&format!("{root}{page}")));
+    let runs = extras.page.map(|page| markup::attribute(&format!("{root}{page}")));
     let (events, headings) = events(markdown, runs.as_deref());
     html::push_html(&mut body, events.into_iter());
     let start =
         runs.map(|page| format!("<a class=\"start\" href=\"{page}\">Animation, scenarios and exercises</a>\n")).unwrap_or_default();
-    let script = beside.script.map_or_else(String::new, |script| format!("<script src=\"{script}\" defer></script>\n"));
+    let script = extras.script.map_or_else(String::new, |script| format!("<script src=\"{script}\" defer></script>\n"));
     format!(
         "<!doctype html>\n<html lang=\"en\">\n<head>\n<meta charset=\"utf-8\">\n\
         <meta name=\"viewport\" content=\"width=device-width, initial-scale=1\">\n\
@@ -118,7 +118,7 @@ fn page(name: &str, markdown: &str, beside: Beside<'_>) -> String {
         form = search::FORM,
         menu = sidebar::BUTTON,
         contents = Sidebar { current: name, root: &root, headings: &headings }.html(),
-        neighbours = neighbours(name, &root),
+        neighbours = prev_next_links(name, &root),
     )
 }
 
@@ -131,7 +131,7 @@ fn title_of(name: &str) -> &'static str {
 }
 
 /// Renders the links to the previous and next pages.
-fn neighbours(name: &str, root: &str) -> String {
+fn prev_next_links(name: &str, root: &str) -> String {
     let index = PAGES.iter().position(|(listed, _)| *listed == name);
     let link = |index: Option<usize>, relation: &str| {
         let Some((name, _)) = index.and_then(|index| PAGES.get(index)) else { return String::new() };
@@ -170,7 +170,7 @@ fn events<'a>(markdown: &'a str, page: Option<&str>) -> (Vec<Event<'a>>, Vec<Hea
                 continue;
             }
             Event::Text(text) if code.is_some() => {
-                code.iter_mut().for_each(|(_, whole)| whole.push_str(text));
+                code.iter_mut().for_each(|(_, buffer)| buffer.push_str(text));
                 continue;
             }
             Event::End(TagEnd::CodeBlock) => {
@@ -179,37 +179,37 @@ fn events<'a>(markdown: &'a str, page: Option<&str>) -> (Vec<Event<'a>>, Vec<Hea
                 let may_fold = section.is_none_or(|section| section.text != SOURCE);
                 events.push(Event::Html(blocks::block(&language, &text, frame.as_ref(), may_fold).into()));
                 if let (Some(page), Some(link)) = (page, frame.take().or_else(|| link_to_run(&text))) {
-                    let words = match link.get("at") {
+                    let label = match link.get("at") {
                         _ if link.story.starts_with(PLAY) => "Open the playground in your browser",
                         Some(_) => "Open this step in your browser",
                         None => "Run it in your browser",
                     };
                     events.push(Event::Html(
-                        format!("<p class=\"run\"><a href=\"{page}#{}\">{words}</a></p>\n", markup::attribute(&link.to_string()))
+                        format!("<p class=\"run\"><a href=\"{page}#{}\">{label}</a></p>\n", markup::attribute(&link.to_string()))
                             .into(),
                     ));
                 }
                 continue;
             }
             Event::Text(text) | Event::Code(text) => {
-                if let Some((_, words)) = &mut heading {
-                    *words += text;
+                if let Some((_, label)) = &mut heading {
+                    *label += text;
                 }
             }
             Event::End(TagEnd::Heading(level)) => {
-                let (at, words) = heading.take().expect("a heading is open");
+                let (at, label) = heading.take().expect("a heading is open");
                 if let Some(Event::Start(Tag::Heading { id, .. })) = events.get_mut(at) {
-                    *id = Some(anchor(&words).into());
+                    *id = Some(anchor(&label).into());
                 }
-                headings.push(Heading { level: *level, text: words });
+                headings.push(Heading { level: *level, text: label });
             }
-            Event::Start(Tag::Link { dest_url, .. }) => *dest_url = rendered(dest_url),
+            Event::Start(Tag::Link { dest_url, .. }) => *dest_url = rewrite_link(dest_url),
             // Embed the pictures so that a page can be shared as a single file. Use an image element, because the styles of an
             // inline SVG would apply to the whole page.
             Event::Start(Tag::Image { dest_url, .. }) => {
                 if let Some((_, svg)) = PICTURES.iter().find(|(name, _)| *name == &**dest_url) {
-                    playable = link_to_picture(dest_url, svg);
-                    *dest_url = data_address(svg).into();
+                    playable = link_to_animation(dest_url, svg);
+                    *dest_url = data_url(svg).into();
                 }
             }
             // On a phone, a table can be wider than the page, so let it scroll independently.
@@ -244,33 +244,33 @@ fn link_to_run(text: &str) -> Option<FrameLink> {
     // In a terminal UI frame, the command is either followed by spaces and the view tabs, or embedded in the timeline's heading.
     let lines = text.lines().map(|line| line.trim_start_matches(['─', ' ']));
     let command = lines.into_iter().find(is_command)?.split("  ").next()?.split(" ─").next()?;
-    let mut words = shlex::split(command)?.into_iter().skip(2);
-    let story = match (command.starts_with("tribunal play"), words.next()) {
+    let mut label = shlex::split(command)?.into_iter().skip(2);
+    let scenario_name = match (command.starts_with("tribunal play"), label.next()) {
         (true, None) => PLAY.to_owned(),
-        (is_play, story) => {
-            let story = story.filter(|story| embedded(story).is_some())?;
-            if is_play { format!("{PLAY}/{story}") } else { story }
+        (is_play, scenario_name) => {
+            let scenario_name = scenario_name.filter(|scenario_name| embedded(scenario_name).is_some())?;
+            if is_play { format!("{PLAY}/{scenario_name}") } else { scenario_name }
         }
     };
-    let mut link = FrameLink { story, options: Vec::new() };
-    while let Some(word) = words.next() {
+    let mut link = FrameLink { story: scenario_name, options: Vec::new() };
+    while let Some(word) = label.next() {
         let name = word.strip_prefix("--")?;
         // Copy only these options to the link, because all other options affect only the printed output.
         if ["seed", "set", "fault", "at", "view", "partition", "follow"].contains(&name) {
-            link = link.with(name, words.next()?);
+            link = link.with(name, label.next()?);
         }
     }
     Some(link)
 }
 
 /// Returns the URL fragment for an animation whose file is named after its scenario.
-fn link_to_picture(file: &str, svg: &str) -> Option<String> {
-    let (story, _) = embedded(file.strip_prefix("pictures/")?.strip_suffix(".svg")?)?;
-    svg.contains("id=\"still\"").then(|| format!("{PICTURE}/{story}"))
+fn link_to_animation(file: &str, svg: &str) -> Option<String> {
+    let (scenario_name, _) = embedded(file.strip_prefix("pictures/")?.strip_suffix(".svg")?)?;
+    svg.contains("id=\"still\"").then(|| format!("{ANIMATION}/{scenario_name}"))
 }
 
 /// Rewrites a link such as `06-lost-ack.md#why` to `06-lost-ack.html#why`. Other links are unchanged.
-fn rendered(link: &str) -> CowStr<'static> {
+fn rewrite_link(link: &str) -> CowStr<'static> {
     let (file, anchor) = link.split_once('#').map_or((link, String::new()), |(file, anchor)| (file, format!("#{anchor}")));
     match file.strip_suffix(".md") {
         Some(name) if !file.contains("://") => format!("{}{anchor}", path_of(name)).into(),
@@ -287,6 +287,10 @@ fn anchor(heading: &str) -> String {
     };
     heading.trim().chars().filter_map(letter).collect()
 }
+
+// These former names remain available for existing programs.
+#[doc(hidden)]
+pub use self::SiteExtras as Beside;
 
 #[cfg(test)]
 mod tests {
@@ -319,8 +323,8 @@ mod tests {
     }
 
     #[test]
-    fn every_link_leads_to_a_file_and_every_anchor_to_a_heading() {
-        let files: BTreeMap<String, String> = files(Beside::default()).map(|file| (file.path, file.text)).collect();
+    fn all_links_and_anchors_resolve() {
+        let files: BTreeMap<String, String> = files(SiteExtras::default()).map(|file| (file.path, file.text)).collect();
         let anchors: BTreeMap<&str, BTreeSet<&str>> =
             files.iter().map(|(path, text)| (path.as_str(), attributes(text, " id=\"").collect())).collect();
         let mut links = 0;
@@ -329,8 +333,8 @@ mod tests {
             assert_eq!(outline.iter().collect::<BTreeSet<_>>().len(), outline.len(), "{path} repeats a heading: {outline:?}");
             for link in attributes(text, "href=\"").filter(|link| !link.contains("://")) {
                 let (file, anchor) = resolved(path, link);
-                let there = anchors.get(file.as_str()).unwrap_or_else(|| panic!("{path} links to {link}, which is no file"));
-                assert!(anchor.is_empty() || there.contains(anchor.as_str()), "{path} links to {link}, which is no heading");
+                let file_anchors = anchors.get(file.as_str()).unwrap_or_else(|| panic!("{path} links to {link}, which is no file"));
+                assert!(anchor.is_empty() || file_anchors.contains(anchor.as_str()), "{path} links to {link}, which is no heading");
                 links += 1;
             }
         }
@@ -338,57 +342,64 @@ mod tests {
     }
 
     #[test]
-    fn an_old_name_leads_to_the_page_that_has_its_text() {
+    fn old_page_names_redirect() {
         let moved_page = redirect(MovedPage { old: "museum/old", new: "06-lost-ack", anchor: Some("why") });
         assert!(moved_page.contains("url=../06-lost-ack.html#why\""), "{moved_page}");
         let table = include_str!("../../../../book/src/moved.tsv");
-        assert_eq!(moved().count(), table.lines().filter(|line| !line.starts_with('#') && !line.is_empty()).count(), "a tab each");
+        assert_eq!(
+            redirects().count(),
+            table.lines().filter(|line| !line.starts_with('#') && !line.is_empty()).count(),
+            "a tab each"
+        );
         // A separate test checks all links, including that these headings exist.
-        for MovedPage { old, new, anchor } in moved() {
-            assert_eq!(tribunal_book::place(old), Some((new, anchor)), "{old}");
+        for MovedPage { old, new, anchor } in redirects() {
+            assert_eq!(tribunal_book::resolve(old), Some((new, anchor)), "{old}");
             assert_eq!(tribunal_book::page(old).map(|(name, _)| name), Some(new), "{old} leads to no page");
-            let text = file(&path_of(old), Beside::default()).expect("an old name has a file").text;
+            let text = file(&path_of(old), SiteExtras::default()).expect("an old name has a file").text;
             let link = attributes(&text, "href=\"").next().expect("it has a link");
             assert_eq!(resolved(&path_of(old), link), (path_of(new), anchor.unwrap_or_default().to_owned()));
         }
     }
 
     #[test]
-    fn every_frame_is_a_picture() {
+    fn renders_every_frame_as_image() {
         let chapters = PAGES.iter().filter(|(_, markdown)| markdown.contains(FRAME));
         // Each page runs its scenario, so test only a sample of the pages.
         let mut pictures = 0;
         for (name, markdown) in chapters.step_by(4) {
             let frames = markdown.matches(FRAME).count();
-            assert_eq!(page(name, markdown, Beside::default()).matches("<figure class=\"frame\">").count(), frames, "{name}");
+            assert_eq!(page(name, markdown, SiteExtras::default()).matches("<figure class=\"frame\">").count(), frames, "{name}");
             pictures += frames;
         }
         assert!(pictures > 3, "the book shows the screen");
     }
 
     #[test]
-    fn a_command_leads_to_the_moment_that_it_shows() {
+    fn command_links_to_its_step() {
         let frame = " tribunal watch 06-lost-ack --at 872          1 [2 Logs] 3";
         let run = "tribunal run 06-lost-ack --set producer.p1.acks=all --quiet";
         let markdown = format!("```text\n{frame}\n```\n\n```text\n{run}\n```\n\n```text\ntribunal run mine.toml\n```\n");
-        let beside = Beside { page: Some("../index.html"), script: None };
-        let text = page("museum/r1-truncate-hw", &markdown, beside);
+        let extras = SiteExtras { page: Some("../index.html"), script: None };
+        let text = page("museum/r1-truncate-hw", &markdown, extras);
         let links: Vec<&str> = attributes(&text, "class=\"run\"><a href=\"").collect();
         let at = "../../index.html#06-lost-ack";
         assert_eq!(links, [format!("{at}?at=872"), format!("{at}?set=producer.p1.acks=all")]);
-        assert!(!page("06-lost-ack", &markdown, Beside::default()).contains("class=\"run\""), "without the page there is no link");
+        assert!(
+            !page("06-lost-ack", &markdown, SiteExtras::default()).contains("class=\"run\""),
+            "without the page there is no link"
+        );
     }
 
     #[test]
-    fn a_picture_of_records_leads_to_the_page_that_plays_it() {
-        let beside = Beside { page: Some("../index.html"), script: None };
-        let text = page("00-tour", "![a](pictures/tour.svg)\n\n![b](pictures/lost-ack.svg)\n", beside);
+    fn animation_links_to_its_player() {
+        let extras = SiteExtras { page: Some("../index.html"), script: None };
+        let text = page("00-tour", "![a](pictures/tour.svg)\n\n![b](pictures/lost-ack.svg)\n", extras);
         assert_eq!(attributes(&text, "class=\"run\" href=\"").collect::<Vec<_>>(), ["../index.html#picture/00-tour"]);
     }
 
     #[test]
-    fn only_the_answer_to_a_prediction_is_folded() {
-        let html = file("01-one-log.html", Beside::default()).expect("the chapter exists").text;
+    fn collapses_only_prediction_answers() {
+        let html = file("01-one-log.html", SiteExtras::default()).expect("the chapter exists").text;
         let (main, _) = html.split_once("</main>").expect("the page has a main element");
         let folded: Vec<&str> = main.split("<details").skip(1).filter_map(|rest| rest.split("</details>").next()).collect();
         let [answer] = folded.as_slice() else { panic!("expected one folded element: {folded:?}") };
@@ -396,17 +407,18 @@ mod tests {
     }
 
     #[test]
-    fn a_long_listing_is_folded_unless_its_lines_are_explained() {
+    fn collapses_long_listings_unless_explained() {
         let listing = format!("```rust\n{}```\n", "let a = 1;\n".repeat(12));
-        let html = page("06-lost-ack", &format!("## {SOURCE}\n\n### Part\n\n{listing}\n## Other\n\n{listing}"), Beside::default());
+        let html =
+            page("06-lost-ack", &format!("## {SOURCE}\n\n### Part\n\n{listing}\n## Other\n\n{listing}"), SiteExtras::default());
         let (explained, other) = html.split_once("<h2 id=\"other\">").expect("the page has both sections");
         assert!(!explained.contains("more lines") && other.contains("<summary>7 more lines</summary>"), "{html}");
         assert_eq!(html.matches("<span class=\"keyword\">let</span>").count(), 24);
     }
 
     #[test]
-    fn the_text_of_a_page_stays_text() {
-        let page = page("06-lost-ack", "# `a<b>` & c\n\n```text\n<script>x</script>\n```\n", Beside::default());
+    fn escapes_page_text() {
+        let page = page("06-lost-ack", "# `a<b>` & c\n\n```text\n<script>x</script>\n```\n", SiteExtras::default());
         assert!(page.contains("<h1 id=\"ab--c\"><code>a&lt;b&gt;</code> &amp; c</h1>"), "{page}");
         assert!(page.contains("&lt;script&gt;x&lt;/script&gt;"), "{page}");
     }

@@ -67,7 +67,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_page_is_searched_by_its_sections_without_its_printed_runs() {
+    fn indexes_sections_without_run_output() {
         let found = sections("museum/README", "# Title\n\nOne\nline.\n\n## The `why`\n\n```text\nrun\n```\n\nTwo.\n");
         let found: Vec<_> = found.iter().map(|section| (&*section.link, &*section.heading, section.text.trim())).collect();
         assert_eq!(found, [("museum/index.html", "", "Title. One line."), ("museum/index.html#the-why", "The why", "Two.")]);

@@ -46,7 +46,8 @@ impl Sidebar<'_> {
     /// Renders the entry for a page, followed by those of `pages` that are listed under it.
     fn item(&self, name: &str, pages: &[&str]) -> String {
         let is_current = name == self.current;
-        let (mark, outline) = if is_current { (" aria-current=\"page\"", self.outline()) } else { ("", String::new()) };
+        let (current_attribute, outline) =
+            if is_current { (" aria-current=\"page\"", self.outline()) } else { ("", String::new()) };
         let children: Vec<&str> = pages.iter().copied().filter(|page| parent(page) == Some(name)).collect();
         let items: String = children.iter().map(|child| self.item(child, &[])).collect();
         let is_open = is_current || children.contains(&self.current);
@@ -56,7 +57,7 @@ impl Sidebar<'_> {
             count => details(&format!("{count} subpages"), &items, is_open),
         };
         let title = markup::content(title_of(name));
-        format!("<li><a href=\"{}{}\"{mark}>{title}</a>{outline}{nested}</li>\n", self.root, path_of(name))
+        format!("<li><a href=\"{}{}\"{current_attribute}>{title}</a>{outline}{nested}</li>\n", self.root, path_of(name))
     }
 
     fn outline(&self) -> String {
@@ -81,7 +82,7 @@ fn details(summary: &str, items: &str, is_open: bool) -> String {
 mod tests {
     use tribunal_book::PAGES;
 
-    use super::super::{Beside, page};
+    use super::super::{SiteExtras, page};
     use super::*;
 
     fn between<'a>(text: &'a str, before: &'a str, after: &'a str) -> Vec<&'a str> {
@@ -89,7 +90,7 @@ mod tests {
     }
 
     #[test]
-    fn every_page_is_listed_once_and_only_the_groups_of_the_current_page_are_open() {
+    fn lists_each_page_once_and_expands_current_group() {
         for (current, open) in [
             ("06-lost-ack", ["Course"].as_slice()),
             ("serve", &["Test your application", "2 subpages"]),
@@ -105,11 +106,11 @@ mod tests {
     }
 
     #[test]
-    fn the_outline_lists_sections_and_subsections() {
+    fn outline_lists_sections_and_subsections() {
         let markdown = "# Title\n\n## `a<b>`\n\n```text\n## code\n```\n\n### Two words\n\n#### Detail\n";
-        let html = page("06-lost-ack", markdown, Beside::default());
-        let wanted =
+        let html = page("06-lost-ack", markdown, SiteExtras::default());
+        let expected =
             "<li><a href=\"#ab\">a&lt;b&gt;</a></li>\n<li class=\"subsection\"><a href=\"#two-words\">Two words</a></li>\n";
-        assert_eq!(between(&html, "aria-label=\"On this page\">\n", "</ul>"), [wanted]);
+        assert_eq!(between(&html, "aria-label=\"On this page\">\n", "</ul>"), [expected]);
     }
 }

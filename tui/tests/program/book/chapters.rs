@@ -7,7 +7,7 @@ const ANSWER: &str = "<details><summary>Answer to \"Predict first\"</summary>\n\
 const SOURCE: &str = "\n## The source code\n";
 
 fn chapters() -> impl Iterator<Item = (String, String)> {
-    pages().into_iter().filter(|(page, _)| page.starts_with(|letter: char| letter.is_ascii_digit()))
+    pages().into_iter().filter(|(page, _)| page.starts_with(|ch: char| ch.is_ascii_digit()))
 }
 
 #[test]
@@ -29,7 +29,7 @@ fn every_prediction_is_followed_by_one_short_folded_answer() {
 }
 
 #[test]
-fn a_terminal_prints_the_answer_after_the_chapter() {
+fn terminal_prints_answer_after_chapter() {
     let printed = text(&tribunal("book 01-one-log"));
     let (chapter, answer) = printed.split_once("\nAnswer to \"Predict first\"\n---").expect("the answer has a heading");
     assert!(chapter.contains("\n(The answers are at the end of this page.)\n\nThe trace\n"), "{chapter}");
@@ -38,7 +38,7 @@ fn a_terminal_prints_the_answer_after_the_chapter() {
 
 /// The listings are regenerated from the source code, so this test also notices an explanation that a change has made stale.
 #[test]
-fn rust_listings_end_a_chapter_and_their_explanations_quote_them() {
+fn rust_listings_end_chapter_and_their_explanations_quote_them() {
     let mut listings = 0;
     for (page, markdown) in chapters() {
         let (lesson, source) = markdown.split_once(SOURCE).unwrap_or((&markdown, ""));

@@ -4,8 +4,8 @@
 use std::borrow::Cow;
 
 mod applications;
-mod found;
 mod groups;
+mod kafka_bugs;
 mod learn;
 mod one_log;
 mod practice;
@@ -14,12 +14,12 @@ mod regions;
 mod replication;
 mod time_and_keys;
 mod transactions;
-mod uses;
+mod use_cases;
 
 /// The ranges of output lines to keep, each given as a pair of patterns. A range starts at the line that contains the first pattern
 /// and ends at the next line that contains the second pattern. If the list is empty, the whole output is kept. Within a pattern,
 /// ` … ` matches any text.
-pub type Keep = &'static [(&'static str, &'static str)];
+pub type LineRanges = &'static [(&'static str, &'static str)];
 
 /// An excerpt of program output that the book shows.
 #[derive(Clone)]
@@ -28,7 +28,7 @@ pub struct Excerpt {
     pub file: Cow<'static, str>,
     /// The arguments of `tribunal`, in shell syntax.
     pub command: Cow<'static, str>,
-    /// The lines to keep, as described for [`Keep`].
+    /// The lines to keep, as described for [`LineRanges`].
     pub keep: Cow<'static, [(&'static str, &'static str)]>,
 }
 
@@ -40,19 +40,19 @@ pub const CHAPTERS: &[&[Excerpt]] = &[
     time_and_keys::TIME_AND_KEYS,
     transactions::TRANSACTIONS,
     practice::PRACTICE,
-    uses::USES,
+    use_cases::USE_CASES,
     learn::LEARN,
     applications::APPLICATIONS,
     regions::REGIONS,
-    found::FOUND,
+    kafka_bugs::KAFKA_BUGS,
     questions::QUESTIONS,
 ];
 
-pub const fn excerpt(file: &'static str, command: &'static str, keep: Keep) -> Excerpt {
+pub const fn excerpt(file: &'static str, command: &'static str, keep: LineRanges) -> Excerpt {
     Excerpt { file: Cow::Borrowed(file), command: Cow::Borrowed(command), keep: Cow::Borrowed(keep) }
 }
 
 /// Keeps the line that contains this text.
-pub const fn line(what: &'static str) -> (&'static str, &'static str) {
-    (what, what)
+pub const fn line(pattern: &'static str) -> (&'static str, &'static str) {
+    (pattern, pattern)
 }

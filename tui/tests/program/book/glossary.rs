@@ -17,22 +17,22 @@ pub fn glossary() -> String {
         ("fault", "Injected faults"),
         ("world", "Processes, clocks, disks and the simulation"),
     ];
-    let all = Fact::glossary();
+    let entries = Fact::glossary();
     let mut page = format!(
         "# Events\n\n\
          A run is a sequence of events, and this page lists all {} event types. The checks, the terminal UI, `explain` and this \
          book\nget all of their information about a broker from these events.\n\n\
          Every event has a step, a time, a process and a cause. The additional fields of each event type are shown in italics.\n\
          This page is generated from the doc comments of the event types (see `src/model/event/mod.rs`).\n",
-        all.len()
+        entries.len()
     );
-    for entry in &all {
+    for entry in &entries {
         assert!(subjects.iter().any(|(subject, _)| *subject == entry.subject), "{} has no heading", entry.subject);
     }
     for (subject, heading) in subjects {
         page.push_str(&format!("\n## {heading}\n\n"));
-        for entry in all.iter().filter(|entry| entry.subject == subject) {
-            let fields: Vec<String> = entry.fields.iter().map(|field| in_words(field)).collect();
+        for entry in entries.iter().filter(|entry| entry.subject == subject) {
+            let fields: Vec<String> = entry.fields.iter().map(|field| field_label(field)).collect();
             let fields = if fields.is_empty() { String::new() } else { format!(" *{}*", fields.join(", ")) };
             page.push_str(&format!("* **{}**: {}{fields}\n", entry.name, entry.doc.trim()));
         }
@@ -40,7 +40,7 @@ pub fn glossary() -> String {
     page
 }
 
-fn in_words(field: &str) -> String {
+fn field_label(field: &str) -> String {
     let words = field.split('_').map(|word| match word {
         "isr" => "ISR",
         "crc" => "CRC",

@@ -2,13 +2,13 @@
 
 use std::borrow::Cow;
 
-use super::excerpts::{Excerpt, Keep, excerpt, line};
+use super::excerpts::{Excerpt, LineRanges, excerpt, line};
 
-mod readers;
+mod consumers;
 mod servers;
 mod transactions;
 
-use readers::READERS;
+use consumers::CONSUMERS;
 use servers::SERVERS;
 use transactions::TRANSACTIONS;
 
@@ -17,28 +17,28 @@ struct Exhibit {
     /// The arguments of `tribunal run`: the exhibit's name, followed by any options.
     run: &'static str,
     /// A pattern for the last line to keep from the output of `tribunal museum`.
-    sides_to: &'static str,
+    comparison_end: &'static str,
     /// The lines to keep from the output of `tribunal run --steps`.
-    steps: Keep,
+    steps: LineRanges,
 }
 
 /// Returns the excerpt that lists the exhibits, followed by the excerpts for each exhibit's page.
 pub fn museum() -> Vec<Excerpt> {
     let list = excerpt("museum.txt", "museum", &[("The museum reproduces", "with truncation=kip-279")]);
-    std::iter::once(list).chain(SERVERS.iter().chain(TRANSACTIONS).chain(READERS).flat_map(Exhibit::shown)).collect()
+    std::iter::once(list).chain(SERVERS.iter().chain(TRANSACTIONS).chain(CONSUMERS).flat_map(Exhibit::excerpts)).collect()
 }
 
 impl Exhibit {
-    fn shown(&self) -> [Excerpt; 2] {
+    fn excerpts(&self) -> [Excerpt; 2] {
         let name = self.run.split(' ').next().unwrap_or_default();
-        let made = |what: &str, command: String, keep| Excerpt {
-            file: Cow::Owned(format!("{name}-{what}.txt")),
+        let make_excerpt = |suffix: &str, command: String, keep| Excerpt {
+            file: Cow::Owned(format!("{name}-{suffix}.txt")),
             command: Cow::Owned(command),
             keep,
         };
         [
-            made("steps", format!("run {} --steps", self.run), Cow::Borrowed(self.steps)),
-            made("sides", format!("museum {name}"), Cow::Owned(vec![("  original", self.sides_to)])),
+            make_excerpt("steps", format!("run {} --steps", self.run), Cow::Borrowed(self.steps)),
+            make_excerpt("sides", format!("museum {name}"), Cow::Owned(vec![("  original", self.comparison_end)])),
         ]
     }
 }
@@ -46,6 +46,6 @@ impl Exhibit {
 /// Matches the replay command, which is the last line in the details of a violation.
 const REPLAY: &str = "    Replay ";
 
-const fn exhibit(run: &'static str, sides_to: &'static str, steps: Keep) -> Exhibit {
-    Exhibit { run, sides_to, steps }
+const fn exhibit(run: &'static str, comparison_end: &'static str, steps: LineRanges) -> Exhibit {
+    Exhibit { run, comparison_end, steps }
 }

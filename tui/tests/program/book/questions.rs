@@ -10,8 +10,8 @@ use std::process::{Command, Stdio};
 
 use tribunal_wire::messages::metadata::{MetadataRequest, MetadataResponse};
 
-use super::{book, compare, links, report, root, text, tidy, tribunal, words};
-use crate::process::{Piped, program};
+use super::{book, compare, links, report, root, split_command, text, tidy, tribunal};
+use crate::process::{PipedProcess, program};
 use crate::serve::Client;
 
 const PAGES: [&str; 2] = ["questions.md", "error-messages.md"];
@@ -47,7 +47,7 @@ const FACTS: &[(&str, &[&str])] = &[
 ];
 
 #[test]
-fn the_commands_of_every_entry_show_its_error_or_fact() {
+fn commands_of_every_entry_show_its_error_or_fact() {
     let entries = entries();
     for (phrase, _) in FACTS {
         assert_eq!(
@@ -56,12 +56,12 @@ fn the_commands_of_every_entry_show_its_error_or_fact() {
             "one heading must contain {phrase:?}"
         );
     }
-    let wrong: Vec<String> = entries.iter().filter_map(|(heading, body)| check(heading, body).err()).collect();
-    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+    let problems: Vec<String> = entries.iter().filter_map(|(heading, body)| check(heading, body).err()).collect();
+    assert!(problems.is_empty(), "{}", problems.join("\n"));
 }
 
 #[test]
-fn an_entry_fails_without_a_command_or_with_a_command_that_shows_something_else() {
+fn entry_with_missing_or_wrong_command_fails() {
     let entry = |command: &str| check("CommitFailedException", &format!("```sh\n{command}\n```\n"));
     assert_eq!(entry("tribunal run 09-slow-poll"), Ok(()));
     assert!(entry("").is_err_and(|error| error.contains("has no command")));
@@ -74,7 +74,7 @@ fn an_entry_fails_without_a_command_or_with_a_command_that_shows_something_else(
 }
 
 #[test]
-fn every_entry_has_advice_and_a_link_to_a_chapter_and_every_error_is_quoted() {
+fn entries_have_advice_chapter_link_and_quoted_error() {
     for (heading, body) in entries() {
         assert!(body.contains("**Fix:**") || body.contains("**Recommendation:**"), "{heading} has no fix");
         let is_chapter = |target: &String| target.contains(".md") && !PAGES.iter().any(|page| target.starts_with(page));
@@ -85,21 +85,21 @@ fn every_entry_has_advice_and_a_link_to_a_chapter_and_every_error_is_quoted() {
 }
 
 #[test]
-fn every_shell_session_prints_what_the_page_shows() {
-    let mut wrong = Vec::new();
+fn every_shell_session_prints_what_page_shows() {
+    let mut problems = Vec::new();
     for page in PAGES {
         let path = book().join(page);
         let shown = fs::read_to_string(&path).expect("the page exists").replace("\r\n", "\n");
-        let mut wanted = String::new();
+        let mut expected = String::new();
         let mut rest = shown.as_str();
         while let Some((before, after)) = rest.split_once(SHELL_OUTPUT) {
-            wanted += &format!("{before}{SHELL_OUTPUT}{}```", tidy(&shell(last_block(before))));
+            expected += &format!("{before}{SHELL_OUTPUT}{}```", tidy(&shell(last_block(before))));
             rest = after.split_once("```").expect("the output block ends").1;
         }
-        assert!(!wanted.is_empty(), "{page} has no shell session");
-        compare(&path, &(wanted + rest), &mut wrong);
+        assert!(!expected.is_empty(), "{page} has no shell session");
+        compare(&path, &(expected + rest), &mut problems);
     }
-    report(&wrong);
+    report(&problems);
 }
 
 /// Returns the heading and the text of each entry on both pages.
@@ -116,7 +116,7 @@ fn entries() -> Vec<(String, String)> {
 fn check(heading: &str, body: &str) -> Result<(), String> {
     let mut outputs = Vec::new();
     for command in body.lines().filter_map(|line| line.strip_prefix("tribunal ")) {
-        outputs.push(if command.starts_with("serve ") { advertised(command) } else { text(&tribunal(command)) });
+        outputs.push(if command.starts_with("serve ") { advertised_brokers(command) } else { text(&tribunal(command)) });
     }
     outputs.extend(body.split_once(SHELL_OUTPUT).map(|(before, _)| shell(last_block(before))));
     if outputs.is_empty() {
@@ -146,15 +146,16 @@ fn shell(script: &str) -> String {
 }
 
 /// Runs a `serve` command on a free port instead of 9092, and returns one line for each broker in its metadata response.
-fn advertised(command: &str) -> String {
+fn advertised_brokers(command: &str) -> String {
     assert!(command.contains("--port 9092"), "`{command}` must name its port");
     // `--port 0` does not work here, because `serve` prints only the advertised addresses. If another process takes one of the
     // three ports first, `serve` exits and the test tries other ports.
     for _ in 0..20 {
         let free = TcpListener::bind("127.0.0.1:0").and_then(|listener| listener.local_addr()).expect("a port is free");
-        let mut served = Piped::start(&mut program(words(&command.replace("--port 9092", &format!("--port {}", free.port())))));
+        let mut served =
+            PipedProcess::start(&mut program(split_command(&command.replace("--port 9092", &format!("--port {}", free.port())))));
         let is_ready = (&mut served.output).lines().any(|line| line.is_ok_and(|line| line.starts_with("ready: ")));
-        let metadata = || Client::connect(&free.to_string()).ask::<MetadataResponse>(3, 12, 9, &MetadataRequest::default());
+        let metadata = || Client::connect(&free.to_string()).call::<MetadataResponse>(3, 12, 9, &MetadataRequest::default());
         if let Some(response) = is_ready.then(metadata) {
             let mut brokers = response.expect("the broker responds").brokers;
             brokers.sort_by_key(|broker| broker.port);

@@ -10,21 +10,21 @@ use super::{excerpts, is_screenshot, pages};
 pub const PROMPT: &str = "$ ";
 
 /// The sentence that the book prints between a command and an excerpt of its output.
-pub const CUT: &str = "The output includes:";
+pub const EXCERPT_NOTICE: &str = "The output includes:";
 
 pub fn prompt(excerpt: &Excerpt) -> String {
-    format!("{PROMPT}{}{}", typed(excerpt), if excerpt.keep.is_empty() { "" } else { "  # excerpt" })
+    format!("{PROMPT}{}{}", user_command(excerpt), if excerpt.keep.is_empty() { "" } else { "  # excerpt" })
 }
 
 /// Returns the command that a reader of the book would type to produce the excerpt.
-fn typed(excerpt: &Excerpt) -> String {
+fn user_command(excerpt: &Excerpt) -> String {
     format!("tribunal {}", excerpt.command)
 }
 
 #[test]
-fn every_output_stands_below_the_command_that_prints_it() {
+fn every_output_follows_its_command() {
     let excerpts = excerpts();
-    let mut wrong = Vec::new();
+    let mut problems = Vec::new();
     for (page, text) in pages() {
         let mut commands: Vec<&str> = Vec::new();
         let mut command_before = String::new();
@@ -51,17 +51,17 @@ fn every_output_stands_below_the_command_that_prints_it() {
             };
             // A screenshot of the terminal UI already includes its command, and a source code listing has no command.
             if let Some(excerpt) = excerpts.iter().find(|excerpt| excerpt.file == shown && !is_screenshot(shown)) {
-                let command = typed(excerpt);
+                let command = user_command(excerpt);
                 let has_prompt = block.first().is_some_and(|first| *first == prompt(excerpt));
                 if !has_prompt && !commands.contains(&command.as_str()) && command != command_before {
-                    wrong.push(format!("{page}: show `{command}` above {shown}, or begin its block with `{}`", prompt(excerpt)));
+                    problems.push(format!("{page}: show `{command}` above {shown}, or begin its block with `{}`", prompt(excerpt)));
                 } else if !has_prompt && is_right_below && !excerpt.keep.is_empty() {
-                    wrong.push(format!("{page}: {shown} is cut: write `{CUT}` between it and its command"));
+                    problems.push(format!("{page}: {shown} is cut: write `{EXCERPT_NOTICE}` between it and its command"));
                 }
                 command_before = command;
             }
             is_right_below = false;
         }
     }
-    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+    assert!(problems.is_empty(), "{}", problems.join("\n"));
 }

@@ -10,23 +10,23 @@ use crate::files::Directory;
 use crate::process::program;
 
 #[test]
-fn the_page_of_checks_has_every_claim() {
+fn checks_page_lists_every_check() {
     let mut table = String::from("| check | guarantee | cases that exercise it |\n|---|---|---|\n");
-    for claim in CLAIMS {
-        table += &format!("| `{}` | {} | {} |\n", claim.name, claim.sentence, claim.needs);
+    for check in CLAIMS {
+        table += &format!("| `{}` | {} | {} |\n", check.name, check.sentence, check.needs);
     }
     compare_table("checks.md", &table);
 }
 
 #[test]
-fn the_page_of_commands_has_every_command_and_option() {
-    let table = format!("| command | description | options |\n|---|---|---|\n{}", rows_below(&[]));
+fn commands_page_lists_every_command_and_option() {
+    let table = format!("| command | description | options |\n|---|---|---|\n{}", subcommand_rows(&[]));
     assert!(table.contains("| `learn next` |") && table.contains("`--seed`"), "the help was not understood:\n{table}");
     compare_table("commands.md", &table);
 }
 
 /// Returns a table row for each subcommand of `command`, recursively.
-fn rows_below(command: &[&str]) -> String {
+fn subcommand_rows(command: &[&str]) -> String {
     let mut rows = String::new();
     let list = help(command);
     // The top-level help lists the commands in several groups, whereas a command's own help has at most one list of subcommands.
@@ -37,16 +37,16 @@ fn rows_below(command: &[&str]) -> String {
         if name == "help" {
             continue;
         }
-        let below = [command, &[name]].concat();
-        let options: Vec<String> = help(&below).lines().filter_map(option_of).map(|option| format!("`{option}`")).collect();
-        rows += &format!("| `{}` | {} | {} |\n", below.join(" "), sentence.trim(), options.join(" "));
-        rows += &rows_below(&below);
+        let subcommand = [command, &[name]].concat();
+        let options: Vec<String> = help(&subcommand).lines().filter_map(parse_option).map(|option| format!("`{option}`")).collect();
+        rows += &format!("| `{}` | {} | {} |\n", subcommand.join(" "), sentence.trim(), options.join(" "));
+        rows += &subcommand_rows(&subcommand);
     }
     rows
 }
 
 /// Returns the option that a help line describes, such as `--output` for `  -o, --output <FILE>  The output file`.
-fn option_of(line: &str) -> Option<&str> {
+fn parse_option(line: &str) -> Option<&str> {
     let is_option = line.starts_with("  -") || line.starts_with("      --");
     line.split_whitespace().take(2).find(|word| is_option && word.starts_with("--") && *word != "--help")
 }
@@ -58,16 +58,16 @@ fn help(command: &[&str]) -> String {
 /// Compares the text between `<!-- table -->` and `<!-- /table -->` with `table`.
 fn compare_table(page: &str, table: &str) {
     let path = book().join(page);
-    let there = fs::read_to_string(&path).expect("a page");
-    let (before, rest) = there.split_once("<!-- table -->").expect("the page has a table");
+    let existing = fs::read_to_string(&path).expect("a page");
+    let (before, rest) = existing.split_once("<!-- table -->").expect("the page has a table");
     let (_, after) = rest.split_once("<!-- /table -->").expect("the table ends");
-    let mut wrong = Vec::new();
-    compare(&path, &format!("{before}<!-- table -->\n{table}\n<!-- /table -->{after}"), &mut wrong);
-    report(&wrong);
+    let mut problems = Vec::new();
+    compare(&path, &format!("{before}<!-- table -->\n{table}\n<!-- /table -->{after}"), &mut problems);
+    report(&problems);
 }
 
 #[test]
-fn the_index_of_the_museum_has_every_exhibit() {
+fn index_of_museum_has_every_exhibit() {
     let index = fs::read_to_string(book().join("museum/README.md")).expect("a page");
     let listed = links(&index);
     for file in files_below(&root().join("scenarios/museum"), "toml") {
@@ -77,11 +77,11 @@ fn the_index_of_the_museum_has_every_exhibit() {
 }
 
 #[test]
-fn the_files_that_commands_name_are_there_without_the_repository() {
+fn referenced_files_exist_without_repository() {
     let directory = Directory::empty();
-    let folder = directory.0.path();
+    let base_dir = directory.0.path();
     let run = |command: &str| {
-        let output = program(command.split(' ')).current_dir(folder).output().expect("the program starts");
+        let output = program(command.split(' ')).current_dir(base_dir).output().expect("the program starts");
         assert!(matches!(output.status.code(), Some(0 | 1)), "{command}: {}", String::from_utf8_lossy(&output.stderr));
         text(&output)
     };
@@ -93,34 +93,37 @@ fn the_files_that_commands_name_are_there_without_the_repository() {
     run("book --files .");
     let page = fs::read_to_string(book().join("test-your-app.md")).expect("a page");
     for program in page.split("python3 ").skip(1).filter_map(|rest| rest.split([' ', '`', '\n']).next()) {
-        assert!(folder.join("examples/application").join(program).is_file(), "the book runs {program}, which is not written");
+        assert!(base_dir.join("examples/application").join(program).is_file(), "the book runs {program}, which is not written");
     }
-    let shop = folder.join("examples/application/shop.py");
+    let shop = base_dir.join("examples/application/shop.py");
     fs::write(&shop, "mine").expect("a reader may change it");
     assert!(run("book --files .").contains(": 0 written"));
     assert_eq!(fs::read_to_string(&shop).expect("it is there"), "mine");
 }
 
 #[test]
-fn the_links_outside_the_book_lead_to_files() {
+fn links_outside_book_resolve() {
     for page in ["README.md", "CHANGELOG.md", "CONTRIBUTING.md", "scenarios/README.md", "tests/README.md"] {
         let path = root().join(page);
-        let folder = path.parent().expect("a file has a folder");
+        let directory = path.parent().expect("a file has a folder");
         for target in links(&fs::read_to_string(&path).expect("a page")) {
             let file = target.split('#').next().unwrap_or_default();
-            assert!(target.starts_with("https://") || folder.join(file).exists(), "{page} links to {target}, which is not there");
+            assert!(
+                target.starts_with("https://") || directory.join(file).exists(),
+                "{page} links to {target}, which is not there"
+            );
         }
     }
 }
 
 #[test]
-fn every_folder_of_kafka_names_its_tests_and_they_are_there() {
+fn kafka_modules_reference_existing_tests() {
     for file in files_below(&root().join("src/kafka"), "rs") {
         let source = fs::read_to_string(&file).expect("a source file is text");
         assert!(!file.ends_with("mod.rs") || source.contains("//! Tests: "), "the head of {} has no `Tests:`", file.display());
         let comments: Vec<&str> = source.lines().filter(|line| line.trim_start().starts_with("//")).collect();
         for code in code_spans(&comments.join("\n")) {
-            let is_path = ["tests/", "scenarios/", "rdkafka/"].iter().any(|folder| code.starts_with(folder));
+            let is_path = ["tests/", "scenarios/", "rdkafka/"].iter().any(|directory| code.starts_with(directory));
             assert!(!is_path || root().join(&code).exists(), "{} names {code}, which is not there", file.display());
         }
     }

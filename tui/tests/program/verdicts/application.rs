@@ -97,18 +97,18 @@ impl Application<'_> {
         let request =
             OffsetCommitRequest { group_id, member_id, generation_id_or_member_epoch: epoch, topics, ..Default::default() };
         retry(|| {
-            coordinator.ask::<OffsetCommitResponse>(8, 9, 8, &request).filter(|it| it.topics[0].partitions[0].error_code == 0)
+            coordinator.call::<OffsetCommitResponse>(8, 9, 8, &request).filter(|it| it.topics[0].partitions[0].error_code == 0)
         });
-        coordinator.ask::<ConsumerGroupHeartbeatResponse>(68, 1, 0, &heartbeat(-1)).expect("the coordinator responds");
+        coordinator.call::<ConsumerGroupHeartbeatResponse>(68, 1, 0, &heartbeat(-1)).expect("the coordinator responds");
     }
 
     /// Joins the group and waits for the assignment. Returns the connection to the coordinator and the member epoch.
     fn join(&mut self) -> (Client, i32) {
         retry(|| {
             let request = FindCoordinatorRequest { key: GROUP.to_owned(), ..Default::default() };
-            let found = self.broker.ask::<FindCoordinatorResponse>(10, 3, 3, &request).filter(|found| found.error_code == 0)?;
+            let found = self.broker.call::<FindCoordinatorResponse>(10, 3, 3, &request).filter(|found| found.error_code == 0)?;
             let mut coordinator = Client::connect(self.addresses[usize::try_from(found.node_id).ok()? - 1]);
-            let joined: ConsumerGroupHeartbeatResponse = coordinator.ask(68, 1, 0, &heartbeat(0))?;
+            let joined: ConsumerGroupHeartbeatResponse = coordinator.call(68, 1, 0, &heartbeat(0))?;
             let is_assigned = joined.assignment?.topic_partitions.iter().any(|assigned| assigned.topic_id == self.topic);
             is_assigned.then_some((coordinator, joined.member_epoch))
         })
@@ -118,13 +118,13 @@ impl Application<'_> {
         let partitions = vec![FetchPartition { fetch_offset, partition_max_bytes: 1_000, ..Default::default() }];
         let topics = vec![FetchTopic { topic_id: self.topic, partitions, ..Default::default() }];
         let fetched: FetchResponse =
-            self.broker.ask(1, 17, 12, &FetchRequest { topics, ..Default::default() }).expect("the broker responds");
+            self.broker.call(1, 17, 12, &FetchRequest { topics, ..Default::default() }).expect("the broker responds");
         fetched.responses[0].partitions[0].clone()
     }
 
     fn recreate_topic(&mut self) {
         let request = DeleteTopicsRequest { topic_names: vec!["orders".to_owned()], timeout_ms: 10_000, ..Default::default() };
-        self.broker.ask::<DeleteTopicsResponse>(20, 5, 4, &request).expect("the broker responds");
+        self.broker.call::<DeleteTopicsResponse>(20, 5, 4, &request).expect("the broker responds");
         let assignments = vec![CreatableReplicaAssignment { broker_ids: vec![1], ..Default::default() }];
         let topic = CreatableTopic {
             name: "orders".to_owned(),
@@ -134,7 +134,7 @@ impl Application<'_> {
             ..Default::default()
         };
         let request = CreateTopicsRequest { topics: vec![topic], timeout_ms: 10_000, ..Default::default() };
-        self.broker.ask::<CreateTopicsResponse>(19, 5, 5, &request).expect("the broker responds");
+        self.broker.call::<CreateTopicsResponse>(19, 5, 5, &request).expect("the broker responds");
         self.topic = retry(|| Some(self.broker.leader("orders").0).filter(|topic| *topic != self.topic));
     }
 
@@ -151,7 +151,7 @@ impl Application<'_> {
         };
         let request = IncrementalAlterConfigsRequest { resources: vec![topic], ..Default::default() };
         retry(|| {
-            self.broker.ask::<IncrementalAlterConfigsResponse>(44, 1, 1, &request).filter(|it| it.responses[0].error_code == 0)
+            self.broker.call::<IncrementalAlterConfigsResponse>(44, 1, 1, &request).filter(|it| it.responses[0].error_code == 0)
         });
         self.write(1);
         self.wait_for_brokers(3);
@@ -160,7 +160,7 @@ impl Application<'_> {
     /// Waits until the given number of brokers is unfenced.
     fn wait_for_brokers(&mut self, count: usize) {
         let request = MetadataRequest::default();
-        retry(|| self.broker.ask::<MetadataResponse>(3, 12, 9, &request).filter(|metadata| metadata.brokers.len() == count));
+        retry(|| self.broker.call::<MetadataResponse>(3, 12, 9, &request).filter(|metadata| metadata.brokers.len() == count));
     }
 }
 

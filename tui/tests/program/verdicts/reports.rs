@@ -1,13 +1,13 @@
 //! Tests that a verdict reports what an operator would look for.
 
-use super::{folder_with, stdout, tribunal};
+use super::{directory_with, stdout, tribunal};
 
 const HEAD: &str = "name = \"report\"\nedition = 2\nprofile = \"kafka\"\n";
 
 /// Returns the output of a command, with the words of wrapped lines joined by single spaces.
 fn output(scenario: &str, arguments: &[&str]) -> String {
-    let folder = folder_with(&format!("{HEAD}{scenario}"));
-    stdout(&tribunal(folder.path(), arguments)).split_whitespace().collect::<Vec<_>>().join(" ")
+    let directory = directory_with(&format!("{HEAD}{scenario}"));
+    stdout(&tribunal(directory.path(), arguments)).split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
 fn run(scenario: &str) -> String {
@@ -15,7 +15,7 @@ fn run(scenario: &str) -> String {
 }
 
 #[test]
-fn a_slow_consumer_is_reported_with_its_longest_wait_and_its_peak_lag() {
+fn slow_consumer_is_reported_with_its_longest_wait_and_its_peak_lag() {
     // The group processes 5 of the 10 records per second. The last record is written at 15 s and processed at about 25 s.
     let scenario = r#"
 duration = "30s"
@@ -33,7 +33,7 @@ consumers = [{ id = "packer", group = "packers", topics = ["orders"], processing
 }
 
 #[test]
-fn a_replica_outside_the_isr_is_reported_with_the_expired_certificate_that_keeps_it_out() {
+fn reports_expired_certificate_of_out_of_sync_replica() {
     let text = run(r#"
 duration = "40s"
 cluster = { brokers = 3 }
@@ -48,7 +48,7 @@ faults = [{ at = "20s", shutdown = "b1", restart-after = "2s" }]
 }
 
 #[test]
-fn a_timeout_is_reported_with_the_error_behind_it() {
+fn timeout_is_reported_with_error_behind_it() {
     let text = run(r#"
 duration = "130s"
 cluster = { brokers = 3, kafka = "3.6" }
@@ -60,7 +60,7 @@ producers = [{ id = "shop", topic = "orders", send = [{ at = "5s", value = "a pa
 }
 
 #[test]
-fn explore_reports_a_loss_that_no_guarantee_covers_in_its_first_line() {
+fn explore_reports_loss_that_no_guarantee_covers_in_its_first_line() {
     let scenario = r#"
 duration = "20s"
 cluster = { brokers = 1 }
@@ -73,18 +73,18 @@ faults = [{ at = "10s", replace-disk = "b1" }]
 }
 
 #[test]
-fn a_search_fails_if_no_run_shows_what_the_scenario_requires() {
+fn search_fails_if_no_run_shows_what_scenario_requires() {
     let scenario = "duration = \"3s\"\ncluster = { brokers = 1 }\ntopics = [{ name = \"orders\" }]\n";
     for expectation in ["violated = [\"acks-all-durable\"]", "holds = [\"acks-all-durable\"]"] {
-        let folder = folder_with(&format!("{HEAD}{scenario}[expect]\n{expectation}"));
+        let directory = directory_with(&format!("{HEAD}{scenario}[expect]\n{expectation}"));
         for command in [&["explore", "test.toml", "--seeds", "0..3"][..], &["run", "test.toml"]] {
-            assert_eq!(tribunal(folder.path(), command).status.code(), Some(1), "{command:?} with {expectation}");
+            assert_eq!(tribunal(directory.path(), command).status.code(), Some(1), "{command:?} with {expectation}");
         }
     }
 }
 
 #[test]
-fn a_run_that_tests_less_than_intended_has_no_verdict() {
+fn run_that_tests_less_than_intended_has_no_verdict() {
     let base = "duration = \"20s\"\ncluster = { brokers = 3 }\ntopics = [{ name = \"orders\" }, { name = \"invoices\" }]\n\
         producers = [{ id = \"shop\", topic = \"orders\", load = { from = \"5s\", until = \"10s\", rate = 4 } }]\n";
     let consumer = |keys: &str| format!("consumers = [{{ id = \"packer\", group = \"packers\", {keys} }}]");
@@ -120,11 +120,11 @@ fn a_run_that_tests_less_than_intended_has_no_verdict() {
         ),
     ];
     assert!(run(&format!("{base}{}", consumer("topics = [\"orders\"]"))).ends_with("PASSED: report violated no check."));
-    for (tables, doubt) in cases {
+    for (tables, warning) in cases {
         for command in [&["run", "test.toml"][..], &["explore", "test.toml", "--seeds", "0..2"]] {
             let text = output(&format!("{base}{tables}"), command);
             assert!(
-                text.split_once("NO VERDICT: nothing failed, but ").is_some_and(|(_, why)| why.contains(doubt)),
+                text.split_once("NO VERDICT: nothing failed, but ").is_some_and(|(_, reason)| reason.contains(warning)),
                 "{tables}: {text}"
             );
         }
@@ -132,7 +132,7 @@ fn a_run_that_tests_less_than_intended_has_no_verdict() {
 }
 
 #[test]
-fn a_fault_on_a_broker_without_replicas_is_a_doubt() {
+fn warns_of_fault_on_broker_without_replicas() {
     let scenario = |broker: &str| {
         format!(
             r#"

@@ -4,24 +4,24 @@
 //! the record as unreadable.
 
 use super::PartitionLedger;
-use crate::check::shared::log_copy::{ComparedRecord, LogCopy, Written};
+use crate::check::shared::replica_log::{AppendResult, ComparedRecord, ReplicaLog};
 use tribunal_model::event::{BatchFacts, RecoveryFacts};
 use tribunal_model::ids::{BrokerId, Offset, ProcessId};
 
 impl PartitionLedger {
     /// Applies `change` to a replica's log, which is stored as a difference from the committed log.
-    fn change_copy<T>(&mut self, process: ProcessId, change: impl FnOnce(&mut LogCopy, &[ComparedRecord]) -> T) -> T {
-        let trunk = std::mem::take(&mut self.trunk);
-        let changed = change(self.copy_mut(process), &trunk);
-        self.trunk = trunk;
+    fn update_replica<T>(&mut self, process: ProcessId, change: impl FnOnce(&mut ReplicaLog, &[ComparedRecord]) -> T) -> T {
+        let committed_log = std::mem::take(&mut self.committed_log);
+        let changed = change(self.replica_mut(process), &committed_log);
+        self.committed_log = committed_log;
         changed
     }
 
-    pub(in crate::check) fn append(&mut self, process: ProcessId, batch: &BatchFacts) -> Written {
+    pub(in crate::check) fn append(&mut self, process: ProcessId, batch: &BatchFacts) -> AppendResult {
         let cleaned = std::mem::take(&mut self.cleaned);
-        let written = self.change_copy(process, |copy, trunk| copy.append(trunk, &cleaned, batch));
+        let append_result = self.update_replica(process, |replica, committed_log| replica.append(committed_log, &cleaned, batch));
         self.cleaned = cleaned;
-        written
+        append_result
     }
 
     /// Stops comparing a follower's records below the leader's log start offset.
@@ -32,55 +32,57 @@ impl PartitionLedger {
     ///
     /// In Kafka, `LeaderEpochFileCache.endOffsetFor` returns the start offset of the first cached epoch when it is asked about an
     /// earlier epoch.
-    pub(in crate::check) fn follow_start(&mut self, process: ProcessId, leader: BrokerId) {
-        let Some(start) = self.copy(ProcessId::Broker(leader)).map(|copy| copy.start) else { return };
-        if self.copy(process).is_some_and(|copy| copy.agreed() < start) {
-            self.change_copy(process, |copy, trunk| copy.let_go_below(trunk, start));
+    pub(in crate::check) fn apply_leader_start(&mut self, process: ProcessId, leader: BrokerId) {
+        let Some(start) = self.replica(ProcessId::Broker(leader)).map(|replica| replica.start) else { return };
+        if self.replica(process).is_some_and(|replica| replica.matched_end() < start) {
+            self.update_replica(process, |replica, committed_log| replica.stop_comparing_below(committed_log, start));
         }
     }
 
     /// Moves a replica's log start offset.
     pub(in crate::check) fn advance_start(&mut self, process: ProcessId, new: Offset) {
-        self.change_copy(process, |copy, trunk| copy.advance_start(trunk, new));
+        self.update_replica(process, |replica, committed_log| replica.advance_start(committed_log, new));
         self.highest_start = self.highest_start.max(new);
     }
 
     /// Notes that a replica's log cleaner removed the record at `offset`. If the record was committed, it still counts as
     /// present.
     pub(in crate::check) fn clean(&mut self, process: ProcessId, offset: Offset) {
-        self.copy_mut(process).gaps.insert(offset);
+        self.replica_mut(process).gaps.insert(offset);
         if offset < self.committed_end() {
             self.cleaned.insert(offset);
         }
     }
 
     pub(in crate::check) fn truncate(&mut self, process: ProcessId, to: Offset) {
-        self.change_copy(process, |copy, trunk| copy.cut(trunk, to));
+        self.update_replica(process, |replica, committed_log| replica.truncate(committed_log, to));
     }
 
     /// Applies a replica's log recovery. Returns the offsets that the log cleaner had removed without emitting an event.
     pub(in crate::check) fn recover(&mut self, process: ProcessId, recovery: &RecoveryFacts) -> Vec<Offset> {
-        let gone = self.change_copy(process, |copy, trunk| copy.recover(trunk, recovery));
-        for offset in &gone {
+        let removed = self.update_replica(process, |replica, committed_log| replica.recover(committed_log, recovery));
+        for offset in &removed {
             self.clean(process, *offset);
         }
-        gone
+        removed
     }
 
     /// Truncates the committed log to the prefix that the new leader has, and returns the lost records. The loss has already been
     /// reported at this point.
-    pub(in crate::check) fn abandon_lost(&mut self, leader: ProcessId) -> Vec<ComparedRecord> {
-        let Some(cut) = self.copy(leader).map(LogCopy::agreed).filter(|agreed| *agreed < self.committed_end()) else {
+    pub(in crate::check) fn truncate_committed(&mut self, leader: ProcessId) -> Vec<ComparedRecord> {
+        let Some(truncate_at) =
+            self.replica(leader).map(ReplicaLog::matched_end).filter(|matched_end| *matched_end < self.committed_end())
+        else {
             return Vec::new();
         };
-        for copy in &mut self.copies {
-            copy.unsettle(&self.trunk, cut);
+        for replica in &mut self.replicas {
+            replica.rewind_matched_end(&self.committed_log, truncate_at);
         }
         for (_, end) in &mut self.commits {
-            *end = cut.min(*end);
+            *end = truncate_at.min(*end);
         }
-        self.cleaned.cut(cut);
-        self.highest_start = self.highest_start.min(cut);
-        usize::try_from(cut.0).map_or_else(|_| Vec::new(), |index| self.trunk.split_off(index))
+        self.cleaned.truncate(truncate_at);
+        self.highest_start = self.highest_start.min(truncate_at);
+        usize::try_from(truncate_at.0).map_or_else(|_| Vec::new(), |index| self.committed_log.split_off(index))
     }
 }

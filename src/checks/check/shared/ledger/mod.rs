@@ -12,18 +12,18 @@
 //! The `logs` module applies changes to the replicas' logs.
 
 mod logs;
-mod pace;
+mod recent_ends;
 
 use std::sync::Arc;
 use tribunal_model::sorted::SortedMap;
 
-use pace::CommitPace;
+use recent_ends::RecentLogEnds;
 
-use crate::check::Place;
+use crate::check::LogPosition;
 use crate::check::replicas::epoch_model::EpochModel;
-use crate::check::shared::log_copy::{ComparedRecord, DiskState, LeaderQuorum, LogCopy, end_of, entry_at};
 use crate::check::shared::ranges::Ranges;
-use crate::check::transactions::log::{CopyTransactions, EndedTransaction};
+use crate::check::shared::replica_log::{ComparedRecord, DiskState, LeaderIsrState, ReplicaLog, end_offset, entry_at};
+use crate::check::transactions::log::{EndedTransaction, PartitionTransactions};
 use tribunal_model::event::PartitionFacts;
 use tribunal_model::ids::{BrokerId, BrokerSet, Digest, LeaderEpoch, Offset, ProcessId, TopicId, TopicPartition};
 
@@ -58,7 +58,7 @@ impl Ledger {
 
     /// Returns the state of a partition that an `ObservedChange` refers to. The state always exists by the time that the checks are
     /// notified.
-    pub(in crate::check) fn of(&self, partition: TopicPartition) -> &PartitionLedger {
+    pub(in crate::check) fn expect_partition(&self, partition: TopicPartition) -> &PartitionLedger {
         self.partition(partition).expect("the ledger should contain every partition that appears in a change")
     }
 
@@ -74,8 +74,8 @@ impl Ledger {
 
     /// Marks a topic as deleted and returns its partitions.
     pub(in crate::check) fn delete_topic(&mut self, topic: TopicId) -> Vec<TopicPartition> {
-        let of_topic = self.partitions.iter_mut().filter(|ledger| ledger.partition.topic == topic);
-        of_topic
+        let in_topic = self.partitions.iter_mut().filter(|ledger| ledger.partition.topic == topic);
+        in_topic
             .map(|ledger| {
                 ledger.delete();
                 ledger.partition
@@ -84,48 +84,48 @@ impl Ledger {
     }
 
     /// Clears all leader and follower roles of a terminated process.
-    pub(in crate::check) fn forget_roles(&mut self, process: ProcessId) {
+    pub(in crate::check) fn clear_roles(&mut self, process: ProcessId) {
         for ledger in &mut self.partitions {
-            ledger.forget_role(process);
-            if let Some(copy) = ledger.existing_copy_mut(process) {
-                (copy.is_unread, copy.has_role) = (true, false);
+            ledger.clear_role(process);
+            if let Some(replica) = ledger.existing_replica_mut(process) {
+                (replica.awaits_recovery, replica.has_role) = (true, false);
             }
         }
     }
 
     /// Notes that a node's log directories may be missing from its disk, and that the directories of deleted logs may still
     /// exist.
-    pub(in crate::check) fn doubt_folders(&mut self, process: ProcessId) {
-        for ledger in self.partitions.iter_mut().filter(|ledger| ledger.copy(process).is_some()) {
-            let copy = ledger.copy_mut(process);
-            copy.may_hold_more = true;
-            copy.flushed = copy.start;
+    pub(in crate::check) fn mark_directories_unreliable(&mut self, process: ProcessId) {
+        for ledger in self.partitions.iter_mut().filter(|ledger| ledger.replica(process).is_some()) {
+            let replica = ledger.replica_mut(process);
+            replica.has_partial_write = true;
+            replica.flushed = replica.start;
         }
     }
 
     /// Resets all logs of a node whose disk is now empty.
     pub(in crate::check) fn empty_disk(&mut self, process: ProcessId) {
         for ledger in &mut self.partitions {
-            if ledger.copy(process).is_none() {
+            if ledger.replica(process).is_none() {
                 continue;
             }
-            // Call `suspect` first, because it saves the log's records before they are cleared. The leader may still count this
+            // Call `mark_suspect` first, because it saves the log's records before they are cleared. The leader may still count this
             // replica when it acknowledges an acks=all request.
-            ledger.suspect(process, DiskState::Whole);
-            let copy = ledger.copy_mut(process);
-            copy.restart(Offset::ZERO);
-            copy.cache = EpochModel::default();
-            (copy.disk, copy.has_lost_unsynced) = (DiskState::Whole, false);
+            ledger.mark_suspect(process, DiskState::Intact);
+            let replica = ledger.replica_mut(process);
+            replica.reset(Offset::ZERO);
+            replica.epoch_cache = EpochModel::default();
+            (replica.disk, replica.has_lost_unsynced) = (DiskState::Intact, false);
         }
     }
 
     /// Notes that a broker has re-registered, after which no ISR proposal for its old incarnation can succeed.
     pub(in crate::check) fn note_registration(&mut self, broker: BrokerId) {
         for ledger in &mut self.partitions {
-            let is_named = ledger.candidates().contains(broker);
-            if let Some(copy) = ledger.existing_copy_mut(ProcessId::Broker(broker)) {
-                copy.has_registered = true;
-                copy.is_suspect &= is_named;
+            let is_proposed = ledger.candidates().contains(broker);
+            if let Some(replica) = ledger.existing_replica_mut(ProcessId::Broker(broker)) {
+                replica.has_registered = true;
+                replica.is_suspect &= is_proposed;
             }
         }
     }
@@ -153,44 +153,44 @@ pub(in crate::check) struct PartitionLedger {
     newest_epoch: LeaderEpoch,
     /// The smallest replication factor in the current leader epoch. The leader may not know yet that the replication factor has
     /// increased.
-    pub(in crate::check) least_replicas: usize,
+    pub(in crate::check) min_replicas: usize,
     /// Whether the partition's topic was deleted.
     pub(in crate::check) is_deleted: bool,
     /// Whether every eligible replica shut down uncleanly (KIP-966), in which case records may be lost.
-    pub(in crate::check) is_beyond_promise: bool,
+    pub(in crate::check) is_loss_allowed: bool,
     /// Whether a change to `min.insync.replicas` left the partition with no replica that the controller can elect.
     pub(in crate::check) has_cleared_candidates: bool,
     /// Any records committed before this epoch may be lost because every eligible replica shut down uncleanly.
-    pub(in crate::check) given_up_before: LeaderEpoch,
+    pub(in crate::check) loss_allowed_before: LeaderEpoch,
     /// Recent values of the leader's log end offset.
-    pub(in crate::check) pace: CommitPace,
-    pub(in crate::check) transactions: CopyTransactions,
+    pub(in crate::check) recent_ends: RecentLogEnds,
+    pub(in crate::check) transactions: PartitionTransactions,
     /// The committed offsets that at least one replica's log cleaner has removed.
     pub(in crate::check) cleaned: Ranges,
     /// The highest log start offset that any replica has had. Records below this offset may be unreadable.
     pub(in crate::check) highest_start: Offset,
     /// The committed log, with one entry per offset below the true high watermark. Each replica's log is stored as a difference
     /// from this log.
-    trunk: Vec<ComparedRecord>,
+    committed_log: Vec<ComparedRecord>,
     commits: Vec<(LeaderEpoch, Offset)>,
-    copies: Vec<LogCopy>,
+    replicas: Vec<ReplicaLog>,
 }
 
 impl PartitionLedger {
     /// Creates the empty state for a partition.
     pub(in crate::check) fn new(partition: TopicPartition) -> Self {
-        Self { partition, least_replicas: usize::MAX, ..Self::default() }
+        Self { partition, min_replicas: usize::MAX, ..Self::default() }
     }
 
     /// Pairs `offset` with this partition.
-    pub(in crate::check) fn place(&self, offset: Offset) -> Place {
-        Place::new(self.partition, offset)
+    pub(in crate::check) fn position(&self, offset: Offset) -> LogPosition {
+        LogPosition::new(self.partition, offset)
     }
 
-    /// Returns whether the partition metadata in `now` is newer than the stored metadata. Always returns false for a deleted
+    /// Returns whether the partition metadata in `metadata` is newer than the stored metadata. Always returns false for a deleted
     /// partition.
-    pub(in crate::check) fn is_news(&self, now: &PartitionFacts) -> bool {
-        !self.is_deleted && self.facts.as_ref().is_none_or(|known| known.partition_epoch < now.partition_epoch)
+    pub(in crate::check) fn is_newer(&self, metadata: &PartitionFacts) -> bool {
+        !self.is_deleted && self.facts.as_ref().is_none_or(|existing| existing.partition_epoch < metadata.partition_epoch)
     }
 
     /// Returns whether this is a regular partition rather than the metadata log.
@@ -208,105 +208,105 @@ impl PartitionLedger {
 
     /// Returns the true high watermark.
     pub(in crate::check) fn committed_end(&self) -> Offset {
-        end_of(&self.trunk)
+        end_offset(&self.committed_log)
     }
 
     /// Returns whether a consumer can expect to read the record at `offset`. The record must be committed, must not have been
     /// deleted or compacted on any replica, and must not be a transaction marker or part of an aborted transaction.
     pub(in crate::check) fn is_readable(&self, offset: Offset) -> bool {
-        let is_there = offset >= self.highest_start && self.committed(offset).is_some() && !self.cleaned.contains(offset);
-        is_there && !self.transactions.is_hidden(offset)
+        let is_present = offset >= self.highest_start && self.committed(offset).is_some() && !self.cleaned.contains(offset);
+        is_present && !self.transactions.is_hidden(offset)
     }
 
     /// Returns the committed record at `offset`.
     pub(in crate::check) fn committed(&self, offset: Offset) -> Option<ComparedRecord> {
-        entry_at(&self.trunk, offset)
+        entry_at(&self.committed_log, offset)
     }
 
     /// Returns whether the committed log has an earlier copy of the record. A copy is ignored if any replica has removed it through
     /// retention or compaction.
-    pub(in crate::check) fn has_before(&self, offset: Offset, digest: Digest) -> bool {
-        let is_it = |at: Offset| self.committed(at).is_some_and(|entry| entry.digest == digest) && !self.cleaned.contains(at);
-        (self.highest_start.0..offset.0).map(Offset).any(is_it)
+    pub(in crate::check) fn has_earlier_duplicate(&self, offset: Offset, digest: Digest) -> bool {
+        let is_match = |at: Offset| self.committed(at).is_some_and(|entry| entry.digest == digest) && !self.cleaned.contains(at);
+        (self.highest_start.0..offset.0).map(Offset).any(is_match)
     }
 
     /// Returns the end offset (exclusive) of the records that were committed in epochs before `epoch`.
     pub(in crate::check) fn committed_before(&self, epoch: LeaderEpoch) -> Offset {
-        let earlier = self.commits.iter().take_while(|(committer, _)| *committer < epoch);
+        let earlier = self.commits.iter().take_while(|(commit_epoch, _)| *commit_epoch < epoch);
         earlier.map(|(_, end)| *end).max().unwrap_or(Offset::ZERO)
     }
 
-    pub(in crate::check) fn copies(&self) -> &[LogCopy] {
-        &self.copies
+    pub(in crate::check) fn replicas(&self) -> &[ReplicaLog] {
+        &self.replicas
     }
 
-    pub(in crate::check) fn copy(&self, process: ProcessId) -> Option<&LogCopy> {
-        self.copies.iter().find(|copy| copy.process == process)
+    pub(in crate::check) fn replica(&self, process: ProcessId) -> Option<&ReplicaLog> {
+        self.replicas.iter().find(|replica| replica.process == process)
     }
 
     /// Returns a replica's log, creating an empty log if necessary.
-    pub(in crate::check) fn copy_mut(&mut self, process: ProcessId) -> &mut LogCopy {
-        let index = self.copies.iter().position(|copy| copy.process == process).unwrap_or_else(|| {
-            self.copies.push(LogCopy::new(process));
-            self.copies.len() - 1
+    pub(in crate::check) fn replica_mut(&mut self, process: ProcessId) -> &mut ReplicaLog {
+        let index = self.replicas.iter().position(|replica| replica.process == process).unwrap_or_else(|| {
+            self.replicas.push(ReplicaLog::new(process));
+            self.replicas.len() - 1
         });
-        self.copies.get_mut(index).expect("the replica's log should exist after the insertion")
+        self.replicas.get_mut(index).expect("the replica's log should exist after the insertion")
     }
 
     /// Returns the record at `offset` in a replica's log.
-    pub(in crate::check) fn entry(&self, copy: &LogCopy, offset: Offset) -> Option<ComparedRecord> {
-        copy.entry(&self.trunk, offset)
+    pub(in crate::check) fn entry(&self, replica: &ReplicaLog, offset: Offset) -> Option<ComparedRecord> {
+        replica.entry(&self.committed_log, offset)
     }
 
     /// Rebuilds the transaction state from the new leader's log and returns the completed transactions.
-    pub(in crate::check) fn lead_transactions(&mut self, leader: ProcessId, epoch: LeaderEpoch) -> Vec<EndedTransaction> {
+    pub(in crate::check) fn rebuild_transactions(&mut self, leader: ProcessId, epoch: LeaderEpoch) -> Vec<EndedTransaction> {
         let mut transactions = std::mem::take(&mut self.transactions);
-        let copy = self.copy(leader);
-        let ended = transactions.lead(epoch, |offset, written_in| {
+        let replica = self.replica(leader);
+        let ended = transactions.rebuild_for_leader(epoch, |offset, write_epoch| {
             // A record that was removed by compaction or retention is not evidence that the logs diverged.
-            let is_it = |copy| self.entry(copy, offset).is_none_or(|entry| entry.epoch == written_in);
-            copy.is_some_and(|copy| offset < copy.end() && is_it(copy))
+            let is_match = |replica| self.entry(replica, offset).is_none_or(|entry| entry.epoch == write_epoch);
+            replica.is_some_and(|replica| offset < replica.end() && is_match(replica))
         });
         self.transactions = transactions;
         ended
     }
 
     /// Returns whether a replica's log contains this record at `offset` or starts after that offset.
-    pub(in crate::check) fn holds(&self, copy: &LogCopy, offset: Offset, digest: Digest) -> bool {
-        offset < copy.start || self.entry(copy, offset).is_some_and(|entry| entry.digest == digest)
+    pub(in crate::check) fn has_record(&self, replica: &ReplicaLog, offset: Offset, digest: Digest) -> bool {
+        offset < replica.start || self.entry(replica, offset).is_some_and(|entry| entry.digest == digest)
     }
 
     /// Returns the record that a replica had at `offset` just before its disk last lost data.
-    pub(in crate::check) fn entry_before_loss(&self, copy: &LogCopy, offset: Offset) -> Option<ComparedRecord> {
-        copy.entry_before_loss(&self.trunk, offset)
+    pub(in crate::check) fn entry_before_loss(&self, replica: &ReplicaLog, offset: Offset) -> Option<ComparedRecord> {
+        replica.entry_before_loss(&self.committed_log, offset)
     }
 
     /// Returns whether a replica has all committed records, except those that retention has deleted on some replica. A follower may
     /// diverge below the leader's log start offset, because the leader no longer has the epochs for that range. The follower
     /// deletes those records when it receives the next fetch response.
-    pub(in crate::check) fn holds_all_committed(&self, copy: &LogCopy) -> bool {
+    pub(in crate::check) fn has_all_committed(&self, replica: &ReplicaLog) -> bool {
         let end = self.committed_end();
-        copy.agreed() >= end
-            || copy.end() >= end && {
-                let from = copy.agreed().max(self.highest_start);
-                (from.0..end.0).map(Offset).all(|offset| self.entry(copy, offset) == self.committed(offset))
+        replica.matched_end() >= end
+            || replica.end() >= end && {
+                let from = replica.matched_end().max(self.highest_start);
+                (from.0..end.0).map(Offset).all(|offset| self.entry(replica, offset) == self.committed(offset))
             }
     }
 
-    /// Returns the lowest offset below `end` at which the log `one` has a record that the log `other` lacks.
-    pub(in crate::check) fn first_difference(&self, one: &LogCopy, other: &LogCopy, end: Offset) -> Option<Offset> {
-        if one.agreed().min(other.agreed()) >= end {
+    /// Returns the lowest offset below `end` at which the log `left` has a record that the log `right` lacks.
+    pub(in crate::check) fn first_difference(&self, left: &ReplicaLog, right: &ReplicaLog, end: Offset) -> Option<Offset> {
+        if left.matched_end().min(right.matched_end()) >= end {
             return None;
         }
         let last = end.previous()?;
-        let chain = |copy: &LogCopy| self.entry(copy, last).map(|entry| entry.chain);
-        // A record's `chain` digest covers the whole log up to that record, so a single comparison shows whether two logs are
+        let log_digest = |replica: &ReplicaLog| self.entry(replica, last).map(|entry| entry.log_digest);
+        // A record's `log_digest` digest covers the whole log up to that record, so a single comparison shows whether two logs are
         // equal.
-        if chain(one).is_none_or(|chain_of_one| chain(other) == Some(chain_of_one)) {
+        if log_digest(left).is_none_or(|left_digest| log_digest(right) == Some(left_digest)) {
             return None;
         }
-        let from = one.agreed().min(other.agreed()).max(one.start).max(other.start);
-        (from.0..end.0).map(Offset).find(|offset| self.entry(one, *offset) != self.entry(other, *offset))
+        let from = left.matched_end().min(right.matched_end()).max(left.start).max(right.start);
+        (from.0..end.0).map(Offset).find(|offset| self.entry(left, *offset) != self.entry(right, *offset))
     }
 
     /// Returns a replica that has the given record, if a consumer read that record at or above the true high watermark.
@@ -314,22 +314,22 @@ impl PartitionLedger {
         if offset < self.committed_end() {
             return None;
         }
-        let has = |copy: &&LogCopy| self.entry(copy, offset).is_some_and(|entry| entry.digest == digest);
-        self.copies.iter().find(has).map(|copy| copy.process)
+        let has_record = |replica: &&ReplicaLog| self.entry(replica, offset).is_some_and(|entry| entry.digest == digest);
+        self.replicas.iter().find(has_record).map(|replica| replica.process)
     }
 
     /// Notes that the leader of `epoch` has committed all offsets below `to`.
     pub(in crate::check) fn advance_committed(&mut self, process: ProcessId, epoch: LeaderEpoch, to: Offset) -> CommitAdvance {
         let from = self.committed_end();
         let mut commit = CommitAdvance { from, to: from, differs_at: None };
-        let Some(copy) = self.copies.iter().find(|copy| copy.process == process) else { return commit };
+        let Some(replica) = self.replicas.iter().find(|replica| replica.process == process) else { return commit };
         // The leader is committing a record that differs from the committed record. The original record stays in the committed log
         // so that its loss is reported.
-        if copy.agreed() < from.min(to) {
-            commit.differs_at = Some(copy.agreed());
+        if replica.matched_end() < from.min(to) {
+            commit.differs_at = Some(replica.matched_end());
             return commit;
         }
-        match self.commits.binary_search_by_key(&epoch, |(committer, _)| *committer) {
+        match self.commits.binary_search_by_key(&epoch, |(commit_epoch, _)| *commit_epoch) {
             Ok(index) => {
                 if let Some((_, end)) = self.commits.get_mut(index) {
                     *end = to.max(*end);
@@ -337,12 +337,12 @@ impl PartitionLedger {
             }
             Err(index) => self.commits.insert(index, (epoch, to)),
         }
-        if to <= from || copy.agreed() != from {
+        if to <= from || replica.matched_end() != from {
             return commit;
         }
-        self.trunk.extend(copy.own_entries(from, to));
-        for copy in &mut self.copies {
-            copy.settle(&self.trunk);
+        self.committed_log.extend(replica.tail_entries(from, to));
+        for replica in &mut self.replicas {
+            replica.advance_matched_end(&self.committed_log);
         }
         commit.to = self.committed_end();
         commit
@@ -350,13 +350,13 @@ impl PartitionLedger {
 
     /// Marks a broker as the acting leader. Returns false if a newer epoch already exists.
     pub(in crate::check) fn become_leader(&mut self, process: ProcessId, epoch: LeaderEpoch, high_watermark: Offset) -> bool {
-        let excused = self.suspects().union(self.lost_since(epoch));
-        let copy = self.copy_mut(process);
-        copy.is_offline = false;
-        copy.quorum = LeaderQuorum { excused, ..LeaderQuorum::default() };
-        copy.leads = Some(epoch);
-        copy.led = Some((epoch, high_watermark));
-        copy.high_watermark = high_watermark;
+        let exempt = self.suspect_replicas().union(self.lost_since(epoch));
+        let replica = self.replica_mut(process);
+        replica.is_offline = false;
+        replica.isr_state = LeaderIsrState { exempt, ..LeaderIsrState::default() };
+        replica.leader_epoch = Some(epoch);
+        replica.last_leadership = Some((epoch, high_watermark));
+        replica.high_watermark = high_watermark;
         let newest = self.facts.as_ref().map_or(self.newest_epoch, |facts| facts.epoch.max(self.newest_epoch));
         // The broker is acting on stale metadata, and the controller has since changed the leader.
         if epoch < newest {
@@ -368,36 +368,36 @@ impl PartitionLedger {
     }
 
     pub(in crate::check) fn advance_high_watermark(&mut self, process: ProcessId, epoch: LeaderEpoch, new: Offset) {
-        let copy = self.copy_mut(process);
-        copy.high_watermark = new;
-        copy.led = Some((epoch, new));
+        let replica = self.replica_mut(process);
+        replica.high_watermark = new;
+        replica.last_leadership = Some((epoch, new));
     }
 
     /// Notes that a process is no longer the leader of this partition.
-    pub(in crate::check) fn forget_role(&mut self, process: ProcessId) {
-        if let Some(copy) = self.existing_copy_mut(process) {
-            copy.leads = None;
+    pub(in crate::check) fn clear_role(&mut self, process: ProcessId) {
+        if let Some(replica) = self.existing_replica_mut(process) {
+            replica.leader_epoch = None;
         }
         self.newest_leader = self.newest_leader.filter(|(leader, _)| *leader != process);
     }
 
     /// Applies a change to the partition's committed metadata.
-    pub(in crate::check) fn change(&mut self, facts: Arc<PartitionFacts>) {
+    pub(in crate::check) fn update_metadata(&mut self, facts: Arc<PartitionFacts>) {
         let (before, after) = (self.candidates(), facts.isr.union(facts.elr));
-        for copy in &mut self.copies {
-            let ProcessId::Broker(broker) = copy.process else { continue };
+        for replica in &mut self.replicas {
+            let ProcessId::Broker(broker) = replica.process else { continue };
             // A replica loses its exemption once it has left the ISR and the eligible leader replicas, because it needs all
             // committed records to rejoin. A replica that was already neither in the ISR nor an eligible leader replica stays
             // exempt until its broker re-registers (KIP-903). Until the broker re-registers, a proposal made before the data loss
             // can still add the replica to the ISR.
-            let is_released = !after.contains(broker) && (before.contains(broker) || copy.has_registered);
-            copy.is_suspect &= !is_released;
+            let is_released = !after.contains(broker) && (before.contains(broker) || replica.has_registered);
+            replica.is_suspect &= !is_released;
         }
         // Clients stop using the old leader as soon as they learn the new epoch, even if that leader has not resigned.
         self.newest_leader = self.newest_leader.filter(|(_, epoch)| *epoch >= facts.epoch);
-        let is_same_epoch = self.facts.as_ref().is_some_and(|known| known.epoch == facts.epoch);
-        let earlier = if is_same_epoch { self.least_replicas } else { usize::MAX };
-        self.least_replicas = facts.replicas.len().min(earlier);
+        let is_same_epoch = self.facts.as_ref().is_some_and(|existing| existing.epoch == facts.epoch);
+        let earlier = if is_same_epoch { self.min_replicas } else { usize::MAX };
+        self.min_replicas = facts.replicas.len().min(earlier);
         self.facts = Some(facts);
     }
 
@@ -410,42 +410,42 @@ impl PartitionLedger {
 
     /// Deletes a replica's log. A leader that is unaware of the deletion may still count the replica as in sync. The deletion is
     /// not data loss if the controller no longer considers the replica electable.
-    pub(in crate::check) fn delete_copy(&mut self, process: ProcessId) {
-        self.forget_role(process);
+    pub(in crate::check) fn delete_replica(&mut self, process: ProcessId) {
+        self.clear_role(process);
         if !self.is_candidate(process) {
-            self.excuse(process);
+            self.exempt_from_isr_checks(process);
         }
-        let trunk = std::mem::take(&mut self.trunk);
-        if let Some(copy) = self.existing_copy_mut(process) {
-            copy.delete(&trunk);
+        let committed_log = std::mem::take(&mut self.committed_log);
+        if let Some(replica) = self.existing_replica_mut(process) {
+            replica.delete(&committed_log);
         }
-        self.trunk = trunk;
+        self.committed_log = committed_log;
     }
 
     /// Notes that a replica's disk lost or corrupted data in this log. The replica is exempt from checks until it has left the
     /// ISR.
-    pub(in crate::check) fn suspect(&mut self, process: ProcessId, disk: DiskState) {
-        let copy = self.copy_mut(process);
-        copy.remember();
-        copy.disk = copy.disk.max(disk);
-        copy.has_lost_unsynced |= disk == DiskState::LostUnsynced;
-        copy.is_suspect = true;
-        copy.has_registered = false;
-        self.excuse(process);
+    pub(in crate::check) fn mark_suspect(&mut self, process: ProcessId, disk: DiskState) {
+        let replica = self.replica_mut(process);
+        replica.save_before_loss();
+        replica.disk = replica.disk.max(disk);
+        replica.has_lost_unsynced |= disk == DiskState::LostUnsynced;
+        replica.is_suspect = true;
+        replica.has_registered = false;
+        self.exempt_from_isr_checks(process);
     }
 
     /// Allows leaders to treat a replica as in sync until they learn that the replica lost data. This exemption applies to current
     /// leaders and to brokers that do not yet know that they have been elected leader.
-    fn excuse(&mut self, process: ProcessId) {
+    fn exempt_from_isr_checks(&mut self, process: ProcessId) {
         let ProcessId::Broker(broker) = process else { return };
         let epoch = self.facts.as_ref().map_or(self.newest_epoch, |facts| facts.epoch);
-        self.copy_mut(process).lost_in = Some(epoch);
-        for leader in self.copies.iter_mut().filter(|copy| copy.leads.is_some()) {
-            leader.quorum.excused = leader.quorum.excused.with(broker);
+        self.replica_mut(process).loss_epoch = Some(epoch);
+        for leader in self.replicas.iter_mut().filter(|replica| replica.leader_epoch.is_some()) {
+            leader.isr_state.exempt = leader.isr_state.exempt.with(broker);
         }
     }
 
-    fn existing_copy_mut(&mut self, process: ProcessId) -> Option<&mut LogCopy> {
-        self.copies.iter_mut().find(|copy| copy.process == process)
+    fn existing_replica_mut(&mut self, process: ProcessId) -> Option<&mut ReplicaLog> {
+        self.replicas.iter_mut().find(|replica| replica.process == process)
     }
 }

@@ -13,22 +13,22 @@ impl SharedState {
         // If a request is delivered twice, the broker stores its records twice unless sequence numbers reveal the duplicate
         // (KIP-98).
         if let (NetworkFact::MessageDuplicated { .. }, ProcessId::Client(_)) = (fact, event.process)
-            && !self.promises.idempotent.contains(&event.process)
+            && !self.guarantees.idempotent.contains(&event.process)
         {
-            self.sends.repeat_open(event.process);
+            self.sends.mark_producer_retried(event.process);
         }
     }
 
     pub(super) fn apply_client(&mut self, checks: &mut Listeners<'_>, fact: &ClientFact) {
         let event = checks.event;
         if let Some(transaction) = self.applications.apply(event.process, fact) {
-            checks.notify(self, ObservedChange::TransactionAnswered { transaction });
+            checks.notify(self, ObservedChange::TransactionOutcomeReported { transaction });
         }
         match fact {
             ClientFact::SendInvoked { partition, send, record, .. } => {
                 let sends = self.sends.invoke(event.process, *partition, *send, record.digest);
                 self.counts.busiest_partition_sends = self.counts.busiest_partition_sends.max(sends);
-                self.quiet.disturb(event.at);
+                self.quiet_period.on_disruption(event.at);
             }
             ClientFact::SendAcknowledged { partition, send, acks, offset, digest, .. } => {
                 self.sends.finish(event.process, *partition, *send);
@@ -43,7 +43,7 @@ impl SharedState {
             }
             ClientFact::SendUnknown { partition, send, .. } => {
                 self.sends.finish(event.process, *partition, *send);
-                self.sends.give_up(event.process, *partition);
+                self.sends.abandon_send(event.process, *partition);
                 if self.applications.is_in_transaction(event.process) {
                     self.sends.renumber(event.process, *partition);
                 }
@@ -54,15 +54,15 @@ impl SharedState {
             }
             ClientFact::SendRetried { partition, first, records, code, .. } => {
                 if *code == ErrorCode::OutOfOrderSequenceNumber {
-                    self.sends.repeat_out_of_order(event.process, *partition, *first, *records);
+                    self.sends.retry_out_of_order(event.process, *partition, *first, *records);
                 }
-                if !self.promises.idempotent.contains(&event.process) {
-                    self.sends.repeat_batch(event.process, *partition, *first, *records);
+                if !self.guarantees.idempotent.contains(&event.process) {
+                    self.sends.retry_batch(event.process, *partition, *first, *records);
                 }
             }
             ClientFact::SendMoved { from, to, send, digest } => {
                 self.sends.finish(event.process, *from, *send);
-                self.sends.move_on(event.process, *to, *send, *digest);
+                self.sends.move_to_recreated_topic(event.process, *to, *send, *digest);
             }
             ClientFact::PositionSet { partition, .. } => {
                 self.idle_times.end(event.at, &self.groups, event.process, *partition, &mut self.counts);
@@ -70,15 +70,15 @@ impl SharedState {
             ClientFact::PollReturned { poll } => {
                 let foreign = self.sends.read(poll);
                 checks.notify(self, ObservedChange::Read { foreign });
-                self.expose(checks, poll);
+                self.commit_polled(checks, poll);
             }
-            ClientFact::AdminAnswered { .. } => self.quiet.expect_assignments(),
+            ClientFact::AdminAnswered { .. } => self.quiet_period.expect_assignments(),
             _ => self.apply_member(event, fact),
         }
     }
 
     /// Treats the polled records as committed, because a record that a consumer has read must not be lost.
-    fn expose(&mut self, checks: &mut Listeners<'_>, poll: &PollFacts) {
+    fn commit_polled(&mut self, checks: &mut Listeners<'_>, poll: &PollFacts) {
         let Some(last) = poll.records.last() else { return };
         let exposed_by = self.ledger.partition_mut(poll.partition).exposed_by(last.offset, last.digest);
         if let Some(process) = exposed_by {
@@ -90,7 +90,7 @@ impl SharedState {
         match fact {
             ClientFact::Subscribed { group, topics } => {
                 self.groups.subscribe(event.process, group, topics);
-                self.quiet.disturb(event.at);
+                self.quiet_period.on_disruption(event.at);
             }
             ClientFact::GroupJoined { group, member, epoch } => self.groups.join(event.process, group, member, *epoch),
             // A consumer rejoins its group after the three errors listed below, and stops after any other error.
@@ -102,16 +102,16 @@ impl SharedState {
             ClientFact::PartitionsAssigned { group, partitions, .. } => self.groups.assign(event.process, group, partitions),
             ClientFact::PartitionsRevoked { group, partitions, .. } | ClientFact::PartitionsLost { group, partitions, .. } => {
                 // Remove the partitions first, because `idle_times` looks for a remaining owner.
-                self.groups.give_back(event, partitions, &self.names);
+                self.groups.revoke(event, partitions, &self.names);
                 self.idle_times.begin(event.at, &self.groups, group, partitions);
             }
             ClientFact::GroupLeft { .. } => {
                 self.groups.leave(event.process);
-                self.quiet.disturb(event.at);
+                self.quiet_period.on_disruption(event.at);
             }
             // The heartbeat thread leaves the group (KIP-62). The application keeps its partitions until its next poll reveals that
             // the consumer has left the group.
-            ClientFact::PollOverdue { .. } => self.groups.go_silent(event.process),
+            ClientFact::PollOverdue { .. } => self.groups.stop_polling(event.process),
             _ => {}
         }
     }

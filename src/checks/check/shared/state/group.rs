@@ -9,15 +9,15 @@ impl SharedState {
         let event = checks.event;
         if let GroupFact::CoordinatorLoaded { partition, epoch, .. } = fact {
             let count = self.ledger.data_partitions().filter(|other| other.partition.topic == partition.topic).count();
-            self.quiet.change_coordinator(event.at);
+            self.quiet_period.change_coordinator(event.at);
             self.groups.load(event.process, partition.partition, *epoch, u32::try_from(count).unwrap_or(u32::MAX));
         }
-        if let Some(group) = self.quiet.unexpected(&self.groups, fact) {
+        if let Some(group) = self.quiet_period.unexpected_assignment(&self.groups, fact) {
             checks.notify(self, ObservedChange::AssignmentChanged { group });
         }
         self.groups.apply(event, fact);
         if let GroupFact::AssignmentDecided { group, assignment } = fact {
-            self.idle_times.plan(group, assignment);
+            self.idle_times.note_assignment(group, assignment);
         }
     }
 }

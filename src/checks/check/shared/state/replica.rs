@@ -10,16 +10,16 @@ impl SharedState {
         let event = checks.event;
         match fact {
             ReplicaFact::BecameLeader { partition, epoch, high_watermark, isr, end } => {
-                self.note_begun_empty(checks, *partition, *end);
+                self.detect_recreated_log(checks, *partition, *end);
                 self.become_leader(checks, *partition, *epoch, *high_watermark, *isr);
             }
             ReplicaFact::BecameFollower { partition, epoch, high_watermark, end, .. } => {
-                self.note_begun_empty(checks, *partition, *end);
-                self.shares.follow(event.process, *partition, *epoch);
+                self.detect_recreated_log(checks, *partition, *end);
+                self.shares.become_follower(event.process, *partition, *epoch);
                 let ledger = self.ledger.partition_mut(*partition);
-                ledger.forget_role(event.process);
-                let copy = ledger.copy_mut(event.process);
-                (copy.high_watermark, copy.is_offline, copy.has_role) = (*high_watermark, false, true);
+                ledger.clear_role(event.process);
+                let replica = ledger.replica_mut(event.process);
+                (replica.high_watermark, replica.is_offline, replica.has_role) = (*high_watermark, false, true);
             }
             ReplicaFact::HighWatermarkAdvanced { partition, new, epoch, .. } => {
                 self.ledger.partition_mut(*partition);
@@ -30,38 +30,38 @@ impl SharedState {
             }
             // A follower only adopts the high watermark that its leader already reported, so no additional records are committed.
             ReplicaFact::HighWatermarkLearned { partition, new, .. } => {
-                self.ledger.partition_mut(*partition).copy_mut(event.process).high_watermark = *new;
+                self.ledger.partition_mut(*partition).replica_mut(event.process).high_watermark = *new;
             }
             ReplicaFact::ProduceCommitted { partition, last, .. } => {
                 let ledger = self.ledger.partition_mut(*partition);
                 // The producer learns that these records are committed, so they must not be lost after this point.
-                if let Some(epoch) = ledger.copy(event.process).and_then(|copy| copy.leads) {
+                if let Some(epoch) = ledger.replica(event.process).and_then(|replica| replica.leader_epoch) {
                     self.commit(checks, *partition, event.process, epoch, last.next());
                 }
             }
             ReplicaFact::IsrProposed { partition, isr, maximal, .. } => {
-                let quorum = &mut self.ledger.partition_mut(*partition).copy_mut(event.process).quorum;
-                quorum.maximal = *maximal;
-                quorum.proposed = Some((*isr, event.step));
+                let isr_state = &mut self.ledger.partition_mut(*partition).replica_mut(event.process).isr_state;
+                isr_state.maximal = *maximal;
+                isr_state.proposed = Some((*isr, event.step));
             }
             ReplicaFact::IsrAdopted { partition, isr, maximal, partition_epoch, .. } => {
-                let quorum = &mut self.ledger.partition_mut(*partition).copy_mut(event.process).quorum;
+                let isr_state = &mut self.ledger.partition_mut(*partition).replica_mut(event.process).isr_state;
                 // A replica that the leader has removed from the ISR needs all records to rejoin, so it is no longer exempt from
                 // checks.
-                let excused = quorum.excused.iter().filter(|broker| isr.contains(*broker)).collect();
-                (quorum.isr, quorum.maximal, quorum.partition_epoch, quorum.excused) =
-                    (*isr, *maximal, Some(*partition_epoch), excused);
+                let exempt = isr_state.exempt.iter().filter(|broker| isr.contains(*broker)).collect();
+                (isr_state.isr, isr_state.maximal, isr_state.partition_epoch, isr_state.exempt) =
+                    (*isr, *maximal, Some(*partition_epoch), exempt);
             }
             ReplicaFact::ReplicaOffline { partition, .. } => {
                 let ledger = self.ledger.partition_mut(*partition);
-                ledger.forget_role(event.process);
-                ledger.copy_mut(event.process).is_offline = true;
+                ledger.clear_role(event.process);
+                ledger.replica_mut(event.process).is_offline = true;
             }
             // The event changes no state, but a check looks up the partition, so the partition's `PartitionLedger` must exist.
             ReplicaFact::StableOffsetHeld { partition, .. } => {
                 self.ledger.partition_mut(*partition);
             }
-            ReplicaFact::ReplicaResigned { partition, .. } => self.ledger.partition_mut(*partition).forget_role(event.process),
+            ReplicaFact::ReplicaResigned { partition, .. } => self.ledger.partition_mut(*partition).clear_role(event.process),
             _ => {}
         }
     }
@@ -77,10 +77,10 @@ impl SharedState {
         let process = checks.event.process;
         let ledger = self.ledger.partition_mut(partition);
         let is_newest = ledger.become_leader(process, epoch, high_watermark);
-        let copy = ledger.copy_mut(process);
-        copy.has_role = true;
+        let replica = ledger.replica_mut(process);
+        replica.has_role = true;
         // A new leader has no proposal in flight, so its maximal ISR equals the committed ISR (KIP-497).
-        (copy.quorum.isr, copy.quorum.maximal) = (isr, isr);
+        (replica.isr_state.isr, replica.isr_state.maximal) = (isr, isr);
         checks.notify(self, ObservedChange::BecameLeader { partition, epoch });
         self.compare_isr(checks, partition);
         // A broker that becomes the leader of an older epoch is acting on stale metadata. Clients use the newest leader, so only
@@ -88,16 +88,16 @@ impl SharedState {
         if !is_newest {
             return;
         }
-        let ended = self.ledger.partition_mut(partition).lead_transactions(process, epoch);
+        let ended = self.ledger.partition_mut(partition).rebuild_transactions(process, epoch);
         self.end_transactions(checks, partition, &ended);
-        checks.notify(self, ObservedChange::Leads { partition });
+        checks.notify(self, ObservedChange::BecameNewestLeader { partition });
         // The checks have now evaluated any data loss, so update the committed log to match the new leader's log.
         let ledger = self.ledger.partition_mut(partition);
-        let lost = ledger.abandon_lost(process);
+        let lost = ledger.truncate_committed(process);
         let from = ledger.committed_end();
-        ledger.begin_anew(epoch);
-        self.sends.unstore(partition, &lost);
-        self.keeping.uncommit(ledger, &lost);
-        checks.notify(self, ObservedChange::GaveUp { partition, epoch, from, lost: &lost });
+        ledger.restore_guarantees(epoch);
+        self.sends.remove_lost(partition, &lost);
+        self.retention_state.truncate_committed(ledger, &lost);
+        checks.notify(self, ObservedChange::CommittedLogTruncated { partition, epoch, from, lost: &lost });
     }
 }

@@ -2,7 +2,7 @@
 
 use super::{Listeners, SharedState};
 use crate::check::change::ObservedChange;
-use crate::check::transactions::log::{EndedTransaction, TransactionEnd};
+use crate::check::transactions::log::{EndedTransaction, TransactionStatus};
 use tribunal_model::event::LogFact;
 use tribunal_model::ids::{Offset, TopicPartition};
 
@@ -25,14 +25,14 @@ impl SharedState {
     /// Handles transactions that ended in the log of the process that emitted the current event.
     pub(super) fn end_transactions(&mut self, checks: &mut Listeners<'_>, partition: TopicPartition, ended: &[EndedTransaction]) {
         for EndedTransaction { is_committed, batches } in ended {
-            let fate = if *is_committed { TransactionEnd::Committed } else { TransactionEnd::Aborted };
+            let outcome = if *is_committed { TransactionStatus::Committed } else { TransactionStatus::Aborted };
             let Some(ledger) = self.ledger.partition(partition) else { return };
-            let copy = ledger.copy(checks.event.process);
+            let replica = ledger.replica(checks.event.process);
             let mut records = Vec::new();
             for offset in batches.iter().flat_map(|(base, last)| base.0..=last.0).map(Offset) {
-                let entry = copy.and_then(|copy| ledger.entry(copy, offset));
-                if let Some(transaction) = entry.and_then(|entry| self.applications.of(partition, entry.digest)) {
-                    self.applications.note(transaction, fate);
+                let entry = replica.and_then(|replica| ledger.entry(replica, offset));
+                if let Some(transaction) = entry.and_then(|entry| self.applications.find_by_record(partition, entry.digest)) {
+                    self.applications.note_outcome(transaction, outcome);
                     records.push((transaction, offset));
                 }
             }

@@ -2,17 +2,17 @@
 
 use super::{Listeners, SharedState};
 use crate::check::change::ObservedChange;
-use crate::check::shared::log_copy::DiskState;
+use crate::check::shared::replica_log::DiskState;
 use tribunal_model::event::{CrashKind, DiskFault, Event, FaultFact, WorldFact};
-use tribunal_model::files::{FileName, FilePath, Folder};
+use tribunal_model::files::{DirectoryPath, FileName, FilePath};
 use tribunal_model::ids::{ProcessId, TopicPartition};
 
 impl SharedState {
     pub(super) fn apply_fault(&mut self, event: &Event, fact: &FaultFact) {
-        self.quiet.disturb(event.at);
+        self.quiet_period.on_disruption(event.at);
         match fact {
-            FaultFact::LinkCut { .. } => self.quiet.count_cut(true),
-            FaultFact::LinkHealed { .. } => self.quiet.count_cut(false),
+            FaultFact::LinkCut { .. } => self.quiet_period.count_link_change(true),
+            FaultFact::LinkHealed { .. } => self.quiet_period.count_link_change(false),
             _ => {}
         }
     }
@@ -26,40 +26,40 @@ impl SharedState {
                 self.quorum_time.count_until(event.at, &mut self.counts);
                 self.idle_times.finish(event.at, &self.groups, &mut self.counts);
                 // Only the restart decides whether a random fault keeps the disk, and a run without a tail can end before that.
-                if self.promises.skips_tail {
-                    self.live.lost_disks.clear();
+                if self.guarantees.skips_tail {
+                    self.liveness.lost_disks.clear();
                 }
                 return;
             }
-            WorldFact::ProcessStarted { .. } => self.live.start(process),
+            WorldFact::ProcessStarted { .. } => self.liveness.start(process),
             _ if fact.is_end_of_process() => {
-                self.live.stop(process);
+                self.liveness.stop(process);
                 if let WorldFact::ProcessCrashed { kind: CrashKind::DiskReplaced, .. } = fact {
-                    self.live.lost_disks.insert(process, event.step);
+                    self.liveness.lost_disks.insert(process, event.step);
                 }
-                self.ledger.forget_roles(process);
+                self.ledger.clear_roles(process);
                 self.sends.abandon(process);
                 self.end_member(event);
                 self.shares.end_process(process);
                 self.quorum_time.end(event.at, process, &mut self.counts);
             }
-            WorldFact::ProcessPaused {} => self.live.pause(process, true),
-            WorldFact::ProcessResumed {} => self.live.pause(process, false),
-            WorldFact::DiskLost { file, .. } => self.suspect(process, *file, DiskState::LostUnsynced),
+            WorldFact::ProcessPaused {} => self.liveness.pause(process, true),
+            WorldFact::ProcessResumed {} => self.liveness.pause(process, false),
+            WorldFact::DiskLost { file, .. } => self.mark_suspect(process, *file, DiskState::LostUnsynced),
             WorldFact::DiskCorrupted { file, .. } => {
-                self.suspect(process, *file, DiskState::Corrupted);
-                self.forgive(checks, *file);
+                self.mark_suspect(process, *file, DiskState::Corrupted);
+                self.retract_violations(checks, *file);
             }
             WorldFact::DiskReplaced { .. } => {
                 self.ledger.empty_disk(process);
-                self.live.replace_disk(process);
+                self.liveness.replace_disk(process);
                 checks.notify(self, ObservedChange::DiskReplaced);
             }
             WorldFact::DiskFaulted { file, fault } => self.fail_disk(checks, *file, *fault),
-            WorldFact::ClockSet { .. } | WorldFact::ClockJumped { .. } => self.keeping.set_clock(event, fact),
+            WorldFact::ClockSet { .. } | WorldFact::ClockJumped { .. } => self.retention_state.set_clock(event, fact),
             _ => {}
         }
-        self.quiet.disturb(event.at);
+        self.quiet_period.on_disruption(event.at);
     }
 
     /// Handles a disk fault, after which the log may contain fewer or more records than were reported.
@@ -68,53 +68,53 @@ impl SharedState {
         match fault {
             // Part of the write may have reached the disk, so the next recovery may find records that were never reported.
             DiskFault::WriteFailed | DiskFault::Full => {
-                if let Some(partition) = log_of(file) {
-                    self.ledger.partition_mut(partition).copy_mut(event.process).may_hold_more = true;
+                if let Some(partition) = partition_of_file(file) {
+                    self.ledger.partition_mut(partition).replica_mut(event.process).has_partial_write = true;
                 }
             }
             DiskFault::SyncLied => {
-                if let Some(partition) = log_of(file) {
-                    let copy = self.ledger.partition_mut(partition).copy_mut(event.process);
+                if let Some(partition) = partition_of_file(file) {
+                    let replica = self.ledger.partition_mut(partition).replica_mut(event.process);
                     // There is no way to tell which disk syncs took effect, so treat all records as unsynced.
-                    copy.flushed = copy.start;
+                    replica.flushed = replica.start;
                 }
                 // A log's directory entry is durable only after the parent directory is synced, so entire logs may be missing after
                 // a power failure.
-                if let Folder::Root(_) = file.folder {
-                    self.ledger.doubt_folders(event.process);
+                if let DirectoryPath::Root(_) = file.folder {
+                    self.ledger.mark_directories_unreliable(event.process);
                 }
-                self.forgive(checks, file);
+                self.retract_violations(checks, file);
             }
             // After a failed sync, the kernel may drop the dirty pages, so a later successful sync does not make them durable.
-            DiskFault::SyncFailed => self.suspect(event.process, file, DiskState::LostUnsynced),
+            DiskFault::SyncFailed => self.mark_suspect(event.process, file, DiskState::LostUnsynced),
             DiskFault::MisdirectedWrite | DiskFault::BitRot | DiskFault::ShortRead => {
-                self.suspect(event.process, file, DiskState::Corrupted);
-                self.forgive(checks, file);
+                self.mark_suspect(event.process, file, DiskState::Corrupted);
+                self.retract_violations(checks, file);
             }
-            DiskFault::Stalled => self.live.stall(event.process, event.at),
+            DiskFault::Stalled => self.liveness.stall(event.process, event.at),
             DiskFault::ReadFailed => {}
         }
     }
 
-    fn suspect(&mut self, process: ProcessId, file: FilePath, disk: DiskState) {
-        if let Some(partition) = log_of(file) {
-            self.ledger.partition_mut(partition).suspect(process, disk);
+    fn mark_suspect(&mut self, process: ProcessId, file: FilePath, disk: DiskState) {
+        if let Some(partition) = partition_of_file(file) {
+            self.ledger.partition_mut(partition).mark_suspect(process, disk);
         }
     }
 
     /// Withdraws the violations that a disk fault explains. Within one `step` call, a disk fault is reported after the events that
     /// the fault caused.
-    fn forgive(&self, checks: &mut Listeners<'_>, file: FilePath) {
-        if let Some(partition) = log_of(file) {
-            checks.notify(self, ObservedChange::DiskLied { partition });
+    fn retract_violations(&self, checks: &mut Listeners<'_>, file: FilePath) {
+        if let Some(partition) = partition_of_file(file) {
+            checks.notify(self, ObservedChange::DiskReadCorrupted { partition });
         }
     }
 }
 
 /// Returns the partition whose records are stored in this file.
-fn log_of(file: FilePath) -> Option<TopicPartition> {
+fn partition_of_file(file: FilePath) -> Option<TopicPartition> {
     match (file.folder, file.name) {
-        (Folder::Log(_, partition), FileName::Segment(_)) => Some(partition),
+        (DirectoryPath::Log(_, partition), FileName::Segment(_)) => Some(partition),
         _ => None,
     }
 }

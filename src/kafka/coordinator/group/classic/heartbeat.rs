@@ -61,23 +61,23 @@ impl ClassicGroup {
         // An operator can remove a static member by instance ID alone (KIP-345), whereas a member that leaves voluntarily sends its
         // member ID.
         let by_instance = instance.filter(|_| id.is_empty()).map(|instance| self.static_members.get(instance).cloned());
-        let (id, why) = match by_instance {
+        let (id, reason) = match by_instance {
             Some(found) => (found.ok_or(ErrorCode::UnknownMemberId)?, LeaveReason::Removed),
             None => {
                 self.check_member(id, instance)?;
                 (id.clone(), LeaveReason::Left)
             }
         };
-        self.remove(&id, why, out);
+        self.remove(&id, reason, out);
         Ok(())
     }
 
     /// Removes a member whose session has expired, or a new member that has waited too long for its first generation.
     pub fn on_session_timeout(&mut self, member: &MemberId, rules: ClassicRules<'_>, out: &mut ClassicOutcome) {
         // A member is not expected to send heartbeats while its JoinGroup or SyncGroup request is pending.
-        let is_silent =
+        let is_expired =
             |member: &ClassicMember| member.is_new || (member.awaiting_join.is_none() && member.awaiting_sync.is_none());
-        if self.members.get(member).is_some_and(is_silent) {
+        if self.members.get(member).is_some_and(is_expired) {
             self.remove(member, LeaveReason::SessionExpired, out);
             self.rebalance(rules, out);
             self.complete_join_if_all_joined(rules, out);
@@ -125,7 +125,7 @@ impl ClassicGroup {
     }
 
     /// Removes a member from the group, rejects its pending requests and emits a MemberLeft event.
-    pub(super) fn remove(&mut self, id: &MemberId, why: LeaveReason, out: &mut ClassicOutcome) {
+    pub(super) fn remove(&mut self, id: &MemberId, reason: LeaveReason, out: &mut ClassicOutcome) {
         let Some(mut member) = self.members.remove(id) else { return };
         self.reject_waiting(id, &mut member, ErrorCode::UnknownMemberId, out);
         // Keep the instance ID mapping if another process has already taken over the instance ID.
@@ -139,6 +139,6 @@ impl ClassicGroup {
             self.leader = None;
         }
         out.timers.push((ClassicTimer::Session(id.clone()), None));
-        out.facts.push(GroupFact::MemberLeft { group: self.id.clone(), member: id.clone(), why });
+        out.facts.push(GroupFact::MemberLeft { group: self.id.clone(), member: id.clone(), why: reason });
     }
 }

@@ -22,7 +22,7 @@ const NEW_MEMBER_JOIN_TIMEOUT: Duration = Duration::from_secs(300);
 
 /// A JoinGroup request, together with the member ID that the coordinator uses for the sender.
 #[derive(Clone, Copy)]
-struct Joining<'a> {
+struct JoinContext<'a> {
     id: &'a MemberId,
     request: &'a JoinGroupRequest,
     reply_to: ReplyTo,
@@ -53,23 +53,23 @@ impl ClassicGroup {
             return Err(ErrorCode::InconsistentGroupProtocol);
         }
         if !request.member.is_empty() {
-            return self.join_with_id(Joining { id: &request.member, request, reply_to }, rules, out);
+            return self.join_with_id(JoinContext { id: &request.member, request, reply_to }, rules, out);
         }
-        let joining = Joining { id: new_member_id, request, reply_to };
-        let present = request.instance.as_ref().and_then(|instance| self.static_members.get(instance)).cloned();
-        match (&request.instance, present) {
+        let join = JoinContext { id: new_member_id, request, reply_to };
+        let existing = request.instance.as_ref().and_then(|instance| self.static_members.get(instance)).cloned();
+        match (&request.instance, existing) {
             (Some(_), Some(old)) if rules.variants.static_member_fencing.is_on() => {
-                self.replace_static_member(&old, joining, rules, out);
+                self.replace_static_member(&old, join, rules, out);
             }
             // A static member joins immediately. Its instance ID ensures that a retry replaces the member instead of adding
             // a duplicate (KIP-345).
-            (Some(_), _) => self.add_member(joining, rules, out),
+            (Some(_), _) => self.add_member(join, rules, out),
             // A dynamic member first receives a member ID and then joins with that ID in a second request. Otherwise every retry
             // after a lost response would add another member for the group to wait for (KIP-394).
             (None, _) => {
                 self.pending_members.insert(new_member_id.clone());
                 out.timers.push((ClassicTimer::PendingMember(new_member_id.clone()), Some(request.session_timeout)));
-                out.replies.push((reply_to, refused_join(new_member_id, ErrorCode::MemberIdRequired).into()));
+                out.replies.push((reply_to, join_error_response(new_member_id, ErrorCode::MemberIdRequired).into()));
             }
         }
         Ok(())
@@ -89,22 +89,22 @@ impl ClassicGroup {
     /// its member ID counts as a new member.
     fn has_room_for(&self, member: &MemberId, rules: ClassicRules<'_>) -> bool {
         let is_below_max = |count: usize| u32::try_from(count).is_ok_and(|count| count < rules.config.group_max_size);
-        let known = self.members.get(member);
+        let existing = self.members.get(member);
         match self.state {
             GroupState::Empty | GroupState::Dead | GroupState::Assigning | GroupState::Reconciling => true,
             GroupState::PreparingRebalance => {
                 let joined = self.members.values().filter(|member| member.awaiting_join.is_some()).count();
-                known.is_some_and(|member| member.awaiting_join.is_some()) || is_below_max(joined)
+                existing.is_some_and(|member| member.awaiting_join.is_some()) || is_below_max(joined)
             }
-            GroupState::CompletingRebalance | GroupState::Stable => known.is_some() || is_below_max(self.members.len()),
+            GroupState::CompletingRebalance | GroupState::Stable => existing.is_some() || is_below_max(self.members.len()),
         }
     }
 
-    fn join_with_id(&mut self, joining: Joining<'_>, rules: ClassicRules<'_>, out: &mut ClassicOutcome) -> Result<(), ErrorCode> {
-        let Joining { id, request, reply_to } = joining;
+    fn join_with_id(&mut self, join: JoinContext<'_>, rules: ClassicRules<'_>, out: &mut ClassicOutcome) -> Result<(), ErrorCode> {
+        let JoinContext { id, request, reply_to } = join;
         if self.pending_members.remove(id) {
             out.timers.push((ClassicTimer::PendingMember(id.clone()), None));
-            self.add_member(joining, rules, out);
+            self.add_member(join, rules, out);
             return Ok(());
         }
         // An unknown member ID belongs to a removed member or predates a coordinator failover, so the client must rejoin without an
@@ -114,15 +114,15 @@ impl ClassicGroup {
         let is_unchanged = member.protocols == request.protocols;
         let is_leader = self.leader.as_ref() == Some(id);
         match self.state {
-            GroupState::PreparingRebalance => self.rejoin(joining, rules, out),
+            GroupState::PreparingRebalance => self.rejoin(join, rules, out),
             // The member missed the response to its previous JoinGroup request, so resend that response.
-            GroupState::CompletingRebalance if is_unchanged => self.reply_joined(reply_to, id, out),
-            GroupState::Stable if is_unchanged && !is_leader => self.reply_joined(reply_to, id, out),
+            GroupState::CompletingRebalance if is_unchanged => self.respond_to_join(reply_to, id, out),
+            GroupState::Stable if is_unchanged && !is_leader => self.respond_to_join(reply_to, id, out),
             // The group leader watches topic metadata, so if the leader of a stable group sends JoinGroup, the group needs a new
             // assignment.
             GroupState::CompletingRebalance | GroupState::Stable => {
                 self.prepare_rebalance(rules, out);
-                self.rejoin(joining, rules, out);
+                self.rejoin(join, rules, out);
             }
             GroupState::Empty | GroupState::Dead | GroupState::Assigning | GroupState::Reconciling => {
                 return Err(ErrorCode::UnknownMemberId);
@@ -132,8 +132,8 @@ impl ClassicGroup {
     }
 
     /// Adds a new member and starts a rebalance if necessary.
-    fn add_member(&mut self, joining: Joining<'_>, rules: ClassicRules<'_>, out: &mut ClassicOutcome) {
-        let Joining { id, request, reply_to } = joining;
+    fn add_member(&mut self, join: JoinContext<'_>, rules: ClassicRules<'_>, out: &mut ClassicOutcome) {
+        let JoinContext { id, request, reply_to } = join;
         let mut member = ClassicMember::new(request);
         member.awaiting_join = Some(reply_to);
         out.facts.push(self.member_joined(id, &member));
@@ -161,14 +161,14 @@ impl ClassicGroup {
     }
 
     /// Adds an existing member to the current rebalance.
-    fn rejoin(&mut self, joining: Joining<'_>, rules: ClassicRules<'_>, out: &mut ClassicOutcome) {
-        let Some(member) = self.members.get_mut(joining.id) else { return };
-        member.update(joining.request);
+    fn rejoin(&mut self, join: JoinContext<'_>, rules: ClassicRules<'_>, out: &mut ClassicOutcome) {
+        let Some(member) = self.members.get_mut(join.id) else { return };
+        member.update(join.request);
         // An earlier pending JoinGroup request from this member came from an abandoned connection, so only the newest request gets
         // a response.
-        member.awaiting_join = Some(joining.reply_to);
+        member.awaiting_join = Some(join.reply_to);
         // Suspend the session timer until the join phase ends.
-        out.timers.push((ClassicTimer::Session(joining.id.clone()), None));
+        out.timers.push((ClassicTimer::Session(join.id.clone()), None));
         self.maybe_complete_join(rules, out);
     }
 
@@ -178,8 +178,8 @@ impl ClassicGroup {
     ///
     /// Kafka differs: Kafka's coordinator restores the old member ID if it fails to persist the new ID. The simulator keeps the new
     /// member ID and persists it with the next assignment.
-    fn replace_static_member(&mut self, old: &MemberId, joining: Joining<'_>, rules: ClassicRules<'_>, out: &mut ClassicOutcome) {
-        let Joining { id, request, reply_to } = joining;
+    fn replace_static_member(&mut self, old: &MemberId, join: JoinContext<'_>, rules: ClassicRules<'_>, out: &mut ClassicOutcome) {
+        let JoinContext { id, request, reply_to } = join;
         let Some(mut member) = self.members.remove(old) else { return };
         let code = ErrorCode::FencedInstanceId;
         self.reject_waiting(old, &mut member, code, out);
@@ -197,7 +197,7 @@ impl ClassicGroup {
         out.timers.push((ClassicTimer::Session(id.clone()), Some(member.session_timeout)));
         self.members.insert(id.clone(), member);
         if self.state == GroupState::Stable && self.select_protocol() == self.protocol {
-            self.reply_joined(reply_to, id, out);
+            self.respond_to_join(reply_to, id, out);
             out.writes = true;
             return;
         }
@@ -214,13 +214,13 @@ impl ClassicGroup {
 
     /// Responds to a JoinGroup request that needs no rebalance. The session timer is not restarted, because the member is already
     /// sending heartbeats.
-    fn reply_joined(&self, reply_to: ReplyTo, id: &MemberId, out: &mut ClassicOutcome) {
+    fn respond_to_join(&self, reply_to: ReplyTo, id: &MemberId, out: &mut ClassicOutcome) {
         let is_leader = self.leader.as_ref() == Some(id);
-        let mut answer = self.join_response(id, is_leader);
+        let mut response = self.join_response(id, is_leader);
         // The group leader remains the leader but must not compute a new assignment, because the group is not rebalancing
         // (KIP-814).
-        answer.skip_assignment = is_leader && self.state == GroupState::Stable;
-        out.replies.push((reply_to, answer.into()));
+        response.skip_assignment = is_leader && self.state == GroupState::Stable;
+        out.replies.push((reply_to, response.into()));
     }
 
     /// Builds a JoinGroup response. Only the leader's response lists the members, because the leader needs their subscriptions to
@@ -254,7 +254,7 @@ impl ClassicGroup {
         self.remaining_delay = Duration(timeout.0.saturating_sub(wait.0));
         self.has_new_member = false;
         out.timers.push((ClassicTimer::Join, Some(wait)));
-        self.become_state(GroupState::PreparingRebalance, rules, out);
+        self.transition_to(GroupState::PreparingRebalance, rules, out);
     }
 
     /// Handles the expiry of the initial rebalance delay or of the join phase timeout.
@@ -309,7 +309,7 @@ impl ClassicGroup {
         // failover (KIP-211).
         if self.members.is_empty() {
             (self.protocol, self.leader) = (None, None);
-            self.become_state(GroupState::Empty, rules, out);
+            self.transition_to(GroupState::Empty, rules, out);
             out.writes = true;
             return;
         }
@@ -321,24 +321,24 @@ impl ClassicGroup {
             let first = self.members.iter().find(|(_, member)| member.awaiting_join.is_some());
             self.leader = first.map(|(id, _)| id.clone());
         }
-        self.become_state(GroupState::CompletingRebalance, rules, out);
+        self.transition_to(GroupState::CompletingRebalance, rules, out);
         // Without a sync timeout, a member that sends heartbeats but no SyncGroup request could block the rebalance forever
         // (KAFKA-12890).
         if rules.variants.sync_timer.is_on() {
             out.timers.push((ClassicTimer::Sync, Some(self.max_rebalance_timeout())));
         }
-        self.reply_to_all_joined(out);
+        self.respond_to_all_joins(out);
     }
 
-    fn reply_to_all_joined(&mut self, out: &mut ClassicOutcome) {
+    fn respond_to_all_joins(&mut self, out: &mut ClassicOutcome) {
         for id in self.members.keys().cloned().collect::<Vec<_>>() {
-            let answer = self.join_response(&id, self.leader.as_ref() == Some(&id));
+            let response = self.join_response(&id, self.leader.as_ref() == Some(&id));
             let Some(member) = self.members.get_mut(&id) else { continue };
             member.has_synced = false;
             member.is_new = false;
             out.timers.push((ClassicTimer::Session(id.clone()), Some(member.session_timeout)));
             if let Some(reply_to) = member.awaiting_join.take() {
-                out.replies.push((reply_to, answer.into()));
+                out.replies.push((reply_to, response.into()));
             }
         }
     }
@@ -350,8 +350,8 @@ impl ClassicGroup {
         let vote = |member: &ClassicMember| member.protocols.iter().map(|(name, _)| name.clone()).find(|name| is_common(name));
         let votes: Vec<String> = self.members.values().filter_map(vote).collect();
         let count = |name: &String| votes.iter().filter(|vote| *vote == name).count();
-        let most = votes.iter().map(count).max()?;
-        votes.iter().find(|name| count(name) == most).cloned()
+        let max_votes = votes.iter().map(count).max()?;
+        votes.iter().find(|name| count(name) == max_votes).cloned()
     }
 
     fn max_rebalance_timeout(&self) -> Duration {
@@ -366,7 +366,7 @@ impl ClassicGroup {
     }
 }
 
-pub(super) fn refused_join(member: &MemberId, code: ErrorCode) -> JoinGroupResponse {
+pub(super) fn join_error_response(member: &MemberId, code: ErrorCode) -> JoinGroupResponse {
     join_response(member, -1, None, Some(code))
 }
 

@@ -269,14 +269,14 @@ impl ClassicGroup {
         // Check the instance ID first, so that a replaced process receives the fatal error FENCED_INSTANCE_ID. UNKNOWN_MEMBER_ID
         // would make that process rejoin, and the two processes would replace each other forever (KIP-345).
         if let Some(instance) = instance {
-            let known = self.static_members.get(instance).ok_or(ErrorCode::UnknownMemberId)?;
-            return if known == member { Ok(()) } else { Err(ErrorCode::FencedInstanceId) };
+            let static_member_id = self.static_members.get(instance).ok_or(ErrorCode::UnknownMemberId)?;
+            return if static_member_id == member { Ok(()) } else { Err(ErrorCode::FencedInstanceId) };
         }
         if self.members.contains_key(member) { Ok(()) } else { Err(ErrorCode::UnknownMemberId) }
     }
 
     /// Moves the group to a new state and emits an event. All state transitions go through this method.
-    pub(super) fn become_state(&mut self, state: GroupState, rules: ClassicRules<'_>, out: &mut ClassicOutcome) {
+    pub(super) fn transition_to(&mut self, state: GroupState, rules: ClassicRules<'_>, out: &mut ClassicOutcome) {
         if self.state != state {
             self.state = state;
             self.changed_at = rules.wall;

@@ -5,7 +5,7 @@
 
 use tribunal_model::sorted::SortedMap;
 
-use super::join::refused_join;
+use super::join::join_error_response;
 use super::member::ClassicMember;
 use super::{ClassicGroup, ClassicOutcome, ClassicRules, ClassicTimer};
 use tribunal_model::context::ReplyTo;
@@ -42,7 +42,7 @@ impl ClassicGroup {
             }
             GroupState::Stable => {
                 // The assignment is already final, so respond immediately to a late or retried SyncGroup request.
-                self.reply_assignment(reply_to, &request.member, out);
+                self.respond_with_assignment(reply_to, &request.member, out);
                 self.cancel_sync_timer_if_all_synced(out);
                 Ok(())
             }
@@ -92,25 +92,25 @@ impl ClassicGroup {
             return;
         }
         self.has_uncommitted_assignment = false;
-        self.become_state(GroupState::Stable, rules, out);
+        self.transition_to(GroupState::Stable, rules, out);
         self.cancel_sync_timer_if_all_synced(out);
         for id in self.members.keys().cloned().collect::<Vec<_>>() {
             let Some(member) = self.members.get_mut(&id) else { continue };
             let session = Some(member.session_timeout);
             if let Some(reply_to) = member.awaiting_sync.take() {
-                self.reply_assignment(reply_to, &id, out);
+                self.respond_with_assignment(reply_to, &id, out);
                 // Restart the session timer, which was suspended while the SyncGroup request was pending.
                 out.timers.push((ClassicTimer::Session(id), session));
             }
         }
     }
 
-    fn reply_assignment(&mut self, reply_to: ReplyTo, id: &MemberId, out: &mut ClassicOutcome) {
+    fn respond_with_assignment(&mut self, reply_to: ReplyTo, id: &MemberId, out: &mut ClassicOutcome) {
         let protocol = self.protocol.clone();
         let Some(member) = self.members.get_mut(id) else { return };
         member.has_synced = true;
-        let answer = SyncGroupResponse { error: None, protocol, assignment: member.assignment.clone() };
-        out.replies.push((reply_to, answer.into()));
+        let response = SyncGroupResponse { error: None, protocol, assignment: member.assignment.clone() };
+        out.replies.push((reply_to, response.into()));
     }
 
     /// Discards the current generation's assignment and rejects all pending SyncGroup requests.
@@ -119,7 +119,7 @@ impl ClassicGroup {
         for (id, member) in &mut self.members {
             member.assignment = Vec::new();
             if let Some(reply_to) = member.awaiting_sync.take() {
-                out.replies.push((reply_to, refused_sync(code).into()));
+                out.replies.push((reply_to, sync_error_response(code).into()));
                 out.timers.push((ClassicTimer::Session(id.clone()), Some(member.session_timeout)));
             }
         }
@@ -150,14 +150,14 @@ impl ClassicGroup {
     /// Rejects the pending JoinGroup and SyncGroup requests of a member that is being removed or replaced.
     pub(super) fn reject_waiting(&self, id: &MemberId, member: &mut ClassicMember, code: ErrorCode, out: &mut ClassicOutcome) {
         if let Some(reply_to) = member.awaiting_sync.take() {
-            out.replies.push((reply_to, refused_sync(code).into()));
+            out.replies.push((reply_to, sync_error_response(code).into()));
         }
         if let Some(reply_to) = member.awaiting_join.take() {
-            out.replies.push((reply_to, refused_join(id, code).into()));
+            out.replies.push((reply_to, join_error_response(id, code).into()));
         }
     }
 }
 
-fn refused_sync(code: ErrorCode) -> SyncGroupResponse {
+fn sync_error_response(code: ErrorCode) -> SyncGroupResponse {
     SyncGroupResponse { error: Some(code), protocol: None, assignment: Vec::new() }
 }

@@ -18,7 +18,7 @@ use tribunal_model::sorted::{SortedMap, SortedSet, StableSort};
 use super::Environment;
 use super::member::{ClassicMemberMetadata, Member, MemberMetadata, MemberState};
 use super::member_update::{MemberUpdate, update_member};
-use super::migration::{DowngradeCause, downgrade_if_only_classic_are_left};
+use super::migration::{DowngradeCause, maybe_downgrade};
 use super::record::{Decision, TimerUpdate};
 use super::state::ConsumerGroup;
 use tribunal_model::error::ErrorCode;
@@ -50,15 +50,15 @@ impl ConsumerGroup {
         let is_unknown = request.member.is_empty();
         // The client must join with its assigned ID in a second request, so that retries do not add duplicate members (KIP-394).
         if is_unknown && request.instance.is_none() {
-            return Ok(Decision::only(join_response(new_member_id, -1, None, Some(ErrorCode::MemberIdRequired))));
+            return Ok(Decision::from_response(join_response(new_member_id, -1, None, Some(ErrorCode::MemberIdRequired))));
         }
         let id = if is_unknown { new_member_id } else { &request.member };
         let (before, replaces) = match &request.instance {
-            Some(instance) => self.classic_static(&request.member, instance)?,
+            Some(instance) => self.static_classic_member(&request.member, instance)?,
             None => (self.members.get(id).cloned().unwrap_or_default(), None),
         };
-        let owned = owned_of(&before, subscription, environment);
-        let metadata = metadata_of(request, subscription);
+        let owned = owned_partitions(&before, subscription, environment);
+        let metadata = member_metadata(request, subscription);
         let is_new = replaces.is_some() || !self.members.contains_key(id) || metadata != *before.metadata;
         let replaces_member = replaces.is_some();
         let update = MemberUpdate { id: id.clone(), before, replaces, metadata: is_new.then_some(metadata), owned: Some(owned) };
@@ -67,10 +67,10 @@ impl ConsumerGroup {
         decision.timers.push(TimerUpdate::Session(id.clone(), request.session_timeout));
         decision.timers.push(TimerUpdate::Sync(id.clone(), request.rebalance_timeout));
         if replaces_member {
-            downgrade_if_only_classic_are_left(self, &mut decision, DowngradeCause::MemberReplaced, environment);
+            maybe_downgrade(self, &mut decision, DowngradeCause::MemberReplaced, environment);
         }
         let generation = decision.answer.epoch;
-        Ok(decision.answering(join_response(id, generation, Some(protocol.clone()), None)))
+        Ok(decision.with_response(join_response(id, generation, Some(protocol.clone()), None)))
     }
 
     fn check_join(&self, request: &JoinGroupRequest, environment: Environment<'_>) -> Result<(), ErrorCode> {
@@ -90,13 +90,13 @@ impl ConsumerGroup {
 
     /// Looks up a static classic member. Returns the member's previous state and the ID of any member that it replaces. Fails with
     /// UNKNOWN_MEMBER_ID or FENCED_INSTANCE_ID.
-    fn classic_static(&self, id: &MemberId, instance: &InstanceId) -> Result<(Member, Option<MemberId>), ErrorCode> {
-        let present = self.static_members.get(instance).and_then(|id| self.members.get(id).map(|member| (id, member)));
-        match present {
+    fn static_classic_member(&self, id: &MemberId, instance: &InstanceId) -> Result<(Member, Option<MemberId>), ErrorCode> {
+        let existing = self.static_members.get(instance).and_then(|id| self.members.get(id).map(|member| (id, member)));
+        match existing {
             None if id.is_empty() => Ok((Member::new(), None)),
             None => Err(ErrorCode::UnknownMemberId),
-            Some((present, member)) if id.is_empty() => Ok((member.successor(), Some(present.clone()))),
-            Some((present, member)) if present == id => Ok((member.clone(), None)),
+            Some((existing, member)) if id.is_empty() => Ok((member.successor(), Some(existing.clone()))),
+            Some((existing, member)) if existing == id => Ok((member.clone(), None)),
             Some(_) => Err(ErrorCode::FencedInstanceId),
         }
     }
@@ -113,17 +113,17 @@ impl ConsumerGroup {
         if request.generation != member.current.epoch {
             return Err(ErrorCode::IllegalGeneration);
         }
-        let within = member.metadata.rebalance_timeout;
+        let timeout = member.metadata.rebalance_timeout;
         // A member that is behind the group epoch must rejoin. A member in the Unrevoked state is exempt, because it has already
         // rejoined and needs the SyncGroup response to learn which partitions to revoke (`throwIfRebalanceInProgress`).
         if self.epoch() > member.current.epoch && member.current.state != MemberState::Unrevoked {
             let error = Some(ErrorCode::RebalanceInProgress);
-            let mut decision = Decision::only(SyncGroupResponse { error, protocol: None, assignment: Vec::new() });
-            decision.timers.push(TimerUpdate::Join(request.member.clone(), within));
+            let mut decision = Decision::from_response(SyncGroupResponse { error, protocol: None, assignment: Vec::new() });
+            decision.timers.push(TimerUpdate::Join(request.member.clone(), timeout));
             return Ok(decision);
         }
-        let share = member.current.assigned.iter().filter_map(|partition| environment.topics.named(*partition));
-        let mut decision = Decision::only(SyncGroupResponse { error: None, protocol, assignment: share.collect() });
+        let assigned = member.current.assigned.iter().filter_map(|partition| environment.topics.named(*partition));
+        let mut decision = Decision::from_response(SyncGroupResponse { error: None, protocol, assignment: assigned.collect() });
         decision.timers.push(TimerUpdate::CancelSync(request.member.clone()));
         decision.timers.push(TimerUpdate::Session(request.member.clone(), classic.session_timeout));
         Ok(decision)
@@ -143,7 +143,7 @@ impl ConsumerGroup {
             MemberState::Unreleased => self.is_target_free(&request.member, member),
         };
         let error = (current.epoch < self.epoch() || can_advance).then_some(ErrorCode::RebalanceInProgress);
-        let mut decision = Decision::only(HeartbeatResponse { error });
+        let mut decision = Decision::from_response(HeartbeatResponse { error });
         decision.timers.push(TimerUpdate::Session(request.member.clone(), classic.session_timeout));
         // Start the join timer, because a member that keeps sending heartbeats without rejoining would block the other members.
         if error.is_some() {
@@ -163,19 +163,19 @@ impl ConsumerGroup {
     #[must_use]
     pub fn classic_leave(&self, request: &LeaveGroupRequest, environment: Environment<'_>) -> Decision<LeaveGroupResponse> {
         let mut removed = SortedSet::new();
-        let mut answers = Vec::new();
+        let mut responses = Vec::new();
         for (id, instance) in &request.members {
             let leaving = match instance {
                 // An operator identifies a static member by its instance ID alone (KIP-345).
                 Some(instance) if id.is_empty() => self.static_members.get(instance).cloned().ok_or(ErrorCode::UnknownMemberId),
                 Some(_) | None => self.any_member(id, instance.as_ref()).map(|_| id.clone()),
             };
-            answers.push((id.clone(), leaving.as_ref().err().copied()));
+            responses.push((id.clone(), leaving.as_ref().err().copied()));
             removed.extend(leaving);
         }
         let is_by_operator = request.members.iter().all(|(id, _)| id.is_empty());
-        let why = if is_by_operator { LeaveReason::Removed } else { LeaveReason::Left };
-        self.remove_members(&removed, why, environment).answering(LeaveGroupResponse { error: None, members: answers })
+        let reason = if is_by_operator { LeaveReason::Removed } else { LeaveReason::Left };
+        self.remove_members(&removed, reason, environment).with_response(LeaveGroupResponse { error: None, members: responses })
     }
 
     /// Looks up a classic member. Returns UNKNOWN_MEMBER_ID if the member is unknown or uses the consumer protocol, and
@@ -189,8 +189,8 @@ impl ConsumerGroup {
     /// been replaced.
     fn any_member(&self, id: &MemberId, instance: Option<&InstanceId>) -> Result<&Member, ErrorCode> {
         if let Some(instance) = instance {
-            let present = self.static_members.get(instance).ok_or(ErrorCode::UnknownMemberId)?;
-            if present != id {
+            let existing = self.static_members.get(instance).ok_or(ErrorCode::UnknownMemberId)?;
+            if existing != id {
                 return Err(ErrorCode::FencedInstanceId);
             }
         }
@@ -218,7 +218,7 @@ impl ConsumerGroup {
     }
 }
 
-fn metadata_of(request: &JoinGroupRequest, subscription: &Subscription) -> MemberMetadata {
+fn member_metadata(request: &JoinGroupRequest, subscription: &Subscription) -> MemberMetadata {
     let mut topics = subscription.topics.clone();
     topics.stable_sort();
     topics.dedup();
@@ -237,12 +237,12 @@ fn metadata_of(request: &JoinGroupRequest, subscription: &Subscription) -> Membe
 /// Returns the partitions that a classic member owns, in sorted order. The coordinator trusts the member's list of owned partitions
 /// if the list is from the current generation or contains only partitions that the member holds. Otherwise, the coordinator assumes
 /// that the member owns no partitions.
-fn owned_of(before: &Member, subscription: &Subscription, environment: Environment<'_>) -> Vec<TopicPartition> {
+fn owned_partitions(before: &Member, subscription: &Subscription, environment: Environment<'_>) -> Vec<TopicPartition> {
     let partitions = subscription.owned.iter();
     let supported = partitions.filter_map(|owned| environment.topics.partition(&owned.topic, owned.partition));
     let mut owned: Vec<TopicPartition> = supported.collect();
     owned.stable_sort();
-    let is_present = subscription.generation == before.current.epoch;
-    let is_given = owned.iter().all(|partition| before.current.held().any(|held| held == *partition));
-    if is_present || is_given { owned } else { Vec::new() }
+    let is_current = subscription.generation == before.current.epoch;
+    let is_assigned = owned.iter().all(|partition| before.current.held().any(|held| held == *partition));
+    if is_current || is_assigned { owned } else { Vec::new() }
 }

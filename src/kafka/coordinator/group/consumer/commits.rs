@@ -30,8 +30,8 @@ impl ConsumerGroup {
         }
         let checked = self.check_member_epoch(member, epoch);
         let Some(member) = self.members.get(member).filter(|member| epoch < member.current.epoch) else { return checked };
-        let had_it = |partition| member.current.held_since(partition).is_some_and(|since| since <= epoch);
-        if partitions.all(had_it) { Ok(()) } else { checked }
+        let was_assigned = |partition| member.current.held_since(partition).is_some_and(|since| since <= epoch);
+        if partitions.all(was_assigned) { Ok(()) } else { checked }
     }
 
     /// Checks whether the sender may fetch offsets. A request without a member ID is always allowed, and other requests can fail

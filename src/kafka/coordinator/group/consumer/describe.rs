@@ -12,7 +12,7 @@ impl ConsumerGroup {
     /// known.
     #[must_use]
     pub fn describe(&self, environment: Environment<'_>) -> DescribedGroup {
-        let named = |partitions: &[TopicPartition]| -> Vec<NamedPartition> {
+        let to_named = |partitions: &[TopicPartition]| -> Vec<NamedPartition> {
             partitions.iter().filter_map(|partition| environment.topics.named(*partition)).collect()
         };
         let members = self.members.iter().map(|(id, member)| DescribedMember {
@@ -22,8 +22,8 @@ impl ConsumerGroup {
             epoch: member.current.epoch,
             topics: member.metadata.topics.iter().chain(&member.metadata.pattern).cloned().collect(),
             subscription: None,
-            assignment: named(&member.current.assigned),
-            target: named(self.target(id)),
+            assignment: to_named(&member.current.assigned),
+            target: to_named(self.target(id)),
         });
         DescribedGroup {
             kind: GroupKind::Consumer,

@@ -12,7 +12,7 @@ use tribunal_model::sorted::StableSort;
 
 /// Builds the event for a member that has joined. If the member subscribes to a regular expression, the event lists that expression
 /// along with the topic names.
-pub(super) fn joined(group: &ConsumerGroup, member: &MemberId, metadata: &MemberMetadata) -> GroupFact {
+pub(super) fn member_joined(group: &ConsumerGroup, member: &MemberId, metadata: &MemberMetadata) -> GroupFact {
     let topics = metadata.topics.iter().chain(&metadata.pattern).cloned().collect();
     let facts =
         MemberFacts { member: member.clone(), instance: metadata.instance.clone(), client: metadata.client.clone(), topics };
@@ -32,15 +32,15 @@ pub(super) fn assignment_decided(
 
 /// Builds the event for a change to a member's epoch or to the partitions that it holds, including partitions pending revocation.
 /// Returns `None` if nothing changed.
-pub(super) fn reconciled(group: &ConsumerGroup, id: &MemberId, current: &CurrentAssignment) -> Option<GroupFact> {
-    let in_order = |current: &CurrentAssignment| {
+pub(super) fn member_reconciled(group: &ConsumerGroup, id: &MemberId, current: &CurrentAssignment) -> Option<GroupFact> {
+    let sorted_partitions = |current: &CurrentAssignment| {
         let mut held: Vec<TopicPartition> = current.held().collect();
         held.stable_sort();
         held
     };
-    let owned = in_order(current);
+    let owned = sorted_partitions(current);
     let before = group.members.get(id).map(|member| &member.current);
-    if before.is_some_and(|before| before.epoch == current.epoch && in_order(before) == owned) {
+    if before.is_some_and(|before| before.epoch == current.epoch && sorted_partitions(before) == owned) {
         return None;
     }
     let owned = Arc::new(owned);

@@ -52,7 +52,7 @@ impl ConsumerGroup {
         validate(request, environment)?;
         if request.epoch < JOIN_GROUP_MEMBER_EPOCH {
             let left = self.leave(request, environment)?;
-            return Ok(left.answering(ConsumerGroupHeartbeatResponse {
+            return Ok(left.with_response(ConsumerGroupHeartbeatResponse {
                 error: None,
                 member: request.member.clone(),
                 epoch: request.epoch,
@@ -68,13 +68,13 @@ impl ConsumerGroup {
         // Every accepted heartbeat restarts the session timer.
         decision.timers.push(TimerUpdate::Session(request.member.clone(), session));
         let current = Arc::clone(&decision.answer);
-        let knows_assignment = self.knows_assignment(request, &current);
-        Ok(decision.answering(answer(request, &before, &current, knows_assignment, environment)))
+        let is_assignment_reported = self.is_assignment_reported(request, &current);
+        Ok(decision.with_response(build_response(request, &before, &current, is_assignment_reported, environment)))
     }
 
     /// Returns whether the member's most recently reported partitions match its current assignment. Returns `true` if the member
     /// has not reported any partitions yet.
-    fn knows_assignment(&self, request: &ConsumerGroupHeartbeatRequest, current: &CurrentAssignment) -> bool {
+    fn is_assignment_reported(&self, request: &ConsumerGroupHeartbeatRequest, current: &CurrentAssignment) -> bool {
         match &request.owned {
             Some(owned) => {
                 let mut owned = owned.clone();
@@ -134,8 +134,8 @@ impl ConsumerGroup {
         instance: &InstanceId,
         owned: Option<&[TopicPartition]>,
     ) -> Result<(Member, Option<MemberId>), ErrorCode> {
-        let present = self.static_members.get(instance).and_then(|id| self.members.get(id).map(|member| (id, member)));
-        let Some((id, member)) = present else {
+        let existing = self.static_members.get(instance).and_then(|id| self.members.get(id).map(|member| (id, member)));
+        let Some((id, member)) = existing else {
             let is_new = request.epoch == JOIN_GROUP_MEMBER_EPOCH;
             return if is_new { Ok((Member::new(), None)) } else { Err(ErrorCode::UnknownMemberId) };
         };
@@ -181,7 +181,7 @@ fn validate(request: &ConsumerGroupHeartbeatRequest, environment: Environment<'_
         _ => {}
     }
     let Some(preferred) = &request.assignor else { return Ok(()) };
-    let is_known = Assignor::named(preferred).is_some() && environment.config.group_consumer_assignors.0.contains(preferred);
+    let is_known = Assignor::from_name(preferred).is_some() && environment.config.group_consumer_assignors.0.contains(preferred);
     if is_known { Ok(()) } else { Err(ErrorCode::UnsupportedAssignor) }
 }
 
@@ -189,9 +189,9 @@ fn validate(request: &ConsumerGroupHeartbeatRequest, environment: Environment<'_
 fn check_epoch(current: &CurrentAssignment, epoch: i32, owned: Option<&[TopicPartition]>) -> Result<(), ErrorCode> {
     // If the response with the new epoch was lost, the member may continue as long as it owns only partitions in its current
     // assignment (KIP-848).
-    let has_missed_last_answer = epoch == current.previous_epoch
+    let has_missed_last_response = epoch == current.previous_epoch
         && owned.is_some_and(|owned| owned.iter().all(|partition| current.assigned.binary_search(partition).is_ok()));
-    if epoch == current.epoch || epoch == JOIN_GROUP_MEMBER_EPOCH || (epoch < current.epoch && has_missed_last_answer) {
+    if epoch == current.epoch || epoch == JOIN_GROUP_MEMBER_EPOCH || (epoch < current.epoch && has_missed_last_response) {
         Ok(())
     } else {
         Err(ErrorCode::FencedMemberEpoch)
@@ -237,17 +237,19 @@ fn updated_metadata(before: &Member, request: &ConsumerGroupHeartbeatRequest) ->
 
 /// Builds a heartbeat response. The response includes the assignment if the member is joining, sent a full request, or may not know
 /// its current assignment.
-fn answer(
+fn build_response(
     request: &ConsumerGroupHeartbeatRequest,
     before: &CurrentAssignment,
     current: &CurrentAssignment,
-    knows_assignment: bool,
+    is_assignment_reported: bool,
     environment: Environment<'_>,
 ) -> ConsumerGroupHeartbeatResponse {
     let is_full_request =
         request.rebalance_timeout.is_some() && (request.topics.is_some() || request.pattern.is_some()) && request.owned.is_some();
-    let includes_assignment =
-        request.epoch == JOIN_GROUP_MEMBER_EPOCH || is_full_request || before.assigned != current.assigned || !knows_assignment;
+    let includes_assignment = request.epoch == JOIN_GROUP_MEMBER_EPOCH
+        || is_full_request
+        || before.assigned != current.assigned
+        || !is_assignment_reported;
     ConsumerGroupHeartbeatResponse {
         error: None,
         member: request.member.clone(),

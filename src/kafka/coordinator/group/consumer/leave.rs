@@ -51,9 +51,9 @@ impl ConsumerGroup {
             revoking: Vec::new(),
             ..(*member.current).clone()
         }
-        .dated(&member.current);
-        let mut decision = Decision::only(());
-        decision.facts.extend(facts::reconciled(self, id, &current));
+        .with_assignment_epochs(&member.current);
+        let mut decision = Decision::from_response(());
+        decision.facts.extend(facts::member_reconciled(self, id, &current));
         decision.records.push(ConsumerRecord::Current(id.clone(), Some(Arc::new(current))));
         decision.timers.push(TimerUpdate::CancelRebalance(id.clone()));
         Ok(decision)
@@ -64,14 +64,14 @@ impl ConsumerGroup {
     pub fn timers_after_load(&self, environment: Environment<'_>) -> Vec<TimerUpdate> {
         let mut updates = Vec::new();
         for (id, member) in &self.members {
-            let within = member.metadata.rebalance_timeout;
+            let timeout = member.metadata.rebalance_timeout;
             match &member.metadata.classic {
                 Some(classic) => updates.push(TimerUpdate::Session(id.clone(), classic.session_timeout)),
                 None => updates.push(TimerUpdate::Session(id.clone(), environment.timings.session_timeout)),
             }
             // A classic member's join timer starts only when a heartbeat response asks the member to rejoin.
             if member.current.state == MemberState::Unrevoked && !member.is_classic() {
-                updates.push(TimerUpdate::Rebalance(id.clone(), within));
+                updates.push(TimerUpdate::Rebalance(id.clone(), timeout));
             }
         }
         updates
@@ -101,8 +101,8 @@ impl ConsumerGroup {
 
     /// Removes the given members and bumps the group epoch.
     #[must_use]
-    pub fn remove_members(&self, removed: &SortedSet<MemberId>, why: LeaveReason, environment: Environment<'_>) -> Decision<()> {
-        let mut decision = Decision::only(());
+    pub fn remove_members(&self, removed: &SortedSet<MemberId>, reason: LeaveReason, environment: Environment<'_>) -> Decision<()> {
+        let mut decision = Decision::from_response(());
         for member in removed {
             // Write the member tombstone last, because Kafka rejects that tombstone during log replay if the member still has an
             // assignment.
@@ -110,12 +110,12 @@ impl ConsumerGroup {
             decision.records.push(ConsumerRecord::Target(member.clone(), None));
             decision.records.push(ConsumerRecord::Member(member.clone(), None));
             decision.timers.push(TimerUpdate::CancelAll(member.clone()));
-            decision.facts.push(GroupFact::MemberLeft { group: self.id.clone(), member: member.clone(), why });
+            decision.facts.push(GroupFact::MemberLeft { group: self.id.clone(), member: member.clone(), why: reason });
         }
         if removed.is_empty() {
             return decision;
         }
-        migration::downgrade_if_only_classic_are_left(self, &mut decision, migration::DowngradeCause::MemberLeft, environment);
+        migration::maybe_downgrade(self, &mut decision, migration::DowngradeCause::MemberLeft, environment);
         // Do not bump the epoch on a downgrade, because the group epoch becomes the classic group's generation. If the generation
         // did not match the members' epoch, their heartbeats would fail with ILLEGAL_GENERATION instead of REBALANCE_IN_PROGRESS.
         if decision.downgrade.is_some() {

@@ -115,7 +115,7 @@ impl Member {
             revoking: Vec::new(),
             ..(*self.current).clone()
         };
-        Self { metadata: Arc::clone(&self.metadata), current: Arc::new(current.dated(&self.current)) }
+        Self { metadata: Arc::clone(&self.metadata), current: Arc::new(current.with_assignment_epochs(&self.current)) }
     }
 
     /// Returns whether this member is a static member that has left temporarily.
@@ -147,7 +147,7 @@ impl CurrentAssignment {
     /// Stores the epoch in which each of the member's partitions was assigned. A partition that the member did not hold in the
     /// previous assignment (`before`) is stored with the current epoch.
     #[must_use]
-    pub fn dated(mut self, before: &Self) -> Self {
+    pub fn with_assignment_epochs(mut self, before: &Self) -> Self {
         let mut since: Vec<_> = self.held().map(|held| (held, before.held_since(held).unwrap_or(self.epoch))).collect();
         since.stable_sort();
         self.since = since;

@@ -49,7 +49,7 @@ pub(super) fn update_member(
     let mut draft = UpdateDraft::new(group, update, environment)?;
     draft.replace();
     draft.write_metadata();
-    draft.raise_epoch();
+    draft.maybe_bump_epoch();
     let target = draft.target();
     Ok(draft.reconcile(&target))
 }
@@ -81,7 +81,7 @@ impl<'a> UpdateDraft<'a> {
         };
         let new_pattern = match metadata.as_ref().and_then(|metadata| metadata.pattern.as_ref()) {
             // Compile the pattern first, so that a request with an invalid pattern changes nothing.
-            Some(pattern) if !group.patterns.contains_key(pattern) => Some((pattern.clone(), Pattern::read(pattern)?)),
+            Some(pattern) if !group.patterns.contains_key(pattern) => Some((pattern.clone(), Pattern::compile(pattern)?)),
             Some(_) | None => None,
         };
         Ok(Self {
@@ -96,7 +96,7 @@ impl<'a> UpdateDraft<'a> {
             new_pattern,
             owned,
             epoch: group.epoch,
-            decision: Decision::only(()),
+            decision: Decision::from_response(()),
         })
     }
 
@@ -117,7 +117,7 @@ impl<'a> UpdateDraft<'a> {
         decision.records.push(ConsumerRecord::Member(self.id.clone(), Some(Arc::clone(&self.metadata))));
         decision.records.push(ConsumerRecord::Target(self.id.clone(), Some(target)));
         decision.records.push(ConsumerRecord::Current(self.id.clone(), Some(Arc::clone(&self.before.current))));
-        decision.facts.push(facts::joined(self.group, &self.id, &self.metadata));
+        decision.facts.push(facts::member_joined(self.group, &self.id, &self.metadata));
         // The member record written above already contains the new metadata.
         self.has_new_metadata = false;
     }
@@ -128,17 +128,17 @@ impl<'a> UpdateDraft<'a> {
         }
         self.decision.records.push(ConsumerRecord::Member(self.id.clone(), Some(Arc::clone(&self.metadata))));
         if !self.group.members.contains_key(&self.id) {
-            self.decision.facts.push(facts::joined(self.group, &self.id, &self.metadata));
+            self.decision.facts.push(facts::member_joined(self.group, &self.id, &self.metadata));
         }
     }
 
     /// Bumps the group epoch if the member's subscription or the metadata of the subscribed topics has changed.
-    fn raise_epoch(&mut self) {
+    fn maybe_bump_epoch(&mut self) {
         let version = self.environment.topics.version();
         let is_first = self.group.epoch.epoch == 0;
         // Most heartbeats return early, because the topic metadata hash cannot change unless the metadata or a subscription has
         // changed.
-        if !self.has_new_subscription && !is_first && self.group.metadata_seen == Some(version) {
+        if !self.has_new_subscription && !is_first && self.group.metadata_version == Some(version) {
             return;
         }
         let subscribed = self.subscribed();
@@ -175,24 +175,24 @@ impl<'a> UpdateDraft<'a> {
         let preferred = members.values().map(|metadata| metadata.assignor.as_deref());
         let assignor = Assignor::most_preferred(&self.environment.config.group_consumer_assignors, preferred);
         let assignment = assignor.assign(&assignment_spec);
-        let mut own_target = Arc::default();
+        let mut member_target = Arc::default();
         let mut assigned = Vec::with_capacity(assignment.len());
         for (member, target) in assignment_spec.members.into_iter().zip(assignment) {
             let is_new = member.owned != target || !self.group.targets.contains_key(&member.member);
             let target = Arc::new(target);
             // Write only the targets that changed, so that a rebalance does not need a record for every member
             // (`TargetAssignmentBuilder`).
-            if is_new && (!self.inherited_target_is(&member.member, &target)) {
+            if is_new && (!self.is_inherited_target(&member.member, &target)) {
                 self.decision.records.push(ConsumerRecord::Target(member.member.clone(), Some(Arc::clone(&target))));
             }
             if member.member == self.id {
-                own_target = Arc::clone(&target);
+                member_target = Arc::clone(&target);
             }
             assigned.push((member.member, (*target).clone()));
         }
         self.decision.records.push(ConsumerRecord::TargetEpoch(Some(self.epoch.epoch)));
         self.decision.facts.push(facts::assignment_decided(self.group, self.epoch.epoch, assignor, assigned));
-        own_target
+        member_target
     }
 
     /// Returns whether this request triggers a new target assignment. Only heartbeats trigger assignments. If a member joins too
@@ -202,7 +202,7 @@ impl<'a> UpdateDraft<'a> {
     }
 
     /// Returns whether the `replace` method has already written this target assignment for a replaced static member.
-    fn inherited_target_is(&self, member: &MemberId, target: &[TopicPartition]) -> bool {
+    fn is_inherited_target(&self, member: &MemberId, target: &[TopicPartition]) -> bool {
         *member == self.id
             && !self.replaced.is_empty()
             && self.previous_target(member).is_some_and(|previous| **previous == *target)
@@ -220,7 +220,7 @@ impl<'a> UpdateDraft<'a> {
         let topics: SortedMap<TopicId, u32> = subscribed.partitions(metadata.values().copied());
         let members = metadata.into_iter().map(|(id, metadata)| MemberSpec {
             member: id.clone(),
-            topics: subscribed.of(metadata),
+            topics: subscribed.for_member(metadata),
             owned: self.previous_target(id).map(|target| target.to_vec()).unwrap_or_default(),
         });
         AssignmentSpec { members: members.collect(), topics }
@@ -228,8 +228,8 @@ impl<'a> UpdateDraft<'a> {
 
     fn reconcile(self, target: &[TopicPartition]) -> Decision<Arc<CurrentAssignment>> {
         let target_epoch = if self.computes_target() { self.epoch.epoch } else { self.group.target_epoch };
-        let goal = ReconcileInputs { epoch: target_epoch, target, owned: self.owned.as_deref() };
-        let current = reconcile::step(&self.before, goal, |partition| self.is_held(partition));
+        let inputs = ReconcileInputs { epoch: target_epoch, target, owned: self.owned.as_deref() };
+        let current = reconcile::step(&self.before, inputs, |partition| self.is_held(partition));
         let mut decision = self.decision;
         if current != self.before.current {
             assert!(
@@ -237,13 +237,13 @@ impl<'a> UpdateDraft<'a> {
                 "a member epoch never decreases"
             );
             decision.records.push(ConsumerRecord::Current(self.id.clone(), Some(Arc::clone(&current))));
-            decision.facts.extend(facts::reconciled(self.group, &self.id, &current));
+            decision.facts.extend(facts::member_reconciled(self.group, &self.id, &current));
             // A classic member has join and sync timers instead of a revocation timer.
             if self.metadata.classic.is_none() {
                 decision.timers.push(revocation_timer(&self.id, &current, &self.metadata));
             }
         }
-        decision.answering(current)
+        decision.with_response(current)
     }
 
     /// Returns whether any member holds the partition. A replaced member's partitions are already part of its replacement's

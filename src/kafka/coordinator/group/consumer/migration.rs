@@ -58,7 +58,7 @@ impl ConsumerGroup {
         }
         let mut group = Self::new(id.clone());
         // Build the group by applying its records, so that a coordinator that replays the log arrives at the same state.
-        let mut records = records_of(classic);
+        let mut records = upgrade_records(classic);
         records.iter().for_each(|record| group.apply(record));
         group.set_metadata_hash(&mut records, environment);
         let joined = group.heartbeat(request, environment)?;
@@ -87,21 +87,21 @@ impl ConsumerGroup {
     /// Returns tombstones for all of the group's records.
     #[must_use]
     pub fn tombstones(&self) -> Vec<ConsumerRecord> {
-        let currents = self.members.keys().map(|member| ConsumerRecord::Current(member.clone(), None));
+        let current_assignments = self.members.keys().map(|member| ConsumerRecord::Current(member.clone(), None));
         let targets = self.targets.keys().map(|member| ConsumerRecord::Target(member.clone(), None));
         let members = self.members.keys().map(|member| ConsumerRecord::Member(member.clone(), None));
         // Write the epoch tombstones last, because during log replay Kafka rejects the tombstone of a group that still has members
         // or target assignments.
         let rest = [ConsumerRecord::TargetEpoch(None), ConsumerRecord::Group(None)];
-        currents.chain(targets).chain(members).chain(rest).collect()
+        current_assignments.chain(targets).chain(members).chain(rest).collect()
     }
 }
 
-fn records_of(classic: &ClassicHandover) -> Vec<ConsumerRecord> {
+fn upgrade_records(classic: &ClassicHandover) -> Vec<ConsumerRecord> {
     let epoch = classic.generation;
     let mut records = Vec::new();
     for member in &classic.members {
-        records.push(ConsumerRecord::Member(member.member.clone(), Some(Arc::new(metadata_of(member)))));
+        records.push(ConsumerRecord::Member(member.member.clone(), Some(Arc::new(member_metadata(member)))));
     }
     records.push(ConsumerRecord::Group(Some(GroupEpoch { epoch, metadata_hash: 0 })));
     for member in &classic.members {
@@ -116,7 +116,7 @@ fn records_of(classic: &ClassicHandover) -> Vec<ConsumerRecord> {
             assigned: sorted(&member.assignment),
             ..CurrentAssignment::default()
         }
-        .dated(&CurrentAssignment::default());
+        .with_assignment_epochs(&CurrentAssignment::default());
         records.push(ConsumerRecord::Current(member.member.clone(), Some(Arc::new(current))));
     }
     records
@@ -128,7 +128,7 @@ fn sorted(partitions: &[TopicPartition]) -> Vec<TopicPartition> {
     partitions
 }
 
-fn metadata_of(member: &HandoverMember) -> MemberMetadata {
+fn member_metadata(member: &HandoverMember) -> MemberMetadata {
     let subscription = member.protocols.first().map(|(_, subscription)| subscription.clone()).unwrap_or_default();
     let mut topics = subscription.topics;
     topics.stable_sort();
@@ -146,7 +146,7 @@ fn metadata_of(member: &HandoverMember) -> MemberMetadata {
 }
 
 /// Adds a downgrade to the `Decision` if applying its records would leave only classic members in the group.
-pub(super) fn downgrade_if_only_classic_are_left<A>(
+pub(super) fn maybe_downgrade<A>(
     group: &ConsumerGroup,
     decision: &mut Decision<A>,
     cause: DowngradeCause,

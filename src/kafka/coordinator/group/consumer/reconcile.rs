@@ -37,27 +37,31 @@ pub(super) struct ReconcileInputs<'a> {
 
 /// Returns the member's assignment after one reconciliation step. The assignment is unchanged if the member must wait. `is_held`
 /// reports whether any member holds a given partition.
-pub(super) fn step(member: &Member, goal: ReconcileInputs<'_>, is_held: impl Fn(TopicPartition) -> bool) -> Arc<CurrentAssignment> {
+pub(super) fn step(
+    member: &Member,
+    inputs: ReconcileInputs<'_>,
+    is_held: impl Fn(TopicPartition) -> bool,
+) -> Arc<CurrentAssignment> {
     let current = &member.current;
-    let waits = match current.state {
-        MemberState::Stable => current.epoch == goal.epoch,
+    let must_wait = match current.state {
+        MemberState::Stable => current.epoch == inputs.epoch,
         // The member keeps its epoch and receives no new partitions until it has completed its revocations.
-        MemberState::Unrevoked => goal.still_owns(&current.revoking),
+        MemberState::Unrevoked => inputs.still_owns(&current.revoking),
         // Check on every heartbeat whether the other members have released the partitions that this member is waiting for.
         MemberState::Unreleased => false,
     };
-    if waits {
+    if must_wait {
         return Arc::clone(current);
     }
-    let next = next(current, goal, is_held);
+    let next = next(current, inputs, is_held);
     if next == **current { Arc::clone(current) } else { Arc::new(next) }
 }
 
 // ANCHOR: reconcile
-fn next(current: &CurrentAssignment, goal: ReconcileInputs<'_>, is_held: impl Fn(TopicPartition) -> bool) -> CurrentAssignment {
+fn next(current: &CurrentAssignment, inputs: ReconcileInputs<'_>, is_held: impl Fn(TopicPartition) -> bool) -> CurrentAssignment {
     let (mut assigned, revoking): (Vec<_>, Vec<_>) =
-        current.assigned.iter().copied().partition(|partition| goal.target.binary_search(partition).is_ok());
-    if goal.still_owns(&revoking) {
+        current.assigned.iter().copied().partition(|partition| inputs.target.binary_search(partition).is_ok());
+    if inputs.still_owns(&revoking) {
         // Keep the old epoch, because advancing it would imply that the member has completed its revocations.
         return CurrentAssignment {
             epoch: current.epoch,
@@ -67,17 +71,17 @@ fn next(current: &CurrentAssignment, goal: ReconcileInputs<'_>, is_held: impl Fn
             revoking,
             since: Vec::new(),
         }
-        .dated(current);
+        .with_assignment_epochs(current);
     }
     // A partition that this heartbeat reports as revoked remains unavailable until the coordinator has stored the revocation.
-    let (free, unreleased): (Vec<_>, Vec<_>) = (goal.target.iter().copied())
+    let (free, unreleased): (Vec<_>, Vec<_>) = (inputs.target.iter().copied())
         .filter(|partition| assigned.binary_search(partition).is_err())
         .partition(|partition| !is_held(*partition));
     assigned.extend(free);
     assigned.stable_sort();
     let state = if unreleased.is_empty() { MemberState::Stable } else { MemberState::Unreleased };
-    CurrentAssignment { epoch: goal.epoch, previous_epoch: current.epoch, state, assigned, ..CurrentAssignment::default() }
-        .dated(current)
+    CurrentAssignment { epoch: inputs.epoch, previous_epoch: current.epoch, state, assigned, ..CurrentAssignment::default() }
+        .with_assignment_epochs(current)
 }
 // ANCHOR_END: reconcile
 

@@ -48,7 +48,7 @@ pub struct Decision<A> {
     /// The response to send once the records are committed.
     pub answer: A,
     /// The metadata version against which the subscribed topics were resolved. The caller must pass this version to
-    /// [`super::ConsumerGroup::note_metadata_seen`].
+    /// [`super::ConsumerGroup::set_metadata_version`].
     pub metadata_seen: Option<u64>,
     /// The classic group that replaces this group if only classic members remain. The caller must write the classic group in the
     /// same batch as `records`.
@@ -80,8 +80,8 @@ pub enum TimerUpdate {
 impl<A> Decision<A> {
     /// Creates a `Decision` that contains only a response and changes nothing.
     #[must_use]
-    pub fn only(answer: A) -> Self {
-        Self { records: Vec::new(), facts: Vec::new(), timers: Vec::new(), answer, metadata_seen: None, downgrade: None }
+    pub fn from_response(response: A) -> Self {
+        Self { records: Vec::new(), facts: Vec::new(), timers: Vec::new(), answer: response, metadata_seen: None, downgrade: None }
     }
 
     /// Returns whether this `Decision` contains a new target assignment.
@@ -92,9 +92,9 @@ impl<A> Decision<A> {
 
     /// Replaces the response in this `Decision` while keeping its group changes.
     #[must_use]
-    pub fn answering<B>(self, answer: B) -> Decision<B> {
+    pub fn with_response<B>(self, response: B) -> Decision<B> {
         let Self { records, facts, timers, answer: _, metadata_seen, downgrade } = self;
-        Decision { records, facts, timers, answer, metadata_seen, downgrade }
+        Decision { records, facts, timers, answer: response, metadata_seen, downgrade }
     }
 }
 
@@ -102,7 +102,7 @@ impl<A: Into<Response>> Decision<A> {
     /// Splits this `Decision` into its group changes and its response, so that the caller can apply the changes first.
     #[must_use]
     pub fn split(self) -> (Decision<()>, Response) {
-        let Self { records, facts, timers, answer, metadata_seen, downgrade } = self;
-        (Decision { records, facts, timers, answer: (), metadata_seen, downgrade }, answer.into())
+        let Self { records, facts, timers, answer: response, metadata_seen, downgrade } = self;
+        (Decision { records, facts, timers, answer: (), metadata_seen, downgrade }, response.into())
     }
 }

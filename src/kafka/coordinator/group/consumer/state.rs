@@ -1,6 +1,6 @@
 //! The state of a consumer-protocol group (KIP-848), which consists of its members, its epochs and its target assignment.
 //!
-//! Invariant: `apply` depends only on the record, so replaying the log rebuilds the same group. The fields `metadata_seen`,
+//! Invariant: `apply` depends only on the record, so replaying the log rebuilds the same group. The fields `metadata_version`,
 //! `assigned_at` and `reported` are not persisted, because they are used only to skip redundant work or to repeat an assignment in
 //! a response.
 //!
@@ -28,11 +28,11 @@ pub struct ConsumerGroup {
     pub(super) static_members: SortedMap<InstanceId, MemberId>,
     pub(super) targets: SortedMap<MemberId, Arc<Vec<TopicPartition>>>,
     /// Maps each partition to the member that owns it or has not revoked it yet.
-    held: SortedMap<TopicPartition, MemberId>,
+    partition_owners: SortedMap<TopicPartition, MemberId>,
     /// The compiled regular expressions of the members' pattern subscriptions.
     pub(super) patterns: SortedMap<String, Pattern>,
     /// The metadata version that was last used to resolve the subscribed topics.
-    pub(super) metadata_seen: Option<u64>,
+    pub(super) metadata_version: Option<u64>,
     /// The time at which this coordinator last computed a target assignment.
     assigned_at: Option<Instant>,
     /// The partitions that each member most recently reported to this coordinator, in sorted order.
@@ -50,9 +50,9 @@ impl ConsumerGroup {
             members: SortedMap::new(),
             static_members: SortedMap::new(),
             targets: SortedMap::new(),
-            held: SortedMap::new(),
+            partition_owners: SortedMap::new(),
             patterns: SortedMap::new(),
-            metadata_seen: None,
+            metadata_version: None,
             assigned_at: None,
             reported: SortedMap::new(),
         }
@@ -63,7 +63,7 @@ impl ConsumerGroup {
         match record {
             ConsumerRecord::Group(epoch) => self.epoch = epoch.unwrap_or_default(),
             ConsumerRecord::Member(member, Some(metadata)) => self.apply_metadata(member, metadata),
-            ConsumerRecord::Member(member, None) => self.apply_departure(member),
+            ConsumerRecord::Member(member, None) => self.apply_member_removal(member),
             ConsumerRecord::TargetEpoch(epoch) => self.target_epoch = epoch.unwrap_or_default(),
             ConsumerRecord::Target(member, Some(target)) => {
                 self.targets.insert(member.clone(), Arc::clone(target));
@@ -84,7 +84,7 @@ impl ConsumerGroup {
         self.change_pattern(before.pattern.as_ref(), metadata.pattern.as_ref());
     }
 
-    fn apply_departure(&mut self, id: &MemberId) {
+    fn apply_member_removal(&mut self, id: &MemberId) {
         // Release the departing member's partitions, so that waiting members can receive them.
         self.apply_current(id, &Arc::default());
         self.reported.remove(id);
@@ -101,23 +101,23 @@ impl ConsumerGroup {
         let Some(member) = self.members.get_mut(id) else { return };
         let before = std::mem::replace(&mut member.current, Arc::clone(current));
         for partition in before.held() {
-            if self.held.get(&partition) == Some(id) {
-                self.held.remove(&partition);
+            if self.partition_owners.get(&partition) == Some(id) {
+                self.partition_owners.remove(&partition);
             }
         }
         for partition in current.held() {
-            self.held.insert(partition, id.clone());
+            self.partition_owners.insert(partition, id.clone());
         }
     }
 
     /// Compiles a pattern when the first member subscribes to it, and drops the pattern when no member uses it anymore.
-    fn change_pattern(&mut self, before: Option<&String>, now: Option<&String>) {
-        if before == now {
+    fn change_pattern(&mut self, before: Option<&String>, after: Option<&String>) {
+        if before == after {
             return;
         }
         // Stored patterns are always valid, because the coordinator rejects a heartbeat with an invalid pattern.
-        if let Some(text) = now
-            && let Ok(pattern) = Pattern::read(text)
+        if let Some(text) = after
+            && let Ok(pattern) = Pattern::compile(text)
         {
             self.patterns.insert(text.clone(), pattern);
         }
@@ -130,15 +130,15 @@ impl ConsumerGroup {
 
     /// Stores the metadata version that was used to resolve the subscribed topics. The topics are not resolved again until the
     /// metadata changes.
-    pub fn note_metadata_seen(&mut self, version: u64) {
-        self.metadata_seen = Some(version);
+    pub fn set_metadata_version(&mut self, version: u64) {
+        self.metadata_version = Some(version);
     }
 
     /// Stores the time at which a target assignment was computed.
     ///
     /// Kafka differs: Kafka's coordinator persists the time of the last assignment, so the assignment interval survives a
     /// coordinator failover. In the simulator, a failover resets the interval.
-    pub fn note_assigned(&mut self, at: Instant) {
+    pub fn set_assigned_at(&mut self, at: Instant) {
         self.assigned_at = Some(at);
     }
 
@@ -151,7 +151,7 @@ impl ConsumerGroup {
 
     /// Stores the list of owned partitions that a member has reported. The report is not persisted, because members send a full
     /// report to a new coordinator.
-    pub fn note_reported(&mut self, member: &MemberId, owned: &[TopicPartition]) {
+    pub fn set_reported_partitions(&mut self, member: &MemberId, owned: &[TopicPartition]) {
         if self.members.contains_key(member) {
             let mut owned = owned.to_vec();
             owned.stable_sort();
@@ -203,7 +203,7 @@ impl ConsumerGroup {
     /// Returns the member that owns the partition or has not revoked it yet.
     #[must_use]
     pub fn holder(&self, partition: TopicPartition) -> Option<&MemberId> {
-        self.held.get(&partition)
+        self.partition_owners.get(&partition)
     }
 
     /// Returns whether any member subscribes to the topic by name or pattern, in which case the topic's offsets do not expire.
@@ -223,7 +223,7 @@ impl PartialEq for ConsumerGroup {
             && self.members == other.members
             && self.static_members == other.static_members
             && self.targets == other.targets
-            && self.held == other.held
+            && self.partition_owners == other.partition_owners
             && self.patterns.keys().eq(other.patterns.keys())
     }
 }

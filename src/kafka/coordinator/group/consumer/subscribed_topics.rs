@@ -37,10 +37,10 @@ impl<'a> SubscribedTopics<'a> {
     }
 
     /// Returns the existing topics that a member subscribes to, sorted and without duplicates.
-    pub(super) fn of(&self, metadata: &MemberMetadata) -> Vec<TopicId> {
-        let named = metadata.topics.iter().filter_map(|name| self.topics.topic(name)).map(|(topic, _)| topic);
+    pub(super) fn for_member(&self, metadata: &MemberMetadata) -> Vec<TopicId> {
+        let by_name = metadata.topics.iter().filter_map(|name| self.topics.topic(name)).map(|(topic, _)| topic);
         let matching = metadata.pattern.as_deref().and_then(|pattern| self.by_pattern.get(pattern));
-        let subscribed: SortedSet<TopicId> = named.chain(matching.into_iter().flatten().copied()).collect();
+        let subscribed: SortedSet<TopicId> = by_name.chain(matching.into_iter().flatten().copied()).collect();
         subscribed.into_iter().collect()
     }
 

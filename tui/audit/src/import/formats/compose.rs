@@ -7,12 +7,12 @@ use tribunal::config::Release;
 use tribunal_console::problem::Problem;
 
 use super::yaml::Node;
-use crate::import::inventory::{Entry, Inventory, Place, ServerFile, TopicFile, last};
+use crate::import::inventory::{Entry, Inventory, Location, ServerFile, TopicFile, last_entry};
 use crate::import::notes::Notes;
 use crate::import::variables::{Syntax, Variables};
 
 /// The keys that only a server has. Containers for tools and user interfaces also have variables that start with `KAFKA_`.
-const OF_SERVERS: [&str; 6] =
+const SERVER_ONLY_KEYS: [&str; 6] =
     ["node.id", "broker.id", "process.roles", "listeners", "advertised.listeners", "advertised.host.name"];
 
 /// The images that run a broker, by the last part of their names.
@@ -20,7 +20,7 @@ const IMAGES: [&str; 7] =
     ["kafka", "kafka-native", "cp-kafka", "cp-server", "cp-enterprise-kafka", "confluent-local", "kafka-docker"];
 
 /// The settings of the `server.properties` that Apache Kafka ships. Some images start from that file.
-const SHIPPED: [&str; 3] =
+const STOCK_SETTINGS: [&str; 3] =
     ["offsets.topic.replication.factor", "transaction.state.log.replication.factor", "transaction.state.log.min.isr"];
 
 pub(super) fn is_compose(document: &Node) -> bool {
@@ -35,21 +35,21 @@ pub(super) fn is_compose(document: &Node) -> bool {
 pub(super) fn read(
     documents: &[Node],
     path: &Path,
-    file: &Place,
-    given: &Variables,
+    file: &Location,
+    user_variables: &Variables,
     inventory: &mut Inventory,
 ) -> Result<&'static str, Problem> {
     let directory = path.parent().unwrap_or(Path::new(""));
     let variables = if directory.join(".env").is_file() {
-        inventory.notes.used(file, "the variables in .env");
-        given.or(env_file(&directory.join(".env"))?.into_iter().map(|entry| (entry.key, entry.value)))
+        inventory.notes.add_used(file, "the variables in .env");
+        user_variables.with_fallbacks(env_file(&directory.join(".env"))?.into_iter().map(|entry| (entry.key, entry.value)))
     } else {
-        given.clone()
+        user_variables.clone()
     };
     let known_servers = inventory.servers.len();
     for (name, service) in documents.iter().filter_map(|document| document.get("services")).flat_map(Node::entries) {
-        let place = file.at(service.line);
-        let expand = |text: &str| variables.entry("", text, place.clone(), Syntax::Compose).value;
+        let location = file.at(service.line);
+        let expand = |text: &str| variables.entry("", text, location.clone(), Syntax::Compose).value;
         let image = expand(service.text_at("image").unwrap_or_default()).to_lowercase();
         let (repository, tag) = image
             .split('@')
@@ -67,32 +67,31 @@ pub(super) fn read(
                 .join("\n")
                 .split("kafka-topics")
                 .skip(1)
-                .filter_map(|call| created_topic(&expand(call), &place, &mut inventory.notes)),
+                .filter_map(|call| parse_create_command(&expand(call), &location, &mut inventory.notes)),
         );
-        let environment = environment(service, directory, has_broker_image, &place, &variables)?;
+        let environment = environment(service, directory, has_broker_image, &location, &variables)?;
         let mut config = settings(&environment, repository.contains("confluent"));
-        let is_configured = OF_SERVERS.iter().any(|key| last(&config, key).is_some())
+        let is_configured = SERVER_ONLY_KEYS.iter().any(|key| last_entry(&config, key).is_some())
             && !repository.contains("rest")
             && !repository.contains("schema");
         if has_broker_image && service.get("extends").is_some()
             || !has_broker_image && is_configured && service.get("extends").is_some()
         {
-            return Err(
-                place.error(format!("the service `{name}` uses `extends`"), "import the output of `docker compose config` instead")
-            );
+            return Err(location
+                .error(format!("the service `{name}` uses `extends`"), "import the output of `docker compose config` instead"));
         }
         if !(is_configured || has_broker_image && command.is_empty()) {
-            inventory.notes.ignored(&place, format!("the service `{name}`"));
+            inventory.notes.add_ignored(&location, format!("the service `{name}`"));
             continue;
         }
-        inventory.notes.used(&place, &format!("the service `{name}`"));
+        inventory.notes.add_used(&location, &format!("the service `{name}`"));
         environment
             .iter()
             .filter(|entry| !entry.key.starts_with("KAFKA_"))
-            .for_each(|entry| inventory.notes.unrelated(&entry.place));
-        config.extend(overrides(&expand(&command), &place));
-        if let Some(listed) = last(&config, "create.topics") {
-            inventory.topics.extend(listed.value.split(',').filter_map(|topic| listed_topic(topic, &listed.place)));
+            .for_each(|entry| inventory.notes.add_unrelated(&entry.location));
+        config.extend(overrides(&expand(&command), &location));
+        if let Some(listed) = last_entry(&config, "create.topics") {
+            inventory.topics.extend(listed.value.split(',').filter_map(|topic| parse_topic_spec(topic, &listed.location)));
         }
         let volumes = service
             .get("volumes")
@@ -102,16 +101,16 @@ pub(super) fn read(
         if volumes.into_iter().any(|volume| volume.contains("server.properties") || volume.contains("/mnt/shared/config")) {
             inventory
                 .notes
-                .assume(format!("{place}: the configuration file that `{name}` mounts is not read. Import that file as well."));
+                .assume(format!("{location}: the configuration file that `{name}` mounts is not read. Import that file as well."));
         }
-        add_image_defaults(&mut config, repository, &place, &mut inventory.notes);
-        let release = release(repository, tag, &place, &mut inventory.notes);
-        let copies = service
+        add_image_defaults(&mut config, repository, &location, &mut inventory.notes);
+        let release = release(repository, tag, &location, &mut inventory.notes);
+        let instances = service
             .text_at("deploy/replicas")
             .or(service.text_at("scale"))
             .and_then(|count| expand(count).parse().ok())
             .unwrap_or(1_usize);
-        inventory.servers.extend(std::iter::repeat_n(ServerFile { config, release, is_in_full_list: true }, copies.min(64)));
+        inventory.servers.extend(std::iter::repeat_n(ServerFile { config, release, is_in_full_list: true }, instances.min(64)));
     }
     if inventory.servers.len() == known_servers {
         let help = "a broker is recognized by its image, such as apache/kafka, or by a variable such as KAFKA_NODE_ID";
@@ -122,7 +121,7 @@ pub(super) fn read(
 
 /// Reads a file of `NAME=VALUE` lines.
 fn env_file(path: &Path) -> Result<Vec<Entry>, Problem> {
-    let file = Place { file: path.display().to_string().into(), line: 1 };
+    let file = Location { file: path.display().to_string().into(), line: 1 };
     let is_empty = std::fs::metadata(path).is_ok_and(|metadata| metadata.len() < 3);
     let text = if is_empty { String::new() } else { super::load(path)? };
     let entry = |(number, line): (usize, &str)| {
@@ -137,7 +136,7 @@ fn environment(
     service: &Node,
     directory: &Path,
     is_broker: bool,
-    place: &Place,
+    location: &Location,
     variables: &Variables,
 ) -> Result<Vec<Entry>, Problem> {
     let mut entries = Vec::new();
@@ -146,10 +145,10 @@ fn environment(
         let path = directory.join(name);
         if path.is_file() {
             // The notes list the file's settings under the Compose file, which is the file that the user named.
-            entries.extend(env_file(&path)?.into_iter().map(|entry| Entry { place: place.at(node.line), ..entry }));
+            entries.extend(env_file(&path)?.into_iter().map(|entry| Entry { location: location.at(node.line), ..entry }));
         } else if is_broker && node.text_at("required") != Some("false") {
             let help = "put the file next to the Compose file, or import the output of `docker compose config`";
-            return Err(place.at(node.line).error(format!("the broker's `env_file` {name} does not exist"), help));
+            return Err(location.at(node.line).error(format!("the broker's `env_file` {name} does not exist"), help));
         }
     }
     let Some(environment) = service.get("environment") else { return Ok(entries) };
@@ -161,7 +160,7 @@ fn environment(
     for (key, value, line) in mapped.chain(listed) {
         // A variable without a value comes from the shell that runs Compose.
         let value = value.unwrap_or_else(|| format!("${{{key}}}"));
-        entries.push(variables.entry(key.trim(), value.trim().trim_matches(['"', '\'']), place.at(line), Syntax::Compose));
+        entries.push(variables.entry(key.trim(), value.trim().trim_matches(['"', '\'']), location.at(line), Syntax::Compose));
     }
     Ok(entries)
 }
@@ -169,38 +168,39 @@ fn environment(
 /// Converts variables such as `KAFKA_MIN_INSYNC_REPLICAS` and Bitnami's `KAFKA_CFG_MIN_INSYNC_REPLICAS` to configuration keys.
 fn settings(environment: &[Entry], is_confluent: bool) -> Vec<Entry> {
     let key = |name: &str| name.to_lowercase().replace("___", "-").replace("__", "\0").replace('_', ".").replace('\0', "_");
-    let with_prefix =
-        |prefix: &'static str| environment.iter().filter_map(move |entry| Some(entry.named(&key(entry.key.strip_prefix(prefix)?))));
+    let with_prefix = |prefix: &'static str| {
+        environment.iter().filter_map(move |entry| Some(entry.with_key(&key(entry.key.strip_prefix(prefix)?))))
+    };
     // Confluent's images would turn Bitnami's prefix into keys that start with `cfg.`, which Kafka ignores.
     let plain = with_prefix("KAFKA_").filter(|entry| is_confluent || !entry.key.starts_with("cfg."));
     plain.chain(with_prefix("KAFKA_CFG_").filter(|_| !is_confluent)).collect()
 }
 
 /// Returns the `--override KEY=VALUE` arguments of `kafka-server-start.sh`.
-fn overrides(command: &str, place: &Place) -> Vec<Entry> {
+fn overrides(command: &str, location: &Location) -> Vec<Entry> {
     let pairs = command.split("--override").skip(1).filter_map(|rest| rest.split_whitespace().next()?.split_once('='));
-    pairs.map(|(key, value)| Entry::new(key.trim_matches(['"', '\'']), value.trim_matches(['"', '\'']), place.clone())).collect()
+    pairs.map(|(key, value)| Entry::new(key.trim_matches(['"', '\'']), value.trim_matches(['"', '\'']), location.clone())).collect()
 }
 
-fn add_image_defaults(config: &mut Vec<Entry>, repository: &str, place: &Place, notes: &mut Notes) {
+fn add_image_defaults(config: &mut Vec<Entry>, repository: &str, location: &Location, notes: &mut Notes) {
     // Apache's image uses its shipped configuration only if no variable sets anything.
-    let is_unconfigured = OF_SERVERS.iter().all(|key| last(config, key).is_none());
+    let is_unconfigured = SERVER_ONLY_KEYS.iter().all(|key| last_entry(config, key).is_none());
     let mut defaults: Vec<(&str, &str)> = Vec::new();
     if is_unconfigured || repository.contains("bitnami") || repository.contains("wurstmeister") {
-        defaults.extend(SHIPPED.map(|key| (key, "1")));
+        defaults.extend(STOCK_SETTINGS.map(|key| (key, "1")));
     }
-    if is_unconfigured && last(config, "zookeeper.connect").is_none() {
+    if is_unconfigured && last_entry(config, "zookeeper.connect").is_none() {
         defaults.extend([("node.id", "1"), ("process.roles", "broker,controller")]);
     }
-    defaults.retain(|(key, _)| last(config, key).is_none());
+    defaults.retain(|(key, _)| last_entry(config, key).is_none());
     if !defaults.is_empty() {
         let listed: Vec<String> = defaults.iter().map(|(key, value)| format!("{key}={value}")).collect();
-        notes.assume(format!("{}: the broker's image sets {}.", place.file, listed.join(", ")));
+        notes.assume(format!("{}: the broker's image sets {}.", location.file, listed.join(", ")));
     }
-    config.extend(defaults.into_iter().map(|(key, value)| Entry::new(key, value, place.clone())));
+    config.extend(defaults.into_iter().map(|(key, value)| Entry::new(key, value, location.clone())));
 }
 
-fn release(repository: &str, tag: &str, place: &Place, notes: &mut Notes) -> Option<Release> {
+fn release(repository: &str, tag: &str, location: &Location, notes: &mut Notes) -> Option<Release> {
     let mut numbers = tag.split(['.', '-']).map(str::parse::<u8>);
     let version = match repository {
         // Confluent Platform 7.0 contains Kafka 3.0, and 6.0 to 6.2 contain Kafka 2.6 to 2.8.
@@ -216,48 +216,46 @@ fn release(repository: &str, tag: &str, place: &Place, notes: &mut Notes) -> Opt
         _ if repository.contains("apache") || repository.contains("bitnami") => tag.to_owned(),
         _ => return None,
     };
-    super::release_of(&version, place, notes)
+    super::closest_release(&version, location, notes)
 }
 
 /// Reads the arguments of a `kafka-topics --create` command.
-fn created_topic(call: &str, place: &Place, notes: &mut Notes) -> Option<TopicFile> {
+fn parse_create_command(call: &str, location: &Location, notes: &mut Notes) -> Option<TopicFile> {
     let call = call.replace("\\\n", " ");
     let call = call.split(['\n', ';', '&', '|']).next()?;
-    let words: Vec<&str> = call
+    let args: Vec<&str> = call
         .split_whitespace()
-        .flat_map(|word| {
-            word.strip_prefix("--").and(word.split_once('=')).map_or(vec![word], |(option, value)| vec![option, value])
-        })
-        .map(|word| word.trim_matches(['"', '\'']))
+        .flat_map(|arg| arg.strip_prefix("--").and(arg.split_once('=')).map_or(vec![arg], |(option, value)| vec![option, value]))
+        .map(|arg| arg.trim_matches(['"', '\'']))
         .collect();
     let values = |option: &'static str| {
-        words.windows(2).filter_map(move |pair| if let [name, value] = pair { (*name == option).then_some(*value) } else { None })
+        args.windows(2).filter_map(move |pair| if let [name, value] = pair { (*name == option).then_some(*value) } else { None })
     };
-    let name = values("--topic").next().filter(|_| words.contains(&"--create"))?;
-    if call.split_whitespace().skip_while(|word| *word != "--topic").nth(1).unwrap_or(name).contains('$')
+    let name = values("--topic").next().filter(|_| args.contains(&"--create"))?;
+    if call.split_whitespace().skip_while(|arg| *arg != "--topic").nth(1).unwrap_or(name).contains('$')
         || ["--partitions", "--replication-factor", "--config"].into_iter().flat_map(values).any(|value| value.contains('$'))
     {
-        notes.assume(format!("{place}: a topic that a script creates from shell variables is left out."));
+        notes.assume(format!("{location}: a topic that a script creates from shell variables is left out."));
         return None;
     }
-    let entry = |option: &'static str| values(option).next().map(|value| Entry::new(option, value, place.clone()));
+    let entry = |option: &'static str| values(option).next().map(|value| Entry::new(option, value, location.clone()));
     let config = values("--config")
         .filter_map(|pair| pair.split_once('='))
-        .map(|(key, value)| Entry::new(key, value, place.clone()))
+        .map(|(key, value)| Entry::new(key, value, location.clone()))
         .collect();
     Some(TopicFile {
         partitions: entry("--partitions"),
         replication_factor: entry("--replication-factor"),
         config,
-        ..TopicFile::new(name, place.clone())
+        ..TopicFile::new(name, location.clone())
     })
 }
 
 /// Reads an item of `KAFKA_CREATE_TOPICS`, such as `orders:3:2:compact`.
-fn listed_topic(item: &str, place: &Place) -> Option<TopicFile> {
+fn parse_topic_spec(item: &str, location: &Location) -> Option<TopicFile> {
     let mut parts = item.trim().split(':');
-    let topic = TopicFile::new(parts.next().filter(|name| !name.is_empty())?, place.clone());
-    let mut entry = |key: &str| parts.next().map(|value| Entry::new(key, value, place.clone()));
+    let topic = TopicFile::new(parts.next().filter(|name| !name.is_empty())?, location.clone());
+    let mut entry = |key: &str| parts.next().map(|value| Entry::new(key, value, location.clone()));
     Some(TopicFile {
         partitions: entry("partitions"),
         replication_factor: entry("replicas"),

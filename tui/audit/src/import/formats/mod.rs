@@ -13,7 +13,7 @@ use std::path::{Path, PathBuf};
 use tribunal::config::Release;
 use tribunal_console::problem::Problem;
 
-use super::inventory::{Inventory, Place};
+use super::inventory::{Inventory, Location};
 use super::notes::Notes;
 use super::variables::Variables;
 
@@ -31,7 +31,7 @@ pub fn is_scenario(path: &Path) -> bool {
 }
 
 fn has_extension(path: &Path, extensions: &[&str]) -> bool {
-    path.extension().is_some_and(|own| extensions.iter().any(|extension| own.eq_ignore_ascii_case(extension)))
+    path.extension().is_some_and(|actual| extensions.iter().any(|extension| actual.eq_ignore_ascii_case(extension)))
 }
 
 pub(super) fn read_all(files: &[PathBuf], variables: &Variables) -> Result<Inventory, Problem> {
@@ -40,7 +40,7 @@ pub(super) fn read_all(files: &[PathBuf], variables: &Variables) -> Result<Inven
     let mut resources = Vec::new();
     let mut seen = std::collections::BTreeSet::new();
     for path in files.iter().filter(|path| seen.insert(std::fs::canonicalize(path).unwrap_or_else(|_| PathBuf::clone(path)))) {
-        let file = Place { file: path.display().to_string().into(), line: 1 };
+        let file = Location { file: path.display().to_string().into(), line: 1 };
         if is_scenario(path) {
             let help = "pass a scenario alone to `tribunal audit` or `tribunal run`";
             return Err(Problem::with_help(format!("{} is a scenario, not a configuration file of Kafka", file.file), help));
@@ -73,15 +73,15 @@ pub(super) fn read_all(files: &[PathBuf], variables: &Variables) -> Result<Inven
     Ok(inventory)
 }
 
-fn unknown_kind(file: &Place, why: &str) -> Problem {
-    Problem::with_help(format!("{}: the kind of this file is unknown: {why}", file.file), KINDS)
+fn unknown_kind(file: &Location, reason: &str) -> Problem {
+    Problem::with_help(format!("{}: the kind of this file is unknown: {reason}", file.file), KINDS)
 }
 
 /// Reads a text file and converts its line endings. A file that is not UTF-8 or UTF-16 is read as ISO 8859-1, as Java does.
 fn load(path: &Path) -> Result<String, Problem> {
-    let wrong = |why: &str, help: &str| Problem::with_help(format!("{}: {why}", path.display()), help);
+    let load_error = |reason: &str, help: &str| Problem::with_help(format!("{}: {reason}", path.display()), help);
     if path.is_dir() {
-        return Err(wrong("this path is a directory", "pass the files in the directory"));
+        return Err(load_error("this path is a directory", "pass the files in the directory"));
     }
     let mut bytes = Vec::new();
     let opened = match tribunal_console::source::built_in(path) {
@@ -90,12 +90,12 @@ fn load(path: &Path) -> Result<String, Problem> {
     };
     let read = opened.and_then(tribunal::encoding::decode).and_then(|file| file.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes));
     match read {
-        Err(error) if error.kind() == ErrorKind::NotFound => return Err(wrong("no such file", "check the path")),
+        Err(error) if error.kind() == ErrorKind::NotFound => return Err(load_error("no such file", "check the path")),
         Err(error) => return Err(Problem::new(format!("cannot read {}: {error}", path.display()))),
         Ok(_) if bytes.len() as u64 > FILE_BYTES_MAX => {
-            return Err(wrong("the file is larger than 16 MiB", "split the file, or describe fewer topics"));
+            return Err(load_error("the file is larger than 16 MiB", "split the file, or describe fewer topics"));
         }
-        Ok(_) if bytes.contains(&0) => return Err(wrong("this is not a text file", KINDS)),
+        Ok(_) if bytes.contains(&0) => return Err(load_error("this is not a text file", KINDS)),
         Ok(_) => {}
     }
     let text = String::from_utf8(bytes).unwrap_or_else(|error| error.as_bytes().iter().copied().map(char::from).collect());
@@ -103,17 +103,20 @@ fn load(path: &Path) -> Result<String, Problem> {
     let text = text.replace("\r\n", "\n").replace('\r', "\n").replace('\u{a0}', " ").replace(['\u{1a}', '\u{feff}'], "");
     // Output that was saved from a terminal can contain color codes. An unfinished code must not hide the following lines.
     let text: String = text.split_inclusive('\n').flat_map(anstream::adapter::strip_str).collect();
-    if text.trim().is_empty() { Err(wrong("the file is empty", KINDS)) } else { Ok(text) }
+    if text.trim().is_empty() { Err(load_error("the file is empty", KINDS)) } else { Ok(text) }
 }
 
 /// Returns the simulated release that is closest to a Kafka version such as `3.7.1`.
-fn release_of(version: &str, place: &Place, notes: &mut Notes) -> Option<Release> {
+fn closest_release(version: &str, location: &Location, notes: &mut Notes) -> Option<Release> {
     let mut numbers = version.trim_start_matches('v').split(['.', '-']).map(str::parse::<u8>);
     let (major, minor) = (numbers.next()?.ok()?, numbers.next()?.ok()?);
-    let wanted = Release { major, minor };
-    let release = Release::ALL.iter().rfind(|release| **release <= wanted).or(Release::ALL.first()).copied()?;
-    if release != wanted {
-        notes.assume(format!("{}: Kafka {wanted} behaves like {release}, which is the closest simulated release.", place.file));
+    let requested = Release { major, minor };
+    let release = Release::ALL.iter().rfind(|release| **release <= requested).or(Release::ALL.first()).copied()?;
+    if release != requested {
+        notes.assume(format!(
+            "{}: Kafka {requested} behaves like {release}, which is the closest simulated release.",
+            location.file
+        ));
     }
     Some(release)
 }

@@ -4,14 +4,14 @@ use java_properties::{LineContent, PropertiesIter};
 use tribunal::config::Owner;
 use tribunal_console::problem::Problem;
 
-use crate::import::inventory::{ClientFile, Entry, Inventory, Place, ServerFile};
+use crate::import::inventory::{ClientFile, Entry, Inventory, Location, ServerFile};
 use crate::import::variables::{Syntax, Variables};
 
 /// The keys of librdkafka that have another name in the Java client.
 const ALIASES: [(&str, &str); 3] =
     [("request.required.acks", "acks"), ("message.send.max.retries", "retries"), ("message.timeout.ms", "delivery.timeout.ms")];
 
-pub(super) fn parse(text: &str, file: &Place) -> Result<Vec<Entry>, Problem> {
+pub(super) fn parse(text: &str, file: &Location) -> Result<Vec<Entry>, Problem> {
     // Java skips a comment entirely, whereas the parser would reject a comment such as `# C:\users` as an invalid escape.
     let mut is_continued = false;
     let lines = text.lines().map(|line| {
@@ -23,8 +23,8 @@ pub(super) fn parse(text: &str, file: &Place) -> Result<Vec<Entry>, Problem> {
     let mut entries = Vec::new();
     for line in PropertiesIter::new_with_encoding(uncommented.as_bytes(), encoding_rs::UTF_8) {
         let line = line.map_err(|error| {
-            let place = file.at(error.line_number().unwrap_or(1));
-            place.error("the line has an invalid \\u escape, which Java also rejects", "write a backslash as \\\\")
+            let location = file.at(error.line_number().unwrap_or(1));
+            location.error("the line has an invalid \\u escape, which Java also rejects", "write a backslash as \\\\")
         })?;
         if let LineContent::KVPair(key, value) = line.content() {
             entries.push(Entry::new(key, value, file.at(line.line_number())));
@@ -39,7 +39,7 @@ pub(super) fn documents(text: &str, entries: Vec<Entry>) -> Vec<Vec<Entry>> {
         (1..).zip(text.lines()).filter(|(_, line)| ["#---", "!---"].contains(&line.trim_end())).map(|(line, _)| line).collect();
     let mut documents = vec![Vec::new(); separators.len() + 1];
     for entry in entries {
-        let index = separators.partition_point(|line| *line < entry.place.line);
+        let index = separators.partition_point(|line| *line < entry.location.line);
         documents.get_mut(index).into_iter().for_each(|document| document.push(entry.clone()));
     }
     documents
@@ -48,36 +48,41 @@ pub(super) fn documents(text: &str, entries: Vec<Entry>) -> Vec<Vec<Entry>> {
 /// Adds the server or the clients that a file describes, and returns the kind of the file.
 pub(super) fn read(
     entries: &[Entry],
-    file: &Place,
+    file: &Location,
     variables: &Variables,
     inventory: &mut Inventory,
 ) -> Result<&'static str, Problem> {
     let expand = |entry: &Entry| {
         let key = ALIASES.iter().find(|(alias, _)| *alias == entry.key).map_or(entry.key.as_str(), |(_, key)| key);
-        variables.entry(key, &entry.value, entry.place.clone(), Syntax::Properties)
+        variables.entry(key, &entry.value, entry.location.clone(), Syntax::Properties)
     };
     let config: Vec<Entry> = entries.iter().map(expand).collect();
     let names =
         [Owner::Broker, Owner::Producer, Owner::Consumer].map(|owner| owner.names().collect::<std::collections::BTreeSet<_>>());
     let owners = |entry: &Entry| names.each_ref().map(|names| names.contains(entry.key.as_str()));
-    let count = |wanted: fn([bool; 3]) -> bool| config.iter().filter(|entry| wanted(owners(entry))).count();
-    let of_servers = count(|[broker, producer, consumer]| broker && !producer && !consumer);
-    let of_clients = count(|[broker, producer, consumer]| !broker && (producer || consumer));
+    let count = |predicate: fn([bool; 3]) -> bool| config.iter().filter(|entry| predicate(owners(entry))).count();
+    let server_keys = count(|[broker, producer, consumer]| broker && !producer && !consumer);
+    let client_keys = count(|[broker, producer, consumer]| !broker && (producer || consumer));
     let is_identified = config.iter().any(|entry| ["broker.id", "node.id", "process.roles", "log.dirs"].contains(&&*entry.key));
-    if is_identified || of_servers > of_clients {
+    if is_identified || server_keys > client_keys {
         inventory.servers.push(ServerFile { config, release: None, is_in_full_list: false });
         return Ok("server configuration");
     }
     if count(|[_, producer, consumer]| producer || consumer) == 0 {
         return Err(super::unknown_kind(file, "it contains no configuration key of Kafka"));
     }
-    let (writes, reads) =
+    let (is_producer, is_consumer) =
         (count(|[_, producer, consumer]| producer && !consumer) > 0, count(|[_, producer, consumer]| consumer && !producer) > 0);
     // A file that has only common keys, such as `bootstrap.servers`, can configure either client.
-    for (owner, applies) in [(Owner::Producer, writes || !reads), (Owner::Consumer, reads || !writes)] {
-        inventory.clients.extend(applies.then(|| ClientFile { owner, place: file.clone(), config: config.clone(), commit: None }));
+    for (owner, applies) in [(Owner::Producer, is_producer || !is_consumer), (Owner::Consumer, is_consumer || !is_producer)] {
+        inventory.clients.extend(applies.then(|| ClientFile {
+            owner,
+            location: file.clone(),
+            config: config.clone(),
+            commit: None,
+        }));
     }
-    Ok(match (writes, reads) {
+    Ok(match (is_producer, is_consumer) {
         (true, false) => "producer configuration",
         (false, true) => "consumer configuration",
         _ => "client configuration",

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use tribunal_console::problem::Problem;
 
 use super::yaml::Node;
-use crate::import::inventory::{Entry, Inventory, Place, ServerFile, TopicFile};
+use crate::import::inventory::{Entry, Inventory, Location, ServerFile, TopicFile};
 use crate::import::settings;
 use crate::import::variables::{Syntax, Variables};
 
@@ -13,32 +13,34 @@ use crate::import::variables::{Syntax, Variables};
 const ZONES: u32 = 3;
 
 /// A resource and the file that contains it.
-type Resource<'r> = (&'r Node, &'r Place);
+type Resource<'r> = (&'r Node, &'r Location);
 
 /// Returns the resources in a document. `kubectl get -o yaml` wraps them in a list.
-fn unwrapped(document: &Node) -> impl Iterator<Item = &Node> {
+fn resources_in(document: &Node) -> impl Iterator<Item = &Node> {
     document.get("items").map_or(std::slice::from_ref(document), Node::items).iter()
 }
 
 pub(super) fn is_resource(document: &Node) -> bool {
-    unwrapped(document).any(|resource| matches!(resource.text_at("kind"), Some("Kafka" | "KafkaNodePool" | "KafkaTopic")))
+    resources_in(document).any(|resource| matches!(resource.text_at("kind"), Some("Kafka" | "KafkaNodePool" | "KafkaTopic")))
 }
 
-struct ResourceReader<'r> {
+struct ResourceParser<'r> {
     variables: &'r Variables,
     inventory: &'r mut Inventory,
 }
 
-pub(super) fn read(documents: &[(Node, Place)], variables: &Variables, inventory: &mut Inventory) -> Result<(), Problem> {
+pub(super) fn read(documents: &[(Node, Location)], variables: &Variables, inventory: &mut Inventory) -> Result<(), Problem> {
     let (mut clusters, mut pools) = (Vec::new(), Vec::new());
-    let mut reader = ResourceReader { variables, inventory };
-    for resource @ (node, file) in documents.iter().flat_map(|(document, file)| unwrapped(document).map(move |node| (node, file))) {
+    let mut parser = ResourceParser { variables, inventory };
+    for resource @ (node, file) in
+        documents.iter().flat_map(|(document, file)| resources_in(document).map(move |node| (node, file)))
+    {
         match node.text_at("kind") {
             Some("Kafka") => clusters.push(resource),
             Some("KafkaNodePool") => pools.push(resource),
-            Some("KafkaTopic") => reader.topic(resource)?,
+            Some("KafkaTopic") => parser.topic(resource)?,
             Some(kind) if kind.bytes().all(|byte| byte.is_ascii_alphanumeric()) => {
-                reader.inventory.notes.ignored(file, format!("the {kind} resources"));
+                parser.inventory.notes.add_ignored(file, format!("the {kind} resources"));
             }
             _ => {}
         }
@@ -47,10 +49,10 @@ pub(super) fn read(documents: &[(Node, Place)], variables: &Variables, inventory
         let message = format!("this is a second Kafka resource, after the one at {}", first_file.at(first.line));
         return Err(file.at(second.line).error(message, "import one cluster at a time"));
     }
-    reader.servers(clusters.first().copied(), &pools)
+    parser.servers(clusters.first().copied(), &pools)
 }
 
-impl ResourceReader<'_> {
+impl ResourceParser<'_> {
     fn entry(&self, (node, file): Resource<'_>, path: &str) -> Option<Entry> {
         let value = node.get(path)?;
         Some(self.variables.entry(&path.replace('/', "."), &value.joined(",")?, file.at(value.line), Syntax::Properties))
@@ -70,16 +72,23 @@ impl ResourceReader<'_> {
         let name = name.ok_or_else(|| file.at(node.line).error("the KafkaTopic has no name", "add `metadata.name`"))?;
         let (partitions, replication_factor) = (self.entry(resource, "spec/partitions"), self.entry(resource, "spec/replicas"));
         let config = self.config(resource, "spec/config");
-        self.inventory.topics.push(TopicFile { partitions, replication_factor, config, ..TopicFile::new(&name.value, name.place) });
+        self.inventory.topics.push(TopicFile {
+            partitions,
+            replication_factor,
+            config,
+            ..TopicFile::new(&name.value, name.location)
+        });
         Ok(())
     }
 
     /// Returns the number of nodes, or `None` if the resource does not state it.
     fn replicas(&mut self, resource: Resource<'_>, path: &str) -> Result<Option<u32>, Problem> {
         let Some(entry) = self.entry(resource, path) else { return Ok(None) };
-        self.inventory.notes.used(&entry.place, &entry.key);
-        match if entry.value == "0" { 0 } else { settings::count(&entry, &mut self.inventory.notes)? } {
-            64.. => Err(entry.place.error(format!("`{}` is above the limit of 63", entry.key), "import a copy with fewer nodes")),
+        self.inventory.notes.add_used(&entry.location, &entry.key);
+        match if entry.value == "0" { 0 } else { settings::parse_count(&entry, &mut self.inventory.notes)? } {
+            64.. => {
+                Err(entry.location.error(format!("`{}` is above the limit of 63", entry.key), "import a copy with fewer nodes"))
+            }
             count => Ok(Some(count)),
         }
     }
@@ -88,13 +97,14 @@ impl ResourceReader<'_> {
         let mut config = cluster.map(|cluster| self.config(cluster, "spec/kafka/config")).unwrap_or_default();
         let version = cluster.and_then(|cluster| self.entry(cluster, "spec/kafka/version"));
         let release = version.and_then(|entry| {
-            self.inventory.notes.used(&entry.place, &entry.key);
-            super::release_of(&entry.value, &entry.place, &mut self.inventory.notes)
+            self.inventory.notes.add_used(&entry.location, &entry.key);
+            super::closest_release(&entry.value, &entry.location, &mut self.inventory.notes)
         });
         let zookeeper = cluster.and_then(|(node, file)| Some(file.at(node.get("spec/zookeeper")?.line)));
         let has_controllers =
             pools.iter().any(|pool| self.entry(*pool, "spec/roles").is_some_and(|roles| roles.value.contains("controller")));
-        config.extend(zookeeper.filter(|_| !has_controllers).map(|place| Entry::new("zookeeper.connect", "zookeeper", place)));
+        config
+            .extend(zookeeper.filter(|_| !has_controllers).map(|location| Entry::new("zookeeper.connect", "zookeeper", location)));
         let has_zones = cluster.is_some_and(|(node, _)| node.get("spec/kafka/rack").is_some());
         if has_zones {
             self.inventory.notes.assume(format!("The nodes of each Strimzi pool are spread evenly over {ZONES} zones."));
@@ -125,10 +135,10 @@ impl ResourceReader<'_> {
         };
         let mut taken: BTreeSet<u32> = pools.iter().flat_map(|(node, _)| known_ids(node)).collect();
         for (count, roles, (node, file), spec) in groups {
-            let place = file.at(node.line);
+            let location = file.at(node.line);
             if node.text_at(&format!("{spec}/storage/type")) == Some("ephemeral") {
                 self.inventory.notes.assume(format!(
-                    "{place}: a restarted broker keeps its data, although ephemeral storage is lost when its pod is replaced."
+                    "{location}: a restarted broker keeps its data, although ephemeral storage is lost when its pod is replaced."
                 ));
             }
             let mut ids = known_ids(node).into_iter();
@@ -136,9 +146,10 @@ impl ResourceReader<'_> {
                 let id = ids.next().or_else(|| (0..).find(|id| !taken.contains(id))).unwrap_or_default();
                 taken.insert(id);
                 let mut config = config.clone();
-                config.push(Entry::new("node.id", &id.to_string(), place.clone()));
-                config.extend(roles.as_ref().map(|roles| roles.named("process.roles")));
-                config.extend(has_zones.then(|| Entry::new("broker.rack", &format!("zone-{}", index % ZONES + 1), place.clone())));
+                config.push(Entry::new("node.id", &id.to_string(), location.clone()));
+                config.extend(roles.as_ref().map(|roles| roles.with_key("process.roles")));
+                config
+                    .extend(has_zones.then(|| Entry::new("broker.rack", &format!("zone-{}", index % ZONES + 1), location.clone())));
                 self.inventory.servers.push(ServerFile { config, release, is_in_full_list: true });
             }
         }

@@ -6,7 +6,7 @@ use std::rc::Rc;
 use saphyr_parser::{Event, Parser, ScalarStyle};
 use tribunal_console::problem::Problem;
 
-use crate::import::inventory::{Entry, Place};
+use crate::import::inventory::{Entry, Location};
 
 /// The maximum number of nested lists and mappings, including those that aliases insert.
 const DEPTH_MAX: usize = 64;
@@ -74,7 +74,7 @@ impl Node {
         if !is_map {
             return Self { line, value: Rc::new(NodeValue::List(children)), depth, count, bytes };
         }
-        let (mut merged, mut own) = (Vec::new(), Vec::new());
+        let (mut merged, mut explicit) = (Vec::new(), Vec::new());
         let mut children = children.into_iter();
         while let (Some(key), Some(value)) = (children.next(), children.next()) {
             let name = key.text().unwrap_or_default();
@@ -83,10 +83,10 @@ impl Node {
                 // An earlier mapping in a list of merges takes precedence, and the last entry for a key wins.
                 merged.extend(value.items().iter().rev().chain([&value]).flat_map(Self::entries).cloned());
             } else {
-                own.push((name.to_owned(), value));
+                explicit.push((name.to_owned(), value));
             }
         }
-        merged.extend(own);
+        merged.extend(explicit);
         let winners: BTreeMap<String, usize> = merged.iter().enumerate().map(|(index, (key, _))| (key.clone(), index)).collect();
         let entries = merged.into_iter().enumerate().filter(|(index, (key, _))| winners.get(key) == Some(index));
         Self { line, value: Rc::new(NodeValue::Map(entries.map(|(_, entry)| entry).collect())), depth, count, bytes }
@@ -107,7 +107,7 @@ struct OpenNode {
 }
 
 /// Parses all documents of a file.
-pub(super) fn parse(text: &str, file: &Place) -> Result<Vec<Node>, Problem> {
+pub(super) fn parse(text: &str, file: &Location) -> Result<Vec<Node>, Problem> {
     let (mut documents, mut open) = (Vec::new(), Vec::<OpenNode>::new());
     let mut anchors: BTreeMap<usize, Node> = BTreeMap::new();
     let mut read_bytes = 0_usize;
@@ -167,8 +167,8 @@ pub(super) fn parse(text: &str, file: &Place) -> Result<Vec<Node>, Problem> {
 }
 
 /// Returns the values of a mapping under their dotted paths, as Spring reads them.
-pub(super) fn flatten(node: &Node, file: &Place) -> Vec<Entry> {
-    fn visit(node: &Node, path: &str, file: &Place, entries: &mut Vec<Entry>) {
+pub(super) fn flatten(node: &Node, file: &Location) -> Vec<Entry> {
+    fn visit(node: &Node, path: &str, file: &Location, entries: &mut Vec<Entry>) {
         for (key, value) in node.entries() {
             let path = if path.is_empty() { key.clone() } else { format!("{path}.{key}") };
             let is_template = value.entries().first().is_some_and(|(key, _)| key.is_empty());

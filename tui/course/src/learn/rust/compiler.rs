@@ -20,9 +20,9 @@ use std::time::{Duration, Instant};
 use serde_json::Value;
 use tribunal::scenario::ScenarioError;
 
+use super::forbidden_keywords::find_forbidden;
 use super::source::library;
-use super::words::forbidden;
-use crate::learn::answer::StudentText;
+use crate::learn::answer::AnswerSource;
 use crate::learn::exercise::{Exercise, RustTask};
 
 const HARNESS: &str = include_str!("../../../exercises/rust/harness.rs");
@@ -38,12 +38,12 @@ const MESSAGES_MAX: u64 = 1 << 20;
 
 /// A compiled answer in a temporary directory, which is removed on drop.
 pub(super) struct Program {
-    folder: PathBuf,
+    directory: PathBuf,
 }
 
 impl Drop for Program {
     fn drop(&mut self) {
-        let _ = fs::remove_dir_all(&self.folder);
+        let _ = fs::remove_dir_all(&self.directory);
     }
 }
 
@@ -57,13 +57,13 @@ pub fn is_available() -> bool {
 impl Program {
     /// Compiles the answer. Returns the first compiler error on failure, with a course-specific explanation if the answer uses a
     /// forbidden feature.
-    pub(super) fn compile(exercise: &Exercise, task: &RustTask, source: StudentText<'_>) -> Result<Self, ScenarioError> {
-        if let Some((span, message, help)) = forbidden(source.text) {
-            return Err(source.mistake(&span, message, help));
+    pub(super) fn compile(exercise: &Exercise, task: &RustTask, source: AnswerSource<'_>) -> Result<Self, ScenarioError> {
+        if let Some((span, message, help)) = find_forbidden(source.text) {
+            return Err(source.error(&span, message, help));
         }
-        let failed = |error: io::Error| source.mistake(&(0..0), format!("cannot compile the answer: {error}"), "");
-        let program = Self::folder().map_err(failed)?;
-        let write = |name: &str, text: &str| fs::write(program.folder.join(name), text).map_err(failed);
+        let failed = |error: io::Error| source.error(&(0..0), format!("cannot compile the answer: {error}"), "");
+        let program = Self::create_temp_dir().map_err(failed)?;
+        let write = |name: &str, text: &str| fs::write(program.directory.join(name), text).map_err(failed);
         write(&exercise.file(), source.text)?;
         write("kafka.rs", &library(&exercise.file()))?;
         write("harness.rs", HARNESS)?;
@@ -76,21 +76,21 @@ impl Program {
         for arguments in crates {
             let messages = program.rustc(arguments).map_err(failed)?;
             if let Some(messages) = messages {
-                return Err(explained(exercise, task, source, &messages));
+                return Err(to_scenario_error(exercise, task, source, &messages));
             }
         }
         Ok(program)
     }
 
     /// Creates a new temporary directory for this program's exclusive use.
-    fn folder() -> io::Result<Self> {
+    fn create_temp_dir() -> io::Result<Self> {
         static NEXT: AtomicU32 = AtomicU32::new(0);
         loop {
             let number = NEXT.fetch_add(1, Ordering::Relaxed);
-            let folder = std::env::temp_dir().join(format!("tribunal-answer-{}-{number}", std::process::id()));
+            let directory = std::env::temp_dir().join(format!("tribunal-answer-{}-{number}", std::process::id()));
             // Never reuse an existing directory, because it may belong to another user.
-            match fs::create_dir(&folder) {
-                Ok(()) => return Ok(Self { folder }),
+            match fs::create_dir(&directory) {
+                Ok(()) => return Ok(Self { directory }),
                 Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {}
                 Err(error) => return Err(error),
             }
@@ -100,22 +100,22 @@ impl Program {
     /// Runs the compiler, and returns its diagnostics if compilation fails.
     fn rustc(&self, arguments: &[&str]) -> io::Result<Option<String>> {
         // Write the diagnostics to a file, because a full pipe would deadlock both processes.
-        let messages = self.folder.join("messages");
+        let messages = self.directory.join("messages");
         let mut compiler = Command::new("rustc")
             .args(["--edition=2024", "--error-format=json", "--cap-lints=warn", "-Awarnings"])
             .args(["-Copt-level=0", "-Cdebug-assertions=on", "-Cdebuginfo=0"])
             .args(arguments)
-            .current_dir(&self.folder)
+            .current_dir(&self.directory)
             .stdin(Stdio::null())
             .stdout(Stdio::null())
             .stderr(File::create(&messages)?)
             .spawn()?;
-        let began = Instant::now();
+        let started = Instant::now();
         let status = loop {
             if let Some(status) = compiler.try_wait()? {
                 break status;
             }
-            if began.elapsed() > TIME_MAX {
+            if started.elapsed() > TIME_MAX {
                 compiler.kill()?;
                 compiler.wait()?;
                 return Err(io::Error::other(format!("the compiler timed out after {} s", TIME_MAX.as_secs())));
@@ -131,16 +131,16 @@ impl Program {
     }
 
     pub(super) fn executable(&self) -> PathBuf {
-        self.folder.join(if cfg!(windows) { "harness.exe" } else { "harness" })
+        self.directory.join(if cfg!(windows) { "harness.exe" } else { "harness" })
     }
 
     pub(super) fn path(&self) -> &Path {
-        &self.folder
+        &self.directory
     }
 }
 
 /// Converts the first compiler error into an error with a location in the student's file.
-fn explained(exercise: &Exercise, task: &RustTask, source: StudentText<'_>, messages: &str) -> ScenarioError {
+fn to_scenario_error(exercise: &Exercise, task: &RustTask, source: AnswerSource<'_>, messages: &str) -> ScenarioError {
     let errors = messages.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok());
     let errors: Vec<Value> = errors.filter(|message| text_of(message, "level") == "error").collect();
     let in_file = |error: &&Value| spans(error).any(|span| text_of(span, "file_name") == exercise.file());
@@ -150,13 +150,13 @@ fn explained(exercise: &Exercise, task: &RustTask, source: StudentText<'_>, mess
         let message = errors.first().map_or(messages.trim(), |error| text_of(error, "message"));
         return if is_about_call {
             let help = format!("use the signature from the starter file: {}", task.signature(exercise));
-            source.mistake(
+            source.error(
                 &(0..0),
                 format!("your file must define `{}` with its original parameters and return type", task.function),
                 help,
             )
         } else {
-            source.mistake(
+            source.error(
                 &(0..0),
                 format!("cannot compile the answer: {message}"),
                 "the Rust exercises require `rustc` and a linker",
@@ -173,7 +173,7 @@ fn explained(exercise: &Exercise, task: &RustTask, source: StudentText<'_>, mess
     if message.contains("`std`") || label.contains("`std`") {
         help = vec![NO_STD];
     }
-    source.mistake(&(at("byte_start")..at("byte_end")), format!("compilation failed: {message}"), help.join("\n"))
+    source.error(&(at("byte_start")..at("byte_end")), format!("compilation failed: {message}"), help.join("\n"))
 }
 
 pub(super) const NO_STD: &str = "an answer must be deterministic, so it cannot use `std`, clocks, threads or files. Import collections from \

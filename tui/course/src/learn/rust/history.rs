@@ -11,7 +11,7 @@ use tribunal::trace::Trace;
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct History {
     /// The partition's name.
-    pub(super) of: String,
+    pub(super) partition_name: String,
     /// For each event: its step, its encoded tokens and its offset, which is the last token in the encoding.
     events: Vec<(Step, String, Offset)>,
 }
@@ -22,8 +22,8 @@ impl History {
     }
 
     /// Encodes the first `length` events as input for the student's property.
-    pub(super) fn question(&self, length: usize) -> String {
-        let events = self.events.iter().take(length).map(|(_, words, offset)| format!(" {words} {}", offset.0));
+    pub(super) fn encode_request(&self, length: usize) -> String {
+        let events = self.events.iter().take(length).map(|(_, tokens, offset)| format!(" {tokens} {}", offset.0));
         format!("{}{}", length.min(self.len()), events.collect::<String>())
     }
 
@@ -32,19 +32,19 @@ impl History {
     pub(super) fn steps_to(&self, length: usize, offset: Offset) -> Vec<Step> {
         let mut before = self.events.iter().take(length).rev();
         let last = before.next().map(|(step, ..)| *step);
-        let about = before.find(|(step, _, of)| *of == offset && Some(*step) != last).map(|(step, ..)| *step);
-        about.into_iter().chain(last).collect()
+        let related = before.find(|(step, _, event_offset)| *event_offset == offset && Some(*step) != last).map(|(step, ..)| *step);
+        related.into_iter().chain(last).collect()
     }
 }
 
 /// Identifies a history by its partition and, optionally, a consumer group or an application.
 type HistoryKey = (TopicPartition, Option<Arc<String>>);
 /// An event's tokens in the harness encoding, and its offset.
-type Word = (String, Offset);
+type EncodedEvent = (String, Offset);
 
 /// State that is accumulated from earlier events.
 #[derive(Default)]
-struct KnownHistory {
+struct EncoderState {
     /// The group of each consumer.
     groups: BTreeMap<ProcessId, GroupId>,
     /// The sending application and the numeric ID of each record that has been sent.
@@ -59,29 +59,29 @@ pub(super) fn histories(function: &str, trace: &Trace) -> Vec<History> {
     let is_internal =
         |partition: TopicPartition| names.partition(partition).starts_with("__") || partition == TopicPartition::METADATA;
     let mut histories: BTreeMap<HistoryKey, History> = BTreeMap::new();
-    let mut known = KnownHistory::default();
+    let mut state = EncoderState::default();
     for event in &trace.events {
         let found = match function {
-            "all_kept" => of_log(event),
-            "none_skipped" => of_group(event, &mut known),
-            "stored_once" | "in_order" => of_application(event, &mut known, |process| names.process(process).into_owned()),
+            "all_kept" => encode_log_event(event),
+            "none_skipped" => encode_group_event(event, &mut state),
+            "stored_once" | "in_order" => encode_send_event(event, &mut state, |process| names.process(process).into_owned()),
             _ => panic!("no history is defined for the property `{function}`"),
         };
-        let Some((key, words)) = found.filter(|((partition, _), _)| !is_internal(*partition)) else { continue };
-        let of = names.partition(key.0);
-        let history = histories.entry(key).or_insert_with(|| History { of, events: Vec::new() });
-        history.events.extend(words.into_iter().map(|(words, offset)| (event.step, words, offset)));
+        let Some((key, tokens)) = found.filter(|((partition, _), _)| !is_internal(*partition)) else { continue };
+        let partition_name = names.partition(key.0);
+        let history = histories.entry(key).or_insert_with(|| History { partition_name, events: Vec::new() });
+        history.events.extend(tokens.into_iter().map(|(tokens, offset)| (event.step, tokens, offset)));
     }
     histories.into_values().collect()
 }
 
 /// Encodes an event as the harness's `LogEvent`.
-fn of_log(event: &Event) -> Option<(HistoryKey, Vec<Word>)> {
-    let (partition, words, offsets) = match &event.fact {
+fn encode_log_event(event: &Event) -> Option<(HistoryKey, Vec<EncodedEvent>)> {
+    let (partition, tokens, offsets) = match &event.fact {
         Fact::Log(LogFact::RecordsAppended { partition, batch }) => (partition, "0".to_owned(), batch.base..=batch.last),
         Fact::Client(ClientFact::SendAcknowledged { partition, acks, offset: Some(offset), .. }) => {
-            let words = if *acks == Acks::All { "2" } else { "1" };
-            (partition, words.to_owned(), *offset..=*offset)
+            let tokens = if *acks == Acks::All { "2" } else { "1" };
+            (partition, tokens.to_owned(), *offset..=*offset)
         }
         Fact::Replica(ReplicaFact::BecameLeader { partition, end, .. }) => {
             let ProcessId::Broker(broker) = event.process else { return None };
@@ -89,24 +89,24 @@ fn of_log(event: &Event) -> Option<(HistoryKey, Vec<Word>)> {
         }
         _ => return None,
     };
-    let each = (offsets.start().0..=offsets.end().0).map(|offset| (words.clone(), Offset(offset)));
-    Some(((*partition, None), each.collect()))
+    let per_offset = (offsets.start().0..=offsets.end().0).map(|offset| (tokens.clone(), Offset(offset)));
+    Some(((*partition, None), per_offset.collect()))
 }
 
 /// Encodes an event as the harness's `GroupEvent`.
-fn of_group(event: &Event, known: &mut KnownHistory) -> Option<(HistoryKey, Vec<Word>)> {
-    let of_member = |partition: &TopicPartition, word: &str, offset: &Offset| {
-        let group = known.groups.get(&event.process)?;
-        Some(((*partition, Some(group.clone())), vec![(word.to_owned(), *offset)]))
+fn encode_group_event(event: &Event, state: &mut EncoderState) -> Option<(HistoryKey, Vec<EncodedEvent>)> {
+    let member_event = |partition: &TopicPartition, token: &str, offset: &Offset| {
+        let group = state.groups.get(&event.process)?;
+        Some(((*partition, Some(group.clone())), vec![(token.to_owned(), *offset)]))
     };
     match &event.fact {
-        Fact::Client(ClientFact::PositionSet { partition, offset, .. }) => of_member(partition, "0", offset),
-        Fact::Client(ClientFact::RecordProcessed { partition, offset, .. }) => of_member(partition, "1", offset),
+        Fact::Client(ClientFact::PositionSet { partition, offset, .. }) => member_event(partition, "0", offset),
+        Fact::Client(ClientFact::RecordProcessed { partition, offset, .. }) => member_event(partition, "1", offset),
         Fact::Group(GroupFact::OffsetCommitted { group, partition, offset, .. }) => {
             Some(((*partition, Some(group.clone())), vec![("2".to_owned(), *offset)]))
         }
         Fact::Client(ClientFact::Subscribed { group, .. }) => {
-            known.groups.insert(event.process, group.clone());
+            state.groups.insert(event.process, group.clone());
             None
         }
         _ => None,
@@ -115,19 +115,23 @@ fn of_group(event: &Event, known: &mut KnownHistory) -> Option<(HistoryKey, Vec<
 
 /// Encodes an event as the harness's `SendEvent`. If several applications send the same record, the record is attributed to the
 /// first application.
-fn of_application(event: &Event, known: &mut KnownHistory, name: impl Fn(ProcessId) -> String) -> Option<(HistoryKey, Vec<Word>)> {
+fn encode_send_event(
+    event: &Event,
+    state: &mut EncoderState,
+    name: impl Fn(ProcessId) -> String,
+) -> Option<(HistoryKey, Vec<EncodedEvent>)> {
     match &event.fact {
         Fact::Client(ClientFact::SendInvoked { partition, record, .. }) => {
-            let next = known.sent.len();
+            let next = state.sent.len();
             let new = || (Arc::new(name(event.process)), next);
-            let (application, number) = known.sent.entry((*partition, record.digest)).or_insert_with(new);
+            let (application, number) = state.sent.entry((*partition, record.digest)).or_insert_with(new);
             // The record has no offset yet, so use a placeholder that the harness ignores.
             Some(((*partition, Some(Arc::clone(application))), vec![(format!("0 {number}"), Offset(u64::MAX))]))
         }
         Fact::Log(LogFact::RecordsAppended { partition, batch }) => {
-            let of = |digest| known.sent.get(&(*partition, digest));
-            let (application, _) = batch.records.iter().find_map(|record| of(record.digest))?;
-            let stored = batch.records.iter().filter_map(|record| Some((format!("1 {}", of(record.digest)?.1), record.offset)));
+            let lookup = |digest| state.sent.get(&(*partition, digest));
+            let (application, _) = batch.records.iter().find_map(|record| lookup(record.digest))?;
+            let stored = batch.records.iter().filter_map(|record| Some((format!("1 {}", lookup(record.digest)?.1), record.offset)));
             Some(((*partition, Some(Arc::clone(application))), stored.collect()))
         }
         _ => None,

@@ -8,29 +8,31 @@
 //! | file | content |
 //! |---|---|
 //! | `source` | generates the starter, the solution and the types from the library's source |
-//! | `words` | finds forbidden keywords in an answer |
+//! | `forbidden_keywords` | finds forbidden keywords in an answer |
 //! | `compiler` | compiles the student's file into a program |
 //! | `process` | runs that program and enforces its limits |
-//! | `plugged` | connects the student's function to the cluster |
+//! | `student_functions` | connects the student's function to the cluster |
 //! | `history` | converts a run's events into a property's input |
 //!
 //! Invariant: a student's code always runs in a separate process, so the grader survives any failure in that code.
 
 mod compiler;
+mod forbidden_keywords;
 mod history;
-mod plugged;
 mod process;
 mod source;
-mod words;
+mod student_functions;
 
 use tribunal::check::{self, Status};
 use tribunal::ids::{Offset, Step};
 use tribunal::scenario::ScenarioError;
 use tribunal::trial::{Outcome, Trial};
 
-use super::answer::{StudentAnswer, StudentText};
+use super::answer::{AnswerSource, StudentAnswer};
 use super::exercise::{Exercise, Goal, RustTask};
-use super::grade::{Judged, Miss, Report, RunSpec, found, judge, moment, recorded, run_of, scenario};
+use super::grade::{
+    GoalFailure, GoalResult, Report, RunSpec, evaluate_goal, first_violation, graded_step, prepare_failing_run, run_spec, scenario,
+};
 use super::steps;
 use compiler::Program;
 use history::histories;
@@ -44,22 +46,22 @@ const PRINTED_MAX: usize = 8;
 
 impl RustTask {
     /// Returns the built-in function, or `None` if the task is a property.
-    fn own(&self) -> Option<Function> {
-        self.source.as_ref().map(|file| Function::of_library(file, &self.function))
+    fn built_in(&self) -> Option<Function> {
+        self.source.as_ref().map(|file| Function::from_library(file, &self.function))
     }
 
     /// Generates the exercise's starter file and solution from the library's source.
-    pub(super) fn complete(&self, exercise: &mut Exercise) {
-        if let Some(own) = self.own() {
-            exercise.starter = own.starter();
-            exercise.solution = own.solution();
+    pub(super) fn fill_starter_and_solution(&self, exercise: &mut Exercise) {
+        if let Some(built_in) = self.built_in() {
+            exercise.starter = built_in.starter();
+            exercise.solution = built_in.solution();
         }
     }
 
     /// Returns the function's signature.
     fn signature(&self, exercise: &Exercise) -> String {
-        let of_starter = || exercise.starter.lines().find(|line| line.starts_with("pub fn")).unwrap_or_default().to_owned();
-        self.own().map_or_else(of_starter, |own| own.signature().to_owned())
+        let from_starter = || exercise.starter.lines().find(|line| line.starts_with("pub fn")).unwrap_or_default().to_owned();
+        self.built_in().map_or_else(from_starter, |built_in| built_in.signature().to_owned())
     }
 }
 
@@ -72,82 +74,88 @@ pub(super) fn grade(
     answer: &StudentAnswer,
     first_seed: u64,
 ) -> Result<Report, ScenarioError> {
-    let source = StudentText { file: &answer.file, text: &answer.code };
+    let source = AnswerSource { file: &answer.file, text: &answer.code };
     let program = Program::compile(exercise, task, source)?;
-    let cannot_run = |error| source.mistake(&(0..0), format!("cannot start the compiled answer: {error}"), "");
+    let cannot_run = |error| source.error(&(0..0), format!("cannot start the compiled answer: {error}"), "");
     let process = AnswerProcess::start(program).map_err(cannot_run)?;
     if task.source.is_some() {
-        of_function(exercise, task, answer, first_seed, process)
+        grade_function(exercise, task, answer, first_seed, process)
     } else {
-        of_property(exercise, task, answer, first_seed, process)
+        grade_property(exercise, task, answer, first_seed, process)
     }
 }
 
-fn of_function(
+fn grade_function(
     exercise: &Exercise,
     task: &RustTask,
     answer: &StudentAnswer,
     first_seed: u64,
     mut process: AnswerProcess,
 ) -> Result<Report, ScenarioError> {
-    let reached = |text: String| Judged { text, miss: None, reached_by: None };
-    let mut own = reached(format!("Your `{}` does not call the built-in function.", task.function));
-    let mut same = reached("Your function matches the built-in function on small inputs.".to_owned());
+    let passed = |text: String| GoalResult { text, miss: None, reached_by: None };
+    let mut no_delegation = passed(format!("Your `{}` does not call the built-in function.", task.function));
+    let mut matches_built_in = passed("Your function matches the built-in function on small inputs.".to_owned());
     // If the function cannot return a result, skip the cluster runs and fail all remaining goals for the same reason.
-    let not_tried = |own: Judged, same: Judged, miss: &Miss| {
-        let rest = exercise.goals.iter().map(|goal| reached(goal.text.clone()));
-        let missed = std::iter::once(same).chain(rest).map(|goal| Judged { miss: Some(miss.clone()), ..goal });
-        Ok(Report { goals: std::iter::once(own).chain(missed).collect(), ..Report::default() })
+    let skip_remaining = |no_delegation: GoalResult, matches_built_in: GoalResult, goal_failure: &GoalFailure| {
+        let rest = exercise.goals.iter().map(|goal| passed(goal.text.clone()));
+        let skipped =
+            std::iter::once(matches_built_in).chain(rest).map(|goal| GoalResult { miss: Some(goal_failure.clone()), ..goal });
+        Ok(Report { goals: std::iter::once(no_delegation).chain(skipped).collect(), ..Report::default() })
     };
-    let reply = match process.ask(&format!("compare {first_seed}")) {
+    let reply = match process.call(&format!("compare {first_seed}")) {
         Ok(reply) => reply,
-        Err(failure) => return not_tried(own, same, &Miss::from(&failure)),
+        Err(failure) => return skip_remaining(no_delegation, matches_built_in, &GoalFailure::from(&failure)),
     };
     let field = |index: usize| reply.fields.get(index).map_or("", String::as_str);
-    match reply.word.as_str() {
+    match reply.status.as_str() {
         "kafka" => {
-            let miss = Miss {
+            let goal_failure = GoalFailure {
                 found: format!("Your function still calls the built-in `{}`.", task.function),
                 why: "The starter code calls the built-in function as a placeholder. Replace the call with your code.".to_owned(),
-                ..Miss::default()
+                ..GoalFailure::default()
             };
-            own.miss = Some(miss.clone());
-            return not_tried(own, same, &miss);
+            no_delegation.miss = Some(goal_failure.clone());
+            return skip_remaining(no_delegation, matches_built_in, &goal_failure);
         }
         "wrong" => {
-            same.miss = Some(Miss {
+            matches_built_in.miss = Some(GoalFailure {
                 found: format!("{}.\nYour result: {}\nExpected: {}", field(0), field(1), field(2)),
                 why: task.rule.clone(),
-                notes: printed(&reply.printed),
-                ..Miss::default()
+                notes: output_notes(&reply.output),
+                ..GoalFailure::default()
             });
         }
-        _ => same.text = format!("Your function matches the built-in function on {} small inputs.", field(0)),
+        _ => matches_built_in.text = format!("Your function matches the built-in function on {} small inputs.", field(0)),
     }
-    let functions = plugged::functions(&task.function);
-    let run = || exercise.goals.iter().map(|goal| judge(exercise, goal, answer, first_seed, Some(functions))).collect();
-    let (judged, failure): (Result<Vec<Judged>, ScenarioError>, _) = plugged::with(process, run);
-    let mut judged = judged?;
-    if let (Some(failure), Some(goal)) = (failure, judged.first_mut()) {
-        goal.miss = Some(Miss::from(&failure));
+    let functions = student_functions::functions(&task.function);
+    let run = || exercise.goals.iter().map(|goal| evaluate_goal(exercise, goal, answer, first_seed, Some(functions))).collect();
+    let (goal_result, failure): (Result<Vec<GoalResult>, ScenarioError>, _) = student_functions::with_process(process, run);
+    let mut goal_result = goal_result?;
+    if let (Some(failure), Some(goal)) = (failure, goal_result.first_mut()) {
+        goal.miss = Some(GoalFailure::from(&failure));
     }
-    Ok(Report { goals: [own, same].into_iter().chain(judged).collect(), ..Report::default() })
+    Ok(Report { goals: [no_delegation, matches_built_in].into_iter().chain(goal_result).collect(), ..Report::default() })
 }
 
-impl From<&ProcessFailure> for Miss {
+impl From<&ProcessFailure> for GoalFailure {
     fn from(failure: &ProcessFailure) -> Self {
-        Self { found: failure.found.clone(), why: failure.why.to_owned(), notes: printed(&failure.printed), ..Self::default() }
+        Self {
+            found: failure.found.clone(),
+            why: failure.explanation.to_owned(),
+            notes: output_notes(&failure.output),
+            ..Self::default()
+        }
     }
 }
 
 /// Formats an answer's printed output as notes.
-fn printed(text: &str) -> Vec<String> {
+fn output_notes(text: &str) -> Vec<String> {
     let lines = text.lines().take(PRINTED_MAX).map(|line| format!("your code printed: {line}"));
     let more = text.lines().count().saturating_sub(PRINTED_MAX);
     lines.chain((more > 0).then(|| format!("and {more} more lines"))).collect()
 }
 
-fn of_property(
+fn grade_property(
     exercise: &Exercise,
     task: &RustTask,
     answer: &StudentAnswer,
@@ -156,65 +164,70 @@ fn of_property(
 ) -> Result<Report, ScenarioError> {
     let mut goals = Vec::new();
     for goal in &exercise.goals {
-        let mut run = run_of(exercise, goal, answer);
+        let mut run = run_spec(exercise, goal, answer);
         let scenario = scenario(goal, &run)?;
         let seeds = if goal.seeds == 0 { scenario.seed..scenario.seed + 1 } else { first_seed..first_seed + goal.seeds };
-        let (mut miss, mut is_judged) = (None, false);
+        let (mut goal_failure, mut is_evaluated) = (None, false);
         for seed in seeds {
-            let outcome = Trial::of(&scenario).with_client_summary().run(seed);
+            let outcome = Trial::new(&scenario).with_client_summary().run(seed);
             // Skip this seed, because its run does not show the behavior that the goal tests.
-            if found(goal, &scenario, &outcome).is_some() {
+            if first_violation(goal, &scenario, &outcome).is_some() {
                 continue;
             }
-            is_judged = true;
+            is_evaluated = true;
             run.seed = seed;
-            miss = ask_property(exercise, task, goal, &outcome, &run, &mut process);
-            if miss.is_some() {
+            goal_failure = compare_property(exercise, task, goal, &outcome, &run, &mut process);
+            if goal_failure.is_some() {
                 break;
             }
         }
-        assert!(is_judged || goal.violated.is_empty(), "{}: no run violates the check for the goal `{}`", exercise.id, goal.text);
-        goals.push(Judged { text: goal.text.clone(), miss, reached_by: None });
+        assert!(
+            is_evaluated || goal.violated.is_empty(),
+            "{}: no run violates the check for the goal `{}`",
+            exercise.id,
+            goal.text
+        );
+        goals.push(GoalResult { text: goal.text.clone(), miss: goal_failure, reached_by: None });
     }
     Ok(Report { goals, ..Report::default() })
 }
 
 /// Compares the result of the student's property with the result of the built-in check for one run.
-fn ask_property(
+fn compare_property(
     exercise: &Exercise,
     task: &RustTask,
     goal: &Goal,
     outcome: &Outcome,
     run: &RunSpec,
     process: &mut AnswerProcess,
-) -> Option<Miss> {
+) -> Option<GoalFailure> {
     let trace = outcome.trace.as_ref()?;
-    let (mut broken, mut notes) = (None, Vec::new());
+    let (mut violation, mut notes) = (None, Vec::new());
     for history in histories(&task.function, trace) {
-        let mut ask = |length| {
-            let reply = process.ask(&format!("ask {}", history.question(length)))?;
-            notes = printed(&reply.printed);
+        let mut evaluate = |length| {
+            let reply = process.call(&format!("ask {}", history.encode_request(length)))?;
+            notes = output_notes(&reply.output);
             Ok(reply.fields.first().and_then(|offset| offset.parse().ok()).map(Offset))
         };
-        match first_broken(history.len(), &mut ask) {
-            Err(failure) => return Some(Miss::from(&failure)),
+        match shortest_violating_prefix(history.len(), &mut evaluate) {
+            Err(failure) => return Some(GoalFailure::from(&failure)),
             Ok(None) => {}
             Ok(Some((length, offset))) => {
-                broken = Some((history, length, offset));
+                violation = Some((history, length, offset));
                 break;
             }
         }
     }
     let violated = goal.violated.iter().find_map(|name| outcome.check(name)).filter(|check| check.status == Status::Violated);
-    let (found, steps): (String, Vec<Step>) = match (violated, broken) {
+    let (found, steps): (String, Vec<Step>) = match (violated, violation) {
         (Some(check), None) => (
             format!("Your property reported no violation in this run, but the built-in check failed: {}.", check.detail),
-            steps::of_violation(trace, check),
+            steps::for_violation(trace, check),
         ),
         (None, Some((history, length, offset))) => {
             let found = format!(
                 "Your property reported a violation at offset {} of {}, but this run has no violation.",
-                offset.0, history.of
+                offset.0, history.partition_name
             );
             (found, history.steps_to(length, offset))
         }
@@ -222,11 +235,11 @@ fn ask_property(
     };
     let name = goal.violated.first().or(goal.holds.first());
     let run = RunSpec { at: steps.last().copied(), ..run.clone() };
-    Some(Miss {
-        run: Some(recorded(exercise, run, !goal.adds.is_empty(), outcome)),
-        rule: name.and_then(|name| check::claim(name)).copied(),
+    Some(GoalFailure {
+        run: Some(prepare_failing_run(exercise, run, !goal.adds.is_empty(), outcome)),
+        rule: name.and_then(|name| check::check_info(name)).copied(),
         found,
-        steps: steps.iter().filter_map(|step| moment(trace, *step)).collect(),
+        steps: steps.iter().filter_map(|step| graded_step(trace, *step)).collect(),
         why: goal.why.clone(),
         notes,
     })
@@ -234,18 +247,18 @@ fn ask_property(
 
 /// Finds the shortest prefix of the history that violates the property. Returns the prefix's length and the offset that the
 /// property reports, or `None` if the property accepts the whole history.
-fn first_broken(
+fn shortest_violating_prefix(
     count: usize,
-    ask: &mut impl FnMut(usize) -> Result<Option<Offset>, ProcessFailure>,
+    evaluate: &mut impl FnMut(usize) -> Result<Option<Offset>, ProcessFailure>,
 ) -> Result<Option<(usize, Offset)>, ProcessFailure> {
-    let Some(mut offset) = ask(count)? else { return Ok(None) };
-    let (mut holds, mut breaks) = (0, count);
-    while breaks > holds + 1 {
-        let middle = holds.midpoint(breaks);
-        match ask(middle)? {
-            Some(earlier) => (breaks, offset) = (middle, earlier),
-            None => holds = middle,
+    let Some(mut offset) = evaluate(count)? else { return Ok(None) };
+    let (mut passing_len, mut failing_len) = (0, count);
+    while failing_len > passing_len + 1 {
+        let middle = passing_len.midpoint(failing_len);
+        match evaluate(middle)? {
+            Some(earlier) => (failing_len, offset) = (middle, earlier),
+            None => passing_len = middle,
         }
     }
-    Ok(Some((breaks, offset)))
+    Ok(Some((failing_len, offset)))
 }

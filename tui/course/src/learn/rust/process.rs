@@ -11,7 +11,7 @@ use std::process::{Child, ChildStdin, Command, Stdio};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, channel};
 use std::time::{Duration, Instant};
 
-use tribunal::trace::keys::is_plain;
+use tribunal::trace::keys::is_printable;
 
 use super::compiler::Program;
 
@@ -22,7 +22,7 @@ const TIME_MAX: Duration = Duration::from_secs(60);
 /// A child process that runs a student's answer. The process is killed on drop.
 pub(super) struct AnswerProcess {
     child: Child,
-    questions: ChildStdin,
+    requests: ChildStdin,
     replies: Receiver<String>,
     /// The remaining time budget.
     time_left: Duration,
@@ -33,10 +33,10 @@ pub(super) struct AnswerProcess {
 /// A response from the child process.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct ProcessReply {
-    pub(super) word: String,
+    pub(super) status: String,
     pub(super) fields: Vec<String>,
     /// The output that the student's code printed.
-    pub(super) printed: String,
+    pub(super) output: String,
 }
 
 /// A call to the student's function that did not return a result.
@@ -44,8 +44,8 @@ pub(super) struct ProcessReply {
 pub(super) struct ProcessFailure {
     /// A complete sentence that describes the failure.
     pub(super) found: String,
-    pub(super) why: &'static str,
-    pub(super) printed: String,
+    pub(super) explanation: &'static str,
+    pub(super) output: String,
 }
 
 impl Drop for AnswerProcess {
@@ -65,7 +65,7 @@ impl AnswerProcess {
             .stderr(Stdio::null())
             .spawn()?;
         let missing = || io::Error::other("cannot open the pipes to the child process");
-        let questions = child.stdin.take().ok_or_else(missing)?;
+        let requests = child.stdin.take().ok_or_else(missing)?;
         let output = child.stdout.take().ok_or_else(missing)?;
         let (sender, replies) = channel();
         // Read on a separate thread, because a pipe read has no timeout.
@@ -76,93 +76,93 @@ impl AnswerProcess {
                 }
             }
         });
-        Ok(Self { child, questions, replies, time_left: TIME_MAX, _program: program })
+        Ok(Self { child, requests, replies, time_left: TIME_MAX, _program: program })
     }
 
     /// Sends a one-line request and returns the response. Returns an error if the student's function fails, after which the process
     /// accepts no more requests.
-    pub(super) fn ask(&mut self, question: &str) -> Result<ProcessReply, ProcessFailure> {
-        let asked_at = Instant::now();
+    pub(super) fn call(&mut self, request: &str) -> Result<ProcessReply, ProcessFailure> {
+        let sent_at = Instant::now();
         // Ignore write errors. If the process has exited, waiting for its response below will fail.
-        let _ = self.questions.write_all(format!("{question}\n").as_bytes()).and_then(|()| self.questions.flush());
+        let _ = self.requests.write_all(format!("{request}\n").as_bytes()).and_then(|()| self.requests.flush());
         let reply = self.replies.recv_timeout(self.time_left);
-        self.time_left = self.time_left.saturating_sub(asked_at.elapsed());
+        self.time_left = self.time_left.saturating_sub(sent_at.elapsed());
         let line = match reply {
             Ok(line) => line,
-            Err(RecvTimeoutError::Disconnected) => return Err(ProcessFailure::ended()),
+            Err(RecvTimeoutError::Disconnected) => return Err(ProcessFailure::exited()),
             Err(RecvTimeoutError::Timeout) => {
                 let _ = self.child.kill();
-                return Err(ProcessFailure::slow_in_all());
+                return Err(ProcessFailure::total_time_exceeded());
             }
         };
         let mut parts = line.split('\t');
-        let mut next = || unescaped(parts.next().unwrap_or_default());
-        let (word, text, printed) = (next(), next(), next());
+        let mut next = || unescape(parts.next().unwrap_or_default());
+        let (status, text, output) = (next(), next(), next());
         let mut fields = text.split('\u{1f}').map(str::to_owned).collect::<Vec<_>>();
         let mut field = |index: usize| fields.get_mut(index).map(std::mem::take).unwrap_or_default();
-        match word.as_str() {
-            "panic" => Err(ProcessFailure::panic(&field(0), &field(1), &field(2), printed)),
-            "memory" => Err(ProcessFailure::memory(&field(1), printed)),
-            "slow" => Err(ProcessFailure::slow(&field(1), printed)),
-            _ => Ok(ProcessReply { word, fields, printed }),
+        match status.as_str() {
+            "panic" => Err(ProcessFailure::panic(&field(0), &field(1), &field(2), output)),
+            "memory" => Err(ProcessFailure::out_of_memory(&field(1), output)),
+            "slow" => Err(ProcessFailure::timed_out(&field(1), output)),
+            _ => Ok(ProcessReply { status, fields, output }),
         }
     }
 }
 
 impl ProcessFailure {
-    fn panic(location: &str, message: &str, question: &str, printed: String) -> Self {
+    fn panic(location: &str, message: &str, request: &str, output: String) -> Self {
         Self {
-            found: format!("Your function panicked at {location}: {message}{}", situation(question)),
-            why: "In a real broker, a panic would end the process, and each of its partitions would lose a replica.",
-            printed,
+            found: format!("Your function panicked at {location}: {message}{}", describe_input(request)),
+            explanation: "In a real broker, a panic would end the process, and each of its partitions would lose a replica.",
+            output,
         }
     }
 
-    fn memory(question: &str, printed: String) -> Self {
+    fn out_of_memory(request: &str, output: String) -> Self {
         Self {
-            found: format!("Your function tried to allocate more than 256 MB of memory{}", situation(question)),
-            why: "A collection probably grows without bound. Check any loop that adds elements to a collection.",
-            printed,
+            found: format!("Your function tried to allocate more than 256 MB of memory{}", describe_input(request)),
+            explanation: "A collection probably grows without bound. Check any loop that adds elements to a collection.",
+            output,
         }
     }
 
-    fn slow(question: &str, printed: String) -> Self {
+    fn timed_out(request: &str, output: String) -> Self {
         Self {
-            found: format!("Your function did not return within 2 s{}", situation(question)),
-            why: "Your function probably has an infinite loop. Check that every loop makes progress toward its exit condition.",
-            printed,
+            found: format!("Your function did not return within 2 s{}", describe_input(request)),
+            explanation: "Your function probably has an infinite loop. Check that every loop makes progress toward its exit condition.",
+            output,
         }
     }
 
-    fn slow_in_all() -> Self {
+    fn total_time_exceeded() -> Self {
         Self {
             found: format!("The calls to your function took more than {} s in total.", TIME_MAX.as_secs()),
-            why: "A broker calls this function for almost every request, so it must return within microseconds.",
-            printed: String::new(),
+            explanation: "A broker calls this function for almost every request, so it must return within microseconds.",
+            output: String::new(),
         }
     }
 
-    fn ended() -> Self {
+    fn exited() -> Self {
         Self {
             found: "Your function crashed its process without returning a result.".to_owned(),
-            why: "The usual cause is infinite recursion, which overflows the stack.",
-            printed: String::new(),
+            explanation: "The usual cause is infinite recursion, which overflows the stack.",
+            output: String::new(),
         }
     }
 }
 
-fn situation(question: &str) -> String {
-    if question.is_empty() { ".".to_owned() } else { format!(". Input: {question}.") }
+fn describe_input(request: &str) -> String {
+    if request.is_empty() { ".".to_owned() } else { format!(". Input: {request}.") }
 }
 
-fn unescaped(text: &str) -> String {
+fn unescape(text: &str) -> String {
     let mut plain = String::new();
-    let mut letters = text.chars();
-    while let Some(letter) = letters.next() {
-        plain.push(match letter {
-            '\\' if letters.next() == Some('n') => '\n',
+    let mut chars = text.chars();
+    while let Some(ch) = chars.next() {
+        plain.push(match ch {
+            '\\' if chars.next() == Some('n') => '\n',
             // Replace control characters, which a terminal would interpret as commands.
-            letter if is_plain(letter) || letter == '\u{1f}' => letter,
+            ch if is_printable(ch) || ch == '\u{1f}' => ch,
             _ => '?',
         });
     }

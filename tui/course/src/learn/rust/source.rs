@@ -32,18 +32,18 @@ impl Function {
     /// Extracts a function from the library's source.
     ///
     /// Panics if the function does not exist. A test loads every exercise to catch missing functions.
-    pub(super) fn of_library(file: &str, name: &str) -> Self {
-        let found = SOURCES.iter().find(|(path, _)| *path == file).and_then(|(_, source)| Self::cut(source, name));
+    pub(super) fn from_library(file: &str, name: &str) -> Self {
+        let found = SOURCES.iter().find(|(path, _)| *path == file).and_then(|(_, source)| Self::extract(source, name));
         found.unwrap_or_else(|| panic!("cannot find the function `{name}` in {file}, or the file is not listed in `SOURCES`"))
     }
 
     /// Extracts a function by relying on rustfmt's layout: the function ends at the first `}` with the same indentation as its
     /// `fn`.
-    fn cut(source: &str, name: &str) -> Option<Self> {
+    fn extract(source: &str, name: &str) -> Option<Self> {
         let lines: Vec<&str> = source.lines().collect();
-        let begins = |line: &&str| line.contains(&format!("fn {name}(")) && !line.trim_start().starts_with("//");
-        let start = lines.iter().position(begins)?;
-        let indent = lines.get(start)?.chars().take_while(|letter| *letter == ' ').count();
+        let is_start = |line: &&str| line.contains(&format!("fn {name}(")) && !line.trim_start().starts_with("//");
+        let start = lines.iter().position(is_start)?;
+        let indent = lines.get(start)?.chars().take_while(|ch| *ch == ' ').count();
         let inner = |line: &&str| line.get(indent..).unwrap_or_default().to_owned();
         let (before, from) = lines.split_at(start);
         let length = from.iter().position(|line| inner(line) == "}")?;
@@ -75,9 +75,9 @@ impl Function {
         let (list, _) = rest.rsplit_once(") ->").unwrap_or((rest, ""));
         // A comma inside a type, as in `BTreeMap<String, u32>`, does not separate parameters.
         let mut depth = 0_i32;
-        let separates = |letter: char| {
-            depth += i32::from(matches!(letter, '<' | '(' | '[')) - i32::from(matches!(letter, '>' | ')' | ']'));
-            letter == ',' && depth == 0
+        let separates = |ch: char| {
+            depth += i32::from(matches!(ch, '<' | '(' | '[')) - i32::from(matches!(ch, '>' | ')' | ']'));
+            ch == ',' && depth == 0
         };
         list.split(separates).map(str::trim).filter(|parameter| !parameter.is_empty()).collect()
     }
@@ -120,10 +120,10 @@ impl Function {
 pub(super) fn library(module: &str) -> String {
     let mut text = PRELUDE.to_owned();
     for (file, name) in EXERCISES {
-        let Function { signature, body, .. } = Function::of_library(file, name);
+        let Function { signature, body, .. } = Function::from_library(file, name);
         text += &format!("/// The built-in function.\n{signature} {{\n    ASKED_KAFKA.store(true, Relaxed);\n{body}}}\n\n");
     }
-    let assignor = |name| Function::of_library("client/assignor/mod.rs", name);
+    let assignor = |name| Function::from_library("client/assignor/mod.rs", name);
     let helper = |Function { signature, body, .. }: Function| format!("{signature} {{\n{body}}}\n\n");
     text += &helper(assignor("subscribed_partitions"));
     let methods = ["sort_key", "is_subscribed_to"].map(|name| helper(assignor(name))).concat();
@@ -135,13 +135,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_function_is_cut_with_its_comment_and_without_its_neighbours() {
+    fn extracts_function_with_doc_comment() {
         let source = "/// Not this.\nfn other(a: u8) {}\n\nimpl X {\n    /// One.\n    ///\n    /// Two.\n    #[must_use]\n    pub(super) fn it(\n        &self,\n        b: Map<u8, u8>,\n    ) -> u8 {\n        if b {\n            1\n        }\n    }\n\n    fn next() {}\n}\n";
-        let cut = Function::cut(source, "it").expect("it is there");
-        assert_eq!(cut.doc, ["One.", "", "Two."]);
-        assert_eq!(cut.signature, "pub fn it(&self, b: Map<u8, u8>) -> u8");
-        assert_eq!(cut.parameters(), ["&self", "b: Map<u8, u8>"]);
-        assert_eq!(cut.body, "    if b {\n        1\n    }\n");
-        assert_eq!(Function::cut(source, "none"), None);
+        let function = Function::extract(source, "it").expect("it is there");
+        assert_eq!(function.doc, ["One.", "", "Two."]);
+        assert_eq!(function.signature, "pub fn it(&self, b: Map<u8, u8>) -> u8");
+        assert_eq!(function.parameters(), ["&self", "b: Map<u8, u8>"]);
+        assert_eq!(function.body, "    if b {\n        1\n    }\n");
+        assert_eq!(Function::extract(source, "none"), None);
     }
 }

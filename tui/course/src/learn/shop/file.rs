@@ -8,8 +8,8 @@ use toml::{Table, Value};
 use tribunal::scenario::{Scenario, ScenarioError};
 use tribunal::trial::Trial;
 
-use super::{Orders, ShopPiece, joined};
-use crate::learn::answer::StudentText;
+use super::{Orders, ShopStage, append_section};
+use crate::learn::answer::AnswerSource;
 use crate::learn::exercise::Exercise;
 
 /// The scenario arrays that `shop.toml` uses. Each tuple holds the array's name, the TOML key that identifies an entry, and the
@@ -18,7 +18,7 @@ const LISTS: [(&str, &str, &str); 3] =
     [("topics", "name", "topic"), ("producers", "id", "producer"), ("consumers", "id", "consumer")];
 
 /// The faults for the run that summarizes the student's shop project: a broker crash and a consumer crash.
-const BAD_DAY: [&str; 2] =
+const SUMMARY_FAULTS: [&str; 2] =
     [r#"at = "5s", crash = "leader(orders-0)", restart-after = "1s""#, r#"at = "7s", crash = "packer-1", restart-after = "1s""#];
 
 /// Builds the scenario for grading a shop exercise by combining the student's choices with the exercise's workload.
@@ -31,49 +31,51 @@ pub(in crate::learn) fn read(exercise: &Exercise, file: &str, text: &str) -> Res
 /// Runs the student's current `shop.toml` with two crashes and returns the outcomes of the customer orders.
 ///
 /// Returns an error if the file is invalid.
-pub fn today(exercises: &[Exercise], file: &str, text: &str) -> Result<Orders, ScenarioError> {
+pub fn run_summary(exercises: &[Exercise], file: &str, text: &str) -> Result<Orders, ScenarioError> {
     let last = exercises.iter().rfind(|exercise| exercise.shop.is_some()).map_or("", |exercise| &exercise.starter);
     let mut scenario = Scenario::read(&compose(last, file, text, false)?, file)?;
-    for fault in BAD_DAY {
+    for fault in SUMMARY_FAULTS {
         // Skip a fault if the student has not added its target to `shop.toml` yet.
         scenario = scenario.with_fault(fault).unwrap_or(scenario);
     }
-    let outcome = Trial::of(&scenario).run(scenario.seed);
-    Ok(outcome.trace.as_ref().map(Orders::of).unwrap_or_default())
+    let outcome = Trial::new(&scenario).run(scenario.seed);
+    Ok(outcome.trace.as_ref().map(Orders::from_trace).unwrap_or_default())
 }
 
 /// Appends the sections of this exercise and earlier exercises that are entirely missing from the file. Returns
 /// `None` if no section is missing or the file is not valid TOML.
 #[must_use]
-pub fn grown(text: &str, piece: &ShopPiece) -> Option<String> {
-    let own: Table = text.parse().ok()?;
+pub fn append_missing_sections(text: &str, stage: &ShopStage) -> Option<String> {
+    let student: Table = text.parse().ok()?;
     let is_missing = |part: &&String| {
         let part: Table = part.parse().unwrap_or_default();
-        !LISTS.iter().any(|(list, key, _)| entries(&part, list).any(|entry| named(&own, list, key, entry.get(*key)).is_some()))
+        !LISTS
+            .iter()
+            .any(|(list, key, _)| entries(&part, list).any(|entry| find_by_name(&student, list, key, entry.get(*key)).is_some()))
     };
-    let missing: Vec<_> = piece.parts.iter().filter(is_missing).collect();
-    (!missing.is_empty()).then(|| missing.into_iter().fold(text.to_owned(), |file, part| joined(&file, part)))
+    let missing: Vec<_> = stage.parts.iter().filter(is_missing).collect();
+    (!missing.is_empty()).then(|| missing.into_iter().fold(text.to_owned(), |file, part| append_section(&file, part)))
 }
 
-/// Merges the student's choices into `day`, which is the exercise's own scenario. If `is_whole` is set, every topic and client in
-/// `day` must also be in the student's file.
-fn compose(day: &str, file: &str, text: &str, is_whole: bool) -> Result<String, ScenarioError> {
+/// Merges the student's choices into `base`, which is the exercise's own scenario. If `require_all` is set, every topic and client in
+/// `base` must also be in the student's file.
+fn compose(base: &str, file: &str, text: &str, require_all: bool) -> Result<String, ScenarioError> {
     // Run the scenario parser first, because its errors include a location.
     Scenario::read(text, file)?;
-    let source = StudentText { file, text };
-    let parsed = |text: &str| text.parse::<Table>().map_err(|error| source.mistake(&(0..0), error.message(), ""));
-    let (mut scenario, own) = (parsed(day)?, parsed(text)?);
-    for (list, key, what) in LISTS {
+    let source = AnswerSource { file, text };
+    let parsed = |text: &str| text.parse::<Table>().map_err(|error| source.error(&(0..0), error.message(), ""));
+    let (mut scenario, student) = (parsed(base)?, parsed(text)?);
+    for (list, key, description) in LISTS {
         let mut chosen = Vec::new();
-        for given in entries(&scenario, list) {
-            match named(&own, list, key, given.get(key)) {
+        for template in entries(&scenario, list) {
+            match find_by_name(&student, list, key, template.get(key)) {
                 // Use the student's topic definition unchanged.
                 Some(entry) if list == "topics" => chosen.push(Value::Table(entry.clone())),
-                Some(entry) => chosen.push(Value::Table(client(given, entry))),
-                None if is_whole => {
-                    let name = given.get(key).and_then(Value::as_str).unwrap_or_default();
+                Some(entry) => chosen.push(Value::Table(client(template, entry))),
+                None if require_all => {
+                    let name = template.get(key).and_then(Value::as_str).unwrap_or_default();
                     let help = "run `tribunal learn reset` to start over; your current file is kept as a backup";
-                    return Err(source.mistake(&(0..0), format!("the {what} `{name}` is missing from your shop file"), help));
+                    return Err(source.error(&(0..0), format!("the {description} `{name}` is missing from your shop file"), help));
                 }
                 None => {}
             }
@@ -85,28 +87,29 @@ fn compose(day: &str, file: &str, text: &str, is_whole: bool) -> Result<String, 
     Scenario::read(&composed, file).map_err(|error| {
         let line = composed.lines().zip(1..).find_map(|(line, number)| (number == error.line).then_some(line));
         let span = line.and_then(|line| text.find(line).map(|start| start..start + line.len()));
-        source.moved(&span.unwrap_or(0..0), error)
+        source.relocate_error(&span.unwrap_or(0..0), error)
     })?;
     Ok(composed)
 }
 
 /// Returns the exercise's client definition with the student's choices applied.
-fn client(given: &Table, own: &Table) -> Table {
-    let mut client = given.clone();
-    take(&mut client, own, &["config", "from"]);
-    if let (Some(Value::Table(processing)), Some(Value::Table(own))) = (client.get_mut("processing"), own.get("processing")) {
-        take(processing, own, &["commit"]);
-        if let (Some(Value::Table(writes)), Some(Value::Table(own))) = (processing.get_mut("writes"), own.get("writes")) {
-            take(writes, own, &["config"]);
+fn client(template: &Table, student: &Table) -> Table {
+    let mut client = template.clone();
+    copy_keys(&mut client, student, &["config", "from"]);
+    if let (Some(Value::Table(processing)), Some(Value::Table(student))) = (client.get_mut("processing"), student.get("processing"))
+    {
+        copy_keys(processing, student, &["commit"]);
+        if let (Some(Value::Table(writes)), Some(Value::Table(student))) = (processing.get_mut("writes"), student.get("writes")) {
+            copy_keys(writes, student, &["config"]);
         }
     }
     client
 }
 
 /// Copies `keys` from the student's table, and removes the keys that the student has deleted.
-fn take(table: &mut Table, own: &Table, keys: &[&str]) {
+fn copy_keys(table: &mut Table, student: &Table, keys: &[&str]) {
     for key in keys {
-        match own.get(*key) {
+        match student.get(*key) {
             Some(value) => drop(table.insert((*key).to_owned(), value.clone())),
             None => drop(table.remove(*key)),
         }
@@ -117,6 +120,6 @@ fn entries<'a>(scenario: &'a Table, list: &str) -> impl Iterator<Item = &'a Tabl
     scenario.get(list).and_then(Value::as_array).into_iter().flatten().filter_map(Value::as_table)
 }
 
-fn named<'a>(scenario: &'a Table, list: &str, key: &str, name: Option<&Value>) -> Option<&'a Table> {
+fn find_by_name<'a>(scenario: &'a Table, list: &str, key: &str, name: Option<&Value>) -> Option<&'a Table> {
     entries(scenario, list).find(|entry| name.is_some() && entry.get(key) == name)
 }

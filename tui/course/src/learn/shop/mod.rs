@@ -16,19 +16,19 @@ use serde::Deserialize;
 use super::exercise::Exercise;
 
 pub(super) use file::read;
-pub use file::{grown, today};
+pub use file::{append_missing_sections, run_summary};
 pub use orders::Orders;
 
 /// The name of the student's shop file.
 pub const FILE: &str = "shop.toml";
 
 /// The separator between the old text and the new text in a shop exercise's solution.
-const BECOMES: &str = " => ";
+const CHANGE_SEPARATOR: &str = " => ";
 
 /// The fields that are specific to a shop exercise.
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case", default)]
-pub struct ShopPiece {
+pub struct ShopStage {
     /// The section that is appended to the shop file when the exercise starts. The first exercise's section is the entire initial
     /// file.
     pub adds: String,
@@ -41,33 +41,33 @@ pub struct ShopPiece {
 }
 
 /// Generates the starters and solutions of the shop exercises. Each exercise starts from the previous exercise's solution.
-pub(super) fn pieces(exercises: impl Iterator<Item = Exercise>) -> Vec<Exercise> {
+pub(super) fn build_stages(exercises: impl Iterator<Item = Exercise>) -> Vec<Exercise> {
     let (mut file, mut parts) = (String::new(), Vec::new());
     let complete = |mut exercise: Exercise| {
-        let mut piece = exercise.shop.take().unwrap_or_else(|| panic!("{} has no [shop] table", exercise.id));
-        if !piece.adds.is_empty() {
-            file = joined(&file, &piece.adds);
-            parts.push(piece.adds.clone());
+        let mut stage = exercise.shop.take().unwrap_or_else(|| panic!("{} has no [shop] table", exercise.id));
+        if !stage.adds.is_empty() {
+            file = append_section(&file, &stage.adds);
+            parts.push(stage.adds.clone());
         }
-        piece.parts.clone_from(&parts);
-        piece.changes = exercise.solution.trim_start().to_owned();
+        stage.parts.clone_from(&parts);
+        stage.changes = exercise.solution.trim_start().to_owned();
         exercise.starter.clone_from(&file);
-        exercise.solution = changed(exercise.id, &file, &piece.changes);
-        for wrong in &mut exercise.wrong {
-            wrong.answer = changed(exercise.id, &file, &wrong.answer);
+        exercise.solution = apply_changes(exercise.id, &file, &stage.changes);
+        for wrong_answer in &mut exercise.wrong {
+            wrong_answer.answer = apply_changes(exercise.id, &file, &wrong_answer.answer);
         }
-        for reasoned in &mut exercise.reasoned {
-            *reasoned = changed(exercise.id, &file, reasoned);
+        for alternative_answer in &mut exercise.reasoned {
+            *alternative_answer = apply_changes(exercise.id, &file, alternative_answer);
         }
         file.clone_from(&exercise.solution);
-        exercise.shop = Some(piece);
+        exercise.shop = Some(stage);
         exercise
     };
     exercises.map(complete).collect()
 }
 
 /// Returns `file` with `part` appended.
-fn joined(file: &str, part: &str) -> String {
+fn append_section(file: &str, part: &str) -> String {
     let above = if file.is_empty() { String::new() } else { format!("{}\n\n", file.trim_end()) };
     format!("{above}{}\n", part.trim())
 }
@@ -75,9 +75,9 @@ fn joined(file: &str, part: &str) -> String {
 /// Applies `changes`, which has one `OLD => NEW` line per change, to `file`.
 ///
 /// Panics unless each `OLD` string occurs exactly once. The changes come from the built-in exercises, and a test loads all of them.
-fn changed(id: &str, file: &str, changes: &str) -> String {
+fn apply_changes(id: &str, file: &str, changes: &str) -> String {
     let change = |file: String, line: &str| {
-        let (old, new) = sides(line);
+        let (old, new) = split_change(line);
         assert_eq!(file.matches(&old).count(), 1, "{id}: `{old}` must occur exactly once in the file:\n{file}");
         file.replace(&old, &new)
     };
@@ -85,19 +85,24 @@ fn changed(id: &str, file: &str, changes: &str) -> String {
 }
 
 /// Splits a change into its old text and its new text, and converts each `\n` escape into a newline.
-fn sides(change: &str) -> (String, String) {
-    let (old, new) = change.split_once(BECOMES).unwrap_or_else(|| panic!("`{change}` does not contain `{BECOMES}`"));
+fn split_change(change: &str) -> (String, String) {
+    let (old, new) =
+        change.split_once(CHANGE_SEPARATOR).unwrap_or_else(|| panic!("`{change}` does not contain `{CHANGE_SEPARATOR}`"));
     (old.replace("\\n", "\n"), new.replace("\\n", "\n"))
 }
 
-impl ShopPiece {
+impl ShopStage {
     /// Formats the solution as a list of replacements for the student to make.
     #[must_use]
     pub fn solution(&self) -> String {
         let change = |line: &str| {
-            let (old, new) = sides(line);
+            let (old, new) = split_change(line);
             format!("# Replace\n{old}\n# with\n{new}\n")
         };
         self.changes.lines().map(change).collect()
     }
 }
+
+// These former names remain available for existing programs.
+#[doc(hidden)]
+pub use self::{ShopStage as ShopPiece, append_missing_sections as grown, run_summary as today};

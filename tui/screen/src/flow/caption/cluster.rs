@@ -4,17 +4,17 @@ use tribunal::event::{ControllerFact, CrashKind, DiskFault, Event, Fact, FaultFa
 use tribunal::ids::{BrokerSet, ProcessId};
 use tribunal::trace::view::{PartitionView, ProcessView};
 
-use super::{CaptionWriter, distinct, grouped, sentences};
+use super::{CaptionWriter, distinct, group_by_key, join_sentences};
 use crate::flow::StepKind;
 use crate::flow::history::FaultScope;
-use crate::flow::words::{span, verb};
+use crate::flow::phrases::{format_duration, verb};
 
 impl CaptionWriter<'_> {
-    pub(super) fn of_cluster(&self) -> Option<String> {
-        let first = self.parts.first()?;
+    pub(super) fn cluster_caption(&self) -> Option<String> {
+        let first = self.step_events.first()?;
         match (self.step.kind, &first.fact) {
             (StepKind::Fault | StepKind::Heal, _) => {
-                Some(sentences(distinct(self.parts.iter().filter_map(|event| self.fault(event)))))
+                Some(join_sentences(distinct(self.step_events.iter().filter_map(|event| self.fault(event)))))
             }
             (StepKind::Down | StepKind::Up, _) => self.outage(),
             (StepKind::Election, _) => Some(self.election()),
@@ -25,7 +25,7 @@ impl CaptionWriter<'_> {
             (_, Fact::Controller(ControllerFact::PasswordChanged { user, .. })) => {
                 Some(format!("The password of the user {user} changes. Open connections stay authenticated."))
             }
-            (_, Fact::Controller(ControllerFact::TopicCreated { topic })) if self.parts.len() == 1 => {
+            (_, Fact::Controller(ControllerFact::TopicCreated { topic })) if self.step_events.len() == 1 => {
                 Some(format!("The controller creates the topic \"{}\".", topic.name))
             }
             (_, Fact::Network(NetworkFact::ClientThrottled { client, .. })) => Some(format!(
@@ -41,13 +41,13 @@ impl CaptionWriter<'_> {
     }
 
     /// Names a set of processes. All servers of a region are named by the region.
-    fn side(&self, processes: impl IntoIterator<Item = ProcessId>) -> (String, usize) {
+    fn name_processes(&self, processes: impl IntoIterator<Item = ProcessId>) -> (String, usize) {
         let all = distinct(processes);
         let is_client = |process: &ProcessId| matches!(process, ProcessId::Client(_));
-        let is_whole = |machines: &[ProcessId]| {
-            all.iter().all(|it| machines.contains(it)) && machines.iter().all(|it| all.contains(it) || is_client(it))
+        let contains_all = |servers: &[ProcessId]| {
+            all.iter().all(|it| servers.contains(it)) && servers.iter().all(|it| all.contains(it) || is_client(it))
         };
-        match self.flow.regions.iter().find(|region| all.len() > 1 && is_whole(&region.machines)) {
+        match self.flow.regions.iter().find(|region| all.len() > 1 && contains_all(&region.machines)) {
             Some(region) => (format!("the region {}", region.name), 1),
             None => self.names(all, "process"),
         }
@@ -59,27 +59,27 @@ impl CaptionWriter<'_> {
         };
         let FaultScope { cut, lossy, slow, delay, disk } = self.flow.history.faults.get(fault)?;
         let is_over = self.step.kind == StepKind::Heal;
-        let ends = |links: &std::collections::BTreeSet<(ProcessId, ProcessId)>| {
+        let endpoints = |links: &std::collections::BTreeSet<(ProcessId, ProcessId)>| {
             // A failure in both directions lists every link twice, so its sides follow from any one link.
             let (first, _) = *links.first()?;
             let to: Vec<ProcessId> = links.iter().filter(|(from, _)| *from == first).map(|(_, to)| *to).collect();
             let from = links.iter().filter(|(_, other)| to.contains(other)).map(|(from, _)| *from);
             let (from, is_mutual) = (distinct(from), links.iter().all(|(from, to)| links.contains(&(*to, *from))));
             let (from, to) = if is_mutual && from.len() > to.len() { (to, from) } else { (from, to) };
-            Some((self.side(from).0, self.side(to).0, is_mutual))
+            Some((self.name_processes(from).0, self.name_processes(to).0, is_mutual))
         };
         let state = |verb: &str| format!("are {} {verb}", if is_over { "no longer" } else { "now" });
         let is_up = |process: &ProcessId| self.view.process(*process).is_some_and(ProcessView::is_up);
         let resumes = is_over && cut.iter().any(|(from, to)| is_up(from) && is_up(to));
-        let text = match (ends(cut), ends(lossy), ends(slow), disk) {
-            (Some((one, other, true)), ..) if is_over => format!("The network no longer separates {one} from {other}."),
-            (Some((one, other, true)), ..) => format!("A network partition separates {one} from {other}."),
+        let text = match (endpoints(cut), endpoints(lossy), endpoints(slow), disk) {
+            (Some((left_side, other, true)), ..) if is_over => format!("The network no longer separates {left_side} from {other}."),
+            (Some((left_side, other, true)), ..) => format!("A network partition separates {left_side} from {other}."),
             (Some((from, to, _)), ..) | (_, Some((from, to, _)), ..) => {
                 format!("Messages from {from} to {to} {}.", state("dropped"))
             }
             (_, _, Some((from, to, _)), _) if is_over => format!("Messages from {from} to {to} {}.", state("delayed")),
             (_, _, Some((from, to, _)), _) => {
-                format!("Messages from {from} to {to} {} by up to {}.", state("delayed"), span(*delay))
+                format!("Messages from {from} to {to} {} by up to {}.", state("delayed"), format_duration(*delay))
             }
             (.., Some((server, _))) if is_over => format!("The disk of {} works normally again.", self.name(*server)),
             (.., Some((server, DiskFault::Stalled))) => {
@@ -107,43 +107,47 @@ impl CaptionWriter<'_> {
             Some((verbs, event.process))
         };
         let sentence = |((singular, plural), processes): ((&'static str, &'static str), Vec<ProcessId>)| {
-            let (who, count) = self.side(processes);
+            let (subject, count) = self.name_processes(processes);
             format!(
                 "{} {}.",
-                who.strip_prefix("the ").map_or_else(|| who.clone(), |rest| format!("The {rest}")),
+                subject.strip_prefix("the ").map_or_else(|| subject.clone(), |rest| format!("The {rest}")),
                 verb(count, singular, plural)
             )
         };
-        let mut text =
-            sentences(grouped(self.parts.iter().map(action).collect::<Option<Vec<_>>>()?).into_iter().map(sentence).collect());
+        let mut text = join_sentences(
+            group_by_key(self.step_events.iter().map(action).collect::<Option<Vec<_>>>()?).into_iter().map(sentence).collect(),
+        );
         if self.step.kind == StepKind::Down {
-            let is_down = |leader| self.parts.iter().any(|event| event.process == ProcessId::Broker(leader));
-            let lanes = self.flow.cast.lanes.iter().filter(|lane| !lane.is_internal);
-            let led: Vec<_> = lanes
-                .filter(|lane| self.view.partition(lane.id).and_then(PartitionView::leader_id).is_some_and(is_down))
-                .map(|lane| lane.id)
+            let is_down = |leader| self.step_events.iter().any(|event| event.process == ProcessId::Broker(leader));
+            let partition_rows = self.flow.participants.partition_rows.iter().filter(|partition_row| !partition_row.is_internal);
+            let led_partitions: Vec<_> = partition_rows
+                .filter(|partition_row| {
+                    self.view.partition(partition_row.id).and_then(PartitionView::leader_id).is_some_and(is_down)
+                })
+                .map(|partition_row| partition_row.id)
                 .take(256)
                 .collect();
-            if !led.is_empty() {
+            if !led_partitions.is_empty() {
                 text += &format!(
                     " Without a running leader, {} {} unavailable.",
-                    self.partitions(led.clone()),
-                    verb(led.len(), "is", "are")
+                    self.partitions(led_partitions.clone()),
+                    verb(led_partitions.len(), "is", "are")
                 );
             }
             let is_controller = |process| matches!(process, ProcessId::Controller(_));
             let is_active = |server: &ProcessView| server.is_up() && server.quorum.active.is_some();
-            if self.parts.iter().any(|event| is_controller(event.process)) && !self.view.processes().iter().any(is_active) {
-                let (up, all) = (self.view.quorum().filter(|it| it.is_up()).count(), self.view.quorum().count());
-                let majority = if up * 2 > all { "a majority" } else { "too few for an election" };
-                text += &format!(" No controller is active. {up} of {all} {} running, which is {majority}.", verb(up, "is", "are"));
+            if self.step_events.iter().any(|event| is_controller(event.process)) && !self.view.processes().iter().any(is_active) {
+                let (up, total) = (self.view.quorum().filter(|it| it.is_up()).count(), self.view.quorum().count());
+                let majority = if up * 2 > total { "a majority" } else { "too few for an election" };
+                text +=
+                    &format!(" No controller is active. {up} of {total} {} running, which is {majority}.", verb(up, "is", "are"));
             }
         }
         Some(text)
     }
 
     fn election(&self) -> String {
-        let elected = self.parts.iter().filter_map(|event| match &event.fact {
+        let elected = self.step_events.iter().filter_map(|event| match &event.fact {
             Fact::Controller(ControllerFact::LeaderElected { partition, leader, clean, .. }) => {
                 Some(((*leader, *clean), *partition))
             }
@@ -161,17 +165,19 @@ impl CaptionWriter<'_> {
         };
         // When several brokers are fenced together, only the last election of each partition lasts.
         let last: std::collections::BTreeMap<_, _> = elected.map(|(outcome, partition)| (partition, outcome)).collect();
-        sentences(grouped(last.into_iter().map(|(partition, outcome)| (outcome, partition))).into_iter().map(sentence).collect())
+        join_sentences(
+            group_by_key(last.into_iter().map(|(partition, outcome)| (outcome, partition))).into_iter().map(sentence).collect(),
+        )
     }
 
     fn isr(&self) -> String {
-        let changes = self.parts.iter().filter_map(|event| {
+        let changes = self.step_events.iter().filter_map(|event| {
             let Fact::Controller(ControllerFact::PartitionChanged { partition, now }) = &event.fact else { return None };
             let before = *self.flow.history.isr_changes.get(&event.step)?;
-            let only = |one: BrokerSet, other: BrokerSet| {
-                one.iter().filter(|it| !other.contains(*it)).map(ProcessId::Broker).collect::<Vec<_>>()
+            let difference = |set: BrokerSet, other: BrokerSet| {
+                set.iter().filter(|it| !other.contains(*it)).map(ProcessId::Broker).collect::<Vec<_>>()
             };
-            let (left, joined) = (only(before, now.isr), only(now.isr, before));
+            let (left, joined) = (difference(before, now.isr), difference(now.isr, before));
             Some((if left.is_empty() { (true, joined) } else { (false, left) }, *partition))
         });
         let sentence = |((has_joined, brokers), partitions): ((bool, Vec<ProcessId>), Vec<_>)| {
@@ -185,6 +191,6 @@ impl CaptionWriter<'_> {
                 false => format!("{names} {} removed from the in-sync replicas of {partitions}.", verb(count, "is", "are")),
             }
         };
-        sentences(grouped(changes).into_iter().map(sentence).collect())
+        join_sentences(group_by_key(changes).into_iter().map(sentence).collect())
     }
 }

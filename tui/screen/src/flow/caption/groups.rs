@@ -3,22 +3,24 @@
 use tribunal::event::{ClientFact, Event, Fact, GroupFact, GroupId, LeaveReason, PositionReason, counted};
 use tribunal::ids::{Digest, Offset, ProcessId, TopicPartition};
 
-use super::{CaptionWriter, distinct, grouped, sentences};
+use super::{CaptionWriter, distinct, group_by_key, join_sentences};
 use crate::flow::StepKind;
-use crate::flow::history::Remark;
-use crate::flow::words::{offsets, some, verb};
+use crate::flow::history::Anomaly;
+use crate::flow::phrases::{offsets, some, verb};
 
 impl CaptionWriter<'_> {
-    pub(super) fn of_groups(&self) -> Option<String> {
-        let first = self.parts.first()?;
+    pub(super) fn group_caption(&self) -> Option<String> {
+        let first = self.step_events.first()?;
         match (self.step.kind, &first.fact) {
             (StepKind::Read | StepKind::Process, _) => self.consume(),
             (StepKind::Commit, _) => Some(self.commit()),
-            (StepKind::Position, _) => Some(sentences(self.parts.iter().filter_map(|event| self.position(event)).collect())),
+            (StepKind::Position, _) => {
+                Some(join_sentences(self.step_events.iter().filter_map(|event| self.position(event)).collect()))
+            }
             (StepKind::Join | StepKind::Leave, _) => Some(self.membership()),
             (StepKind::Revoke, _) => self.revoke(),
             (StepKind::Assign, Fact::Client(_)) => Some(self.assign()),
-            (StepKind::Assign, _) => Some(format!("{} has a new assignment.", self.reader_name(self.step.reader?))),
+            (StepKind::Assign, _) => Some(format!("{} has a new assignment.", self.subscriber_name(self.step.subscriber?))),
             (StepKind::Pause, Fact::Client(ClientFact::PartitionsPaused { .. })) => {
                 Some(format!("{} pauses and stops reading.", self.name(first.process)))
             }
@@ -35,110 +37,120 @@ impl CaptionWriter<'_> {
     }
 
     fn consume(&self) -> Option<String> {
-        let consumed = self.parts.iter().flat_map(|event| match &event.fact {
+        let consumed = self.step_events.iter().flat_map(|event| match &event.fact {
             Fact::Client(ClientFact::PollReturned { poll }) => {
                 poll.records.iter().map(|it| (event.process, (poll.partition, it.digest))).collect()
             }
             Fact::Client(ClientFact::RecordProcessed { partition, digest, .. }) => vec![(event.process, (*partition, *digest))],
             _ => Vec::new(),
         });
-        let by_records = grouped(grouped(consumed).into_iter().map(|(consumer, records)| (records, consumer)));
+        let by_records = group_by_key(group_by_key(consumed).into_iter().map(|(consumer, records)| (records, consumer)));
         let (singular, plural) = if self.step.kind == StepKind::Read { ("reads", "read") } else { ("processes", "process") };
-        let again = if self.step.remark == Some(Remark::Repeated) { " again" } else { "" };
+        let repeat_note = if self.step.anomaly == Some(Anomaly::Reprocessed) { " again" } else { "" };
         let sentence = |(records, consumers): &(Vec<(TopicPartition, Digest)>, Vec<ProcessId>)| {
             let (names, count) = self.names(consumers.iter().copied(), "consumer");
-            let what = self.records(&records.iter().map(|(_, digest)| *digest).collect::<Vec<_>>());
+            let record_names = self.records(&records.iter().map(|(_, digest)| *digest).collect::<Vec<_>>());
             format!(
-                "{names} {} {what} from {}{again}.",
+                "{names} {} {record_names} from {}{repeat_note}.",
                 verb(count, singular, plural),
                 self.partitions(records.iter().map(|(id, _)| *id))
             )
         };
         let mut text = match by_records.len() {
             0 => return self.fetch(),
-            1 | 2 => sentences(by_records.iter().map(sentence).collect()),
+            1 | 2 => join_sentences(by_records.iter().map(sentence).collect()),
             _ => {
                 let (names, _) = self.names(by_records.iter().flat_map(|(_, consumers)| consumers).copied(), "consumer");
                 format!(
-                    "{names} {plural} {}{again}.",
+                    "{names} {plural} {}{repeat_note}.",
                     counted(by_records.iter().map(|(records, by)| records.len() * by.len()).sum::<usize>(), "record")
                 )
             }
         };
-        if let Some(Remark::Overtaken(later)) = self.step.remark {
+        if let Some(Anomaly::Reordered(later)) = self.step.anomaly {
             text += &format!(" This is out of order, because {} was sent later but consumed first.", self.records(&[later]));
         }
         Some(text)
     }
 
     fn fetch(&self) -> Option<String> {
-        let Fact::Client(ClientFact::RecordsFetched { partition, from, to, client }) = &self.parts.first()?.fact else {
+        let Fact::Client(ClientFact::RecordsFetched { partition, from, to, client }) = &self.step_events.first()?.fact else {
             return None;
         };
         Some(format!("{client} fetches {} of {}.", offsets(*from, to.previous()?), self.partitions([*partition])))
     }
 
     fn commit(&self) -> String {
-        let commits = self.parts.iter().filter_map(|event| match &event.fact {
+        let commits = self.step_events.iter().filter_map(|event| match &event.fact {
             Fact::Group(GroupFact::OffsetCommitted { partition, offset, .. }) => {
-                Some((self.flow.cast.reader_of(event)?, (*partition, *offset)))
+                Some((self.flow.participants.subscriber_of(event)?, (*partition, *offset)))
             }
             _ => None,
         });
-        let sentence = |(reader, commits): (usize, Vec<(TopicPartition, Offset)>)| {
-            let (name, partitions) = (self.reader_name(reader), distinct(commits.iter().map(|(id, _)| *id)));
+        let sentence = |(subscriber, commits): (usize, Vec<(TopicPartition, Offset)>)| {
+            let (name, partitions) = (self.subscriber_name(subscriber), distinct(commits.iter().map(|(id, _)| *id)));
             let (Some((id, offset)), 1) = (commits.last().copied(), partitions.len()) else {
                 return format!("{name} commits its offsets for {}.", self.partitions(partitions));
             };
-            let track = self.flow.cast.lane_index(id).and_then(|lane| self.flow.history.tracks.get(&(reader, lane)));
-            let is_data = |last: &Offset| self.flow.cast.lane(id).is_some_and(|lane| !lane.markers.contains(last));
+            let track = self
+                .flow
+                .participants
+                .partition_row_index(id)
+                .and_then(|partition_row| self.flow.history.tracks.get(&(subscriber, partition_row)));
+            let is_data = |last: &Offset| {
+                self.flow.participants.partition_row(id).is_some_and(|partition_row| !partition_row.markers.contains(last))
+            };
             let is_early = offset.previous().filter(is_data).zip(track).is_some_and(|(last, track)| {
-                track.times(last, None, self.step.step) == 0 && track.floor.at(self.step.step).is_none_or(|floor| *floor <= last)
+                track.times_consumed(last, None, self.step.step) == 0
+                    && track.floor.at(self.step.step).is_none_or(|floor| *floor <= last)
             });
-            let early = if is_early { ", before it has processed those records" } else { "" };
-            format!("{name} commits offset {offset} of {}{early}.", self.partitions([id]))
+            let early_note = if is_early { ", before it has processed those records" } else { "" };
+            format!("{name} commits offset {offset} of {}{early_note}.", self.partitions([id]))
         };
-        sentences(grouped(commits).into_iter().map(sentence).collect())
+        join_sentences(group_by_key(commits).into_iter().map(sentence).collect())
     }
 
     fn position(&self, event: &Event) -> Option<String> {
-        let Fact::Client(ClientFact::PositionSet { partition, offset, why, .. }) = &event.fact else { return None };
-        let start = match why {
+        let Fact::Client(ClientFact::PositionSet { partition, offset, why: reason, .. }) = &event.fact else { return None };
+        let start = match reason {
             PositionReason::Committed => format!("starts at the committed offset {offset}"),
             PositionReason::Reset => format!("finds that its position is out of range and resets it to offset {offset}"),
             PositionReason::NoCommit => format!("has no committed offset and starts at offset {offset}"),
             PositionReason::Beginning => format!("finds that the log begins at offset {offset}"),
             _ => format!("moves to offset {offset}"),
         };
-        let consequence = match self.flow.history.remarks.get(&event.step)? {
-            Remark::Skipped(count) => format!("it skips {}", counted(count, "record")),
-            Remark::Rewound(count) => format!("{} will be consumed again", counted(count, "record")),
+        let consequence = match self.flow.history.anomalies.get(&event.step)? {
+            Anomaly::Skipped(count) => format!("it skips {}", counted(count, "record")),
+            Anomaly::Rewound(count) => format!("{} will be consumed again", counted(count, "record")),
             _ => return None,
         };
         Some(format!("In {}, {} {start}, so {consequence}.", self.partitions([*partition]), self.name(event.process)))
     }
 
     fn membership(&self) -> String {
-        let client = |member| self.flow.cast.clients.get(member).unwrap_or(member).to_string();
-        let changes = self.parts.iter().filter_map(|event| match &event.fact {
+        let client = |member| self.flow.participants.clients.get(member).unwrap_or(member).to_string();
+        let changes = self.step_events.iter().filter_map(|event| match &event.fact {
             Fact::Group(GroupFact::MemberJoined { group, member }) => Some(((group, None), client(&member.member))),
-            Fact::Group(GroupFact::MemberLeft { group, member, why }) => Some(((group, Some(*why)), client(member))),
+            Fact::Group(GroupFact::MemberLeft { group, member, why: reason }) => Some(((group, Some(*reason)), client(member))),
             _ => None,
         });
-        let sentence = |((group, why), members): ((&GroupId, Option<LeaveReason>), Vec<String>)| {
+        let sentence = |((group, reason), members): ((&GroupId, Option<LeaveReason>), Vec<String>)| {
             let members = distinct(members);
             let (names, count) = (some(&members, "consumer"), members.len());
-            match why {
+            match reason {
                 None => format!("{names} {} group {group}.", verb(count, "joins", "join")),
                 Some(LeaveReason::Left) => format!("{names} {} group {group}.", verb(count, "leaves", "leave")),
-                Some(why) if self.has_rejoined(group, &members) => {
-                    format!("The coordinator removes the previous instance of {names} from group {group} ({}).", why.text())
+                Some(reason) if self.has_rejoined(group, &members) => {
+                    format!("The coordinator removes the previous instance of {names} from group {group} ({}).", reason.text())
                 }
-                Some(why) => format!("The coordinator removes {names} from group {group} ({}).", why.text()),
+                Some(reason) => format!("The coordinator removes {names} from group {group} ({}).", reason.text()),
             }
         };
-        let text = sentences(grouped(changes).into_iter().map(sentence).collect());
-        let group = self.step.reader.and_then(|reader| self.view.group(self.flow.cast.readers.get(reader)?.group()?));
+        let text = join_sentences(group_by_key(changes).into_iter().map(sentence).collect());
+        let group = self
+            .step
+            .subscriber
+            .and_then(|subscriber| self.view.group(self.flow.participants.subscribers.get(subscriber)?.group()?));
         match text.strip_suffix('.').filter(|_| self.flow.is_live && group.is_some_and(|group| !group.members.is_empty())) {
             Some(text) => format!("{text}, so the group rebalances."),
             None => text,
@@ -146,46 +158,49 @@ impl CaptionWriter<'_> {
     }
 
     /// Describes the partitions that the step has given to a different consumer.
-    fn moved(&self) -> String {
-        let group = self.step.reader.and_then(|reader| self.view.group(self.flow.cast.readers.get(reader)?.group()?));
+    fn describe_moves(&self) -> String {
+        let group = self
+            .step
+            .subscriber
+            .and_then(|subscriber| self.view.group(self.flow.participants.subscribers.get(subscriber)?.group()?));
         let moves = group.into_iter().flat_map(|group| &group.owned).filter_map(|owned| {
             let [.., before, now] = owned.holdings.as_slice() else { return None };
-            let is_new = self.parts.iter().any(|event| (event.process, event.at) == (now.process, now.from));
+            let is_new = self.step_events.iter().any(|event| (event.process, event.at) == (now.process, now.from));
             let names = (self.name(before.process), self.name(now.process));
             (is_new && names.0 != names.1).then_some((names, owned.partition))
         });
         let sentence = |((from, to), partitions): ((String, String), Vec<TopicPartition>)| {
             format!("{} {} from {from} to {to}", self.partitions(partitions.clone()), verb(partitions.len(), "moves", "move"))
         };
-        grouped(moves).into_iter().take(3).map(sentence).collect::<Vec<_>>().join("; ")
+        group_by_key(moves).into_iter().take(3).map(sentence).collect::<Vec<_>>().join("; ")
     }
 
     /// Returns whether each of the clients still has a member in the group.
     fn has_rejoined(&self, group: &GroupId, clients: &[String]) -> bool {
         let members = self.view.group(group).map(|group| group.members.as_slice()).unwrap_or_default();
-        let names = || members.iter().filter_map(|member| self.flow.cast.clients.get(&member.member));
+        let names = || members.iter().filter_map(|member| self.flow.participants.clients.get(&member.member));
         clients.iter().all(|client| names().any(|name| name.as_str() == client))
     }
 
     fn revoke(&self) -> Option<String> {
-        let revoked = self.clients(|fact| match fact {
+        let revoked = self.collect_by_client(|fact| match fact {
             ClientFact::PartitionsRevoked { partitions, .. } | ClientFact::PartitionsLost { partitions, .. } => {
                 Some(partitions.to_vec())
             }
             _ => None,
         });
-        let reader = self.flow.cast.readers.get(self.step.reader?)?;
-        let group = self.view.group(reader.group()?)?;
+        let subscriber = self.flow.participants.subscribers.get(self.step.subscriber?)?;
+        let group = self.view.group(subscriber.group()?)?;
         let (names, count) = self.names(revoked.iter().map(|(member, _)| *member), "member");
         let partitions = self.partitions(revoked.into_iter().flat_map(|(_, partitions)| partitions).flatten());
-        if self.parts.iter().all(|event| matches!(event.fact, Fact::Client(ClientFact::PartitionsLost { .. }))) {
+        if self.step_events.iter().all(|event| matches!(event.fact, Fact::Client(ClientFact::PartitionsLost { .. }))) {
             return Some(format!(
                 "{names} {} that {partitions} no longer belonged to {}.",
                 verb(count, "learns", "learn"),
                 verb(count, "it", "them")
             ));
         }
-        let is_owned = |owned: &&std::sync::Arc<tribunal::trace::view::OwnedView>| {
+        let is_owned = |owned: &&std::sync::Arc<tribunal::trace::view::OwnershipView>| {
             owned.holdings.iter().rev().take(8).any(|it| it.end.is_none())
         };
         let rest = match group.owned.iter().filter(is_owned).count() {
@@ -193,30 +208,33 @@ impl CaptionWriter<'_> {
             owned => format!("The group still consumes {}.", counted(owned, "partition")),
         };
         let protocol = crate::flow::draw::panels::protocol(group);
-        let protocol = if protocol.is_empty() || reader.name.eq_ignore_ascii_case(protocol) {
+        let protocol = if protocol.is_empty() || subscriber.name.eq_ignore_ascii_case(protocol) {
             String::new()
         } else {
             format!(" ({protocol} protocol)")
         };
-        Some(format!("In group {}{protocol}, {names} {} {partitions}. {rest}", reader.name, verb(count, "revokes", "revoke")))
+        Some(format!("In group {}{protocol}, {names} {} {partitions}. {rest}", subscriber.name, verb(count, "revokes", "revoke")))
     }
 
     fn assign(&self) -> String {
-        let assigned = self.clients(|fact| {
+        let assigned = self.collect_by_client(|fact| {
             if let ClientFact::PartitionsAssigned { partitions, .. } = fact { Some(partitions.to_vec()) } else { None }
         });
-        let group =
-            self.step.reader.and_then(|reader| self.flow.cast.readers.get(reader)).map_or("", |reader| reader.name.as_str());
+        let group = self
+            .step
+            .subscriber
+            .and_then(|subscriber| self.flow.participants.subscribers.get(subscriber))
+            .map_or("", |subscriber| subscriber.name.as_str());
         if assigned.len() > 4 {
             return format!("In group {group}, {} members receive their partitions.", assigned.len());
         }
-        let shares = assigned
+        let assignments = assigned
             .into_iter()
             .map(|(member, partitions)| format!("{} gets {}", self.name(member), self.partitions(partitions.concat())));
-        let shares: Vec<String> = shares.collect();
-        let reader = self.step.reader.and_then(|reader| self.flow.cast.readers.get(reader));
-        let members = reader.and_then(|reader| self.view.group(reader.group()?)).map_or(0, |group| group.members.len());
-        let partitions = reader.map_or(0, |reader| reader.lanes.len());
+        let assignments: Vec<String> = assignments.collect();
+        let subscriber = self.step.subscriber.and_then(|subscriber| self.flow.participants.subscribers.get(subscriber));
+        let members = subscriber.and_then(|subscriber| self.view.group(subscriber.group()?)).map_or(0, |group| group.members.len());
+        let partitions = subscriber.map_or(0, |subscriber| subscriber.partition_rows.len());
         let idle = match members.saturating_sub(partitions) {
             0 => String::new(),
             idle => format!(
@@ -224,9 +242,9 @@ impl CaptionWriter<'_> {
                 verb(idle, "One member stays", "The other members stay")
             ),
         };
-        match Some(self.moved()).filter(|moved| self.flow.is_live && !moved.is_empty()) {
+        match Some(self.describe_moves()).filter(|moved| self.flow.is_live && !moved.is_empty()) {
             Some(moved) => format!("In group {group}, {moved}.{idle}"),
-            None => format!("In group {group}, {}.{idle}", shares.join("; ")),
+            None => format!("In group {group}, {}.{idle}", assignments.join("; ")),
         }
     }
 }

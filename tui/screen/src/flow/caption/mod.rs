@@ -14,10 +14,10 @@ use tribunal::event::{Event, counted, event_at};
 use tribunal::ids::{Digest, ProcessId, Step, TopicPartition};
 use tribunal::scenario::Layer;
 use tribunal::trace::View;
-use tribunal::trace::narration::listed;
+use tribunal::trace::narration::join_names;
 
-use super::cast::{Lane, shown};
-use super::words::{some, verb};
+use super::participants::{PartitionRow, format_truncated};
+use super::phrases::{some, verb};
 use super::{Flow, FlowStep, StepKind};
 
 /// The maximum number of events of a step that a caption examines.
@@ -31,30 +31,30 @@ struct CaptionWriter<'a> {
     view: &'a View,
     step: &'a FlowStep,
     /// The events that the step combines.
-    parts: Vec<&'a Event>,
+    step_events: Vec<&'a Event>,
 }
 
 pub(super) fn caption(flow: &Flow, events: &[Event], view: &View, index: usize) -> String {
     let Some(step) = flow.steps.get(index) else { return String::new() };
-    if let Some(text) = step.stop.and_then(|stop| flow.script.texts.get(stop)) {
+    if let Some(text) = step.stop.and_then(|guide_step| flow.script.texts.get(guide_step)) {
         return one_line(text.as_str()).into_owned();
     }
-    let parts = step.events.iter().take(EVENTS_MAX).filter_map(|step| event_at(events, *step)).collect();
-    let narrator = CaptionWriter { flow, events, view, step, parts };
+    let step_events = step.events.iter().take(EVENTS_MAX).filter_map(|step| event_at(events, *step)).collect();
+    let narrator = CaptionWriter { flow, events, view, step, step_events };
     let text = match step.kind {
-        StepKind::Opening => Some(narrator.opening()),
+        StepKind::Opening => Some(narrator.intro()),
         StepKind::Result => Some(narrator.result()),
         StepKind::Summary => Some(narrator.summary(index.checked_sub(1).and_then(|before| flow.steps.get(before)).unwrap_or(step))),
         StepKind::Violation => {
-            flow.violations.get(&step.step).map(|(check, why)| format!("The check \"{check}\" is violated: {why}."))
+            flow.violations.get(&step.step).map(|(check, reason)| format!("The check \"{check}\" is violated: {reason}."))
         }
         _ => narrator
-            .of_share_groups()
-            .or_else(|| narrator.of_records())
-            .or_else(|| narrator.of_cluster())
-            .or_else(|| narrator.of_groups()),
+            .share_group_caption()
+            .or_else(|| narrator.record_caption())
+            .or_else(|| narrator.cluster_caption())
+            .or_else(|| narrator.group_caption()),
     };
-    let mut text = text.unwrap_or_else(|| narrator.base());
+    let mut text = text.unwrap_or_else(|| narrator.default_caption());
     if let Some((check, _)) =
         step.events.iter().find_map(|event| flow.violations.get(event)).filter(|_| step.kind != StepKind::Violation)
     {
@@ -64,10 +64,10 @@ pub(super) fn caption(flow: &Flow, events: &[Event], view: &View, index: usize) 
 }
 
 /// Groups values by key, keeping the keys in the order in which they first appear.
-fn grouped<K: PartialEq, V>(pairs: impl IntoIterator<Item = (K, V)>) -> Vec<(K, Vec<V>)> {
+fn group_by_key<K: PartialEq, V>(pairs: impl IntoIterator<Item = (K, V)>) -> Vec<(K, Vec<V>)> {
     let mut groups: Vec<(K, Vec<V>)> = Vec::new();
     for (key, value) in pairs {
-        match groups.iter_mut().find(|(known, _)| *known == key) {
+        match groups.iter_mut().find(|(existing, _)| *existing == key) {
             Some((_, values)) => values.push(value),
             None => groups.push((key, vec![value])),
         }
@@ -76,11 +76,11 @@ fn grouped<K: PartialEq, V>(pairs: impl IntoIterator<Item = (K, V)>) -> Vec<(K, 
 }
 
 fn distinct<T: PartialEq>(values: impl IntoIterator<Item = T>) -> Vec<T> {
-    grouped(values.into_iter().map(|value| (value, ()))).into_iter().map(|(value, _)| value).collect()
+    group_by_key(values.into_iter().map(|value| (value, ()))).into_iter().map(|(value, _)| value).collect()
 }
 
 /// Joins up to three sentences, and counts the others.
-fn sentences(all: Vec<String>) -> String {
+fn join_sentences(all: Vec<String>) -> String {
     match all.len() {
         ..=3 => all.join(" "),
         count => format!("{} The same happens {} more times.", all.into_iter().take(2).collect::<Vec<_>>().join(" "), count - 2),
@@ -93,7 +93,7 @@ impl CaptionWriter<'_> {
     }
 
     /// Returns whether the lesson shows a layer.
-    fn shows(&self, layer: Layer) -> bool {
+    fn shows_layer(&self, layer: Layer) -> bool {
         self.flow.script.lesson.flow.layers.as_ref().is_some_and(|layers| layers.contains(&layer))
     }
 
@@ -110,12 +110,12 @@ impl CaptionWriter<'_> {
         match all.as_slice() {
             [first, ..] if all.len() <= 4 && all.iter().all(|other| other.topic == first.topic) => {
                 let indexes: Vec<String> = all.iter().map(|it| it.partition.to_string()).collect();
-                let topic = if self.flow.cast.has_several_topics {
+                let topic = if self.flow.participants.has_several_topics {
                     format!(" of {}", self.flow.names.topic(first.topic))
                 } else {
                     String::new()
                 };
-                format!("{} {}{topic}", verb(all.len(), "partition", "partitions"), listed(&indexes))
+                format!("{} {}{topic}", verb(all.len(), "partition", "partitions"), join_names(&indexes))
             }
             _ => counted(all.len(), "partition"),
         }
@@ -125,42 +125,42 @@ impl CaptionWriter<'_> {
     fn records(&self, digests: &[Digest]) -> String {
         let name = |digest: &Digest| {
             let record = &self.flow.history.sent.get(digest)?.record;
-            let key = record.key.as_ref().filter(|_| self.flow.is_light)?;
-            let is_ambiguous = self.flow.history.keys.get(key).is_some_and(|key| key.values > 1) || self.shows(Layer::Keys);
+            let key = record.key.as_ref().filter(|_| self.flow.is_low_traffic)?;
+            let is_ambiguous = self.flow.history.keys.get(key).is_some_and(|key| key.values > 1) || self.shows_layer(Layer::Keys);
             Some(match &record.value {
-                None => format!("a tombstone for \"{}\"", shown(key, QUOTED_MAX)),
+                None => format!("a tombstone for \"{}\"", format_truncated(key, QUOTED_MAX)),
                 Some(value) if is_ambiguous && value.len() <= QUOTED_MAX => {
-                    format!("\"{}\" ({})", shown(key, QUOTED_MAX), shown(value, QUOTED_MAX))
+                    format!("\"{}\" ({})", format_truncated(key, QUOTED_MAX), format_truncated(value, QUOTED_MAX))
                 }
-                Some(_) => format!("\"{}\"", shown(key, QUOTED_MAX)),
+                Some(_) => format!("\"{}\"", format_truncated(key, QUOTED_MAX)),
             })
         };
         match digests.iter().take(4).map(name).collect::<Option<Vec<_>>>() {
-            Some(names) if names.len() <= 3 => listed(&names),
+            Some(names) if names.len() <= 3 => join_names(&names),
             _ if digests.len() == 1 => "a record".to_owned(),
             _ => counted(digests.len(), "record"),
         }
     }
 
     /// Returns the base sentences of the step's events.
-    fn base(&self) -> String {
+    fn default_caption(&self) -> String {
         let sentence = |event: &&Event| {
-            let words = event.text(&self.flow.names, self.events).words;
+            let text = event.text(&self.flow.names, self.events).words;
             match event.process {
                 ProcessId::World => {
-                    format!("{}{}.", words.get(..1).unwrap_or_default().to_uppercase(), words.get(1..).unwrap_or_default())
+                    format!("{}{}.", text.get(..1).unwrap_or_default().to_uppercase(), text.get(1..).unwrap_or_default())
                 }
-                ProcessId::Controller(_) => format!("The controller {words}."),
-                process => format!("{} {words}.", self.name(process)),
+                ProcessId::Controller(_) => format!("The controller {text}."),
+                process => format!("{} {text}.", self.name(process)),
             }
         };
-        distinct(self.parts.iter().take(8).map(sentence)).into_iter().take(2).collect::<Vec<_>>().join(" ")
+        distinct(self.step_events.iter().take(8).map(sentence)).into_iter().take(2).collect::<Vec<_>>().join(" ")
     }
 
-    fn opening(&self) -> String {
-        let (flow, cast) = (self.flow, &self.flow.cast);
-        match (cast.producers.is_empty(), cast.readers.is_empty()) {
-            _ if !flow.story.is_empty() => flow.story.clone(),
+    fn intro(&self) -> String {
+        let (flow, participants) = (self.flow, &self.flow.participants);
+        match (participants.producers.is_empty(), participants.subscribers.is_empty()) {
+            _ if !flow.description.is_empty() => flow.description.clone(),
             _ if flow.is_empty() => "The cluster has started. No topic is created in this run.".to_owned(),
             (true, _) => "The cluster has started. No producer writes a record in this run.".to_owned(),
             (false, true) => "The cluster has started. No consumer reads the records in this run.".to_owned(),
@@ -172,97 +172,112 @@ impl CaptionWriter<'_> {
     fn summary(&self, previous: &FlowStep) -> String {
         let (history, (from, to)) = (&self.flow.history, (previous.step, self.step.step));
         let written: u64 = history.written.values().map(|total| total.total(to) - total.total(from)).sum();
-        let time = super::words::span(self.step.at.since(previous.at));
+        let time = super::phrases::format_duration(self.step.at.since(previous.at));
         let mut text = match written {
             0 => format!("In the last {time}, no record was written."),
             _ => {
                 format!("In the last {time}, {} {} written.", counted(written, "record"), if written == 1 { "was" } else { "were" })
             }
         };
-        for (index, (reader, totals)) in self.flow.cast.readers.iter().zip(&history.consumption).enumerate().take(3) {
+        for (index, (subscriber, totals)) in self.flow.participants.subscribers.iter().zip(&history.consumption).enumerate().take(3)
+        {
             let consumed = totals.consumed.total(to) - totals.consumed.total(from);
-            let lag = history.total_lag(&self.flow.cast, self.view, index, to);
-            if let Some(group) = history.share_group(reader) {
+            let lag = history.total_lag(&self.flow.participants, self.view, index, to);
+            if let Some(group) = history.share_group(subscriber) {
                 let accepted = group.accepted.total(to) - group.accepted.total(from);
-                text += &format!(" Share group {} accepted {accepted}, and its lag is {lag}.", reader.name);
+                text += &format!(" Share group {} accepted {accepted}, and its lag is {lag}.", subscriber.name);
             } else if consumed > 0 || (lag > 0 && totals.consumed.total(to) > 0) {
-                let is_explained = reader.group().is_some() && self.flow.cast.readers.len() == 1 && !history.new_commits.is_empty();
+                let is_explained = subscriber.group().is_some()
+                    && self.flow.participants.subscribers.len() == 1
+                    && !history.new_commits.is_empty();
                 let from = if is_explained { " from the committed offset" } else { "" };
-                text += &format!(" {} consumed {consumed}, and its lag{from} is {lag}.", self.reader_name(index));
+                text += &format!(" {} consumed {consumed}, and its lag{from} is {lag}.", self.subscriber_name(index));
             }
         }
-        let waits = self.flow.cast.producers.iter().filter_map(|producer| {
-            let since = history.sending.get(&producer.process)?.at(to)?.waits_since?;
-            Some((self.view.at().since(since), &producer.name)).filter(|(waited, _)| *waited >= super::history::SLOW)
+        let waits = self.flow.participants.producers.iter().filter_map(|producer| {
+            let since = history.send_state.get(&producer.process)?.at(to)?.pending_since?;
+            Some((self.view.at().since(since), &producer.name)).filter(|(waited, _)| *waited >= super::history::SLOW_ACK)
         });
         if let Some((waited, name)) = waits.max() {
-            text += &format!(" {name} has waited {} for an acknowledgment.", super::words::span(waited));
+            text += &format!(" {name} has waited {} for an acknowledgment.", super::phrases::format_duration(waited));
         } else if !self.flow.regions.is_empty() {
-            let latency = |producer: &super::cast::FlowProducer| {
-                let sending = history.sending.get(&producer.process)?;
-                let now =
-                    sending.at(to).filter(|now| sending.at(from).is_none_or(|before| before.acknowledged < now.acknowledged))?;
-                Some(format!("{} for {}", super::words::span(now.latency), producer.name))
+            let latency = |producer: &super::participants::FlowProducer| {
+                let send_state = history.send_state.get(&producer.process)?;
+                let now = send_state
+                    .at(to)
+                    .filter(|now| send_state.at(from).is_none_or(|before| before.acknowledged < now.acknowledged))?;
+                Some(format!("{} for {}", super::phrases::format_duration(now.latency), producer.name))
             };
-            let latencies: Vec<String> = self.flow.cast.producers.iter().filter_map(latency).take(3).collect();
+            let latencies: Vec<String> = self.flow.participants.producers.iter().filter_map(latency).take(3).collect();
             if !latencies.is_empty() {
-                text += &format!(" An acknowledgment takes {}.", listed(&latencies));
+                text += &format!(" An acknowledgment takes {}.", join_names(&latencies));
             }
         }
         text
     }
 
     /// Returns `Group packers` or `c1`, for the start of a sentence.
-    fn reader_name(&self, index: usize) -> String {
-        let reader = self.flow.cast.readers.get(index);
-        reader.map(|reader| format!("{}{}", if reader.group().is_some() { "Group " } else { "" }, reader.name)).unwrap_or_default()
+    fn subscriber_name(&self, index: usize) -> String {
+        let subscriber = self.flow.participants.subscribers.get(index);
+        subscriber
+            .map(|subscriber| format!("{}{}", if subscriber.group().is_some() { "Group " } else { "" }, subscriber.name))
+            .unwrap_or_default()
     }
 
     fn result(&self) -> String {
-        let (history, cast, step) = (&self.flow.history, &self.flow.cast, self.step.step);
-        let sending = || history.sending.values().filter_map(|sending| sending.at(step));
-        let (acknowledged, failed): (u64, u64) = (sending().map(|it| it.acknowledged).sum(), sending().map(|it| it.failed).sum());
-        let is_waiting = sending().any(|it| it.waits_since.is_some());
+        let (history, participants, step) = (&self.flow.history, &self.flow.participants, self.step.step);
+        let send_state = || history.send_state.values().filter_map(|send_state| send_state.at(step));
+        let (acknowledged, failed): (u64, u64) =
+            (send_state().map(|it| it.acknowledged).sum(), send_state().map(|it| it.failed).sum());
+        let is_waiting = send_state().any(|it| it.pending_since.is_some());
         // The end of the run can reveal a loss after this step, so all losses count.
         let is_lost = |id: &TopicPartition, (offset, digest): &(_, _)| {
-            self.view.partition(*id).is_some_and(|it| !it.is_kept(*offset, *digest))
+            self.view.partition(*id).is_some_and(|it| !it.is_accounted_for(*offset, *digest))
         };
         let losses = history
             .losses
             .iter()
             .map(|(id, all)| all.until(Step(u32::MAX)).iter().filter(|(_, record)| is_lost(id, record)).count());
         let duplicates = history.duplicates.values().filter(|since| **since <= step).count();
-        let mut facts = vec![match (acknowledged, losses.sum::<usize>()) {
+        let mut clauses = vec![match (acknowledged, losses.sum::<usize>()) {
             (0, _) => "no record was acknowledged".to_owned(),
             (_, 0) => format!("{} acknowledged", counted(acknowledged, "record")),
             (_, lost) => format!("{} acknowledged, {lost} of them lost", counted(acknowledged, "record")),
         }];
-        facts.extend((failed > 0).then(|| format!("{} failed", counted(failed, "send"))));
-        facts.extend((duplicates > 0).then(|| format!("{} in the log", counted(duplicates, "duplicate"))));
-        facts.extend(is_waiting.then(|| "some sends still waiting".to_owned()));
-        let is_hidden =
-            |(index, lane): (usize, &Lane)| !lane.is_internal && lane.records > 0 && !self.flow.script.shows(cast, index, step);
-        let scope = if cast.lanes.iter().enumerate().any(is_hidden) { " for all partitions" } else { "" };
-        let mut text = format!("Result{scope}: {}.", facts.join(", "));
-        let compares_groups = self.shows(Layer::Group) && cast.readers.iter().filter(|reader| reader.group().is_some()).count() > 1;
-        for (index, (reader, totals)) in cast.readers.iter().zip(&history.consumption).enumerate().take(3) {
-            if let Some(totals) = self.share_totals(reader) {
+        clauses.extend((failed > 0).then(|| format!("{} failed", counted(failed, "send"))));
+        clauses.extend((duplicates > 0).then(|| format!("{} in the log", counted(duplicates, "duplicate"))));
+        clauses.extend(is_waiting.then(|| "some sends still waiting".to_owned()));
+        let is_hidden = |(index, partition_row): (usize, &PartitionRow)| {
+            !partition_row.is_internal && partition_row.records > 0 && !self.flow.script.is_visible(participants, index, step)
+        };
+        let scope = if participants.partition_rows.iter().enumerate().any(is_hidden) { " for all partitions" } else { "" };
+        let mut text = format!("Result{scope}: {}.", clauses.join(", "));
+        let compares_groups = self.shows_layer(Layer::Group)
+            && participants.subscribers.iter().filter(|subscriber| subscriber.group().is_some()).count() > 1;
+        for (index, (subscriber, totals)) in participants.subscribers.iter().zip(&history.consumption).enumerate().take(3) {
+            if let Some(totals) = self.share_totals(subscriber) {
                 text += &totals;
                 continue;
             }
             let (repeated, skipped, revoked) =
                 (totals.repeated.total(step), totals.skipped.total(step), self.flow.revoked(index, step));
-            let topics = distinct(reader.lanes.iter().filter_map(|lane| cast.lanes.get(*lane)).map(|lane| &lane.topic));
+            let topics = distinct(
+                subscriber
+                    .partition_rows
+                    .iter()
+                    .filter_map(|partition_row| participants.partition_rows.get(*partition_row))
+                    .map(|partition_row| &partition_row.topic),
+            );
             let topic = match topics.as_slice() {
-                [topic] if cast.has_several_topics => format!(" from {topic}"),
+                [topic] if participants.has_several_topics => format!(" from {topic}"),
                 _ => String::new(),
             };
             let count = totals.consumed.total(step) - repeated;
-            let mut facts = vec![format!("{} {count}{topic}", if reader.processes { "processed" } else { "read" })];
-            facts.extend((repeated > 0).then(|| format!("repeated {repeated}")));
-            facts.extend((skipped > 0).then(|| format!("skipped {skipped}")));
-            facts.extend((revoked > 0 && compares_groups).then(|| format!("revoked {}", counted(revoked, "partition"))));
-            text += &format!(" {} {}.", self.reader_name(index), listed(&facts));
+            let mut clauses = vec![format!("{} {count}{topic}", if subscriber.reports_processing { "processed" } else { "read" })];
+            clauses.extend((repeated > 0).then(|| format!("repeated {repeated}")));
+            clauses.extend((skipped > 0).then(|| format!("skipped {skipped}")));
+            clauses.extend((revoked > 0 && compares_groups).then(|| format!("revoked {}", counted(revoked, "partition"))));
+            text += &format!(" {} {}.", self.subscriber_name(index), join_names(&clauses));
         }
         text
     }

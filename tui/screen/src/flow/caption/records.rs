@@ -5,29 +5,30 @@ use tribunal::ids::{Digest, Offset, ProcessId, TopicPartition};
 use tribunal::time::{Duration, Timestamp};
 use tribunal::trace::view::PartitionView;
 
-use super::{CaptionWriter, distinct, grouped, sentences};
+use super::{CaptionWriter, distinct, group_by_key, join_sentences};
 use crate::flow::StepKind;
-use crate::flow::history::{Remark, SLOW};
-use crate::flow::words::{clock, offsets, skew, span, verb};
+use crate::flow::history::{Anomaly, SLOW_ACK};
+use crate::flow::phrases::{format_duration, format_time_of_day, offsets, skew, verb};
 
 /// A record's partition, `acks` setting, offset and digest.
-type Acknowledged = (TopicPartition, Acks, Option<Offset>, Digest);
+type AckedRecord = (TopicPartition, Acks, Option<Offset>, Digest);
 
 impl CaptionWriter<'_> {
-    pub(super) fn of_records(&self) -> Option<String> {
-        let first = self.parts.first()?;
+    pub(super) fn record_caption(&self) -> Option<String> {
+        let first = self.step_events.first()?;
         match (self.step.kind, &first.fact) {
             (StepKind::Send, Fact::Client(ClientFact::SendInvoked { .. })) => {
-                let digests =
-                    self.clients(|fact| if let ClientFact::SendInvoked { record, .. } = fact { Some(record.digest) } else { None });
+                let digests = self.collect_by_client(|fact| {
+                    if let ClientFact::SendInvoked { record, .. } = fact { Some(record.digest) } else { None }
+                });
                 let sentence = |(client, digests): (_, Vec<_>)| {
                     format!("{} sends {} and waits for a response.", self.name(client), self.records(&digests))
                 };
-                Some(sentences(digests.into_iter().map(sentence).collect()))
+                Some(join_sentences(digests.into_iter().map(sentence).collect()))
             }
             (StepKind::Append, _) => self.append(),
             (StepKind::Replicate, _) => Some(self.replicate()),
-            (StepKind::HighWatermark, _) => match &self.parts.last()?.fact {
+            (StepKind::HighWatermark, _) => match &self.step_events.last()?.fact {
                 Fact::Replica(ReplicaFact::HighWatermarkAdvanced { new, .. }) => Some(format!(
                     "Every in-sync replica has the record at offset {}, so the leader moves the high watermark to {new}. Consumers can now read it.",
                     new.previous()?
@@ -37,7 +38,10 @@ impl CaptionWriter<'_> {
             (StepKind::Acknowledge, _) => self.acknowledge(),
             (StepKind::Retry, Fact::Client(ClientFact::SendRetried { code, .. })) => {
                 let digests = distinct(
-                    self.parts.iter().filter_map(|event| self.flow.history.outcomes.get(&event.step)).map(|(digest, _)| *digest),
+                    self.step_events
+                        .iter()
+                        .filter_map(|event| self.flow.history.outcomes.get(&event.step))
+                        .map(|(digest, _)| *digest),
                 );
                 Some(format!(
                     "{} has sent {} but has no acknowledgment ({}), so it retries.",
@@ -53,11 +57,11 @@ impl CaptionWriter<'_> {
             )),
             (StepKind::SendError, _) => self.send_error(first),
             (StepKind::Loss, _) => self.loss(first),
-            (StepKind::Truncate, Fact::Log(LogFact::LogTruncated { from, to, why, partition })) => Some(format!(
+            (StepKind::Truncate, Fact::Log(LogFact::LogTruncated { from, to, why: reason, partition })) => Some(format!(
                 "{} truncates its log of {} {}, which removes {}.",
                 self.name(first.process),
                 self.partitions([*partition]),
-                match why {
+                match reason {
                     tribunal::event::TruncationReason::HighWatermark => format!("to its own high watermark ({to})"),
                     other => other.text().to_owned(),
                 },
@@ -72,9 +76,9 @@ impl CaptionWriter<'_> {
     }
 
     /// Collects a value from each client event of the step, grouped by client.
-    pub(super) fn clients<V>(&self, value: impl Fn(&ClientFact) -> Option<V>) -> Vec<(ProcessId, Vec<V>)> {
-        grouped(
-            self.parts
+    pub(super) fn collect_by_client<V>(&self, value: impl Fn(&ClientFact) -> Option<V>) -> Vec<(ProcessId, Vec<V>)> {
+        group_by_key(
+            self.step_events
                 .iter()
                 .filter_map(|event| if let Fact::Client(fact) = &event.fact { Some((event.process, value(fact)?)) } else { None }),
         )
@@ -82,52 +86,55 @@ impl CaptionWriter<'_> {
 
     fn append(&self) -> Option<String> {
         let history = &self.flow.history;
-        let appended = self.parts.iter().flat_map(|event| match &event.fact {
+        let appended = self.step_events.iter().flat_map(|event| match &event.fact {
             Fact::Log(LogFact::RecordsAppended { partition, batch }) => {
                 batch.records.iter().map(|record| ((*partition, event.process), (record.offset, record.digest))).collect()
             }
             _ => Vec::new(),
         });
-        let appended = grouped(appended);
+        let appended = group_by_key(appended);
         let has_producer_id =
             |event: &&Event| matches!(&event.fact, Fact::Log(LogFact::RecordsAppended { batch, .. }) if batch.producer.is_some());
-        let is_idempotent = self.parts.iter().any(has_producer_id);
-        let writers = |only: Option<TopicPartition>| {
-            let is_meant = |event: &&&Event| matches!(&event.fact, Fact::Log(LogFact::RecordsAppended { partition, .. }) if only.is_none_or(|it| it == *partition));
-            self.names(self.parts.iter().filter(is_meant).filter_map(|event| history.writers.get(&event.step).copied()), "producer")
+        let is_idempotent = self.step_events.iter().any(has_producer_id);
+        let producer_names = |only: Option<TopicPartition>| {
+            let is_match = |event: &&&Event| matches!(&event.fact, Fact::Log(LogFact::RecordsAppended { partition, .. }) if only.is_none_or(|it| it == *partition));
+            self.names(
+                self.step_events.iter().filter(is_match).filter_map(|event| history.batch_producers.get(&event.step).copied()),
+                "producer",
+            )
         };
         let sentence = |((partition, broker), records): &((TopicPartition, ProcessId), Vec<(Offset, Digest)>)| {
             let digests: Vec<Digest> = records.iter().map(|(_, digest)| *digest).collect();
-            let (what, at) = (self.records(&digests), offsets(records.first()?.0, records.last()?.0));
-            let (producers, count) = writers(Some(*partition));
+            let (record_names, at) = (self.records(&digests), offsets(records.first()?.0, records.last()?.0));
+            let (producers, count) = producer_names(Some(*partition));
             let is_replaced = self.view.partition(*partition)?.leader_id().map(ProcessId::Broker) != Some(*broker);
             let (broker, partition) = (self.name(*broker), self.partitions([*partition]));
-            Some(match self.step.remark {
-                Some(Remark::Duplicate) => {
-                    let why = if is_idempotent { "" } else { " Without idempotence, the broker cannot recognize a duplicate." };
-                    format!("{broker} stores {what} a second time, at {at}.{why}")
+            Some(match self.step.anomaly {
+                Some(Anomaly::Duplicate) => {
+                    let reason = if is_idempotent { "" } else { " Without idempotence, the broker cannot recognize a duplicate." };
+                    format!("{broker} stores {record_names} a second time, at {at}.{reason}")
                 }
                 _ if is_replaced => {
-                    format!("{broker} does not know that it has been replaced as the leader, so it appends {what} at {at}.")
+                    format!("{broker} does not know that it has been replaced as the leader, so it appends {record_names} at {at}.")
                 }
-                _ if count == 0 => format!("{broker} appends {what} to {partition} at {at}."),
-                _ => format!("{producers} {} {what} to {partition}, at {at}.", verb(count, "writes", "write")),
+                _ if count == 0 => format!("{broker} appends {record_names} to {partition} at {at}."),
+                _ => format!("{producers} {} {record_names} to {partition}, at {at}.", verb(count, "writes", "write")),
             })
         };
         let mut text = match appended.as_slice() {
             [_, _, _, ..] => {
                 let digests: Vec<Digest> = appended.iter().flat_map(|(_, records)| records).map(|(_, digest)| *digest).collect();
-                let (producers, count) = writers(None);
+                let (producers, count) = producer_names(None);
                 let partitions = self.partitions(appended.iter().map(|((partition, _), _)| *partition));
                 format!("{producers} {} {} to {partitions}.", verb(count, "writes", "write"), self.records(&digests))
             }
-            few => sentences(few.iter().map(sentence).collect::<Option<_>>()?),
+            few => join_sentences(few.iter().map(sentence).collect::<Option<_>>()?),
         };
-        match self.step.remark {
-            Some(Remark::Overtaken(later)) => {
+        match self.step.anomaly {
+            Some(Anomaly::Reordered(later)) => {
                 text += &format!(" The log now has it after {}, which was sent later.", self.records(&[later]));
             }
-            Some(Remark::KeyMoved(before)) => {
+            Some(Anomaly::KeyMoved(before)) => {
                 text += &format!(" The previous record with this key is in {}.", self.partitions([before]));
             }
             _ if self.starts_second_log(&appended) => text += " Each partition numbers its own records.",
@@ -142,7 +149,13 @@ impl CaptionWriter<'_> {
 
     /// Returns whether the step writes the first record of a partition, and exactly one other partition already has records.
     fn starts_second_log<T>(&self, appended: &[(T, Vec<(Offset, Digest)>)]) -> bool {
-        let logs = self.flow.cast.lanes.iter().filter(|lane| !lane.is_internal).filter_map(|lane| self.view.partition(lane.id));
+        let logs = self
+            .flow
+            .participants
+            .partition_rows
+            .iter()
+            .filter(|partition_row| !partition_row.is_internal)
+            .filter_map(|partition_row| self.view.partition(partition_row.id));
         let is_first = matches!(appended, [(_, records)] if records.first().is_some_and(|(offset, _)| offset.0 == 0));
         is_first && logs.filter(|partition| partition.end().0 > 0).take(3).count() == 2
     }
@@ -150,22 +163,26 @@ impl CaptionWriter<'_> {
     /// Describes a timestamp that is at least a second away from the time at which the record was stored.
     fn timestamp(&self, partition: TopicPartition, broker: ProcessId, offset: Offset) -> Option<String> {
         let ProcessId::Broker(id) = broker else { return None };
-        let stamped = self.view.partition(partition)?.replica(id)?.timestamp(offset)?;
+        let record_timestamp = self.view.partition(partition)?.replica(id)?.timestamp(offset)?;
         let now = Timestamp::RUN_START.plus(Duration(self.view.at().0)).0.checked_add(self.flow.history.correct_clock_offset)?;
-        let (error, clock_error) = (stamped.0.checked_sub(now)?, self.flow.history.clock_error(self.view, broker));
+        let (error, clock_error) = (record_timestamp.0.checked_sub(now)?, self.flow.history.clock_error(self.view, broker));
         (clock_error.abs() >= 1_000 && error.abs_diff(clock_error) < 500).then(|| {
-            format!(" The leader sets the timestamp, {}, by its own clock, which is {}.", clock(stamped), skew(clock_error))
+            format!(
+                " The leader sets the timestamp, {}, by its own clock, which is {}.",
+                format_time_of_day(record_timestamp),
+                skew(clock_error)
+            )
         })
     }
 
     fn replicate(&self) -> String {
-        let replicated = self.parts.iter().flat_map(|event| match &event.fact {
+        let replicated = self.step_events.iter().flat_map(|event| match &event.fact {
             Fact::Log(LogFact::RecordsReplicated { batch, .. }) => {
                 batch.records.iter().map(|record| (event.process, record.digest)).collect()
             }
             _ => Vec::new(),
         });
-        let by_records = grouped(grouped(replicated).into_iter().map(|(follower, digests)| (digests, follower)));
+        let by_records = group_by_key(group_by_key(replicated).into_iter().map(|(follower, digests)| (digests, follower)));
         let sentence = |(digests, followers): (Vec<Digest>, Vec<ProcessId>)| {
             let (names, count) = self.names(followers, "follower");
             format!(
@@ -175,62 +192,67 @@ impl CaptionWriter<'_> {
                 self.records(&digests)
             )
         };
-        sentences(by_records.into_iter().map(sentence).collect())
+        join_sentences(by_records.into_iter().map(sentence).collect())
     }
 
     fn acknowledge(&self) -> Option<String> {
-        let acknowledged = self.clients(|fact| match fact {
+        let acknowledged = self.collect_by_client(|fact| match fact {
             ClientFact::SendAcknowledged { partition, acks, offset, digest, .. } => Some((*partition, *acks, *offset, *digest)),
             _ => None,
         });
-        let waited =
-            self.parts.iter().filter_map(|event| self.flow.history.outcomes.get(&event.step)).map(|(_, waited)| *waited).max()?;
-        let sentence = |(client, records): &(ProcessId, Vec<Acknowledged>)| {
-            let (client, what) = (self.name(*client), self.records(&records.iter().map(|record| record.3).collect::<Vec<_>>()));
+        let waited = self
+            .step_events
+            .iter()
+            .filter_map(|event| self.flow.history.outcomes.get(&event.step))
+            .map(|(_, waited)| *waited)
+            .max()?;
+        let sentence = |(client, records): &(ProcessId, Vec<AckedRecord>)| {
+            let (client, record_names) =
+                (self.name(*client), self.records(&records.iter().map(|record| record.3).collect::<Vec<_>>()));
             let (id, acks, offset, digest) = *records.last()?;
             let Some((partition, offset)) = self.view.partition(id).zip(offset) else {
-                return Some(format!("With acks=0, {client} assumes that {what} arrived."));
+                return Some(format!("With acks=0, {client} assumes that {record_names} arrived."));
             };
-            let after = if waited >= SLOW {
-                format!(", after waiting {}{}", if self.parts.len() > 1 { "up to " } else { "" }, span(waited))
+            let after = if waited >= SLOW_ACK {
+                format!(", after waiting {}{}", if self.step_events.len() > 1 { "up to " } else { "" }, format_duration(waited))
             } else {
                 String::new()
             };
-            let holders: Vec<_> = partition.holders(offset, digest).map(|replica| replica.broker).collect();
+            let holders: Vec<_> = partition.replicas_with_record(offset, digest).map(|replica| replica.broker).collect();
             let risk = match holders.as_slice() {
                 [only] if partition.replicas.len() > 1 => {
                     format!(" With {}, this happens although only {only} has the record.", acks.text())
                 }
                 _ => String::new(),
             };
-            Some(format!("{client} receives the acknowledgment for {what}{after}.{risk}"))
+            Some(format!("{client} receives the acknowledgment for {record_names}{after}.{risk}"))
         };
-        Some(sentences(acknowledged.iter().map(sentence).collect::<Option<_>>()?))
+        Some(join_sentences(acknowledged.iter().map(sentence).collect::<Option<_>>()?))
     }
 
     fn send_error(&self, first: &Event) -> Option<String> {
-        let digests = self.clients(|fact| match fact {
+        let digests = self.collect_by_client(|fact| match fact {
             ClientFact::SendFailed { digest, .. } | ClientFact::SendUnknown { digest, .. } => Some(*digest),
             _ => None,
         });
-        let (client, what) = (self.name(first.process), self.records(&digests.first()?.1));
+        let (client, record_names) = (self.name(first.process), self.records(&digests.first()?.1));
         match &first.fact {
             Fact::Client(ClientFact::SendFailed { code, partition, .. }) => {
                 let leader = self.view.partition(*partition).and_then(PartitionView::leader_id).map(ProcessId::Broker);
                 let skewed = leader.filter(|leader| {
                     *code == tribunal::error::ErrorCode::InvalidTimestamp && self.flow.history.clock_error(self.view, *leader) != 0
                 });
-                let why = skewed.map(|it| {
+                let reason = skewed.map(|it| {
                     format!(
                         " The leader {} compares the record's timestamp with its own clock, which is {}.",
                         self.name(it),
                         skew(self.flow.history.clock_error(self.view, it))
                     )
                 });
-                Some(format!("{client} fails to write {what} ({}).{}", code.name(), why.unwrap_or_default()))
+                Some(format!("{client} fails to write {record_names} ({}).{}", code.name(), reason.unwrap_or_default()))
             }
             Fact::Client(ClientFact::SendUnknown { code, .. }) => {
-                Some(format!("{client} stops waiting and does not know whether {what} reached the log ({}).", code.name()))
+                Some(format!("{client} stops waiting and does not know whether {record_names} reached the log ({}).", code.name()))
             }
             _ => None,
         }
@@ -240,38 +262,42 @@ impl CaptionWriter<'_> {
         let losses = self.flow.history.losses.get(&self.step.partition?)?.until(self.step.step);
         let recent = losses.iter().skip(losses.partition_point(|(step, _)| *step < event.step));
         let digests: Vec<Digest> = recent.map(|(_, (_, digest))| *digest).collect();
-        let (what, broker) = (self.records(&digests), self.name(event.process));
+        let (record_names, broker) = (self.records(&digests), self.name(event.process));
         let lost = verb(digests.len(), "The record was acknowledged but is lost.", "The records were acknowledged but are lost.");
         Some(match &event.fact {
-            Fact::Replica(ReplicaFact::BecameLeader { .. }) => format!("The new leader {broker} does not have {what}. {lost}"),
-            Fact::Log(LogFact::LogTruncated { .. }) => {
-                format!("{broker} truncates its log to match the leader, which does not have {what}. {lost}")
+            Fact::Replica(ReplicaFact::BecameLeader { .. }) => {
+                format!("The new leader {broker} does not have {record_names}. {lost}")
             }
-            _ => format!("No replica has {what}. {lost}"),
+            Fact::Log(LogFact::LogTruncated { .. }) => {
+                format!("{broker} truncates its log to match the leader, which does not have {record_names}. {lost}")
+            }
+            _ => format!("No replica has {record_names}. {lost}"),
         })
     }
 
     fn recovery(&self) -> Option<String> {
-        let first = self.parts.first()?;
+        let first = self.step_events.first()?;
         let Fact::Log(LogFact::LogRecovered { recovery }) = &first.fact else { return None };
-        let missing = offsets(recovery.end, self.flow.history.shortened.get(&first.step)?.previous()?);
+        let missing = offsets(recovery.end, self.flow.history.recovery_truncations.get(&first.step)?.previous()?);
         let (name, partition) = (self.name(first.process), self.partitions([recovery.partition]));
-        let (others, count) = self.names(self.parts.iter().map(|event| event.process).filter(|it| *it != first.process), "broker");
+        let (others, count) =
+            self.names(self.step_events.iter().map(|event| event.process).filter(|it| *it != first.process), "broker");
         let others = if count == 0 { String::new() } else { format!(" Records are also missing on {others}.") };
         Some(format!("{name} recovers {partition} without {missing}, which its disk did not keep.{others}"))
     }
 
     fn retention(&self) -> Option<String> {
-        let advanced = self.parts.iter().filter_map(|event| match &event.fact {
+        let advanced = self.step_events.iter().filter_map(|event| match &event.fact {
             Fact::Log(LogFact::LogStartAdvanced { partition, old, new }) => Some(((*partition, *new), (*event, *old))),
             _ => None,
         });
-        let ((id, new), replicas) = grouped(advanced).pop()?;
+        let ((id, new), replicas) = group_by_key(advanced).pop()?;
         let (event, old) = *replicas.first()?;
         // If clocks differ, the other replicas may only be following the first one's log start offset.
-        let deleting = replicas.iter().take(if self.flow.history.has_wrong_clocks { 1 } else { replicas.len() });
+        let deleting = replicas.iter().take(if self.flow.history.has_clock_skew { 1 } else { replicas.len() });
         let (brokers, count) = self.names(deleting.map(|(event, _)| event.process), "broker");
-        let nearby = (1..=16).flat_map(|apart| [event.step.0.checked_sub(apart), event.step.0.checked_add(apart)]).flatten();
+        let nearby =
+            (1..=16).flat_map(|distance| [event.step.0.checked_sub(distance), event.step.0.checked_add(distance)]).flatten();
         let deleted = nearby.filter_map(|step| tribunal::event::event_at(self.events, tribunal::Step(step))).find_map(|other| {
             match &other.fact {
                 Fact::Log(LogFact::SegmentDeleted { segment })
@@ -290,7 +316,9 @@ impl CaptionWriter<'_> {
         );
         Some(match deleted {
             Some(segment) if segment.why == RetentionReason::Time => {
-                let age = |now: i64| span(Duration::from_millis(now.saturating_sub(segment.largest_timestamp.0).unsigned_abs()));
+                let age = |now: i64| {
+                    format_duration(Duration::from_millis(now.saturating_sub(segment.largest_timestamp.0).unsigned_abs()))
+                };
                 match self.flow.history.clock_error(self.view, event.process) {
                     0 => {
                         format!("{start}. The segment's newest record is {} old, which exceeds retention.ms.", age(segment.wall.0))
@@ -310,13 +338,13 @@ impl CaptionWriter<'_> {
     }
 
     fn compaction(&self) -> Option<String> {
-        let cleaned = self.parts.iter().filter_map(|event| {
+        let cleaned = self.step_events.iter().filter_map(|event| {
             if let Fact::Log(LogFact::SegmentCleaned { cleaned }) = &event.fact { Some(cleaned) } else { None }
         });
         let dropped: std::collections::BTreeMap<_, _> = cleaned
-            .flat_map(|cleaned| cleaned.dropped.iter().take(10_000).map(|(offset, why)| ((cleaned.partition, *offset), *why)))
+            .flat_map(|cleaned| cleaned.dropped.iter().take(10_000).map(|(offset, cause)| ((cleaned.partition, *offset), *cause)))
             .collect();
-        let count = |reason| dropped.values().filter(|why| **why == reason).count();
+        let count = |reason| dropped.values().filter(|cause| **cause == reason).count();
         let (superseded, tombstones) = (count(CleaningReason::Superseded), count(CleaningReason::Tombstone));
         let mut removed = Vec::new();
         removed.extend((superseded > 0).then(|| {
@@ -329,12 +357,12 @@ impl CaptionWriter<'_> {
     }
 
     fn transaction(&self) -> Option<String> {
-        let ended = self.parts.iter().filter_map(|event| match &event.fact {
+        let ended = self.step_events.iter().filter_map(|event| match &event.fact {
             Fact::Log(LogFact::TransactionEnded { partition, is_committed, .. }) => Some((*is_committed, *partition)),
             _ => None,
         });
         let mut all: Vec<String> = Vec::new();
-        for event in &self.parts {
+        for event in &self.step_events {
             if let Fact::Client(ClientFact::TransactionReturned { id, .. }) = &event.fact {
                 all.push(format!(
                     "{} takes over the transactional ID \"{id}\", which fences any earlier instance.",
@@ -342,7 +370,7 @@ impl CaptionWriter<'_> {
                 ));
             }
         }
-        all.extend(grouped(ended).into_iter().map(|(is_committed, partitions)| match is_committed {
+        all.extend(group_by_key(ended).into_iter().map(|(is_committed, partitions)| match is_committed {
             true => format!(
                 "The transaction commits with a marker in {}. Once the marker is replicated, read_committed consumers can read its records.",
                 self.partitions(partitions)
@@ -352,6 +380,6 @@ impl CaptionWriter<'_> {
                 self.partitions(partitions)
             ),
         }));
-        Some(sentences(all))
+        Some(join_sentences(all))
     }
 }

@@ -3,7 +3,7 @@
 use super::Painter;
 use crate::flow::frame::{Fill, Marker, RecordState, Shape, Tone};
 use crate::flow::layout::Layout;
-use crate::flow::words::width;
+use crate::flow::phrases::width;
 
 /// The maximum number of entries.
 const ENTRIES_MAX: usize = 6;
@@ -21,7 +21,7 @@ pub(super) enum Symbol {
     Repeated(bool),
     Skipped,
     /// A record that a member of a share group holds.
-    Held,
+    Acquired,
     Released,
     Accepted,
     Archived,
@@ -37,7 +37,7 @@ const MEANINGS: &[(Symbol, &str)] = &[
     (Symbol::Repeated(true), "consumed twice"),
     (Symbol::Repeated(false), "consumed twice"),
     (Symbol::Skipped, "skipped"),
-    (Symbol::Held, "held"),
+    (Symbol::Acquired, "held"),
     (Symbol::Released, "available again"),
     (Symbol::Archived, "archived"),
     (Symbol::Accepted, "accepted"),
@@ -76,12 +76,12 @@ impl Symbol {
             }
             Self::Bar(fill) => (Shape::Bar { width: 2, fill }, 2),
             Self::Parentheses => text("( )", Tone::Plain),
-            Self::Held => text("●", Tone::Client),
+            Self::Acquired => text("●", Tone::Client),
             Self::Released => text("○", Tone::Plain),
             Self::Archived => text("✗", Tone::Bad),
             Self::StartOffset => (Shape::Marker(Marker::Position), 1),
             Self::Read | Self::Processed | Self::Accepted => text("✓", Tone::Good),
-            Self::Repeated(has_sign) => text(if has_sign { "2×" } else { "2" }, Tone::Bad),
+            Self::Repeated(has_symbol) => text(if has_symbol { "2×" } else { "2" }, Tone::Bad),
             Self::Skipped => text("!", Tone::Bad),
             Self::Fenced => text("fenced:", Tone::Bad),
             Self::ActiveController => text("*", Tone::Leader),
@@ -96,9 +96,9 @@ impl Painter<'_> {
             self.symbols.remove(&Symbol::Read);
             self.symbols.remove(&Symbol::Accepted);
         }
-        let shown: Vec<(Symbol, &str)> = MEANINGS.iter().copied().filter(|(symbol, _)| self.symbols.contains(symbol)).collect();
+        let entries: Vec<(Symbol, &str)> = MEANINGS.iter().copied().filter(|(symbol, _)| self.symbols.contains(symbol)).collect();
         let (mut x, mut row) = (1, 0);
-        for (symbol, meaning) in shown.into_iter().take(ENTRIES_MAX) {
+        for (symbol, meaning) in entries.into_iter().take(ENTRIES_MAX) {
             let (sample, columns) = symbol.sample();
             if x + columns + 1 + width(meaning) >= layout.columns {
                 if row + 1 == layout.legend.1 {
@@ -106,7 +106,7 @@ impl Painter<'_> {
                 }
                 (x, row) = (1, row + 1);
             }
-            self.put((x, layout.legend.0 + row), sample);
+            self.add_shape((x, layout.legend.0 + row), sample);
             x = self.text((x + columns + 1, layout.legend.0 + row), meaning, Tone::Dim) + 2;
         }
     }

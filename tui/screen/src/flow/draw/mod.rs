@@ -14,11 +14,11 @@ use tribunal::ids::{BrokerId, Digest, Offset, ProcessId, Step, TopicPartition};
 use tribunal::trace::View;
 use tribunal::trace::view::ProcessView;
 
-use super::cast::label;
 use super::focus::{FlowOptions, Focus};
 use super::frame::{ArrowState, CardKind, FlowFrame, GridPoint, Item, Marker, Move, Shape, Target, Tone};
 use super::layout::Layout;
-use super::words::{fitting, width};
+use super::participants::label;
+use super::phrases::{first_that_fits, width};
 use super::{Flow, FlowStep, StepKind};
 use legend::Symbol;
 
@@ -54,7 +54,7 @@ struct Transfer {
 /// The state of a network link.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum LinkState {
-    Fine,
+    Healthy,
     Slow,
     Failed,
 }
@@ -93,15 +93,15 @@ pub(super) fn frame(flow: &Flow, events: &[Event], view: &View, step: Step, opti
         cells: BTreeMap::new(),
     };
     let top = painter.servers();
-    if focus.lanes.is_empty() {
+    if focus.partition_rows.is_empty() {
         let sentence = match flow.is_live {
             true => ["The cluster has no topic yet.", "No topic yet."],
             false => ["This run has no topic, so there are no records to show.", "This run has no topic."],
         };
-        painter.text((1, top + 1), fitting(&sentence, options.columns - 2), Tone::Plain);
+        painter.text((1, top + 1), first_that_fits(&sentence, options.columns - 2), Tone::Plain);
         return FlowFrame { rows: top + 2, ..painter.frame };
     }
-    let layout = Layout::of(flow, &focus, options, top, current.and_then(|current| current.reader));
+    let layout = Layout::new(flow, &focus, options, top, current.and_then(|current| current.subscriber));
     layout.blocks.iter().for_each(|block| painter.block(&layout, block));
     painter.producers(&layout);
     painter.omissions(&layout);
@@ -120,7 +120,7 @@ fn transfers(flow: &Flow, events: &[Event], current: &FlowStep) -> Vec<Transfer>
             (_, Fact::Client(ClientFact::SendAcknowledged { by, .. })) => *by,
             _ => None,
         };
-        let (write, read) = (RecordRoute::Write(event.process), flow.cast.reader_of(event).map(RecordRoute::Read));
+        let (write, read) = (RecordRoute::Write(event.process), flow.participants.subscriber_of(event).map(RecordRoute::Read));
         let mut add = |partition: &TopicPartition, route: Option<RecordRoute>, offset, digest| {
             let (process, is_acknowledgment) = (event.process, current.kind == StepKind::Acknowledge);
             all.extend(route.map(|route| Transfer {
@@ -136,7 +136,7 @@ fn transfers(flow: &Flow, events: &[Event], current: &FlowStep) -> Vec<Transfer>
         match &event.fact {
             Fact::Log(LogFact::RecordsAppended { partition, batch }) => {
                 for record in batch.records.iter().take(CURRENT_MAX) {
-                    let producer = flow.history.writers.get(&event.step).copied().map(RecordRoute::Write);
+                    let producer = flow.history.batch_producers.get(&event.step).copied().map(RecordRoute::Write);
                     add(partition, producer, Some(record.offset), Some(record.digest));
                 }
             }
@@ -176,7 +176,7 @@ fn transfers(flow: &Flow, events: &[Event], current: &FlowStep) -> Vec<Transfer>
 }
 
 impl Painter<'_> {
-    fn put(&mut self, at: GridPoint, shape: Shape) {
+    fn add_shape(&mut self, at: GridPoint, shape: Shape) {
         self.frame.items.push(Item { shape, at });
     }
 
@@ -185,7 +185,7 @@ impl Painter<'_> {
         let text: String = text.into();
         let end = at.0 + width(&text);
         if !text.is_empty() {
-            self.put(at, Shape::Text { text, tone });
+            self.add_shape(at, Shape::Text { text, tone });
         }
         end
     }
@@ -195,7 +195,7 @@ impl Painter<'_> {
     fn texts(&mut self, (mut x, y): GridPoint, (gap, end): (i32, i32), texts: impl IntoIterator<Item = (String, Tone)>) -> i32 {
         for (index, (text, tone)) in texts.into_iter().filter(|(text, _)| !text.is_empty()).enumerate() {
             if index == 0 || x + width(&text) <= end {
-                x = self.text((x, y), fitting(&[text], end - x), tone) + gap;
+                x = self.text((x, y), first_that_fits(&[text], end - x), tone) + gap;
             }
         }
         x - gap
@@ -204,17 +204,17 @@ impl Painter<'_> {
     /// Adds a text that is centered in `width` columns.
     fn note(&mut self, at: GridPoint, width: i32, text: String, tone: Tone) {
         if !text.is_empty() {
-            self.put(at, Shape::Note { text, tone, width });
+            self.add_shape(at, Shape::Note { text, tone, width });
         }
     }
 
     fn marker(&mut self, at: GridPoint, marker: Marker) {
         self.symbols.insert(Symbol::Marker(marker));
-        self.put(at, Shape::Marker(marker));
+        self.add_shape(at, Shape::Marker(marker));
     }
 
     fn card(&mut self, at: GridPoint, (width, height): (i32, i32), kind: CardKind) {
-        self.put(at, Shape::Card { width, height, kind });
+        self.add_shape(at, Shape::Card { width, height, kind });
     }
 
     /// Makes a process clickable in a live run.
@@ -227,45 +227,49 @@ impl Painter<'_> {
     }
 
     /// Returns the worse state of the two directions of a link.
-    fn link(&self, one: ProcessId, other: ProcessId) -> LinkState {
+    fn link(&self, from: ProcessId, to: ProcessId) -> LinkState {
         let effects = || self.view.faults().iter().filter_map(|fault| self.flow.history.faults.get(fault));
         let direction = |link: (ProcessId, ProcessId)| match () {
-            () if self.view.is_cut(link.0, link.1) || effects().any(|effect| effect.lossy.contains(&link)) => LinkState::Failed,
+            () if self.view.is_link_down(link.0, link.1) || effects().any(|effect| effect.lossy.contains(&link)) => {
+                LinkState::Failed
+            }
             () if effects().any(|effect| effect.slow.contains(&link)) => LinkState::Slow,
-            () => LinkState::Fine,
+            () => LinkState::Healthy,
         };
-        direction((one, other)).max(direction((other, one)))
+        direction((from, to)).max(direction((to, from)))
     }
 
-    /// Adds the arrow of a route. `ends` are the processes that it connects, if both exist. If their link has failed, a marker is
+    /// Adds the arrow of a route. `endpoints` are the processes that it connects, if both exist. If their link has failed, a marker is
     /// drawn at `failure`.
     fn arrow(
         &mut self,
         route: (TopicPartition, RecordRoute),
         mut path: Vec<GridPoint>,
-        ends: Option<[ProcessId; 2]>,
+        endpoints: Option<[ProcessId; 2]>,
         failure: GridPoint,
     ) {
         path.dedup();
-        let link = ends.map(|[one, other]| self.link(one, other));
-        let is_up = ends.is_some_and(|ends| ends.iter().all(|end| self.view.process(*end).is_none_or(ProcessView::is_up)));
+        let link = endpoints.map(|[from, to]| self.link(from, to));
+        let is_up =
+            endpoints.is_some_and(|endpoints| endpoints.iter().all(|end| self.view.process(*end).is_none_or(ProcessView::is_up)));
         // A consumer that has lost its partition may still process records, but the arrow leads to the new owner.
-        let is_end = |process| !matches!(process, ProcessId::Client(_)) || ends.is_none_or(|ends| ends.contains(&process));
+        let is_end =
+            |process| !matches!(process, ProcessId::Client(_)) || endpoints.is_none_or(|endpoints| endpoints.contains(&process));
         let is_active = self.transfers.iter().any(|it| (it.partition, it.route) == route && is_end(it.process));
         let state = match link {
             _ if is_active => ArrowState::Active,
-            Some(LinkState::Fine) if is_up => ArrowState::Idle,
+            Some(LinkState::Healthy) if is_up => ArrowState::Idle,
             _ => ArrowState::Broken,
         };
-        match (link, ends) {
+        match (link, endpoints) {
             (Some(LinkState::Failed), _) => self.marker(failure, Marker::FailedLink),
-            (_, Some(ends)) if is_up => self.frame.targets.push(Target::Link { ends, path: path.clone() }),
+            (_, Some(endpoints)) if is_up => self.frame.targets.push(Target::Link { ends: endpoints, path: path.clone() }),
             _ => {}
         }
         if is_active {
             self.paths.insert(route, path.clone());
         }
-        self.put((0, 0), Shape::Arrow { path, state });
+        self.add_shape((0, 0), Shape::Arrow { path, state });
     }
 
     fn color(&self, key: Option<&bytes::Bytes>) -> u8 {
@@ -273,7 +277,7 @@ impl Painter<'_> {
     }
 
     fn moves(&self) -> Vec<Move> {
-        let travel = |(index, transfer): (usize, &Transfer)| {
+        let to_move = |(index, transfer): (usize, &Transfer)| {
             let mut path = self.paths.get(&(transfer.partition, transfer.route))?.clone();
             match (self.cells.get(&index), transfer.route) {
                 (Some(cell), RecordRoute::Read(_)) => path.insert(0, *cell),
@@ -288,6 +292,6 @@ impl Painter<'_> {
             let key = record.and_then(|record| record.key.as_ref());
             Some(Move { label: key.map(label).unwrap_or_default(), color: Some(self.color(key)), path })
         };
-        self.transfers.iter().enumerate().filter_map(travel).take(MOVES_MAX).collect()
+        self.transfers.iter().enumerate().filter_map(to_move).take(MOVES_MAX).collect()
     }
 }

@@ -4,16 +4,16 @@ use tribunal::event::{GroupKind, GroupState, counted};
 use tribunal::ids::{ProcessId, Step, TopicPartition};
 use tribunal::scenario::Layer;
 use tribunal::time::{Duration, Instant};
-use tribunal::trace::view::{GroupView, OwnedView};
+use tribunal::trace::view::{GroupView, OwnershipView};
 
 use super::Painter;
-use crate::flow::cast::{Subscriber, columns, label};
 use crate::flow::frame::{Shape, Tone};
 use crate::flow::layout::Layout;
-use crate::flow::words::{fitting, verb, width};
+use crate::flow::participants::{Subscriber, columns, label};
+use crate::flow::phrases::{first_that_fits, verb, width};
 
 /// The number of columns of a sparkline. Each column stands for two samples of the lag.
-const SPARKLINE: i32 = 24;
+const SPARKLINE_WIDTH: i32 = 24;
 
 /// Returns the usual name of the rebalance protocol that a group uses, or an empty string if it is not known yet.
 pub(in crate::flow) fn protocol(group: &GroupView) -> &'static str {
@@ -29,53 +29,63 @@ pub(in crate::flow) fn protocol(group: &GroupView) -> &'static str {
 
 impl Painter<'_> {
     pub(super) fn omissions(&mut self, layout: &Layout) {
-        let Some((y, [partitions, producers, readers])) = layout.omitted else { return };
-        let is_behind = |facts: &tribunal::event::PartitionFacts| facts.leader.is_none() || facts.isr.len() < facts.replicas.len();
-        let is_hidden =
-            |lane: &usize| self.focus.lanes.binary_search(lane).is_ok() && layout.blocks.iter().all(|it| it.lane != *lane);
-        let unhealthy = self.view.partitions().filter(|partition| partition.committed.as_deref().is_some_and(is_behind));
-        let behind = unhealthy.filter_map(|partition| self.flow.cast.lane_index(partition.partition)).filter(is_hidden).count();
-        let health = if behind == 0 { "all in sync".to_owned() } else { format!("{behind} not in sync") };
+        let Some((y, [partitions, producers, subscribers])) = layout.omitted else { return };
+        let is_under_replicated =
+            |metadata: &tribunal::event::PartitionFacts| metadata.leader.is_none() || metadata.isr.len() < metadata.replicas.len();
+        let is_hidden = |partition_row: &usize| {
+            self.focus.partition_rows.binary_search(partition_row).is_ok()
+                && layout.blocks.iter().all(|it| it.partition_row != *partition_row)
+        };
+        let unhealthy = self.view.partitions().filter(|partition| partition.committed.as_deref().is_some_and(is_under_replicated));
+        let under_replicated = unhealthy
+            .filter_map(|partition| self.flow.participants.partition_row_index(partition.partition))
+            .filter(is_hidden)
+            .count();
+        let health = if under_replicated == 0 { "all in sync".to_owned() } else { format!("{under_replicated} not in sync") };
         let texts = [
             (partitions > 0).then(|| {
-                (format!("{}, {health}", counted(partitions, "more partition")), if behind > 0 { Tone::Bad } else { Tone::Dim })
+                (
+                    format!("{}, {health}", counted(partitions, "more partition")),
+                    if under_replicated > 0 { Tone::Bad } else { Tone::Dim },
+                )
             }),
             (producers > 0).then(|| (counted(producers, "more producer"), Tone::Dim)),
-            (readers > 0)
-                .then(|| (format!("{readers} more {}", verb(readers, "group or consumer", "groups or consumers")), Tone::Dim)),
+            (subscribers > 0).then(|| {
+                (format!("{subscribers} more {}", verb(subscribers, "group or consumer", "groups or consumers")), Tone::Dim)
+            }),
         ];
         self.texts((layout.label_x, y), (3, layout.columns - 1), texts.into_iter().flatten());
     }
 
     pub(super) fn panels(&mut self, layout: &Layout) {
-        let readers = || layout.panels.iter().filter_map(|(_, index, ..)| self.flow.cast.readers.get(*index));
-        let name_width = readers().map(|reader| width(&reader.name).min(16)).max().unwrap_or(0);
+        let subscribers = || layout.panels.iter().filter_map(|(_, index, ..)| self.flow.participants.subscribers.get(*index));
+        let name_width = subscribers().map(|subscriber| width(&subscriber.name).min(16)).max().unwrap_or(0);
         for (layer, index, y, rows) in layout.panels.iter().copied() {
-            let Some(reader) = self.flow.cast.readers.get(index) else { continue };
+            let Some(subscriber) = self.flow.participants.subscribers.get(index) else { continue };
             if layer == Layer::Share {
-                self.share_panel(layout, reader, (y, rows));
+                self.share_panel(layout, subscriber, (y, rows));
                 continue;
             }
-            let word = match layer {
-                Layer::Group if rows == 1 && layout.readers.len() > 1 => "",
+            let label = match layer {
+                Layer::Group if rows == 1 && layout.subscribers.len() > 1 => "",
                 Layer::Group => "Group ",
                 Layer::Backlog => "Lag of ",
                 _ => "Table of ",
             };
-            self.text((1, y), format!("{word}{}", fitting(&[&reader.name], name_width)), Tone::Strong);
-            let area = (3 + width(word) + name_width, y, rows);
+            self.text((1, y), format!("{label}{}", first_that_fits(&[&subscriber.name], name_width)), Tone::Strong);
+            let area = (3 + width(label) + name_width, y, rows);
             match layer {
-                Layer::Group => self.group(layout, (index, reader), area),
-                Layer::Backlog => self.backlog(layout, (index, reader), area),
+                Layer::Group => self.group(layout, (index, subscriber), area),
+                Layer::Backlog => self.backlog(layout, (index, subscriber), area),
                 _ => self.table(layout, index, area),
             }
         }
     }
 
-    fn group(&mut self, layout: &Layout, (index, reader): (usize, &Subscriber), (x, y, rows): (i32, i32, i32)) {
-        let Some(group) = reader.group().and_then(|id| self.view.group(id)) else { return };
+    fn group(&mut self, layout: &Layout, (index, subscriber): (usize, &Subscriber), (x, y, rows): (i32, i32, i32)) {
+        let Some(group) = subscriber.group().and_then(|id| self.view.group(id)) else { return };
         let is_rebalancing = !matches!(group.state, None | Some(GroupState::Stable | GroupState::Empty | GroupState::Dead));
-        let is_released = |owned: &std::sync::Arc<OwnedView>| {
+        let is_released = |owned: &std::sync::Arc<OwnershipView>| {
             // A real consumer does not report when it takes a partition, so it has no holdings.
             !owned.holdings.is_empty() && owned.holdings.iter().rev().take(8).all(|it| it.end.is_some())
         };
@@ -93,7 +103,7 @@ impl Painter<'_> {
             _ => {
                 let revoked = self.flow.revoked(index, self.step);
                 let revoked = if revoked > 0 { format!("{revoked} revoked so far") } else { String::new() };
-                let protocol = Some(protocol(group)).filter(|it| !reader.name.eq_ignore_ascii_case(it)).unwrap_or_default();
+                let protocol = Some(protocol(group)).filter(|it| !subscriber.name.eq_ignore_ascii_case(it)).unwrap_or_default();
                 let epoch =
                     format!("{} {}", if group.kind == Some(GroupKind::Consumer) { "epoch" } else { "generation" }, group.epoch);
                 let mut notes = vec![(protocol.to_owned(), Tone::Dim), (epoch, Tone::Dim), (revoked, Tone::Plain)];
@@ -104,26 +114,31 @@ impl Painter<'_> {
                 (3, y + 1, rows - 1)
             }
         };
-        let members = self.members(reader, group, is_rebalancing);
+        let members = self.members(subscriber, group, is_rebalancing);
         let per_row = columns(members.len().div_ceil(usize::try_from(rows).unwrap_or(1)).max(1));
-        let (pitch, name) = (((end - x) / per_row).min(reader.member_width + 19), reader.member_width);
+        let (pitch, name) = (((end - x) / per_row).min(subscriber.member_width + 19), subscriber.member_width);
         if pitch < name + 9 {
             let present = || members.iter().flatten();
             let consuming = present().filter(|(_, _, tone)| *tone == Tone::Plain).count();
             let text = format!("{}, {consuming} consuming", counted(present().count(), "member"));
-            self.text((x, y), fitting(&[text], end - x), Tone::Plain);
+            self.text((x, y), first_that_fits(&[text], end - x), Tone::Plain);
             return;
         }
-        for (nth, (member, status, tone)) in (0..).zip(members).filter_map(|(nth, member)| Some((nth, member?))) {
-            let at = (x + pitch * (nth % per_row), y + nth / per_row);
+        for (ordinal, (member, status, tone)) in (0..).zip(members).filter_map(|(ordinal, member)| Some((ordinal, member?))) {
+            let at = (x + pitch * (ordinal % per_row), y + ordinal / per_row);
             let after = self.text(at, member, Tone::Client) + 1;
-            self.text((after, at.1), fitting(&status, at.0 + pitch - 1 - after), tone);
+            self.text((after, at.1), first_that_fits(&status, at.0 + pitch - 1 - after), tone);
         }
     }
 
     /// Returns the name and state of each member, or `None` for a consumer that has not started yet.
-    fn members(&self, reader: &Subscriber, group: &GroupView, is_rebalancing: bool) -> Vec<Option<(String, Vec<String>, Tone)>> {
-        let owning = |owned: &[TopicPartition]| {
+    fn members(
+        &self,
+        subscriber: &Subscriber,
+        group: &GroupView,
+        is_rebalancing: bool,
+    ) -> Vec<Option<(String, Vec<String>, Tone)>> {
+        let describe_assignment = |owned: &[TopicPartition]| {
             let indexes: Vec<String> = owned.iter().take(64).map(|it| it.partition.to_string()).collect();
             let is_one_topic = owned.windows(2).all(|pair| pair.first().map(|it| it.topic) == pair.last().map(|it| it.topic));
             let listed = [
@@ -135,35 +150,38 @@ impl Painter<'_> {
             .filter(|_| is_one_topic);
             listed.chain([counted(owned.len(), "partition"), "reading".to_owned()]).collect::<Vec<_>>()
         };
-        if reader.members.is_empty() {
+        if subscriber.members.is_empty() {
             let member = |member: &tribunal::trace::view::MemberView| {
-                let name =
-                    tribunal::event::keys::one_line(self.flow.cast.clients.get(&member.member).unwrap_or(&member.member).as_str());
+                let name = tribunal::event::keys::one_line(
+                    self.flow.participants.clients.get(&member.member).unwrap_or(&member.member).as_str(),
+                );
                 let (status, tone) = if member.target.is_empty() {
                     (vec!["idle".to_owned()], Tone::Dim)
                 } else {
-                    (owning(&member.target), Tone::Plain)
+                    (describe_assignment(&member.target), Tone::Plain)
                 };
-                Some((fitting(&[name], reader.member_width), status, tone))
+                Some((first_that_fits(&[name], subscriber.member_width), status, tone))
             };
             return group.members.iter().map(member).collect();
         }
         let has_owned =
             |process| group.owned.iter().take(64).any(|owned| owned.holdings.iter().rev().take(4).any(|it| it.process == process));
         let member = |process: &ProcessId| {
-            let known = group.consumer(*process)?;
-            let (status, tone) = match self.trouble(*process) {
-                Some(word) => (word, if word == "closed" { Tone::Dim } else { Tone::Bad }),
-                None if !known.owns.is_empty() => return Some((self.name(*process), owning(&known.owns), Tone::Plain)),
-                None if known.member.is_none() && has_owned(*process) => ("left", Tone::Dim),
+            let consumer_view = group.consumer(*process)?;
+            let (status, tone) = match self.problem_label(*process) {
+                Some(label) => (label, if label == "closed" { Tone::Dim } else { Tone::Bad }),
+                None if !consumer_view.owns.is_empty() => {
+                    return Some((self.name(*process), describe_assignment(&consumer_view.owns), Tone::Plain));
+                }
+                None if consumer_view.member.is_none() && has_owned(*process) => ("left", Tone::Dim),
                 None if is_rebalancing && has_owned(*process) => ("stopped", Tone::Bad),
-                None if known.member.is_none() => ("joining", Tone::Dim),
+                None if consumer_view.member.is_none() => ("joining", Tone::Dim),
                 None if is_rebalancing => ("waiting", Tone::Dim),
                 None => ("idle", Tone::Dim),
             };
             Some((self.name(*process), vec![status.to_owned()], tone))
         };
-        let mut visible: Vec<&ProcessId> = reader.members.iter().filter(|it| !self.options.hidden.contains(it)).collect();
+        let mut visible: Vec<&ProcessId> = subscriber.members.iter().filter(|it| !self.options.hidden.contains(it)).collect();
         if self.flow.is_live {
             // A consumer that is replaced keeps its name but gets a higher ID.
             visible.sort_by_cached_key(|process| Some(self.name(**process)).map(|name| (name.len(), name)));
@@ -171,24 +189,28 @@ impl Painter<'_> {
         visible.into_iter().map(member).collect()
     }
 
-    fn backlog(&mut self, layout: &Layout, (index, reader): (usize, &Subscriber), (x, y, rows): (i32, i32, i32)) {
-        let (history, cast) = (&self.flow.history, &self.flow.cast);
+    fn backlog(&mut self, layout: &Layout, (index, subscriber): (usize, &Subscriber), (x, y, rows): (i32, i32, i32)) {
+        let (history, participants) = (&self.flow.history, &self.flow.participants);
         let Some(totals) = history.consumption.get(index) else { return };
-        let lag = history.total_lag(cast, self.view, index, self.step);
+        let lag = history.total_lag(participants, self.view, index, self.step);
         self.text((x, y), lag.to_string(), Tone::Plain);
         // The scale covers the whole run, so that earlier columns keep their height.
         let peak = totals.lag.until(Step(u32::MAX)).iter().map(|(_, lag)| *lag).max().unwrap_or(0).max(8);
         let samples = totals.lag.until(self.step).chunks(2).map(|pair| pair.iter().map(|(_, lag)| *lag).max().unwrap_or(0));
         let levels: Vec<u8> = samples.map(|lag| u8::try_from((lag * 8).div_ceil(peak)).unwrap_or(8)).collect();
-        let has_chart = x + 6 + SPARKLINE < layout.columns;
+        let has_chart = x + 6 + SPARKLINE_WIDTH < layout.columns;
         if has_chart && !levels.is_empty() {
-            self.put((x + 6, y), Shape::Sparkline(levels));
+            self.add_shape((x + 6, y), Shape::Sparkline(levels));
         }
         let second_ago = Instant(self.view.at().0.saturating_sub(Duration::from_secs(1).0));
         let before =
             self.events.get(self.events.partition_point(|event| event.at <= second_ago)).map_or(self.step, |event| event.step);
-        let mut topics: Vec<&str> =
-            reader.lanes.iter().filter_map(|lane| cast.lanes.get(*lane)).map(|lane| lane.topic.as_str()).collect();
+        let mut topics: Vec<&str> = subscriber
+            .partition_rows
+            .iter()
+            .filter_map(|partition_row| participants.partition_rows.get(*partition_row))
+            .map(|partition_row| partition_row.topic.as_str())
+            .collect();
         topics.dedup();
         let written: u64 = topics
             .iter()
@@ -196,10 +218,10 @@ impl Painter<'_> {
             .map(|it| it.total(self.step).saturating_sub(it.total(before)))
             .sum();
         let consumed = totals.consumed.total(self.step).saturating_sub(totals.consumed.total(before));
-        let at = if rows > 1 { (3, y + 1) } else { (x + 8 + SPARKLINE, y) };
+        let at = if rows > 1 { (3, y + 1) } else { (x + 8 + SPARKLINE_WIDTH, y) };
         let rates =
             [format!("{written}/s written, {consumed}/s consumed"), format!("{written}/s in, {consumed}/s out"), String::new()];
-        self.text(at, fitting(&rates, layout.columns - 1 - at.0), Tone::Plain);
+        self.text(at, first_that_fits(&rates, layout.columns - 1 - at.0), Tone::Plain);
     }
 
     /// Draws the latest value of each key, as a consumer that keeps a table would have it.

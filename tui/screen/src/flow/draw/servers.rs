@@ -7,16 +7,16 @@ use tribunal::trace::view::{ProcessState, ProcessView};
 
 use super::Painter;
 use super::legend::Symbol;
-use crate::flow::cast::columns;
 use crate::flow::frame::{CardKind, Target, Tone};
-use crate::flow::words::{clock, fitting, skew, span, wall_clock, width};
+use crate::flow::participants::columns;
+use crate::flow::phrases::{first_that_fits, format_duration, format_time_of_day, skew, wall_clock, width};
 
 /// The number of columns at the right end of the first row that show the time.
-const TIME: i32 = 9;
+const TIME_WIDTH: i32 = 9;
 /// The number of columns for a broker with a clock or a response time below it.
-const DETAILED: i32 = 22;
+const DETAILED_WIDTH: i32 = 22;
 /// The number of recent fetch requests whose median response time is shown.
-const FETCHES: usize = 15;
+const FETCH_SAMPLES: usize = 15;
 /// The maximum number of regions that get their own rows.
 const REGIONS_MAX: usize = 4;
 
@@ -46,7 +46,7 @@ impl<'a> Painter<'a> {
         let x = sections.iter().map(|section| width(&section.name).min(12)).max().unwrap_or(0) + 3;
         let mut y = 0;
         for section in sections {
-            self.text((1, y), fitting(&[&section.name], 12), Tone::Dim);
+            self.text((1, y), first_that_fits(&[&section.name], 12), Tone::Dim);
             y += self.section(&section, (x, y));
         }
         y.max(1)
@@ -54,8 +54,8 @@ impl<'a> Painter<'a> {
 
     fn sections(&self) -> Vec<ServerGroup<'a>> {
         let (flow, all) = (self.flow, self.view.processes());
-        let servers = |is_meant: &dyn Fn(ProcessId) -> bool| {
-            all.iter().filter(|it| is_meant(it.process) && !self.options.hidden.contains(&it.process)).collect::<Vec<_>>()
+        let servers = |is_match: &dyn Fn(ProcessId) -> bool| {
+            all.iter().filter(|it| is_match(it.process) && !self.options.hidden.contains(&it.process)).collect::<Vec<_>>()
         };
         let is_broker = |process| matches!(process, ProcessId::Broker(_));
         let is_controller = |process| matches!(process, ProcessId::Controller(_));
@@ -66,8 +66,8 @@ impl<'a> Painter<'a> {
                 note: region
                     .distances
                     .iter()
-                    .max_by_key(|(_, far)| **far)
-                    .map_or_else(String::new, |(to, far)| format!("{} to {to}", span(*far))),
+                    .max_by_key(|(_, round_trip)| **round_trip)
+                    .map_or_else(String::new, |(to, round_trip)| format!("{} to {to}", format_duration(*round_trip))),
             };
             return flow.regions.iter().map(section).collect();
         }
@@ -83,42 +83,46 @@ impl<'a> Painter<'a> {
         let history = &self.flow.history;
         let is_narrow = self.options.columns < 64;
         let has_brokers = section.servers.iter().any(|it| matches!(it.process, ProcessId::Broker(_)));
-        let shows_clocks = history.has_wrong_clocks && has_brokers;
+        let shows_clocks = history.has_clock_skew && has_brokers;
         let is_detailed = shows_clocks || (self.focus.has(Layer::Backlog) && history.has_slow_disks && has_brokers);
         let has_controllers = section.servers.iter().any(|it| matches!(it.process, ProcessId::Controller(_)));
         let short = if has_controllers { if is_narrow { 11 } else { 15 } } else { 11 };
         // On a narrow screen, the details follow the name, and every server has its own row.
         let (pitch, height) = match (is_detailed, is_narrow) {
-            (true, true) => (short + DETAILED - 2, 1),
-            (true, false) => (DETAILED + 1, 2),
+            (true, true) => (short + DETAILED_WIDTH - 2, 1),
+            (true, false) => (DETAILED_WIDTH + 1, 2),
             (false, _) => (short, 1),
         };
-        let time = if y == 0 && height == 1 { TIME } else { 0 };
+        let time = if y == 0 && height == 1 { TIME_WIDTH } else { 0 };
         let per_row = usize::try_from((self.options.columns - x - time) / pitch).unwrap_or(0).max(1);
         let rows =
             section.servers.len().div_ceil(per_row).clamp(1, if is_narrow { 3 } else { 1 + usize::from(self.options.rows > 24) });
-        let mut shown = section.servers.clone();
-        let hidden = if shown.len() > rows * per_row {
-            shown.sort_by_key(|server| outage(server).is_none() && !server.is_fenced());
-            shown.split_off(rows * per_row - 1)
+        let mut visible = section.servers.clone();
+        let hidden = if visible.len() > rows * per_row {
+            visible.sort_by_key(|server| outage(server).is_none() && !server.is_fenced());
+            visible.split_off(rows * per_row - 1)
         } else {
             Vec::new()
         };
-        let place = |index: usize| (x + pitch * columns(index % per_row), y + height * columns(index / per_row));
-        for (index, server) in shown.iter().enumerate() {
-            let at = place(index);
+        let position = |index: usize| (x + pitch * columns(index % per_row), y + height * columns(index / per_row));
+        for (index, server) in visible.iter().enumerate() {
+            let at = position(index);
             self.server(server, at, (pitch - 1, height), is_narrow);
             if is_detailed {
                 let (detail, tone) = if shows_clocks { self.clock(server.process) } else { self.fetch_time(server.process) };
-                self.text(if is_narrow { (at.0 + short - 1, at.1) } else { (at.0, at.1 + 1) }, fitting(&[detail], DETAILED), tone);
+                self.text(
+                    if is_narrow { (at.0 + short - 1, at.1) } else { (at.0, at.1 + 1) },
+                    first_that_fits(&[detail], DETAILED_WIDTH),
+                    tone,
+                );
             }
         }
-        let at = place(shown.len());
+        let at = position(visible.len());
         if !hidden.is_empty() {
-            let (count, is_fine) = (hidden.len(), hidden.iter().all(|server| outage(server).is_none()));
-            let texts = [format!("{count} more{}", if is_fine { ", all up" } else { "" }), format!("{count} more")];
-            self.text(at, fitting(&texts, self.options.columns - time - at.0 - 1), Tone::Dim);
-        } else if shown.len() < rows * per_row && at.0 + width(&section.note) < self.options.columns - time {
+            let (count, is_healthy) = (hidden.len(), hidden.iter().all(|server| outage(server).is_none()));
+            let texts = [format!("{count} more{}", if is_healthy { ", all up" } else { "" }), format!("{count} more")];
+            self.text(at, first_that_fits(&texts, self.options.columns - time - at.0 - 1), Tone::Dim);
+        } else if visible.len() < rows * per_row && at.0 + width(&section.note) < self.options.columns - time {
             self.text(at, section.note.clone(), Tone::Dim);
         }
         columns(rows) * height
@@ -127,7 +131,7 @@ impl<'a> Painter<'a> {
     fn server(&mut self, server: &ProcessView, at: (i32, i32), size: (i32, i32), is_narrow: bool) {
         let is_controller = matches!(server.process, ProcessId::Controller(_));
         let (state, tone) = match outage(server) {
-            Some(word) => (word, Tone::Bad),
+            Some(label) => (label, Tone::Bad),
             None if is_controller && server.quorum.active.is_some() => ("active", Tone::Leader),
             None if is_controller => ("standby", Tone::Dim),
             None if server.is_fenced() => ("fenced", Tone::Bad),
@@ -154,7 +158,7 @@ impl<'a> Painter<'a> {
     }
 
     fn clock(&self, process: ProcessId) -> (String, Tone) {
-        let time = clock(wall_clock(self.view, process));
+        let time = format_time_of_day(wall_clock(self.view, process));
         match self.flow.history.clock_error(self.view, process) {
             0 => (format!("clock {time}"), Tone::Dim),
             error => (format!("{time} ({})", skew(error)), Tone::Bad),
@@ -164,10 +168,10 @@ impl<'a> Painter<'a> {
     /// Describes the median time that a broker has recently taken to respond to its followers.
     fn fetch_time(&self, process: ProcessId) -> (String, Tone) {
         let all = self.flow.history.fetch_times.get(&process).map(|times| times.until(self.step)).unwrap_or_default();
-        let mut recent: Vec<Duration> = all.iter().rev().take(FETCHES).map(|(_, time)| *time).collect();
+        let mut recent: Vec<Duration> = all.iter().rev().take(FETCH_SAMPLES).map(|(_, time)| *time).collect();
         recent.sort_unstable();
         recent
             .get(recent.len() / 2)
-            .map_or((String::new(), Tone::Dim), |median| (format!("follower fetch {}", span(*median)), Tone::Plain))
+            .map_or((String::new(), Tone::Dim), |median| (format!("follower fetch {}", format_duration(*median)), Tone::Plain))
     }
 }

@@ -12,14 +12,14 @@ use tribunal::ids::{Digest, Offset, ProcessId, SendId, Step, TopicPartition};
 use tribunal::time::{Duration, Instant};
 use tribunal::trace::View;
 
-use super::{History, Key, RecordSends, Remark, Sending, ShareHistory};
-use crate::flow::cast::Cast;
+use super::{Anomaly, History, Key, RecordSends, SendState, ShareHistory};
 use crate::flow::frame::COLORS;
+use crate::flow::participants::Participants;
 
 /// The maximum number of keys in a consumer's table.
 const TABLE_MAX: usize = 16;
 /// The number of offsets below a new leader's log end that are searched for lost records.
-const LOSS_SEARCHED: u64 = 1_000;
+const LOSS_SEARCH_OFFSETS: u64 = 1_000;
 
 /// The state that is needed only to add further events.
 #[derive(Clone, Debug, Default)]
@@ -38,18 +38,18 @@ pub(in crate::flow) struct HistoryBuilder<'a> {
     pub history: &'a mut History,
     pub state: &'a mut BuilderState,
     pub events: &'a [Event],
-    pub cast: &'a Cast,
+    pub participants: &'a Participants,
 }
 
 impl HistoryBuilder<'_> {
     pub fn add(&mut self, event: &Event) {
-        self.compare(event);
+        self.record_changes(event);
         self.state.view.apply(event);
         self.observe(event);
     }
 
     /// Notes what an event changes. The view does not include the event yet.
-    fn compare(&mut self, event: &Event) {
+    fn record_changes(&mut self, event: &Event) {
         match &event.fact {
             Fact::Controller(ControllerFact::PartitionChanged { partition, now }) => {
                 let before = self.state.view.partition(*partition).and_then(|partition| partition.committed.as_ref());
@@ -59,19 +59,19 @@ impl HistoryBuilder<'_> {
             Fact::Controller(ControllerFact::TopicCreated { topic }) => {
                 self.history
                     .reloads
-                    .extend(self.state.view.topics().iter().any(|known| known.id == topic.id).then_some(event.step));
+                    .extend(self.state.view.topics().iter().any(|existing| existing.id == topic.id).then_some(event.step));
             }
             Fact::Group(GroupFact::OffsetCommitted { group, partition, offset, .. }) => {
                 let before = self.state.view.partition(*partition).and_then(|partition| partition.committed_by(group));
                 self.history.new_commits.extend((before.unwrap_or_default() != *offset).then_some(event.step));
-                if let Some(track) = self.cast.reader_of(event).zip(self.cast.lane_index(*partition)) {
+                if let Some(track) = self.participants.subscriber_of(event).zip(self.participants.partition_row_index(*partition)) {
                     self.history.tracks.entry(track).or_default().commits = true;
                 }
             }
             Fact::Log(LogFact::LogRecovered { recovery }) => {
                 let replicas = self.state.view.partition(recovery.partition).into_iter().flat_map(|partition| &partition.replicas);
                 let before = replicas.filter(|log| ProcessId::Broker(log.broker) == event.process).map(|log| log.end).max();
-                self.history.shortened.extend(before.filter(|end| *end > recovery.end).map(|end| (event.step, end)));
+                self.history.recovery_truncations.extend(before.filter(|end| *end > recovery.end).map(|end| (event.step, end)));
             }
             Fact::Fault(FaultFact::FaultStruck { fault, target: Some(target) }) => {
                 _ = self.state.latest_faults.insert(*target, *fault);
@@ -88,11 +88,11 @@ impl HistoryBuilder<'_> {
                 self.observe_consumer(event, fact);
             }
             Fact::Network(fact) => self.observe_network(event, fact),
-            Fact::Share(fact) => ShareHistory::observe(&mut history.shares, event, fact),
+            Fact::Share(fact) => ShareHistory::observe(&mut history.share_groups, event, fact),
             Fact::Log(LogFact::RecordsAppended { partition, batch }) => self.observe_append(event, *partition, batch),
             Fact::Log(LogFact::LogTruncated { partition, to: end, .. })
             | Fact::Replica(ReplicaFact::BecameLeader { partition, end, .. }) => {
-                self.find_losses(*partition, Offset(end.0.saturating_sub(LOSS_SEARCHED)), step);
+                self.find_losses(*partition, Offset(end.0.saturating_sub(LOSS_SEARCH_OFFSETS)), step);
             }
             Fact::Controller(ControllerFact::TopicCreated { topic }) => {
                 for (key, value) in &topic.config {
@@ -105,20 +105,20 @@ impl HistoryBuilder<'_> {
             Fact::Fault(FaultFact::LinkCut { fault, from, to }) => {
                 _ = history.faults.entry(*fault).or_default().cut.insert((*from, *to));
             }
-            Fact::World(WorldFact::ClockJumped { .. }) => history.has_wrong_clocks = true,
+            Fact::World(WorldFact::ClockJumped { .. }) => history.has_clock_skew = true,
             Fact::World(WorldFact::ClockSet { offset_us, .. }) => {
-                history.has_wrong_clocks |= *offset_us != history.correct_clock_offset * 1_000;
+                history.has_clock_skew |= *offset_us != history.correct_clock_offset * 1_000;
             }
-            Fact::World(WorldFact::DiskFaulted { fault: how, .. }) => {
-                history.has_slow_disks |= *how == DiskFault::Stalled;
+            Fact::World(WorldFact::DiskFaulted { fault: disk_fault, .. }) => {
+                history.has_slow_disks |= *disk_fault == DiskFault::Stalled;
                 if let Some(fault) = self.state.latest_faults.get(&event.process) {
-                    history.faults.entry(*fault).or_default().disk = Some((event.process, *how));
+                    history.faults.entry(*fault).or_default().disk = Some((event.process, *disk_fault));
                 }
             }
             Fact::World(fact) if fact.is_end_of_process() || matches!(fact, WorldFact::ProcessPaused {}) => {
                 history.has_controller_faults |= matches!(event.process, ProcessId::Controller(_));
                 if fact.is_end_of_process() && self.state.pending.remove(&event.process).is_some() {
-                    self.update_sending(event, |_| {});
+                    self.update_send_state(event, |_| {});
                 }
             }
             _ => {}
@@ -145,17 +145,17 @@ impl HistoryBuilder<'_> {
                 });
                 (sent.step, sent.sends, sent.producer) = (step, sent.sends + 1, event.process);
                 self.state.pending.entry(event.process).or_default().insert(*send, (event.at, record.digest));
-                self.update_sending(event, |_| {});
+                self.update_send_state(event, |_| {});
             }
             ClientFact::SendAcknowledged { send, digest, .. } => {
-                let waited = self.finish(event, *send);
+                let waited = self.complete_send(event, *send);
                 self.history.outcomes.insert(event.step, (*digest, waited));
-                self.update_sending(event, |now| (now.acknowledged, now.latency) = (now.acknowledged + 1, waited));
+                self.update_send_state(event, |now| (now.acknowledged, now.latency) = (now.acknowledged + 1, waited));
                 self.set_problem(event.process, event.step, "");
             }
             ClientFact::SendUnknown { send, .. } | ClientFact::SendFailed { send, .. } => {
-                self.finish(event, *send);
-                self.update_sending(event, |now| now.failed += 1);
+                self.complete_send(event, *send);
+                self.update_send_state(event, |now| now.failed += 1);
             }
             ClientFact::SendRetried { first, .. } => {
                 if let Some((at, digest)) = self.state.pending.get(&event.process).and_then(|pending| pending.get(first)) {
@@ -170,15 +170,15 @@ impl HistoryBuilder<'_> {
     }
 
     /// Removes a send from the pending sends, and returns how long it was pending.
-    fn finish(&mut self, event: &Event, send: SendId) -> Duration {
+    fn complete_send(&mut self, event: &Event, send: SendId) -> Duration {
         let sent = self.state.pending.get_mut(&event.process).and_then(|pending| pending.remove(&send));
         sent.map_or(Duration::ZERO, |(at, _)| event.at.since(at))
     }
 
-    fn update_sending(&mut self, event: &Event, change: impl FnOnce(&mut Sending)) {
-        let timeline = self.history.sending.entry(event.process).or_default();
+    fn update_send_state(&mut self, event: &Event, change: impl FnOnce(&mut SendState)) {
+        let timeline = self.history.send_state.entry(event.process).or_default();
         let mut now = timeline.last().copied().unwrap_or_default();
-        now.waits_since = self.state.pending.get(&event.process).and_then(|pending| pending.values().next()).map(|(at, _)| *at);
+        now.pending_since = self.state.pending.get(&event.process).and_then(|pending| pending.values().next()).map(|(at, _)| *at);
         change(&mut now);
         timeline.set(event.step, now);
     }
@@ -191,45 +191,49 @@ impl HistoryBuilder<'_> {
     }
 
     fn observe_append(&mut self, event: &Event, partition: TopicPartition, batch: &BatchFacts) {
-        let (ProcessId::Broker(broker), Some(lane)) = (event.process, self.cast.lane(partition)) else { return };
+        let (ProcessId::Broker(broker), Some(partition_row)) = (event.process, self.participants.partition_row(partition)) else {
+            return;
+        };
         let (history, mut written) = (&mut *self.history, 0);
         let log = self.state.view.partition(partition).and_then(|partition| partition.replica(broker));
         // Two producers can send identical records, so the request is a better witness than the record.
-        let sender = match event.trail.origin.some().and_then(|step| event_at(self.events, step)).map(|request| &request.fact) {
+        let sender = match event.trail.origin.to_option().and_then(|step| event_at(self.events, step)).map(|request| &request.fact)
+        {
             Some(Fact::Network(NetworkFact::MessageDelivered { from: client @ ProcessId::Client(_), .. })) => Some(*client),
             _ => None,
         };
         for record in &batch.records {
             let Some(sent) = history.sent.get_mut(&record.digest) else { continue };
             written += 1;
-            let producer = *history.writers.entry(event.step).or_insert(sender.unwrap_or(sent.producer));
-            let is_held = |(at, offset): &&(TopicPartition, Offset)| {
+            let producer = *history.batch_producers.entry(event.step).or_insert(sender.unwrap_or(sent.producer));
+            let is_in_log = |(at, offset): &&(TopicPartition, Offset)| {
                 *at == partition
                     && *offset < record.offset
-                    && log.and_then(|log| log.cell(*offset)).is_some_and(|it| it.digest == record.digest)
+                    && log.and_then(|log| log.record(*offset)).is_some_and(|it| it.digest == record.digest)
             };
-            let is_duplicate = sent.stored.len() >= sent.sends && sent.stored.iter().filter(is_held).count() >= sent.sends;
+            let is_duplicate = sent.stored.len() >= sent.sends && sent.stored.iter().filter(is_in_log).count() >= sent.sends;
             sent.stored.push((partition, record.offset));
             sent.first_stored.get_or_insert(event.at);
             let newest = self.state.newest.entry((producer, partition)).or_insert((sent.step, record.digest));
-            let overtaken = (newest.0 > sent.step).then_some(Remark::Overtaken(newest.1));
+            let reordered = (newest.0 > sent.step).then_some(Anomaly::Reordered(newest.1));
             *newest = (*newest).max((sent.step, record.digest));
             let key = record.key.as_ref().and_then(|key| history.keys.get_mut(key));
             let before = key.and_then(|key| key.partition.replace((producer, partition)));
             let before = before.filter(|(writer, _)| *writer == producer).map(|(_, before)| before);
-            let moved = before.filter(|before| before.topic == partition.topic && *before != partition).map(Remark::KeyMoved);
+            let moved = before.filter(|before| before.topic == partition.topic && *before != partition).map(Anomaly::KeyMoved);
             if is_duplicate {
                 history.duplicates.insert((partition, record.offset, record.digest), event.step);
             }
-            history.remarks.extend(is_duplicate.then_some(Remark::Duplicate).or(overtaken).or(moved).map(|it| (event.step, it)));
+            history.anomalies.extend(is_duplicate.then_some(Anomaly::Duplicate).or(reordered).or(moved).map(|it| (event.step, it)));
         }
         if written > 0 {
-            history.written.entry(lane.topic.clone()).or_default().add(event.step, written);
+            history.written.entry(partition_row.topic.clone()).or_default().add(event.step, written);
         }
     }
 
     fn observe_consumer(&mut self, event: &Event, fact: &ClientFact) {
-        let Some((index, reader)) = self.cast.reader_of(event).and_then(|index| Some((index, self.cast.readers.get(index)?)))
+        let Some((index, subscriber)) =
+            self.participants.subscriber_of(event).and_then(|index| Some((index, self.participants.subscribers.get(index)?)))
         else {
             return;
         };
@@ -240,7 +244,7 @@ impl HistoryBuilder<'_> {
                 if !poll.records.is_empty() {
                     self.set_problem(event.process, event.step, "");
                 }
-                for record in poll.records.iter().filter(|_| !reader.processes) {
+                for record in poll.records.iter().filter(|_| !subscriber.reports_processing) {
                     self.consume(event.step, index, (poll.partition, record.offset), Some(record.digest));
                 }
             }
@@ -249,7 +253,7 @@ impl HistoryBuilder<'_> {
             }
             ClientFact::RecordsFetched { partition, from, to, .. } => {
                 self.advance(event.step, index, *partition, *to);
-                let end = self.cast.lane(*partition).map_or(0, |lane| lane.end).min(to.0);
+                let end = self.participants.partition_row(*partition).map_or(0, |partition_row| partition_row.end).min(to.0);
                 (from.0..end).for_each(|offset| self.consume(event.step, index, (*partition, Offset(offset)), None));
             }
             ClientFact::PartitionsRevoked { partitions, .. } | ClientFact::PartitionsLost { partitions, .. } => {
@@ -266,41 +270,49 @@ impl HistoryBuilder<'_> {
         }
     }
 
-    fn advance(&mut self, step: Step, reader: usize, partition: TopicPartition, position: Offset) {
-        let Some(lane) = self.cast.lane_index(partition) else { return };
-        let track = self.history.tracks.entry((reader, lane)).or_default();
+    fn advance(&mut self, step: Step, subscriber: usize, partition: TopicPartition, position: Offset) {
+        let Some(partition_row) = self.participants.partition_row_index(partition) else { return };
+        let track = self.history.tracks.entry((subscriber, partition_row)).or_default();
         if track.position.last() != Some(&position) {
             track.position.set(step, position);
         }
     }
 
-    fn set_position(&mut self, step: Step, reader: usize, partition: TopicPartition, offset: Offset) {
-        self.advance(step, reader, partition, offset);
-        let Some((index, lane)) = self.cast.lane_index(partition).zip(self.cast.lane(partition)) else { return };
-        let track = self.history.tracks.entry((reader, index)).or_default();
+    fn set_position(&mut self, step: Step, subscriber: usize, partition: TopicPartition, offset: Offset) {
+        self.advance(step, subscriber, partition, offset);
+        let Some((index, partition_row)) =
+            self.participants.partition_row_index(partition).zip(self.participants.partition_row(partition))
+        else {
+            return;
+        };
+        let track = self.history.tracks.entry((subscriber, index)).or_default();
         let next = track.consumed.last_key_value().map_or(Offset::ZERO, |(last, _)| last.next());
         let unread = offset.0.saturating_sub(next.max(track.floor.last().copied().unwrap_or_default()).0);
         track.floor.set(step, offset);
         // A consumer never receives markers, aborted records or compacted records, so such a gap need not be a skip.
-        if unread > 0 && !lane.has_transactions && !lane.is_compacted {
-            self.history.remarks.insert(step, Remark::Skipped(unread));
-            self.history.consumption.get_mut(reader).into_iter().for_each(|it| it.skipped.add(step, unread));
+        if unread > 0 && !partition_row.has_transactions && !partition_row.is_compacted {
+            self.history.anomalies.insert(step, Anomaly::Skipped(unread));
+            self.history.consumption.get_mut(subscriber).into_iter().for_each(|it| it.skipped.add(step, unread));
         } else if offset < next {
-            self.history.remarks.insert(step, Remark::Rewound(track.consumed.range(offset..).count() as u64));
+            self.history.anomalies.insert(step, Anomaly::Rewound(track.consumed.range(offset..).count() as u64));
         }
     }
 
-    fn consume(&mut self, step: Step, reader: usize, (partition, offset): (TopicPartition, Offset), digest: Option<Digest>) {
+    fn consume(&mut self, step: Step, subscriber: usize, (partition, offset): (TopicPartition, Offset), digest: Option<Digest>) {
         let history = &mut *self.history;
-        let (Some(lane), Some(totals)) = (self.cast.lane_index(partition), history.consumption.get_mut(reader)) else { return };
-        let track = history.tracks.entry((reader, lane)).or_default();
-        let is_repeated = offset < track.forgotten
+        let (Some(partition_row), Some(totals)) =
+            (self.participants.partition_row_index(partition), history.consumption.get_mut(subscriber))
+        else {
+            return;
+        };
+        let track = history.tracks.entry((subscriber, partition_row)).or_default();
+        let is_repeated = offset < track.evicted_below
             || track.consumed.get(&offset).is_some_and(|times| times.iter().any(|(_, seen)| *seen == digest));
         track.consumed.entry(offset).or_default().push((step, digest));
         totals.consumed.add(step, 1);
         if is_repeated {
             totals.repeated.add(step, 1);
-            history.remarks.insert(step, Remark::Repeated);
+            history.anomalies.insert(step, Anomaly::Reprocessed);
         }
         let Some((digest, sent)) = digest.and_then(|digest| Some((digest, history.sent.get(&digest)?))) else { return };
         let Some(key) = &sent.record.key else { return };
@@ -310,7 +322,7 @@ impl HistoryBuilder<'_> {
         let newest = totals.newest.entry(key.clone()).or_insert((sent.step, digest));
         let is_same_producer = history.sent.get(&newest.1).is_some_and(|other| other.producer == sent.producer);
         if newest.0 > sent.step && !is_repeated && sent.sends == 1 && is_same_producer {
-            history.remarks.insert(step, Remark::Overtaken(newest.1));
+            history.anomalies.insert(step, Anomaly::Reordered(newest.1));
         }
         *newest = (*newest).max((sent.step, digest));
     }
@@ -333,7 +345,7 @@ impl HistoryBuilder<'_> {
             NetworkFact::MessageSent { message, .. }
                 if message.is_response && (message.api, message.purpose) == (ApiKey::Fetch, Purpose::Fetcher) =>
             {
-                if let Some(request) = event.trail.origin.some().and_then(|step| event_at(self.events, step)) {
+                if let Some(request) = event.trail.origin.to_option().and_then(|step| event_at(self.events, step)) {
                     self.history.fetch_times.entry(event.process).or_default().set(event.step, event.at.since(request.at));
                 }
             }
@@ -351,15 +363,15 @@ impl HistoryBuilder<'_> {
         let end = partition.acked.last().map_or(from, |(last, _)| last.next());
         let overwritten = partition.overwritten.iter().map(|(offset, acked)| (*offset, acked));
         for (offset, acked) in overwritten.chain(partition.acked.range(from, end.max(from))) {
-            if !partition.is_kept(offset, acked.digest) && self.state.lost.insert((id, offset, acked.digest)) {
+            if !partition.is_accounted_for(offset, acked.digest) && self.state.lost.insert((id, offset, acked.digest)) {
                 self.history.losses.entry(id).or_default().set(step, (offset, acked.digest));
             }
         }
     }
 
     pub fn sample(&mut self, step: Step) {
-        for index in 0..self.cast.readers.len() {
-            let lag = self.history.total_lag(self.cast, &self.state.view, index, step);
+        for index in 0..self.participants.subscribers.len() {
+            let lag = self.history.total_lag(self.participants, &self.state.view, index, step);
             self.history.consumption.get_mut(index).into_iter().for_each(|totals| totals.lag.set(step, lag));
         }
     }

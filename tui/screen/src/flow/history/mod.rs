@@ -14,29 +14,29 @@ use tribunal::ids::{BrokerSet, Digest, Offset, ProcessId, Step, TopicPartition};
 use tribunal::time::{Duration, Instant};
 use tribunal::trace::View;
 
-use super::cast::{Cast, Subscriber};
+use super::participants::{Participants, Subscriber};
 pub(super) use builder::{BuilderState, HistoryBuilder};
 pub(super) use shares::{Delivery, ShareHistory, ShareTrack};
 
 /// The number of times at which each reader's lag is sampled.
-const SAMPLES: u64 = 48;
-/// The number of sends, and the number of consumed offsets in each partition, that [`History::forget`] keeps.
-const SENDS_KEPT: usize = 2_000;
-const OFFSETS_KEPT: usize = 500;
+const LAG_SAMPLES: u64 = 48;
+/// The number of sends, and the number of consumed offsets in each partition, that [`History::evict_before`] keeps.
+const SENDS_RETAINED: usize = 2_000;
+const OFFSETS_RETAINED: usize = 500;
 /// The minimum time between a send and its acknowledgment that a caption calls a wait.
-pub(super) const SLOW: Duration = Duration::from_millis(250);
+pub(super) const SLOW_ACK: Duration = Duration::from_millis(250);
 
 /// A value that changes during the run.
 #[derive(Clone, Debug)]
-pub(super) struct Changing<T>(Vec<(Step, T)>);
+pub(super) struct TimeSeries<T>(Vec<(Step, T)>);
 
-impl<T> Default for Changing<T> {
+impl<T> Default for TimeSeries<T> {
     fn default() -> Self {
         Self(Vec::new())
     }
 }
 
-impl<T> Changing<T> {
+impl<T> TimeSeries<T> {
     fn set(&mut self, step: Step, value: T) {
         self.0.push((step, value));
     }
@@ -51,7 +51,7 @@ impl<T> Changing<T> {
     }
 
     /// Drops the values that were replaced before `step`.
-    fn forget(&mut self, step: Step) {
+    fn evict_before(&mut self, step: Step) {
         self.0.drain(..self.until(step).len().saturating_sub(1));
     }
 
@@ -61,7 +61,7 @@ impl<T> Changing<T> {
 }
 
 /// A running total.
-impl Changing<u64> {
+impl TimeSeries<u64> {
     fn add(&mut self, step: Step, count: u64) {
         self.set(step, self.last().copied().unwrap_or(0) + count);
     }
@@ -95,15 +95,15 @@ pub(super) struct Key {
 
 /// Something unusual about an event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Remark {
+pub(super) enum Anomaly {
     /// A leader stored a record that its log already contained.
     Duplicate,
     /// A record was stored or processed after this record, which was sent later.
-    Overtaken(Digest),
+    Reordered(Digest),
     /// The record's key was last written to this other partition.
     KeyMoved(TopicPartition),
     /// A record was consumed again.
-    Repeated,
+    Reprocessed,
     /// A consumer's new position is this many records behind the records that were already consumed.
     Rewound(u64),
     /// A consumer's new position is past this many records that were never consumed.
@@ -112,9 +112,9 @@ pub(super) enum Remark {
 
 /// The state of a producer's sends.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Sending {
+pub(super) struct SendState {
     /// The time at which the oldest unacknowledged record was sent.
-    pub waits_since: Option<Instant>,
+    pub pending_since: Option<Instant>,
     pub acknowledged: u64,
     pub failed: u64,
     /// The time that the latest acknowledgment took.
@@ -123,37 +123,37 @@ pub(super) struct Sending {
 
 /// The progress of one reader in one partition.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Track {
-    pub position: Changing<Offset>,
+pub(super) struct ConsumerProgress {
+    pub position: TimeSeries<Offset>,
     /// The latest offset to which the position was set explicitly. An unconsumed record below it has been skipped.
-    pub floor: Changing<Offset>,
+    pub floor: TimeSeries<Offset>,
     /// Whether the reader commits an offset for the partition at any time in the run.
     pub commits: bool,
     /// The steps at which each offset was consumed. The digest is unknown for external consumers.
     consumed: BTreeMap<Offset, Vec<(Step, Option<Digest>)>>,
-    /// The offset below which [`History::forget`] has dropped the entries of `consumed`. Those records count as consumed once.
-    forgotten: Offset,
+    /// The offset below which [`History::evict_before`] has dropped the entries of `consumed`. Those records count as consumed once.
+    evicted_below: Offset,
 }
 
-impl Track {
+impl ConsumerProgress {
     /// Returns how often a record was consumed up to `step`. If `digest` is `None`, any record at the offset counts.
-    pub fn times(&self, offset: Offset, digest: Option<Digest>, step: Step) -> usize {
-        let is_meant =
-            |(at, seen): &&(Step, Option<Digest>)| *at <= step && seen.zip(digest).is_none_or(|(one, other)| one == other);
-        self.consumed.get(&offset).map_or(0, |times| times.iter().filter(is_meant).count()) + usize::from(offset < self.forgotten)
+    pub fn times_consumed(&self, offset: Offset, digest: Option<Digest>, step: Step) -> usize {
+        let is_match = |(at, seen): &&(Step, Option<Digest>)| *at <= step && seen.zip(digest).is_none_or(|(a, b)| a == b);
+        self.consumed.get(&offset).map_or(0, |times| times.iter().filter(is_match).count())
+            + usize::from(offset < self.evicted_below)
     }
 }
 
 /// The totals of one reader over all of its partitions.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Consumption {
-    pub consumed: Changing<u64>,
-    pub repeated: Changing<u64>,
-    pub skipped: Changing<u64>,
-    pub revoked: Changing<u64>,
-    pub lag: Changing<u64>,
+    pub consumed: TimeSeries<u64>,
+    pub repeated: TimeSeries<u64>,
+    pub skipped: TimeSeries<u64>,
+    pub revoked: TimeSeries<u64>,
+    pub lag: TimeSeries<u64>,
     /// The latest record of each key, as the consumer has seen it.
-    pub table: BTreeMap<Bytes, Changing<Digest>>,
+    pub table: BTreeMap<Bytes, TimeSeries<Digest>>,
     /// The record of each key that was sent last, among those that were consumed.
     newest: BTreeMap<Bytes, (Step, Digest)>,
 }
@@ -174,39 +174,39 @@ pub(super) struct FaultScope {
 pub(super) struct History {
     pub sent: BTreeMap<Digest, RecordSends>,
     pub keys: BTreeMap<Bytes, Key>,
-    pub remarks: BTreeMap<Step, Remark>,
+    pub anomalies: BTreeMap<Step, Anomaly>,
     /// The producer of each appended batch.
-    pub writers: BTreeMap<Step, ProcessId>,
+    pub batch_producers: BTreeMap<Step, ProcessId>,
     /// The steps at which a controller that reloads its log reports an existing topic as created.
     pub reloads: BTreeSet<Step>,
     /// The record and the time since its send, for each acknowledgment and retry.
     pub outcomes: BTreeMap<Step, (Digest, Duration)>,
     pub duplicates: BTreeMap<(TopicPartition, Offset, Digest), Step>,
     /// The acknowledged records that each partition has lost, each with the step at which a leader first lacked it.
-    pub losses: BTreeMap<TopicPartition, Changing<(Offset, Digest)>>,
-    pub sending: BTreeMap<ProcessId, Changing<Sending>>,
+    pub losses: BTreeMap<TopicPartition, TimeSeries<(Offset, Digest)>>,
+    pub send_state: BTreeMap<ProcessId, TimeSeries<SendState>>,
     /// A word or two about a client's current problem, or an empty string.
-    pub problems: BTreeMap<ProcessId, Changing<&'static str>>,
+    pub problems: BTreeMap<ProcessId, TimeSeries<&'static str>>,
     /// The progress of each reader in each partition, by their indexes.
-    pub tracks: BTreeMap<(usize, usize), Track>,
+    pub tracks: BTreeMap<(usize, usize), ConsumerProgress>,
     pub consumption: Vec<Consumption>,
-    pub shares: BTreeMap<GroupId, ShareHistory>,
+    pub share_groups: BTreeMap<GroupId, ShareHistory>,
     /// The number of records appended to each topic, by topic name.
-    pub written: BTreeMap<String, Changing<u64>>,
-    pub configs: BTreeMap<(String, String), Changing<Option<String>>>,
+    pub written: BTreeMap<String, TimeSeries<u64>>,
+    pub configs: BTreeMap<(String, String), TimeSeries<Option<String>>>,
     /// The faults that have affected a link or a disk.
     pub faults: BTreeMap<FaultIndex, FaultScope>,
     /// The former ISR at each step at which the controller changed an ISR but kept the leader.
     pub isr_changes: BTreeMap<Step, BrokerSet>,
     /// The former log end offset at each step at which a restarted broker recovered a shorter log.
-    pub shortened: BTreeMap<Step, Offset>,
+    pub recovery_truncations: BTreeMap<Step, Offset>,
     /// The commits that changed a committed offset. Auto-commit also repeats unchanged offsets.
     pub new_commits: BTreeSet<Step>,
     /// The time that each broker took to respond to its followers' fetch requests.
-    pub fetch_times: BTreeMap<ProcessId, Changing<Duration>>,
+    pub fetch_times: BTreeMap<ProcessId, TimeSeries<Duration>>,
     /// The offset of a correct clock in milliseconds. It is zero except in a served cluster, whose clocks show the real time.
     pub correct_clock_offset: i64,
-    pub has_wrong_clocks: bool,
+    pub has_clock_skew: bool,
     pub has_slow_disks: bool,
     pub has_controller_faults: bool,
     /// The times of the first send and of the last record that was appended or consumed.
@@ -216,10 +216,10 @@ pub(super) struct History {
 impl History {
     /// Returns the error of a process's wall clock in milliseconds. A positive error means that the clock is ahead.
     pub fn clock_error(&self, view: &View, process: ProcessId) -> i64 {
-        super::words::clock_offset(view, process).saturating_sub(self.correct_clock_offset)
+        super::phrases::clock_offset(view, process).saturating_sub(self.correct_clock_offset)
     }
 
-    pub fn of(events: &[Event], cast: &Cast, names: &Names) -> Self {
+    pub fn from_events(events: &[Event], participants: &Participants, names: &Names) -> Self {
         let is_send = |event: &&Event| matches!(event.fact, Fact::Client(ClientFact::SendInvoked { .. }));
         let is_traffic = |event: &&Event| match &event.fact {
             Fact::Client(ClientFact::PollReturned { poll }) => !poll.records.is_empty(),
@@ -234,17 +234,19 @@ impl History {
         };
         let traffic = events.iter().find(is_send).zip(events.iter().rfind(is_traffic)).map(|(first, last)| (first.at, last.at));
         // A served cluster shifts every clock to the real time. No fault moves the clock of its admin client.
-        let of_admin = events.iter().take_while(|event| event.at == Instant::ZERO).find_map(|event| match event.fact {
+        let admin_clock = events.iter().take_while(|event| event.at == Instant::ZERO).find_map(|event| match event.fact {
             Fact::World(WorldFact::ClockSet { offset_us, .. }) if names.process(event.process) == "admin" => {
                 Some(offset_us / 1_000)
             }
             _ => None,
         });
-        let (consumption, correct_clock_offset) = (vec![Consumption::default(); cast.readers.len()], of_admin.unwrap_or(0));
+        let (consumption, correct_clock_offset) =
+            (vec![Consumption::default(); participants.subscribers.len()], admin_clock.unwrap_or(0));
         let mut history = Self { traffic, consumption, correct_clock_offset, ..Self::default() };
-        let mut builder = HistoryBuilder { history: &mut history, state: &mut BuilderState::default(), events, cast };
-        let samples =
-            traffic.into_iter().flat_map(|(from, to)| (0..SAMPLES).map(move |nth| from.0 + to.since(from).0 / SAMPLES * nth));
+        let mut builder = HistoryBuilder { history: &mut history, state: &mut BuilderState::default(), events, participants };
+        let samples = traffic
+            .into_iter()
+            .flat_map(|(from, to)| (0..LAG_SAMPLES).map(move |index| from.0 + to.since(from).0 / LAG_SAMPLES * index));
         let mut samples = samples.map(Instant).peekable();
         for event in events {
             builder.add(event);
@@ -254,52 +256,55 @@ impl History {
         }
         // A loss that no election or truncation revealed is still found at the end of the run.
         if let Some(last) = events.last() {
-            cast.lanes.iter().for_each(|lane| builder.find_losses(lane.id, Offset::ZERO, last.step));
+            participants
+                .partition_rows
+                .iter()
+                .for_each(|partition_row| builder.find_losses(partition_row.id, Offset::ZERO, last.step));
         }
         history
     }
 
     /// Drops the details that only a frame before `step` would need, so that the history of an endless run stays small.
-    pub fn forget(&mut self, step: Step) {
+    pub fn evict_before(&mut self, step: Step) {
         let mut sends: Vec<Step> = self.sent.values().map(|sent| sent.step).collect();
         sends.sort_unstable();
-        let oldest = sends.iter().rev().nth(SENDS_KEPT).map_or(Step(0), |oldest| step.min(*oldest));
+        let oldest = sends.iter().rev().nth(SENDS_RETAINED).map_or(Step(0), |oldest| step.min(*oldest));
         let lost: BTreeSet<Digest> = self.losses.values().flat_map(|all| &all.0).map(|(_, (_, digest))| *digest).collect();
         self.sent.retain(|digest, sent| sent.step >= oldest || lost.contains(digest));
-        if self.keys.len() > 2 * SENDS_KEPT {
+        if self.keys.len() > 2 * SENDS_RETAINED {
             let used: BTreeSet<&Bytes> = self.sent.values().filter_map(|sent| sent.record.key.as_ref()).collect();
             self.keys.retain(|key, _| used.contains(key));
             self.consumption.iter_mut().for_each(|totals| totals.newest.retain(|key, _| used.contains(key)));
         }
-        self.remarks = self.remarks.split_off(&step);
-        self.writers = self.writers.split_off(&step);
+        self.anomalies = self.anomalies.split_off(&step);
+        self.batch_producers = self.batch_producers.split_off(&step);
         self.outcomes = self.outcomes.split_off(&step);
         self.new_commits = self.new_commits.split_off(&step);
-        self.sending.values_mut().for_each(|timeline| timeline.forget(step));
-        self.written.values_mut().for_each(|timeline| timeline.forget(step));
-        self.fetch_times.values_mut().for_each(|timeline| timeline.forget(step));
-        self.shares.values_mut().for_each(|group| group.forget(step));
+        self.send_state.values_mut().for_each(|timeline| timeline.evict_before(step));
+        self.written.values_mut().for_each(|timeline| timeline.evict_before(step));
+        self.fetch_times.values_mut().for_each(|timeline| timeline.evict_before(step));
+        self.share_groups.values_mut().for_each(|group| group.evict_before(step));
         for track in self.tracks.values_mut() {
-            track.position.forget(step);
-            while track.consumed.len() > OFFSETS_KEPT
+            track.position.evict_before(step);
+            while track.consumed.len() > OFFSETS_RETAINED
                 && let Some(first) = track.consumed.first_entry().filter(|first| first.get().iter().all(|(at, _)| *at < step))
             {
-                track.forgotten = track.forgotten.max(first.remove_entry().0.next());
+                track.evicted_below = track.evicted_below.max(first.remove_entry().0.next());
             }
         }
         for totals in &mut self.consumption {
-            [&mut totals.consumed, &mut totals.repeated].into_iter().for_each(|timeline| timeline.forget(step));
-            totals.table.values_mut().for_each(|timeline| timeline.forget(step));
+            [&mut totals.consumed, &mut totals.repeated].into_iter().for_each(|timeline| timeline.evict_before(step));
+            totals.table.values_mut().for_each(|timeline| timeline.evict_before(step));
         }
     }
 
     /// Returns the history of a reader that is a share group.
-    pub fn share_group(&self, reader: &Subscriber) -> Option<&ShareHistory> {
-        self.shares.get(reader.group().filter(|_| reader.is_share_group)?)
+    pub fn share_group(&self, subscriber: &Subscriber) -> Option<&ShareHistory> {
+        self.share_groups.get(subscriber.group().filter(|_| subscriber.is_share_group)?)
     }
 
-    pub fn share_track(&self, reader: &Subscriber, partition: TopicPartition) -> Option<&ShareTrack> {
-        self.share_group(reader)?.tracks.get(&partition)
+    pub fn share_track(&self, subscriber: &Subscriber, partition: TopicPartition) -> Option<&ShareTrack> {
+        self.share_group(subscriber)?.tracks.get(&partition)
     }
 
     pub fn config(&self, topic: &str, key: &str, step: Step) -> Option<&str> {
@@ -309,7 +314,8 @@ impl History {
     /// Returns the acknowledged records that a partition lacks at the step of `view`.
     pub fn lost<'a>(&'a self, view: &'a View, id: TopicPartition) -> impl Iterator<Item = (Offset, Digest)> + 'a {
         let losses = self.losses.get(&id).zip(view.step()).map(|(losses, step)| losses.until(step)).unwrap_or_default();
-        let is_lost = move |(offset, digest): &(Offset, Digest)| view.partition(id).is_some_and(|it| !it.is_kept(*offset, *digest));
+        let is_lost =
+            move |(offset, digest): &(Offset, Digest)| view.partition(id).is_some_and(|it| !it.is_accounted_for(*offset, *digest));
         losses.iter().map(|(_, record)| *record).filter(is_lost)
     }
 }

@@ -6,7 +6,7 @@ use tribunal::event::{Event, GroupId, MemberId, SettleReason, ShareFact};
 use tribunal::ids::{Offset, ProcessId, Step, TopicPartition};
 use tribunal::protocol::{RecordState, StateBatch};
 
-use super::{Changing, OFFSETS_KEPT};
+use super::{OFFSETS_RETAINED, TimeSeries};
 
 /// The state of one record in a share group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -14,7 +14,7 @@ pub(in crate::flow) enum Delivery {
     /// The record can be acquired, and it has been delivered this many times.
     Available(u16),
     /// The client holds the record, which has this delivery count.
-    Held(ProcessId, u16),
+    Acquired(ProcessId, u16),
     Accepted,
     Archived,
     /// The offset has no record for the application.
@@ -22,8 +22,8 @@ pub(in crate::flow) enum Delivery {
 }
 
 impl Delivery {
-    fn of(batch: &StateBatch, why: Option<SettleReason>) -> Self {
-        match (batch.state, why) {
+    fn from_batch(batch: &StateBatch, reason: Option<SettleReason>) -> Self {
+        match (batch.state, reason) {
             (_, Some(SettleReason::Gap | SettleReason::Aborted)) => Self::Skipped,
             (RecordState::Acknowledged, _) => Self::Accepted,
             (RecordState::Archived, _) => Self::Archived,
@@ -32,7 +32,7 @@ impl Delivery {
     }
 
     pub fn is_open(self) -> bool {
-        matches!(self, Self::Available(_) | Self::Held(..))
+        matches!(self, Self::Available(_) | Self::Acquired(..))
     }
 }
 
@@ -41,10 +41,10 @@ impl Delivery {
 pub(in crate::flow) struct ShareTrack {
     /// The broker that loaded the share partition last. The events of a former leader are ignored.
     leader: Option<ProcessId>,
-    pub start: Changing<Offset>,
+    pub start: TimeSeries<Offset>,
     /// The offset after the last record that was delivered.
-    end: Changing<Offset>,
-    records: BTreeMap<Offset, Changing<Delivery>>,
+    end: TimeSeries<Offset>,
+    records: BTreeMap<Offset, TimeSeries<Delivery>>,
 }
 
 impl ShareTrack {
@@ -72,7 +72,7 @@ impl ShareTrack {
         let skipped: BTreeSet<Offset> =
             self.window(event.step).filter(|(_, delivery)| *delivery == Delivery::Skipped).map(|(offset, _)| offset).collect();
         self.records.range_mut(start..).for_each(|(_, states)| states.set(event.step, Delivery::Available(0)));
-        batches.iter().for_each(|batch| self.set(event.step, (batch.first, batch.last), Delivery::of(batch, None)));
+        batches.iter().for_each(|batch| self.set(event.step, (batch.first, batch.last), Delivery::from_batch(batch, None)));
         skipped.into_iter().for_each(|offset| self.set(event.step, (offset, offset), Delivery::Skipped));
     }
 }
@@ -80,16 +80,16 @@ impl ShareTrack {
 #[derive(Clone, Debug, Default)]
 pub(in crate::flow) struct ShareHistory {
     members: BTreeSet<MemberId>,
-    pub size: Changing<u64>,
-    pub accepted: Changing<u64>,
+    pub size: TimeSeries<u64>,
+    pub accepted: TimeSeries<u64>,
     /// The number of records that were rejected or that reached the delivery count limit.
-    pub archived: Changing<u64>,
+    pub archived: TimeSeries<u64>,
     pub tracks: BTreeMap<TopicPartition, ShareTrack>,
 }
 
 impl ShareHistory {
-    pub(super) fn observe(all: &mut BTreeMap<GroupId, Self>, event: &Event, fact: &ShareFact) {
-        let Some(group) = fact.group().map(|group| all.entry(group.clone()).or_default()) else { return };
+    pub(super) fn observe(groups: &mut BTreeMap<GroupId, Self>, event: &Event, fact: &ShareFact) {
+        let Some(group) = fact.group().map(|group| groups.entry(group.clone()).or_default()) else { return };
         let has_changed = match fact {
             ShareFact::ShareMemberJoined { member, .. } => group.members.insert(member.member.clone()),
             ShareFact::ShareMemberLeft { member, .. } => group.members.remove(member),
@@ -108,11 +108,11 @@ impl ShareHistory {
             _ if track.leader != Some(event.process) => {}
             ShareFact::ShareStartOffsetAdvanced { offset, .. } => track.start.set(step, *offset),
             ShareFact::RecordsAcquired { client, records, .. } => {
-                records.iter().for_each(|it| track.set(step, (it.first, it.last), Delivery::Held(*client, it.delivery_count)));
+                records.iter().for_each(|it| track.set(step, (it.first, it.last), Delivery::Acquired(*client, it.delivery_count)));
             }
-            ShareFact::RecordsSettled { why, batches, .. } => {
+            ShareFact::RecordsSettled { why: reason, batches, .. } => {
                 for batch in batches.iter() {
-                    let (delivery, count) = (Delivery::of(batch, Some(*why)), batch.last.next().since(batch.first));
+                    let (delivery, count) = (Delivery::from_batch(batch, Some(*reason)), batch.last.next().since(batch.first));
                     track.set(step, (batch.first, batch.last), delivery);
                     match delivery {
                         Delivery::Accepted => self.accepted.add(step, count),
@@ -126,12 +126,12 @@ impl ShareHistory {
     }
 
     /// Drops the details that only a frame before `step` would need.
-    pub(super) fn forget(&mut self, step: Step) {
-        [&mut self.size, &mut self.accepted, &mut self.archived].into_iter().for_each(|timeline| timeline.forget(step));
+    pub(super) fn evict_before(&mut self, step: Step) {
+        [&mut self.size, &mut self.accepted, &mut self.archived].into_iter().for_each(|timeline| timeline.evict_before(step));
         for track in self.tracks.values_mut() {
-            [&mut track.start, &mut track.end].into_iter().for_each(|timeline| timeline.forget(step));
+            [&mut track.start, &mut track.end].into_iter().for_each(|timeline| timeline.evict_before(step));
             let start = track.start.at(step).copied().unwrap_or_default();
-            track.records = track.records.split_off(&Offset(start.0.saturating_sub(OFFSETS_KEPT as u64)));
+            track.records = track.records.split_off(&Offset(start.0.saturating_sub(OFFSETS_RETAINED as u64)));
         }
     }
 }

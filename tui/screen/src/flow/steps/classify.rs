@@ -8,51 +8,62 @@ use tribunal::ids::{Digest, ProcessId, Step, TopicPartition};
 use tribunal::scenario::Layer;
 
 use super::{FlowStep, StepInputs, StepKind};
-use crate::flow::history::SLOW;
+use crate::flow::history::SLOW_ACK;
 
 impl StepInputs<'_> {
     /// Returns the step that an event would form on its own, or `None` if the event is routine or concerns nothing that is shown.
     pub(super) fn classify(&self, event: &Event) -> Option<FlowStep> {
         let (kind, partition) = match &event.fact {
-            Fact::Client(fact) => self.client(event, fact)?,
-            Fact::Log(fact) => self.log(event, fact)?,
-            Fact::Group(fact) => self.group(event, fact)?,
-            Fact::Share(fact) => (share(fact)?, fact.share_partition().map(|(_, partition)| partition)),
+            Fact::Client(fact) => self.classify_client(event, fact)?,
+            Fact::Log(fact) => self.classify_log(event, fact)?,
+            Fact::Group(fact) => self.classify_group(event, fact)?,
+            Fact::Share(fact) => (classify_share(fact)?, fact.share_partition().map(|(_, partition)| partition)),
             Fact::Replica(ReplicaFact::HighWatermarkAdvanced { partition, .. }) => (StepKind::HighWatermark, Some(*partition)),
-            Fact::Controller(fact) => self.controller(event, fact)?,
-            _ => (self.other(event)?, None),
+            Fact::Controller(fact) => self.classify_controller(event, fact)?,
+            _ => (self.classify_other(event)?, None),
         };
         if let Some(partition) = partition
-            && !self.script.shows(self.cast, self.cast.lane_index(partition)?, event.step)
+            && !self.script.is_visible(self.participants, self.participants.partition_row_index(partition)?, event.step)
         {
             return None;
         }
         if matches!(kind, StepKind::Replicate | StepKind::HighWatermark) && !self.script.may_show(Layer::Replicas, event.step) {
             return None;
         }
-        let remark = self.history.remarks.get(&event.step).copied();
-        let is_slow = self.history.outcomes.get(&event.step).is_some_and(|(_, waited)| *waited >= SLOW);
+        let anomaly = self.history.anomalies.get(&event.step).copied();
+        let is_slow = self.history.outcomes.get(&event.step).is_some_and(|(_, waited)| *waited >= SLOW_ACK);
         let losses = partition.and_then(|partition| self.history.losses.get(&partition)).map(|losses| losses.until(Step(u32::MAX)));
-        let is_doomed = |digest: Digest| losses.unwrap_or_default().iter().take(8).any(|(_, (_, lost))| *lost == digest);
+        let will_be_lost = |digest: Digest| losses.unwrap_or_default().iter().take(8).any(|(_, (_, lost))| *lost == digest);
         let is_notable = match &event.fact {
-            Fact::Client(ClientFact::SendAcknowledged { digest, .. }) => is_doomed(*digest),
+            Fact::Client(ClientFact::SendAcknowledged { digest, .. }) => will_be_lost(*digest),
             Fact::Log(LogFact::RecordsAppended { batch, .. } | LogFact::RecordsReplicated { batch, .. }) => {
-                batch.records.iter().any(|record| is_doomed(record.digest))
+                batch.records.iter().any(|record| will_be_lost(record.digest))
             }
             // A consumer that catches up shows what the log still contains.
             Fact::Client(ClientFact::PollReturned { poll }) => poll.records.len() > 1,
             _ => false,
         };
-        let is_troubled = remark.is_some() || is_slow || is_notable;
-        Some(FlowStep { partition, remark, is_troubled, reader: self.cast.reader_of(event), ..FlowStep::new(event, kind) })
+        let has_problem = anomaly.is_some() || is_slow || is_notable;
+        Some(FlowStep {
+            partition,
+            anomaly,
+            has_problem,
+            subscriber: self.participants.subscriber_of(event),
+            ..FlowStep::new(event, kind)
+        })
     }
 
-    fn client(&self, event: &Event, fact: &ClientFact) -> Option<(StepKind, Option<TopicPartition>)> {
-        let processes = || self.cast.reader_of(event).and_then(|index| self.cast.readers.get(index)).is_some_and(|it| it.processes);
+    fn classify_client(&self, event: &Event, fact: &ClientFact) -> Option<(StepKind, Option<TopicPartition>)> {
+        let reports_processing = || {
+            self.participants
+                .subscriber_of(event)
+                .and_then(|index| self.participants.subscribers.get(index))
+                .is_some_and(|it| it.reports_processing)
+        };
         Some(match fact {
             ClientFact::SendInvoked { partition, record, .. } => {
                 let stored = self.history.sent.get(&record.digest)?.first_stored;
-                stored.is_none_or(|stored| stored.since(event.at) >= SLOW).then_some((StepKind::Send, Some(*partition)))?
+                stored.is_none_or(|stored| stored.since(event.at) >= SLOW_ACK).then_some((StepKind::Send, Some(*partition)))?
             }
             ClientFact::SendAcknowledged { partition, .. } => (StepKind::Acknowledge, Some(*partition)),
             ClientFact::SendRetried { partition, .. } => (StepKind::Retry, Some(*partition)),
@@ -60,12 +71,12 @@ impl StepInputs<'_> {
                 (StepKind::SendError, Some(*partition))
             }
             // A poll of one record is followed by its processing, which says the same.
-            ClientFact::PollReturned { poll } if poll.records.len() > usize::from(processes()) => {
+            ClientFact::PollReturned { poll } if poll.records.len() > usize::from(reports_processing()) => {
                 (StepKind::Read, Some(poll.partition))
             }
             ClientFact::RecordsFetched { partition, .. } => (StepKind::Read, Some(*partition)),
             ClientFact::RecordProcessed { partition, .. } => (StepKind::Process, Some(*partition)),
-            ClientFact::PositionSet { partition, .. } if self.history.remarks.contains_key(&event.step) => {
+            ClientFact::PositionSet { partition, .. } if self.history.anomalies.contains_key(&event.step) => {
                 (StepKind::Position, Some(*partition))
             }
             ClientFact::RecordFailed { partition, .. }
@@ -88,14 +99,16 @@ impl StepInputs<'_> {
         })
     }
 
-    fn log(&self, event: &Event, fact: &LogFact) -> Option<(StepKind, Option<TopicPartition>)> {
-        let is_marker = |partition, offset| self.cast.lane(partition).is_some_and(|lane| lane.markers.contains(&offset));
+    fn classify_log(&self, event: &Event, fact: &LogFact) -> Option<(StepKind, Option<TopicPartition>)> {
+        let is_marker = |partition, offset| {
+            self.participants.partition_row(partition).is_some_and(|partition_row| partition_row.markers.contains(&offset))
+        };
         let (kind, partition) = match fact {
             LogFact::RecordsAppended { partition, batch } if !is_marker(*partition, batch.base) => (StepKind::Append, *partition),
             LogFact::RecordsReplicated { partition, .. } => (StepKind::Replicate, *partition),
             LogFact::BatchRecognised { partition, .. } => (StepKind::Deduplicate, *partition),
             LogFact::LogTruncated { partition, from, to, .. } if from > to => (StepKind::Truncate, *partition),
-            LogFact::LogRecovered { recovery } if self.history.shortened.contains_key(&event.step) => {
+            LogFact::LogRecovered { recovery } if self.history.recovery_truncations.contains_key(&event.step) => {
                 (StepKind::Recover, recovery.partition)
             }
             LogFact::LogStartAdvanced { partition, old, new } if new > old => (StepKind::Retention, *partition),
@@ -106,9 +119,12 @@ impl StepInputs<'_> {
         Some((kind, Some(partition)))
     }
 
-    fn group(&self, event: &Event, fact: &GroupFact) -> Option<(StepKind, Option<TopicPartition>)> {
+    fn classify_group(&self, event: &Event, fact: &GroupFact) -> Option<(StepKind, Option<TopicPartition>)> {
         let is_external = |group| {
-            self.cast.reader_of_group(group).and_then(|it| self.cast.readers.get(it)).is_some_and(|it| it.members.is_empty())
+            self.participants
+                .subscriber_of_group(group)
+                .and_then(|it| self.participants.subscribers.get(it))
+                .is_some_and(|it| it.members.is_empty())
         };
         Some(match fact {
             GroupFact::MemberJoined { .. } => (StepKind::Join, None),
@@ -122,7 +138,7 @@ impl StepInputs<'_> {
         })
     }
 
-    fn controller(&self, event: &Event, fact: &ControllerFact) -> Option<(StepKind, Option<TopicPartition>)> {
+    fn classify_controller(&self, event: &Event, fact: &ControllerFact) -> Option<(StepKind, Option<TopicPartition>)> {
         Some(match fact {
             ControllerFact::LeaderElected { partition, .. } => (StepKind::Election, Some(*partition)),
             ControllerFact::PartitionChanged { partition, .. } if self.history.isr_changes.contains_key(&event.step) => {
@@ -145,7 +161,7 @@ impl StepInputs<'_> {
         })
     }
 
-    fn other(&self, event: &Event) -> Option<StepKind> {
+    fn classify_other(&self, event: &Event) -> Option<StepKind> {
         let has_effect = |fault| self.history.faults.contains_key(fault);
         Some(match &event.fact {
             // Other faults have dedicated events, such as a crash.
@@ -176,7 +192,7 @@ impl StepInputs<'_> {
     }
 }
 
-fn share(fact: &ShareFact) -> Option<StepKind> {
+fn classify_share(fact: &ShareFact) -> Option<StepKind> {
     Some(match fact {
         ShareFact::RecordsAcquired { .. } => StepKind::Acquire,
         ShareFact::RecordsSettled { why: SettleReason::Gap | SettleReason::Aborted, .. } => return None,

@@ -14,12 +14,12 @@ use tribunal::ids::{ProcessId, Step, TopicPartition};
 use tribunal::scenario::Layer;
 use tribunal::time::{Duration, Instant};
 
-use super::cast::Cast;
 use super::focus::LessonScript;
-use super::history::{History, Remark};
+use super::history::{Anomaly, History};
+use super::participants::Participants;
 
 /// The number of records above which steps summarize the traffic.
-const LIGHT_RECORDS: u64 = 30;
+const LOW_TRAFFIC_RECORDS: u64 = 30;
 /// The number of summaries in a run under load, unless the budget leaves less room.
 const SUMMARIES: usize = 10;
 /// The number of summaries for which a budget always leaves room.
@@ -27,9 +27,9 @@ const SUMMARIES_MIN: usize = 5;
 /// The number of earlier steps that are searched for a step to merge with.
 const LOOKBACK: usize = 16;
 /// The importance below which a lesson omits a step even if its budget has room, because the step only repeats earlier ones.
-const DULL: i32 = 40;
+const IMPORTANCE_MIN: i32 = 40;
 /// The time before the end of a run within which the guide's last stop ends the lesson.
-const ENDING: Duration = Duration::from_millis(1_100);
+const END_WINDOW: Duration = Duration::from_millis(1_100);
 /// The time that an operator's change is given to take effect before its step is shown.
 const ADMIN_DELAY: Duration = Duration::from_millis(25);
 /// The importance of a step that is never dropped.
@@ -203,12 +203,12 @@ pub struct FlowStep {
     /// The index of the guide stop at this step.
     pub stop: Option<usize>,
     /// The index of the consumer or group that the step concerns.
-    pub(super) reader: Option<usize>,
-    pub(super) remark: Option<Remark>,
+    pub(super) subscriber: Option<usize>,
+    pub(super) anomaly: Option<Anomaly>,
     /// The time of the first event.
-    began: Instant,
+    started_at: Instant,
     /// Whether the step concerns a record that is lost, duplicated or delayed.
-    is_troubled: bool,
+    has_problem: bool,
     /// Whether a check is violated at this step, which is therefore never dropped.
     is_essential: bool,
     /// The process of the first event.
@@ -225,10 +225,10 @@ impl FlowStep {
             events: vec![event.step],
             partition: None,
             stop: None,
-            reader: None,
-            remark: None,
-            began: event.at,
-            is_troubled: false,
+            subscriber: None,
+            anomaly: None,
+            started_at: event.at,
+            has_problem: false,
             is_essential: false,
             process: event.process,
         }
@@ -242,27 +242,27 @@ impl FlowStep {
     /// Returns whether a record is stored or processed for the second time at this step.
     #[must_use]
     pub fn is_duplicate(&self) -> bool {
-        matches!(self.remark, Some(Remark::Duplicate | Remark::Repeated))
+        matches!(self.anomaly, Some(Anomaly::Duplicate | Anomaly::Reprocessed))
     }
 
     /// Appends a later step to this one.
     fn absorb(&mut self, mut later: Self) {
         self.events.append(&mut later.events);
         (self.step, self.at) = (later.step, later.at);
-        self.is_troubled |= later.is_troubled;
+        self.has_problem |= later.has_problem;
         self.is_essential |= later.is_essential;
     }
 
     /// Returns what two steps must have in common to be merged or to count as a repetition.
-    pub(super) fn class(&self) -> (StepKind, Option<std::mem::Discriminant<Remark>>) {
-        (self.kind, self.remark.as_ref().map(std::mem::discriminant))
+    pub(super) fn class(&self) -> (StepKind, Option<std::mem::Discriminant<Anomaly>>) {
+        (self.kind, self.anomaly.as_ref().map(std::mem::discriminant))
     }
 }
 
 /// The inputs from which the steps are chosen.
 pub(super) struct StepInputs<'a> {
     pub events: &'a [Event],
-    pub cast: &'a Cast,
+    pub participants: &'a Participants,
     pub history: &'a History,
     pub script: &'a LessonScript,
     /// The steps at which a check is violated.
@@ -272,22 +272,28 @@ pub(super) struct StepInputs<'a> {
 }
 
 impl StepInputs<'_> {
-    pub fn is_light(&self) -> bool {
-        let shown = self.cast.lanes.iter().enumerate().filter(|(index, _)| self.script.ever_shows(self.cast, *index));
-        shown.map(|(_, lane)| lane.records).sum::<u64>() <= LIGHT_RECORDS
+    pub fn is_low_traffic(&self) -> bool {
+        let visible = self
+            .participants
+            .partition_rows
+            .iter()
+            .enumerate()
+            .filter(|(index, _)| self.script.is_ever_visible(self.participants, *index));
+        visible.map(|(_, partition_row)| partition_row.records).sum::<u64>() <= LOW_TRAFFIC_RECORDS
     }
 
     pub fn steps(&self) -> Vec<FlowStep> {
-        let Some(opening) = self.opening() else { return Vec::new() };
-        let is_light = self.is_light();
-        let mut steps = vec![FlowStep::pause(opening, StepKind::Opening)];
-        let stops: BTreeMap<Step, usize> = self.script.stops.iter().map(|stop| (stop.step, stop.index)).collect();
+        let Some(intro_event) = self.intro_event() else { return Vec::new() };
+        let is_low_traffic = self.is_low_traffic();
+        let mut steps = vec![FlowStep::pause(intro_event, StepKind::Opening)];
+        let guide_steps: BTreeMap<Step, usize> =
+            self.script.guide_steps.iter().map(|guide_step| (guide_step.step, guide_step.index)).collect();
         let losses = self.losses();
         // The number of network and disk faults that are active.
         let mut faults = 0;
-        let mut remarks: Vec<std::mem::Discriminant<Remark>> = Vec::new();
-        for event in self.events.iter().skip_while(|event| event.step <= opening.step) {
-            let mut found = self.loss_or_other(event, &losses);
+        let mut anomalies: Vec<std::mem::Discriminant<Anomaly>> = Vec::new();
+        for event in self.events.iter().skip_while(|event| event.step <= intro_event.step) {
+            let mut found = self.classify_with_losses(event, &losses);
             let is_violation = self.violations.contains(&event.step);
             if is_violation {
                 found = Some(FlowStep { is_essential: true, ..found.unwrap_or_else(|| FlowStep::new(event, StepKind::Violation)) });
@@ -297,27 +303,27 @@ impl StepInputs<'_> {
                 Some(StepKind::Heal) => -1,
                 _ => 0,
             };
-            if let Some(index) = stops.get(&event.step) {
+            if let Some(index) = guide_steps.get(&event.step) {
                 steps.push(FlowStep { stop: Some(*index), ..found.unwrap_or_else(|| FlowStep::pause(event, StepKind::Guide)) });
                 continue;
             }
             let Some(mut found) = found else { continue };
-            found.is_troubled |= faults > 0 && matches!(found.kind, StepKind::Replicate | StepKind::HighWatermark);
-            found.is_troubled |= matches!(&event.fact, Fact::Share(ShareFact::RecordsAcquired { records, .. })
+            found.has_problem |= faults > 0 && matches!(found.kind, StepKind::Replicate | StepKind::HighWatermark);
+            found.has_problem |= matches!(&event.fact, Fact::Share(ShareFact::RecordsAcquired { records, .. })
                 if records.iter().any(|range| range.delivery_count > 1));
-            if found.kind.is_traffic() && !is_light && !is_violation {
+            if found.kind.is_traffic() && !is_low_traffic && !is_violation {
                 // Under load, only the first record with each kind of remark gets a step.
-                match found.class().1.filter(|remark| !remarks.contains(remark)) {
-                    Some(remark) => remarks.push(remark),
+                match found.class().1.filter(|anomaly| !anomalies.contains(anomaly)) {
+                    Some(anomaly) => anomalies.push(anomaly),
                     None => continue,
                 }
             }
             merge(&mut steps, found);
         }
-        self.conclude(&mut steps);
+        self.add_result(&mut steps);
         // A lesson about rebalances needs its steps for the members, unless it also shows the backlog.
         let layers = self.script.lesson.flow.layers.as_deref().unwrap_or_default();
-        let has_summaries = !is_light && (!layers.contains(&Layer::Group) || layers.contains(&Layer::Backlog));
+        let has_summaries = !is_low_traffic && (!layers.contains(&Layer::Group) || layers.contains(&Layer::Backlog));
         if let Some(budget) = self.budget {
             reduce(&mut steps, budget - if has_summaries { SUMMARIES_MIN } else { 0 });
         }
@@ -326,7 +332,7 @@ impl StepInputs<'_> {
         }
         let mut next = Step(u32::MAX);
         for step in steps.iter_mut().rev() {
-            self.settle(step, next);
+            self.choose_displayed_state(step, next);
             next = step.step;
         }
         steps
@@ -339,7 +345,7 @@ impl StepInputs<'_> {
     }
 
     /// Like `classify`, but an event that reveals one of `losses` is always a step.
-    pub fn loss_or_other(&self, event: &Event, losses: &BTreeMap<Step, TopicPartition>) -> Option<FlowStep> {
+    pub fn classify_with_losses(&self, event: &Event, losses: &BTreeMap<Step, TopicPartition>) -> Option<FlowStep> {
         match losses.get(&event.step) {
             Some(partition) => Some(FlowStep { partition: Some(*partition), ..FlowStep::new(event, StepKind::Loss) }),
             None => self.classify(event),
@@ -347,19 +353,21 @@ impl StepInputs<'_> {
     }
 
     /// Decides which state of the cluster a step shows. `next` is the position of the following step.
-    pub fn settle(&self, step: &mut FlowStep, next: Step) {
+    pub fn choose_displayed_state(&self, step: &mut FlowStep, next: Step) {
         // A new topic or partition is drawn only after the controllers have committed it and its leader has started.
         if step.kind == StepKind::Admin && step.stop.is_none() {
             let count = self.events.partition_point(|event| event.step < next && event.at.since(step.at) <= ADMIN_DELAY);
             self.events.get(count.saturating_sub(1)).into_iter().for_each(|last| (step.step, step.at) = (last.step, last.at));
         }
-        step.shown = crate::screen::recording::with_links(self.events, step.step);
+        step.shown = crate::screen::recording::skip_link_changes(self.events, step.step);
     }
 
     /// Returns the last event before the first record, fault or guide stop. Everything earlier is the setup of the cluster.
-    fn opening(&self) -> Option<&Event> {
-        let first =
-            tribunal::trace::fold::opening(self.events).into_iter().chain(self.script.stops.iter().map(|stop| stop.step)).min();
+    fn intro_event(&self) -> Option<&Event> {
+        let first = tribunal::trace::fold::first_activity(self.events)
+            .into_iter()
+            .chain(self.script.guide_steps.iter().map(|guide_step| guide_step.step))
+            .min();
         // Without records or faults, the groups and topics are all that there is to see.
         let created = || self.events.iter().find(|event| matches!(event.fact, Fact::Replica(ReplicaFact::BecameLeader { .. })));
         match first {
@@ -369,13 +377,13 @@ impl StepInputs<'_> {
     }
 
     /// Adds the result. If the guide ends after the last event of interest, its key point stays the last step.
-    fn conclude(&self, steps: &mut Vec<FlowStep>) {
-        let is_last_stop = |step: &FlowStep| step.stop.is_some_and(|stop| self.script.is_last(stop));
-        let is_at_end = |step: &FlowStep| self.events.last().is_some_and(|last| last.at.since(step.at) <= ENDING);
-        if let Some(last) = steps.iter().position(|step| is_last_stop(step) && is_at_end(step)) {
+    fn add_result(&self, steps: &mut Vec<FlowStep>) {
+        let is_last_guide_step = |step: &FlowStep| step.stop.is_some_and(|guide_step| self.script.is_last(guide_step));
+        let is_at_end = |step: &FlowStep| self.events.last().is_some_and(|last| last.at.since(step.at) <= END_WINDOW);
+        if let Some(last) = steps.iter().position(|step| is_last_guide_step(step) && is_at_end(step)) {
             steps.truncate(last + 1);
         }
-        let key_point = steps.pop_if(|last| is_last_stop(last) && (last.kind == StepKind::Guide || is_at_end(last)));
+        let key_point = steps.pop_if(|last| is_last_guide_step(last) && (last.kind == StepKind::Guide || is_at_end(last)));
         let end = key_point.as_ref().map_or(self.events.last(), |last| event_at(self.events, Step(last.step.0.saturating_sub(1))));
         match (end, steps.last()) {
             (Some(end), Some(last)) if end.step > last.step => steps.push(FlowStep::pause(end, StepKind::Result)),
@@ -389,13 +397,13 @@ impl StepInputs<'_> {
         let Some((from, to)) = self.history.traffic else { return };
         let count = self.budget.map_or(SUMMARIES, |budget| budget.saturating_sub(steps.len()).min(SUMMARIES)) as u64;
         let spacing = to.since(from).0 / count.max(1);
-        for at in (1..=count).map(|nth| Instant(from.0 + spacing * nth)) {
+        for at in (1..=count).map(|ordinal| Instant(from.0 + spacing * ordinal)) {
             let Some(event) = self.events.get(self.events.partition_point(|event| event.at <= at).saturating_sub(1)) else {
                 continue;
             };
             let index = steps.partition_point(|step| step.step < event.step);
             let is_apart = |other: &FlowStep| other.step != event.step && other.at.0.abs_diff(event.at.0) >= spacing / 8;
-            if index > 0 && steps.get(index - 1..=index).is_some_and(|around| around.iter().all(is_apart)) {
+            if index > 0 && steps.get(index - 1..=index).is_some_and(|neighbors| neighbors.iter().all(is_apart)) {
                 steps.insert(index, FlowStep::pause(event, StepKind::Summary));
             }
         }
@@ -410,8 +418,8 @@ pub(super) fn merge(steps: &mut Vec<FlowStep>, mut new: FlowStep) {
             break;
         }
         // Each group's rebalance has its own steps, so that the protocols can be compared.
-        let is_same_group = old.reader == new.reader || !is_about_group(&new) || new.kind == StepKind::Join;
-        let is_near = new.at.since(old.at) <= new.kind.window() && new.at.since(old.began) <= Duration::from_secs(1);
+        let is_same_group = old.subscriber == new.subscriber || !is_about_group(&new) || new.kind == StepKind::Join;
+        let is_near = new.at.since(old.at) <= new.kind.window() && new.at.since(old.started_at) <= Duration::from_secs(1);
         if old.class() == new.class() && is_same_group && is_near {
             let mut old = steps.remove(index);
             old.absorb(new);
@@ -421,8 +429,8 @@ pub(super) fn merge(steps: &mut Vec<FlowStep>, mut new: FlowStep) {
         // A step must not move past a step that it may have caused.
         let is_commit_and_process = [old.kind.min(new.kind), old.kind.max(new.kind)] == [StepKind::Process, StepKind::Commit];
         let is_independent = match is_about_group(old) {
-            _ if is_commit_and_process && old.reader == new.reader => false,
-            true => is_about_group(&new) && old.reader != new.reader,
+            _ if is_commit_and_process && old.subscriber == new.subscriber => false,
+            true => is_about_group(&new) && old.subscriber != new.subscriber,
             false => old.kind.is_traffic() || matches!(old.kind, StepKind::Isr | StepKind::Election) && !new.kind.is_traffic(),
         };
         if !is_independent {
@@ -437,7 +445,7 @@ pub(super) fn merge(steps: &mut Vec<FlowStep>, mut new: FlowStep) {
 fn reduce(steps: &mut Vec<FlowStep>, budget: usize) {
     // A record that appears without a caption would be a surprise, so appends are joined rather than dropped.
     let mut ranks = importances(steps).into_iter();
-    steps.retain(|step| ranks.next().is_some_and(|rank| rank >= DULL) || !step.kind.is_repetitive());
+    steps.retain(|step| ranks.next().is_some_and(|rank| rank >= IMPORTANCE_MIN) || !step.kind.is_repetitive());
     for index in (1..steps.len()).rev() {
         let is_joinable = |step: &FlowStep| step.stop.is_none() && matches!(step.kind, StepKind::Append | StepKind::Process);
         let [earlier, later] = steps.get(index - 1..=index).unwrap_or_default() else { continue };
@@ -460,8 +468,9 @@ fn importances(steps: &[FlowStep]) -> Vec<i32> {
     let mut seen: Vec<(_, i32)> = Vec::new();
     let importance = |step: &FlowStep| {
         // Each reader's first steps, and each broker's first deletions, are new to the learner.
-        let class = (step.class(), step.is_troubled, step.reader, Some(step.process).filter(|_| step.kind == StepKind::Retention));
-        let repetitions = match seen.iter_mut().find(|(known, _)| *known == class) {
+        let class =
+            (step.class(), step.has_problem, step.subscriber, Some(step.process).filter(|_| step.kind == StepKind::Retention));
+        let repetitions = match seen.iter_mut().find(|(existing, _)| *existing == class) {
             Some((_, count)) => std::mem::replace(count, (*count + 1).min(1_000)),
             None => {
                 seen.push((class, 1));
@@ -470,7 +479,7 @@ fn importances(steps: &[FlowStep]) -> Vec<i32> {
         };
         match step.stop.is_some() || step.is_essential {
             true => ESSENTIAL,
-            false => step.kind.importance() + if step.is_troubled { 35 } else { 0 } - repetitions * step.kind.decay(),
+            false => step.kind.importance() + if step.has_problem { 35 } else { 0 } - repetitions * step.kind.decay(),
         }
     };
     steps.iter().map(importance).collect()

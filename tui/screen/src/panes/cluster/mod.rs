@@ -22,20 +22,20 @@ mod overview;
 mod partitions;
 mod regions;
 mod servers;
-mod words;
+mod summary;
 
 use ratatui_core::style::{Modifier, Style};
 use tribunal::ids::ProcessId;
 use tribunal::trace::View;
 
-use super::put::{Pane, width};
-use super::view::{ScreenView, ViewText, moved, select_partition};
+use super::canvas::{Pane, width};
+use super::view::{ScreenView, ViewText, move_clamped, select_partition};
 use crate::screen::model::Focus;
 use crate::screen::{Model, theme};
 use servers::{ListedServer, Section};
 
 /// The maximum number of partition rows that the view asks the layout to reserve. The view shows more partitions if there is room.
-const PARTITIONS: usize = 12;
+const PARTITION_ROWS_MAX: usize = 12;
 
 pub(super) struct ClusterView;
 
@@ -54,7 +54,7 @@ impl ScreenView for ClusterView {
         draw(model, pane);
     }
 
-    fn preferred_rows(&self, model: &Model, _most: i32) -> i32 {
+    fn preferred_rows(&self, model: &Model, _max_rows: i32) -> i32 {
         preferred_rows(model)
     }
 
@@ -64,9 +64,9 @@ impl ScreenView for ClusterView {
 
     fn zoom(&self, model: &mut Model) {
         model.with_internals = !model.with_internals;
-        let words =
+        let label =
             if model.with_internals { "showing epochs, metadata images and latencies" } else { "showing leaders and connectivity" };
-        model.notice = Some(words.to_owned());
+        model.notice = Some(label.to_owned());
     }
 
     fn next_pane(&self, model: &mut Model, _by: isize) {
@@ -79,7 +79,7 @@ impl ScreenView for ClusterView {
     fn select(&self, model: &mut Model, by: isize) {
         match model.focus {
             Focus::Partitions => select_partition(model, by),
-            Focus::Servers => model.server = moved(model.server, by, server_count(&model.view)),
+            Focus::Servers => model.server = move_clamped(model.server, by, server_count(&model.view)),
         }
     }
 }
@@ -99,25 +99,25 @@ const SYMBOLS: &[(&str, &str)] = &[
 
 /// A styled piece of text in a row.
 #[derive(Clone, Debug)]
-pub(super) struct ClusterPiece {
+pub(super) struct ClusterSpan {
     x: i32,
-    most: i32,
+    max_width: i32,
     text: String,
     style: Style,
 }
 
-impl ClusterPiece {
-    pub(super) fn new(x: i32, most: i32, text: impl Into<String>, style: Style) -> Self {
-        Self { x, most, text: text.into(), style }
+impl ClusterSpan {
+    pub(super) fn new(x: i32, max_width: i32, text: impl Into<String>, style: Style) -> Self {
+        Self { x, max_width, text: text.into(), style }
     }
 }
 
 /// Draws the pieces of a row and highlights the pieces that changed since the previous key event.
-pub(super) fn row(pane: &mut Pane<'_>, y: i32, now: &[ClusterPiece], before: &[ClusterPiece]) {
-    for (index, piece) in now.iter().enumerate() {
-        let is_new = before.get(index).is_none_or(|earlier| earlier.text != piece.text) && !piece.text.trim().is_empty();
-        let style = if is_new { piece.style.bg(theme::HERE).add_modifier(Modifier::BOLD) } else { piece.style };
-        pane.put_within(piece.x, y, piece.most, &piece.text, style);
+pub(super) fn row(pane: &mut Pane<'_>, y: i32, now: &[ClusterSpan], before: &[ClusterSpan]) {
+    for (index, span) in now.iter().enumerate() {
+        let is_new = before.get(index).is_none_or(|earlier| earlier.text != span.text) && !span.text.trim().is_empty();
+        let style = if is_new { span.style.bg(theme::HIGHLIGHT).add_modifier(Modifier::BOLD) } else { span.style };
+        pane.put_within(span.x, y, span.max_width, &span.text, style);
     }
 }
 
@@ -130,18 +130,18 @@ struct ClusterRows {
 }
 
 impl ClusterRows {
-    /// Divides `height` rows among the sections. `lines` is the number of rows in the process list, and `core` is the number of
+    /// Divides `height` rows among the sections. `lines` is the number of rows in the process list, and `server_rows` is the number of
     /// those rows that precede the client section. `detail` is the number of rows that the detail section requests.
-    fn choose(height: i32, lines: i32, core: i32, partitions: i32, detail: i32) -> Self {
-        let least = 1 + partitions.clamp(1, if height < 12 { 1 } else { (height / 3).max(3) });
-        let mut servers = core.min(height - least).max(3);
+    fn choose(height: i32, lines: i32, server_rows: i32, partitions: i32, detail: i32) -> Self {
+        let min = 1 + partitions.clamp(1, if height < 12 { 1 } else { (height / 3).max(3) });
+        let mut servers = server_rows.min(height - min).max(3);
         let mut rows = partitions.max(1).min((height - servers - 1).max(0));
         let mut free = (height - servers - 1 - rows).max(0);
         let detail = if free > 1 { detail.min(free - 1) } else { 0 };
         free -= if detail > 0 { detail + 1 } else { 0 };
-        let more = (lines - servers).clamp(0, free);
-        servers += more;
-        rows += (partitions - rows).clamp(0, free - more);
+        let extra = (lines - servers).clamp(0, free);
+        servers += extra;
+        rows += (partitions - rows).clamp(0, free - extra);
         Self { servers, partitions: rows, detail }
     }
 }
@@ -153,31 +153,31 @@ pub fn preferred_rows(model: &Model) -> i32 {
         return i32::try_from(overview::preferred_rows(model)).unwrap_or(i32::MAX);
     }
     let servers = servers::lines(&servers::all(&model.view)).len();
-    let partitions = model.recording.partitions.len().clamp(1, PARTITIONS);
+    let partitions = model.recording.partitions.len().clamp(1, PARTITION_ROWS_MAX);
     let detail = 1 + detail::preferred_rows(model);
     i32::try_from(servers + 1 + partitions + detail + 2).unwrap_or(i32::MAX)
 }
 
 pub fn draw(model: &Model, pane: &mut Pane<'_>) {
-    let all = servers::all(&model.view);
+    let listed = servers::all(&model.view);
     if !model.with_internals {
-        return overview::draw(model, &all, pane);
+        return overview::draw(model, &listed, pane);
     }
-    let lines = servers::lines(&all);
-    let core = lines.iter().filter(|line| line.section != Section::Clients).count();
-    let count = |many: usize| i32::try_from(many).unwrap_or(i32::MAX / 4);
+    let lines = servers::lines(&listed);
+    let server_rows = lines.iter().filter(|line| line.section != Section::Clients).count();
+    let count = |len: usize| i32::try_from(len).unwrap_or(i32::MAX / 4);
     let partitions = count(model.recording.partitions.len());
     let detail = count(detail::preferred_rows(model));
     let metrics = dashboard::rows(pane.height());
-    let plan = ClusterRows::choose(pane.height() - metrics, count(lines.len()), count(core), partitions, detail);
+    let row_layout = ClusterRows::choose(pane.height() - metrics, count(lines.len()), count(server_rows), partitions, detail);
     let (columns, rows) = (pane.width(), pane.height() - metrics);
-    servers::draw(model, &all, &lines, &mut pane.part(0, 0, columns, plan.servers));
-    partitions::draw(model, &mut pane.part(0, plan.servers, columns, plan.partitions + 1));
-    let y = plan.servers + 1 + plan.partitions;
-    if plan.detail > 0 {
-        detail::draw(model, &all, &mut pane.part(0, y, columns, plan.detail + 1));
+    servers::draw(model, &listed, &lines, &mut pane.part(0, 0, columns, row_layout.servers));
+    partitions::draw(model, &mut pane.part(0, row_layout.servers, columns, row_layout.partitions + 1));
+    let y = row_layout.servers + 1 + row_layout.partitions;
+    if row_layout.detail > 0 {
+        detail::draw(model, &listed, &mut pane.part(0, y, columns, row_layout.detail + 1));
     }
-    if y < rows && plan.detail == 0 {
+    if y < rows && row_layout.detail == 0 {
         legend(&mut pane.part(0, y, columns, 1));
     }
     dashboard::draw(model, &mut pane.part(0, rows, columns, metrics));
@@ -185,7 +185,7 @@ pub fn draw(model: &Model, pane: &mut Pane<'_>) {
 
 fn legend(pane: &mut Pane<'_>) {
     let mut x = 3;
-    for (glyph, style, words) in [
+    for (glyph, style, label) in [
         ("★", theme::leader(), "leader"),
         ("○", theme::text(), "follower in the ISR"),
         ("▵", theme::text(), "out of the ISR"),
@@ -193,23 +193,23 @@ fn legend(pane: &mut Pane<'_>) {
         ("╳", theme::fault(), "no link"),
         ("▸", theme::client(), "in flight"),
     ] {
-        if x + 2 + width(words) >= pane.width() {
+        if x + 2 + width(label) >= pane.width() {
             break;
         }
         pane.put(x, 0, glyph, style);
-        x = pane.put(x + 2, 0, words, theme::dim()) + 2;
+        x = pane.put(x + 2, 0, label, theme::dim()) + 2;
     }
 }
 
 /// Returns the selected server if the server list has the focus.
 #[must_use]
 pub fn selected_server(model: &Model) -> Option<ProcessId> {
-    let all = servers::all(&model.view);
-    selected(model, &all).filter(|_| has_focus(model, Focus::Servers)).map(|server| server.process)
+    let listed = servers::all(&model.view);
+    selected(model, &listed).filter(|_| has_focus(model, Focus::Servers)).map(|server| server.process)
 }
 
-fn selected(model: &Model, all: &[ListedServer]) -> Option<ListedServer> {
-    all.get(model.server.min(all.len().saturating_sub(1))).copied()
+fn selected(model: &Model, listed: &[ListedServer]) -> Option<ListedServer> {
+    listed.get(model.server.min(listed.len().saturating_sub(1))).copied()
 }
 
 #[must_use]
@@ -222,7 +222,7 @@ fn has_focus(model: &Model, focus: Focus) -> bool {
 }
 
 /// Returns the index of the first row to draw so that the selected row is visible.
-fn first_shown(selected: usize, count: usize, rows: usize) -> usize {
+fn first_visible(selected: usize, count: usize, rows: usize) -> usize {
     let last = count.saturating_sub(rows);
     selected.saturating_sub(rows / 2).min(last)
 }

@@ -6,12 +6,12 @@ use tribunal::ids::ProcessId;
 use tribunal::trace::View;
 use tribunal::trace::view::LastMessage;
 
-use super::super::put::{Pane, shortened, width};
+use super::super::canvas::{Pane, shortened, width};
 use super::servers::{ListedServer, Section};
 use crate::screen::{Model, theme};
 
 /// Returns how many of the pane's columns the server list uses.
-pub(super) fn left(columns: i32) -> i32 {
+pub(super) fn server_list_width(columns: i32) -> i32 {
     match columns {
         ..70 => 40,
         70..120 => 50,
@@ -30,25 +30,25 @@ pub(super) struct NetworkColumns {
 impl NetworkColumns {
     /// Chooses the columns to show. If the full table does not fit, the method first drops the clients, then narrows the columns,
     /// and finally keeps only the columns around the selected server.
-    pub(super) fn choose(model: &Model, all: &[ListedServer], room: i32) -> Self {
-        let mut peers: Vec<ProcessId> = Vec::with_capacity(all.len());
-        for server in all {
+    pub(super) fn choose(model: &Model, listed: &[ListedServer], available: i32) -> Self {
+        let mut peers: Vec<ProcessId> = Vec::with_capacity(listed.len());
+        for server in listed {
             if !peers.contains(&server.process) {
                 peers.push(server.process);
             }
         }
         let servers: Vec<ProcessId> = peers.iter().copied().filter(|peer| !matches!(peer, ProcessId::Client(_))).collect();
-        let fits = |peers: &[ProcessId], pitch: i32| i32::try_from(peers.len()).unwrap_or(i32::MAX / 8) * pitch < room;
+        let fits = |peers: &[ProcessId], pitch: i32| i32::try_from(peers.len()).unwrap_or(i32::MAX / 8) * pitch < available;
         for (peers, pitch) in [(&peers, 5), (&servers, 5), (&servers, 4), (&servers, 3)] {
             if fits(peers, pitch) {
                 return Self { to: peers.clone(), pitch, hidden: 0 };
             }
         }
-        let seen = usize::try_from((room - 1) / 3).unwrap_or(0).max(1);
-        let selected = super::selected(model, all).filter(|server| server.section != Section::Clients);
-        let chosen = selected.and_then(|server| servers.iter().position(|peer| *peer == server.process)).unwrap_or(0);
-        let first = super::first_shown(chosen, servers.len(), seen);
-        let to: Vec<ProcessId> = servers.iter().skip(first).take(seen).copied().collect();
+        let visible_count = usize::try_from((available - 1) / 3).unwrap_or(0).max(1);
+        let selected = super::selected(model, listed).filter(|server| server.section != Section::Clients);
+        let selection = selected.and_then(|server| servers.iter().position(|peer| *peer == server.process)).unwrap_or(0);
+        let first = super::first_visible(selection, servers.len(), visible_count);
+        let to: Vec<ProcessId> = servers.iter().skip(first).take(visible_count).copied().collect();
         Self { hidden: servers.len().saturating_sub(to.len()), to, pitch: 3 }
     }
 
@@ -58,21 +58,21 @@ impl NetworkColumns {
 
     /// Draws the column headers.
     pub(super) fn heading(&self, model: &Model, pane: &mut Pane<'_>, left: i32) {
-        let words = if self.is_narrow() { " to" } else { " ms to" };
-        pane.put_left_of(left, 0, words, theme::dim());
+        let label = if self.is_narrow() { " to" } else { " ms to" };
+        pane.put_left_of(left, 0, label, theme::dim());
         pane.put(left, 0, &" ".repeat(usize::try_from(self.pitch.max(0)).unwrap_or(0) * self.to.len()), theme::dim());
         for (x, peer) in (left..).step_by(usize::try_from(self.pitch).unwrap_or(1)).zip(&self.to) {
             let name = model.recording.names.process(*peer);
             // If a name does not fit, show only its numeric suffix.
-            let number = name.trim_start_matches(|letter: char| !letter.is_ascii_digit());
+            let number = name.trim_start_matches(|ch: char| !ch.is_ascii_digit());
             let is_long = width(&name) >= self.pitch && !number.is_empty();
             let name = shortened(if is_long { number } else { &name }, self.pitch - 1);
             pane.put_left_of(x + self.pitch, 0, &name, theme::strong());
         }
         if self.hidden > 0 {
-            let words = format!(" +{} ", self.hidden);
-            if width(&words) + left + self.pitch * i32::try_from(self.to.len()).unwrap_or(0) < pane.width() {
-                pane.put_left_of(pane.width(), 0, &words, theme::faint());
+            let label = format!(" +{} ", self.hidden);
+            if width(&label) + left + self.pitch * i32::try_from(self.to.len()).unwrap_or(0) < pane.width() {
+                pane.put_left_of(pane.width(), 0, &label, theme::faint());
             }
         }
     }
@@ -80,9 +80,13 @@ impl NetworkColumns {
     /// Draws the row for one sender.
     pub(super) fn row(&self, model: &Model, pane: &mut Pane<'_>, y: i32, left: i32, from: ProcessId) {
         for (x, to) in (left..).step_by(usize::try_from(self.pitch).unwrap_or(1)).zip(&self.to) {
-            let now = NetworkCell::of(&model.view, from, *to, self.is_narrow());
-            let was = NetworkCell::of(&model.before, from, *to, self.is_narrow());
-            let style = if now.is_cut != was.is_cut { now.style.bg(theme::HERE).add_modifier(Modifier::BOLD) } else { now.style };
+            let now = NetworkCell::new(&model.view, from, *to, self.is_narrow());
+            let previous = NetworkCell::new(&model.before, from, *to, self.is_narrow());
+            let style = if now.is_partitioned != previous.is_partitioned {
+                now.style.bg(theme::HIGHLIGHT).add_modifier(Modifier::BOLD)
+            } else {
+                now.style
+            };
             pane.put_left_of(x + self.pitch, y, &now.text, style);
         }
     }
@@ -91,12 +95,12 @@ impl NetworkColumns {
 struct NetworkCell {
     text: String,
     style: Style,
-    is_cut: bool,
+    is_partitioned: bool,
 }
 
 impl NetworkCell {
-    fn of(view: &View, from: ProcessId, to: ProcessId, is_narrow: bool) -> Self {
-        let plain = |text: &str, style: Style| Self { text: text.to_owned(), style, is_cut: false };
+    fn new(view: &View, from: ProcessId, to: ProcessId, is_narrow: bool) -> Self {
+        let plain = |text: &str, style: Style| Self { text: text.to_owned(), style, is_partitioned: false };
         if from == to {
             return plain(" ", theme::faint());
         }
@@ -106,7 +110,7 @@ impl NetworkCell {
         let waiting = link.map(|link| link.waiting).filter(|waiting| *waiting > 0);
         if link.is_some_and(|link| link.cuts > 0) {
             let waiting = waiting.map(|waiting| waiting.to_string()).unwrap_or_default();
-            return Self { text: format!("╳{waiting}"), style: theme::fault(), is_cut: true };
+            return Self { text: format!("╳{waiting}"), style: theme::fault(), is_partitioned: true };
         }
         if is_dead(from) || is_dead(to) {
             return plain("-", theme::faint());
@@ -116,16 +120,16 @@ impl NetworkCell {
         if let Some(waiting) = waiting {
             return plain(&format!("◷{waiting}"), theme::fault());
         }
-        let (sign, style) = match link.last {
+        let (symbol, style) = match link.last {
             LastMessage::Lost => ("~", theme::fault()),
             LastMessage::Delayed if link.in_flight > 0 => ("◷", theme::client()),
             LastMessage::Fine | LastMessage::Delayed if link.in_flight > 0 => ("▸", theme::client()),
             LastMessage::Fine | LastMessage::Delayed => ("", theme::dim()),
         };
         match link.latency_us {
-            Some(us) if !is_narrow => Self { text: format!("{sign}{}", milliseconds(us)), style, is_cut: false },
-            _ if sign.is_empty() => plain("·", theme::dim()),
-            _ => plain(sign, style),
+            Some(us) if !is_narrow => Self { text: format!("{symbol}{}", milliseconds(us)), style, is_partitioned: false },
+            _ if symbol.is_empty() => plain("·", theme::dim()),
+            _ => plain(symbol, style),
         }
     }
 }
@@ -140,9 +144,13 @@ fn milliseconds(us: u64) -> String {
 }
 
 /// Returns whether a server is partitioned from all other servers of the same kind.
-pub(super) fn is_cut_off(view: &View, process: ProcessId) -> bool {
-    let is_like = |other: ProcessId| std::mem::discriminant(&other) == std::mem::discriminant(&process);
-    let mut others =
-        view.processes().iter().map(|known| known.process).filter(|other| *other != process && is_like(*other)).peekable();
-    others.peek().is_some() && others.all(|other| view.is_cut(process, other))
+pub(super) fn is_isolated(view: &View, process: ProcessId) -> bool {
+    let is_same_kind = |other: ProcessId| std::mem::discriminant(&other) == std::mem::discriminant(&process);
+    let mut others = view
+        .processes()
+        .iter()
+        .map(|process_view| process_view.process)
+        .filter(|other| *other != process && is_same_kind(*other))
+        .peekable();
+    others.peek().is_some() && others.all(|other| view.is_link_down(process, other))
 }

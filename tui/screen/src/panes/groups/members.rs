@@ -6,8 +6,8 @@ use tribunal::ids::{ProcessId, TopicPartition};
 use tribunal::trace::view::{ConsumerView, MemberView, ProcessState};
 use tribunal::trace::{Names, View};
 
-use super::super::cluster::{ClusterPiece, row};
-use super::super::put::{Pane, width};
+use super::super::canvas::{Pane, width};
+use super::super::cluster::{ClusterSpan, row};
 use super::{GroupContext, is_dead};
 use crate::screen::theme;
 
@@ -73,7 +73,7 @@ impl StateLabel {
 
 #[derive(Clone, Debug)]
 pub(super) struct MemberRow {
-    sign: (char, Style),
+    symbol: (char, Style),
     name: String,
     epoch: (String, Style),
     current: String,
@@ -83,7 +83,7 @@ pub(super) struct MemberRow {
 
 impl MemberRow {
     /// Returns whether the consumer's state is normal for a member of a stable group.
-    pub(super) fn is_as_planned(&self) -> bool {
+    pub(super) fn is_normal(&self) -> bool {
         use StateLabel::{Behind, Rejoining, Revoking, Syncing, Waiting};
         self.is_quiet() || matches!(self.state, Revoking | Waiting | Behind | Syncing | Rejoining)
     }
@@ -99,14 +99,14 @@ impl MemberRow {
 pub(super) fn rows(ctx: &GroupContext<'_>, view: &View) -> Vec<MemberRow> {
     let names = &ctx.model.recording.names;
     let mut left: Vec<&MemberView> = ctx.group.members.iter().collect();
-    let mut take = |fits: &dyn Fn(&MemberView) -> bool| {
-        let index = left.iter().position(|member| fits(member))?;
+    let mut take = |predicate: &dyn Fn(&MemberView) -> bool| {
+        let index = left.iter().position(|member| predicate(member))?;
         Some(left.remove(index))
     };
-    let known: Vec<Option<&MemberView>> =
+    let consumer_members: Vec<Option<&MemberView>> =
         ctx.group.consumers.iter().map(|consumer| take(&|member| consumer.member.as_ref() == Some(&member.member))).collect();
     let mut all = Vec::new();
-    for (consumer, member) in ctx.group.consumers.iter().zip(known) {
+    for (consumer, member) in ctx.group.consumers.iter().zip(consumer_members) {
         let name = names.process(consumer.process);
         // If the consumer has not received its member ID yet, match it by client ID.
         let member = member.or_else(|| {
@@ -132,13 +132,13 @@ pub(super) fn process_of(ctx: &GroupContext<'_>, member: &MemberView) -> Option<
 
 /// Returns whether a member is an external client, which appears only in the coordinator's events. A simulated consumer appears in
 /// the trace as soon as it subscribes.
-pub(super) fn is_outside(ctx: &GroupContext<'_>, member: &MemberView) -> bool {
+pub(super) fn is_external(ctx: &GroupContext<'_>, member: &MemberView) -> bool {
     process_of(ctx, member).is_none_or(|process| ctx.group.consumer(process).is_none())
 }
 
 /// Returns the external client that a partition is assigned to.
-pub(super) fn outside_owner(ctx: &GroupContext<'_>, partition: TopicPartition) -> Option<ProcessId> {
-    process_of(ctx, ctx.group.target_of(partition).filter(|member| is_outside(ctx, member))?)
+pub(super) fn external_owner(ctx: &GroupContext<'_>, partition: TopicPartition) -> Option<ProcessId> {
+    process_of(ctx, ctx.group.target_of(partition).filter(|member| is_external(ctx, member))?)
 }
 
 fn consumer_row(ctx: &GroupContext<'_>, view: &View, consumer: &ConsumerView, member: Option<&MemberView>) -> MemberRow {
@@ -151,11 +151,11 @@ fn consumer_row(ctx: &GroupContext<'_>, view: &View, consumer: &ConsumerView, me
         (Some(_), true) => (format!("{}≠{}", consumer.epoch, ctx.group.epoch), theme::fault()),
     };
     MemberRow {
-        sign: ctx.sign(consumer.process),
-        name: id.map_or_else(|| names.process(consumer.process).into_owned(), |id| shown_id(id, member)),
+        symbol: ctx.symbol(consumer.process),
+        name: id.map_or_else(|| names.process(consumer.process).into_owned(), |id| display_id(id, member)),
         epoch,
-        current: partitions_words(&consumer.owns, names),
-        target: member.map_or_else(|| "—".to_owned(), |member| partitions_words(&member.target, names)),
+        current: partitions_text(&consumer.owns, names),
+        target: member.map_or_else(|| "—".to_owned(), |member| partitions_text(&member.target, names)),
         state: state(ctx, view, consumer, member),
     }
 }
@@ -164,11 +164,11 @@ fn consumer_row(ctx: &GroupContext<'_>, view: &View, consumer: &ConsumerView, me
 fn member_row(ctx: &GroupContext<'_>, member: &MemberView) -> MemberRow {
     let names = &ctx.model.recording.names;
     let process = process_of(ctx, member);
-    if is_outside(ctx, member) {
-        let assigned = partitions_words(&member.target, names);
+    if is_external(ctx, member) {
+        let assigned = partitions_text(&member.target, names);
         return MemberRow {
-            sign: process.map_or((' ', theme::text()), |process| ctx.sign(process)),
-            name: shown_id(&member.member, Some(member)),
+            symbol: process.map_or((' ', theme::text()), |process| ctx.symbol(process)),
+            name: display_id(&member.member, Some(member)),
             epoch: (ctx.group.epoch.to_string(), theme::text()),
             current: assigned.clone(),
             target: assigned,
@@ -176,16 +176,16 @@ fn member_row(ctx: &GroupContext<'_>, member: &MemberView) -> MemberRow {
         };
     }
     MemberRow {
-        sign: process.map_or((' ', theme::text()), |process| ctx.sign(process)),
-        name: shown_id(&member.member, Some(member)),
+        symbol: process.map_or((' ', theme::text()), |process| ctx.symbol(process)),
+        name: display_id(&member.member, Some(member)),
         epoch: ("—".to_owned(), theme::dim()),
         current: "—".to_owned(),
-        target: partitions_words(&member.target, names),
+        target: partitions_text(&member.target, names),
         state: StateLabel::Orphaned,
     }
 }
 
-fn shown_id(id: &str, member: Option<&MemberView>) -> String {
+fn display_id(id: &str, member: Option<&MemberView>) -> String {
     let instance = member.and_then(|member| member.instance.as_ref());
     // Put the static instance ID first, because the end of the text may be truncated.
     instance.map_or_else(|| id.to_owned(), |instance| format!("{instance}: {id}"))
@@ -193,7 +193,7 @@ fn shown_id(id: &str, member: Option<&MemberView>) -> String {
 
 /// Returns the state of a member. If the member is affected by a fault, the fault is reported instead of its rebalance state.
 fn state(ctx: &GroupContext<'_>, view: &View, consumer: &ConsumerView, member: Option<&MemberView>) -> StateLabel {
-    let process = view.process(consumer.process).map(|known| known.state).unwrap_or_default();
+    let process = view.process(consumer.process).map(|process_view| process_view.state).unwrap_or_default();
     match process {
         ProcessState::Stopped => return StateLabel::ShutDown,
         _ if is_dead(view, consumer.process) && member.is_some() => return StateLabel::DownNotRemoved,
@@ -202,12 +202,12 @@ fn state(ctx: &GroupContext<'_>, view: &View, consumer: &ConsumerView, member: O
         ProcessState::NotStarted => return StateLabel::NotStarted,
         ProcessState::Up | ProcessState::Down(_) | ProcessState::Halted => {}
     }
-    if ctx.group.coordinator.is_some_and(|coordinator| is_cut(view, consumer.process, coordinator)) {
+    if ctx.group.coordinator.is_some_and(|coordinator| is_partitioned(view, consumer.process, coordinator)) {
         return StateLabel::Unreachable;
     }
     let Some(member) = member else {
         // The coordinator has removed the member. The consumer learns of its removal from its next heartbeat response.
-        return if consumer.is_in() { StateLabel::RemovedUnaware } else { StateLabel::NotMember };
+        return if consumer.is_active() { StateLabel::RemovedUnaware } else { StateLabel::NotMember };
     };
     let has_to_revoke = consumer.owns.iter().any(|owned| !member.target.contains(owned));
     let is_waiting = member.target.iter().any(|target| !consumer.owns.contains(target));
@@ -223,24 +223,24 @@ fn state(ctx: &GroupContext<'_>, view: &View, consumer: &ConsumerView, member: O
     }
 }
 
-fn is_cut(view: &View, one: ProcessId, other: ProcessId) -> bool {
-    view.is_cut(one, other) || view.is_cut(other, one)
+fn is_partitioned(view: &View, process: ProcessId, other: ProcessId) -> bool {
+    view.is_link_down(process, other) || view.is_link_down(other, process)
 }
 
 /// Formats a list of partitions as `orders-0,2 payments-1`, or as `—` if the list is empty.
-pub(super) fn partitions_words(partitions: &[TopicPartition], names: &Names) -> String {
-    let mut words = String::new();
+pub(super) fn partitions_text(partitions: &[TopicPartition], names: &Names) -> String {
+    let mut label = String::new();
     let mut topic = None;
     for partition in partitions {
         if topic == Some(partition.topic) {
-            words.push_str(&format!(",{}", partition.partition));
+            label.push_str(&format!(",{}", partition.partition));
         } else {
-            let space = if words.is_empty() { "" } else { " " };
-            words.push_str(&format!("{space}{}", names.partition(*partition)));
+            let space = if label.is_empty() { "" } else { " " };
+            label.push_str(&format!("{space}{}", names.partition(*partition)));
         }
         topic = Some(partition.topic);
     }
-    if words.is_empty() { "—".to_owned() } else { words }
+    if label.is_empty() { "—".to_owned() } else { label }
 }
 
 /// The column positions within a member row.
@@ -252,7 +252,7 @@ struct MemberColumns {
 }
 
 impl MemberColumns {
-    fn of(columns: i32) -> Self {
+    fn for_width(columns: i32) -> Self {
         let name = match columns {
             ..72 => 15,
             72..100 => 17,
@@ -267,55 +267,55 @@ impl MemberColumns {
 /// Draws the column headers and up to `rows` rows. If there are more members than rows, the last row counts the remaining members
 /// by state. Changes since the previous key event are highlighted.
 pub(super) fn draw(now: &[MemberRow], before: &[MemberRow], rows: usize, pane: &mut Pane<'_>) {
-    let grid = MemberColumns::of(pane.width());
+    let grid = MemberColumns::for_width(pane.width());
     let (current, target) = if pane.width() < 90 { ("current", "target") } else { ("current assignment", "target assignment") };
     let header = [(3, "member"), (grid.epoch + 1, "epoch"), (grid.current, current), (grid.target, target), (grid.state, "state")];
-    for (x, words) in header {
-        pane.put(x, 0, words, theme::dim());
+    for (x, label) in header {
+        pane.put(x, 0, label, theme::dim());
     }
-    let own = if now.len() > rows { rows.saturating_sub(1) } else { now.len() };
-    for (index, (y, shown)) in (1..).zip(now).take(own).enumerate() {
-        let earlier = before.get(index).map(|earlier| pieces(earlier, &grid, pane.width())).unwrap_or_default();
-        row(pane, y, &pieces(shown, &grid, pane.width()), &earlier);
+    let individual_rows = if now.len() > rows { rows.saturating_sub(1) } else { now.len() };
+    for (index, (y, member_row)) in (1..).zip(now).take(individual_rows).enumerate() {
+        let earlier = before.get(index).map(|earlier| spans(earlier, &grid, pane.width())).unwrap_or_default();
+        row(pane, y, &spans(member_row, &grid, pane.width()), &earlier);
     }
-    if let Some(rest) = now.get(own..).filter(|rest| !rest.is_empty() && rows > 0) {
-        let y = i32::try_from(own).unwrap_or(0) + 1;
-        pane.put_within(3, y, pane.width() - 4, &others(rest), theme::text());
+    if let Some(rest) = now.get(individual_rows..).filter(|rest| !rest.is_empty() && rows > 0) {
+        let y = i32::try_from(individual_rows).unwrap_or(0) + 1;
+        pane.put_within(3, y, pane.width() - 4, &summarize_hidden(rest), theme::text());
     }
 }
 
 /// Summarizes the members that do not fit in the table, for example `+9 members: 3 joining, 6 stable`.
-fn others(rest: &[MemberRow]) -> String {
+fn summarize_hidden(rest: &[MemberRow]) -> String {
     let mut counts: Vec<(&MemberRow, usize)> = Vec::new();
-    for shown in rest {
-        match counts.iter_mut().find(|(known, _)| known.state == shown.state) {
+    for member_row in rest {
+        match counts.iter_mut().find(|(existing, _)| existing.state == member_row.state) {
             Some((_, count)) => *count += 1,
-            None => counts.push((shown, 1)),
+            None => counts.push((member_row, 1)),
         }
     }
-    counts.sort_by_key(|(shown, count)| (shown.is_quiet(), std::cmp::Reverse(*count)));
-    let states: Vec<String> = counts.iter().map(|(shown, count)| format!("{count} {}", shown.state.label())).collect();
+    counts.sort_by_key(|(member_row, count)| (member_row.is_quiet(), std::cmp::Reverse(*count)));
+    let states: Vec<String> = counts.iter().map(|(member_row, count)| format!("{count} {}", member_row.state.label())).collect();
     format!("+{}: {}", counted(rest.len(), "member"), states.join(", "))
 }
 
-fn pieces(shown: &MemberRow, grid: &MemberColumns, columns: i32) -> Vec<ClusterPiece> {
-    let is_moving = shown.current != shown.target;
+fn spans(member_row: &MemberRow, grid: &MemberColumns, columns: i32) -> Vec<ClusterSpan> {
+    let is_moving = member_row.current != member_row.target;
     let (current, target) = (grid.target - grid.current - 1, grid.state - grid.target - 1);
-    let quiet = |is_loud: bool| if is_loud { theme::text() } else { theme::dim() };
+    let muted = |is_emphasized: bool| if is_emphasized { theme::text() } else { theme::dim() };
     vec![
-        ClusterPiece::new(1, 1, shown.sign.0, shown.sign.1),
-        ClusterPiece::new(3, grid.epoch - 4, shown.name.as_str(), theme::strong()),
-        ClusterPiece::new(grid.epoch, 7, format!("{:>6}", shown.epoch.0), shown.epoch.1),
-        ClusterPiece::new(grid.current, current, ending(&shown.current, current), theme::text()),
-        ClusterPiece::new(grid.target, target, ending(&shown.target, target), quiet(is_moving)),
-        ClusterPiece::new(grid.state, columns - grid.state, shown.state.label(), shown.state.style()),
+        ClusterSpan::new(1, 1, member_row.symbol.0, member_row.symbol.1),
+        ClusterSpan::new(3, grid.epoch - 4, member_row.name.as_str(), theme::strong()),
+        ClusterSpan::new(grid.epoch, 7, format!("{:>6}", member_row.epoch.0), member_row.epoch.1),
+        ClusterSpan::new(grid.current, current, truncate_start(&member_row.current, current), theme::text()),
+        ClusterSpan::new(grid.target, target, truncate_start(&member_row.target, target), muted(is_moving)),
+        ClusterSpan::new(grid.state, columns - grid.state, member_row.state.label(), member_row.state.style()),
     ]
 }
 
 /// Truncates long text at the start, because a list such as `account-events-0,1` ends with its partition numbers.
-fn ending(text: &str, most: i32) -> String {
-    let over = usize::try_from(width(text) - most).unwrap_or(0);
-    if over == 0 { text.to_owned() } else { format!("…{}", text.chars().skip(over + 1).collect::<String>()) }
+fn truncate_start(text: &str, max_width: i32) -> String {
+    let excess = usize::try_from(width(text) - max_width).unwrap_or(0);
+    if excess == 0 { text.to_owned() } else { format!("…{}", text.chars().skip(excess + 1).collect::<String>()) }
 }
 
 #[cfg(test)]
@@ -323,16 +323,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_long_text_keeps_its_end() {
-        assert_eq!(ending("orders-0,1", 10), "orders-0,1");
-        assert_eq!(ending("account-events-0,1", 10), "…vents-0,1");
-        assert_eq!(ending("x", 0), "…");
+    fn truncates_long_text_at_start() {
+        assert_eq!(truncate_start("orders-0,1", 10), "orders-0,1");
+        assert_eq!(truncate_start("account-events-0,1", 10), "…vents-0,1");
+        assert_eq!(truncate_start("x", 0), "…");
     }
 
     #[test]
-    fn members_without_a_row_are_counted_by_state() {
+    fn counts_hidden_members_by_state() {
         let row = |state| MemberRow {
-            sign: ('A', theme::text()),
+            symbol: ('A', theme::text()),
             name: "c1".to_owned(),
             epoch: ("1".to_owned(), theme::text()),
             current: "—".to_owned(),
@@ -340,6 +340,6 @@ mod tests {
             state,
         };
         let rest = [StateLabel::Stable, StateLabel::Stable, StateLabel::Joining, StateLabel::Down, StateLabel::Joining].map(row);
-        assert_eq!(others(&rest), "+5 members: 2 joining, 1 ✖ down, 2 stable");
+        assert_eq!(summarize_hidden(&rest), "+5 members: 2 joining, 1 ✖ down, 2 stable");
     }
 }

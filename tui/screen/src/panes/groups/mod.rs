@@ -17,9 +17,9 @@
 //! interval and shows the worst ownership state in that interval. From worst to best, the states are two owners, no owner and one
 //! owner.
 
-mod doing;
 mod members;
-mod ribbon;
+mod ownership_chart;
+mod summary;
 mod transactions;
 
 use tribunal::event::{GroupKind, GroupState};
@@ -27,19 +27,19 @@ use tribunal::ids::ProcessId;
 use tribunal::trace::View;
 use tribunal::trace::view::GroupView;
 
-use super::put::{Pane, short_time, width};
-use super::view::{ScreenView, ViewText, cycled, moved};
+use super::canvas::{Pane, short_time, width};
+use super::view::{ScreenView, ViewText, move_clamped, move_wrapping};
 use crate::screen::{Model, ViewKind, theme};
 
 /// The letters that identify consumers, assigned in join order.
 const LETTERS: &str = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
 /// The number of fixed rows: two headings and two rows of column headers.
-const FRAME: usize = 4;
+const FIXED_ROWS: usize = 4;
 /// The minimum height at which the group summary is always shown. In a shorter pane, the summary is shown only if there is space
 /// left over.
 const SENTENCE_ROWS: i32 = 11;
 /// The number of zoom levels of the ownership chart.
-const SPANS: u32 = 5;
+const ZOOM_LEVELS: u32 = 5;
 
 pub(super) struct GroupsView;
 
@@ -58,8 +58,8 @@ impl ScreenView for GroupsView {
         draw(model, pane);
     }
 
-    fn preferred_rows(&self, model: &Model, most: i32) -> i32 {
-        preferred_rows(model, most)
+    fn preferred_rows(&self, model: &Model, max_rows: i32) -> i32 {
+        preferred_rows(model, max_rows)
     }
 
     fn minimum_rows(&self, model: &Model) -> i32 {
@@ -67,23 +67,23 @@ impl ScreenView for GroupsView {
     }
 
     fn zoom(&self, model: &mut Model) {
-        model.span = (model.span + 1) % SPANS;
+        model.span = (model.span + 1) % ZOOM_LEVELS;
         model.notice = (model.span == 0).then(|| "the whole run".to_owned());
     }
 
     fn next_pane(&self, model: &mut Model, by: isize) {
-        (model.chosen_group, model.row) = (Some(cycled(model.group(), by, model.recording.groups.len())), 0);
+        (model.chosen_group, model.row) = (Some(move_wrapping(model.group(), by, model.recording.groups.len())), 0);
     }
 
     fn select(&self, model: &mut Model, by: isize) {
         let rows = model.recording.groups.get(model.group()).map_or(0, |group| group.owned.len());
-        model.row = moved(model.row, by, rows);
+        model.row = move_clamped(model.row, by, rows);
     }
 
     /// Shows the logs of the selected partition.
     fn open(&self, model: &mut Model) {
         let selected = selected(model);
-        let index = model.recording.partitions.iter().position(|shown| shown.id.is_some() && shown.id == selected);
+        let index = model.recording.partitions.iter().position(|recorded| recorded.id.is_some() && recorded.id == selected);
         (model.chosen, model.hand) = (Some(index.unwrap_or(model.partition())), None);
         model.shows = ViewKind::Logs;
     }
@@ -118,44 +118,44 @@ struct GroupContext<'a> {
 
 impl GroupContext<'_> {
     /// Returns the letter and color that identify a consumer.
-    fn sign(&self, process: ProcessId) -> (char, ratatui_core::style::Style) {
-        let known = self.last.consumers.iter().map(|consumer| consumer.process);
-        let outside = self.group.members.iter().filter_map(|member| members::process_of(self, member));
-        let index = known.chain(outside).position(|known| known == process);
-        let letter = index.and_then(|index| LETTERS.chars().nth(index)).unwrap_or('+');
+    fn symbol(&self, process: ProcessId) -> (char, ratatui_core::style::Style) {
+        let simulated = self.last.consumers.iter().map(|consumer| consumer.process);
+        let external = self.group.members.iter().filter_map(|member| members::process_of(self, member));
+        let index = simulated.chain(external).position(|simulated| simulated == process);
+        let ch = index.and_then(|index| LETTERS.chars().nth(index)).unwrap_or('+');
         let palette = [theme::EPOCHS[0], theme::EPOCHS[1], theme::EPOCHS[2], theme::CLIENT];
-        let colour = index.and_then(|index| palette.get(index % palette.len())).copied().unwrap_or(theme::TEXT);
-        (letter, ratatui_core::style::Style::new().fg(colour))
+        let color = index.and_then(|index| palette.get(index % palette.len())).copied().unwrap_or(theme::TEXT);
+        (ch, ratatui_core::style::Style::new().fg(color))
     }
 }
 
-/// Returns the number of rows that the view can fill, given that `most` rows are available.
+/// Returns the number of rows that the view can fill, given that `max_rows` rows are available.
 #[must_use]
-pub fn preferred_rows(model: &Model, most: i32) -> i32 {
+pub fn preferred_rows(model: &Model, max_rows: i32) -> i32 {
     let mut rows = 0;
-    for last in in_turn(model) {
+    for last in from_selected(model) {
         let height = preferred_rows_of(last);
-        if rows > 0 && rows + height > most {
+        if rows > 0 && rows + height > max_rows {
             break;
         }
         rows += height;
     }
-    (rows + transactions::preferred_rows(model)).clamp(8, most.max(8))
+    (rows + transactions::preferred_rows(model)).clamp(8, max_rows.max(8))
 }
 
 /// Returns the number of rows that the selected group needs to show all its members and partitions.
 #[must_use]
 pub fn minimum_rows(model: &Model) -> i32 {
-    in_turn(model).next().map_or(0, |last| preferred_rows_of(last) - 2) + transactions::preferred_rows(model).min(4)
+    from_selected(model).next().map_or(0, |last| preferred_rows_of(last) - 2) + transactions::preferred_rows(model).min(4)
 }
 
 /// Returns the number of rows needed for a group's summary, members, partitions and legend.
 fn preferred_rows_of(last: &GroupView) -> i32 {
-    i32::try_from(last.consumers.len() + last.owned.len().max(1) + FRAME + 3).unwrap_or(i32::MAX / 4)
+    i32::try_from(last.consumers.len() + last.owned.len().max(1) + FIXED_ROWS + 3).unwrap_or(i32::MAX / 4)
 }
 
 /// Returns the selected group and the groups after it.
-fn in_turn(model: &Model) -> impl Iterator<Item = &GroupView> {
+fn from_selected(model: &Model) -> impl Iterator<Item = &GroupView> {
     model.recording.groups.iter().skip(model.group())
 }
 
@@ -163,7 +163,7 @@ fn in_turn(model: &Model) -> impl Iterator<Item = &GroupView> {
 pub fn draw(model: &Model, pane: &mut Pane<'_>) {
     let (columns, height) = (pane.width(), pane.height());
     let preferred = transactions::preferred_rows(model);
-    let (top, rows) = match in_turn(model).next() {
+    let (top, rows) = match from_selected(model).next() {
         None => (0, preferred.min(height)),
         Some(selected) => {
             let rows = preferred.min((height - preferred_rows_of(selected)).max(height / 3));
@@ -176,7 +176,7 @@ pub fn draw(model: &Model, pane: &mut Pane<'_>) {
 
 fn draw_groups(model: &Model, pane: &mut Pane<'_>) {
     let mut y = 0;
-    for last in in_turn(model) {
+    for last in from_selected(model) {
         let (left, preferred) = (pane.height() - y, preferred_rows_of(last));
         if y > 0 && preferred > left {
             break;
@@ -187,8 +187,8 @@ fn draw_groups(model: &Model, pane: &mut Pane<'_>) {
     }
     if model.recording.groups.is_empty() && model.recording.transactional_ids.is_empty() {
         pane.heading(0, "Groups", "");
-        let words = "This run has no consumer groups. Standalone consumers appear in the Logs view (press 2), below the replicas.";
-        pane.prose(2, 2, pane.height() - 2, words, theme::dim());
+        let label = "This run has no consumer groups. Standalone consumers appear in the Logs view (press 2), below the replicas.";
+        pane.put_wrapped(2, 2, pane.height() - 2, label, theme::dim());
     }
 }
 
@@ -205,13 +205,13 @@ impl GroupRows {
     fn choose(height: i32, members: usize, partitions: usize) -> Self {
         let rows = usize::try_from(height).unwrap_or(0);
         let partitions = partitions.max(1);
-        let has_sentence = height >= SENTENCE_ROWS || rows > FRAME + members + partitions;
-        let room = rows.saturating_sub(FRAME + usize::from(has_sentence));
-        let has_legend = members + partitions < room;
-        let room = room - usize::from(has_legend);
-        let least = partitions.min(room.div_ceil(2));
-        let members = members.min(room - least);
-        Self { has_sentence, members, partitions: partitions.min(room - members), has_legend }
+        let has_sentence = height >= SENTENCE_ROWS || rows > FIXED_ROWS + members + partitions;
+        let available = rows.saturating_sub(FIXED_ROWS + usize::from(has_sentence));
+        let has_legend = members + partitions < available;
+        let available = available - usize::from(has_legend);
+        let min = partitions.min(available.div_ceil(2));
+        let members = members.min(available - min);
+        Self { has_sentence, members, partitions: partitions.min(available - members), has_legend }
     }
 }
 
@@ -224,64 +224,64 @@ fn draw_group(model: &Model, last: &GroupView, is_first: bool, pane: &mut Pane<'
     pane.heading_styled(
         0,
         &title(model, last),
-        &standing(model, group, pane.width() - width(&title(model, last)) - 8),
+        &status_line(model, group, pane.width() - width(&title(model, last)) - 8),
         theme::strong(),
     );
     let now = members::rows(&ctx, &model.view);
     let before = model.before.group(&last.group).map(|group| members::rows(&GroupContext { model, group, last }, &model.before));
-    let plan = GroupRows::choose(pane.height(), now.len(), last.owned.len());
-    if plan.has_sentence {
-        let (words, style) = doing::sentence(&ctx, &now);
-        pane.put_within(3, 1, pane.width() - 4, &words, style);
+    let row_layout = GroupRows::choose(pane.height(), now.len(), last.owned.len());
+    if row_layout.has_sentence {
+        let (label, style) = summary::sentence(&ctx, &now);
+        pane.put_within(3, 1, pane.width() - 4, &label, style);
     }
-    let top = 1 + i32::from(plan.has_sentence);
-    let shown = i32::try_from(plan.members).unwrap_or(0);
-    members::draw(&now, &before.unwrap_or_default(), plan.members, &mut pane.part(0, top, pane.width(), 1 + shown));
-    let y = top + 1 + shown;
-    let (columns, rows) = (pane.width(), pane.height() - y - i32::from(plan.has_legend));
-    ribbon::draw(&ctx, is_first, plan.partitions, &mut pane.part(0, y, columns, rows));
-    if plan.has_legend {
-        legend(&mut pane.part(0, y + 2 + i32::try_from(plan.partitions).unwrap_or(0), columns, 1));
+    let top = 1 + i32::from(row_layout.has_sentence);
+    let visible = i32::try_from(row_layout.members).unwrap_or(0);
+    members::draw(&now, &before.unwrap_or_default(), row_layout.members, &mut pane.part(0, top, pane.width(), 1 + visible));
+    let y = top + 1 + visible;
+    let (columns, rows) = (pane.width(), pane.height() - y - i32::from(row_layout.has_legend));
+    ownership_chart::draw(&ctx, is_first, row_layout.partitions, &mut pane.part(0, y, columns, rows));
+    if row_layout.has_legend {
+        legend(&mut pane.part(0, y + 2 + i32::try_from(row_layout.partitions).unwrap_or(0), columns, 1));
     }
 }
 
 fn title(model: &Model, last: &GroupView) -> String {
     let count = model.recording.groups.len();
-    let nth = model.recording.groups.iter().position(|known| known.group == last.group).map_or(1, |index| index + 1);
-    if count > 1 { format!("{} ({nth} of {count})", last.group) } else { last.group.to_string() }
+    let ordinal = model.recording.groups.iter().position(|candidate| candidate.group == last.group).map_or(1, |index| index + 1);
+    if count > 1 { format!("{} ({ordinal} of {count})", last.group) } else { last.group.to_string() }
 }
 
 /// Formats a group's status line, such as `consumer · epoch 4 · Reconciling for 96ms · coordinator b2 · uniform`, dropping parts
 /// until it fits.
-fn standing(model: &Model, group: &GroupView, room: i32) -> String {
-    let mut words = Vec::new();
-    words.push(format!("{} {}", epoch_words(group.kind), group.epoch));
+fn status_line(model: &Model, group: &GroupView, available: i32) -> String {
+    let mut label = Vec::new();
+    label.push(format!("{} {}", epoch_text(group.kind), group.epoch));
     if let Some(state) = group.state {
-        let is_calm = matches!(state, GroupState::Stable | GroupState::Empty | GroupState::Dead);
+        let is_stable = matches!(state, GroupState::Stable | GroupState::Empty | GroupState::Dead);
         let since = model.now().since(group.since);
-        words.push(if is_calm { format!("{state:?}") } else { format!("{state:?} for {}", short_time(since.0)) });
+        label.push(if is_stable { format!("{state:?}") } else { format!("{state:?} for {}", short_time(since.0)) });
     }
     // The status line can omit the coordinator, because the group summary reports any coordinator problem.
-    let (least, state) = (words.join(" · "), words.last().cloned().unwrap_or_default());
-    words.push(coordinator(model, group));
-    let brief = words.join(" · ");
-    let kind = group.kind.map_or_else(String::new, |kind| format!("{} · ", kind_words(kind)));
+    let (shortest, state) = (label.join(" · "), label.last().cloned().unwrap_or_default());
+    label.push(coordinator(model, group));
+    let brief = label.join(" · ");
+    let kind = group.kind.map_or_else(String::new, |kind| format!("{} · ", kind_text(kind)));
     let assignor = if group.assignor.is_empty() { String::new() } else { format!(" · {}", group.assignor) };
-    let full = [format!("{kind}{brief}{assignor}"), format!("{kind}{brief}"), brief, least];
-    full.into_iter().find(|words| width(words) <= room).unwrap_or(state)
+    let full = [format!("{kind}{brief}{assignor}"), format!("{kind}{brief}"), brief, shortest];
+    full.into_iter().find(|label| width(label) <= available).unwrap_or(state)
 }
 
 fn coordinator(model: &Model, group: &GroupView) -> String {
     let Some(process) = group.coordinator else { return "no coordinator".to_owned() };
     let name = model.recording.names.process(process);
     match model.view.process(process) {
-        Some(known) if known.is_dead() => format!("coordinator {name} ✖ down"),
+        Some(process_view) if process_view.is_dead() => format!("coordinator {name} ✖ down"),
         _ if group.is_loading => format!("coordinator {name} loading"),
         _ => format!("coordinator {name}"),
     }
 }
 
-fn kind_words(kind: GroupKind) -> &'static str {
+fn kind_text(kind: GroupKind) -> &'static str {
     match kind {
         GroupKind::Classic => "classic",
         GroupKind::Consumer => "consumer",
@@ -289,7 +289,7 @@ fn kind_words(kind: GroupKind) -> &'static str {
     }
 }
 
-fn epoch_words(kind: Option<GroupKind>) -> &'static str {
+fn epoch_text(kind: Option<GroupKind>) -> &'static str {
     match kind {
         Some(GroupKind::Classic) => "generation",
         Some(GroupKind::Consumer | GroupKind::Share) | None => "epoch",
@@ -298,25 +298,25 @@ fn epoch_words(kind: Option<GroupKind>) -> &'static str {
 
 fn legend(pane: &mut Pane<'_>) {
     let mut x = 3;
-    for (glyph, style, words) in [
+    for (glyph, style, label) in [
         ("A━", theme::text(), "owner"),
         ("·", theme::text(), "no owner"),
         ("#", theme::fault(), "two owners"),
         ("≠", theme::fault(), "differs from the coordinator"),
         ("lag", theme::dim(), "= HW − committed"),
     ] {
-        if x + width(glyph) + 1 + width(words) >= pane.width() {
+        if x + width(glyph) + 1 + width(label) >= pane.width() {
             break;
         }
         x = pane.put(x, 0, glyph, style);
-        x = pane.put(x + 1, 0, words, theme::dim()) + 2;
+        x = pane.put(x + 1, 0, label, theme::dim()) + 2;
     }
 }
 
 /// Returns the selected partition of the selected group.
 #[must_use]
 pub fn selected(model: &Model) -> Option<tribunal::ids::TopicPartition> {
-    in_turn(model).next()?.owned.get(model.row).map(|owned| owned.partition)
+    from_selected(model).next()?.owned.get(model.row).map(|owned| owned.partition)
 }
 
 fn is_dead(view: &View, process: ProcessId) -> bool {

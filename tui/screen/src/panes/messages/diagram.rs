@@ -9,7 +9,7 @@
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
 
-use tribunal::event::{Event, Fact, FaultFact, Mark, NetworkFact, ReplicaFact, event_at};
+use tribunal::event::{Event, Fact, FaultFact, NetworkFact, ReplicaFact, Symbol, event_at};
 use tribunal::ids::{ProcessId, Step};
 use tribunal::time::{Duration, Instant};
 use tribunal::trace::Names;
@@ -22,10 +22,10 @@ const PAUSE_MIN: Duration = Duration::from_millis(100);
 /// The maximum number of events in one diagram row. A row with more events is split.
 const EVENTS_PER_ROW: usize = 16;
 /// The number of steps before the visible window that are searched for messages that are in flight during the whole window.
-const SEARCHED: usize = 256;
+const LOOKBACK_STEPS: usize = 256;
 /// The maximum number of columns for in-flight messages on one side of a process's vertical line. If more messages are in flight,
 /// the extra messages share the last column.
-const SLOTS: usize = 4;
+const SLOTS_MAX: usize = 4;
 
 /// The part of a run that a diagram shows.
 #[derive(Clone, Copy)]
@@ -48,14 +48,14 @@ pub struct DiagramWindow<'a> {
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Diagram {
-    pub lanes: Vec<ProcessLane>,
+    pub lanes: Vec<ProcessLifeline>,
     pub rows: Vec<DiagramRow>,
     pub flights: Vec<DiagramArrow>,
 }
 
 /// A vertical line in the sequence diagram. The line represents either one process or all processes that have no dedicated line.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum ProcessLane {
+pub enum ProcessLifeline {
     Process(ProcessId),
     Others(Vec<ProcessId>),
 }
@@ -85,7 +85,7 @@ pub enum RowContent {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Note {
     pub lane: usize,
-    pub mark: Mark,
+    pub mark: Symbol,
     /// Alternative labels, longest first.
     pub words: Vec<String>,
 }
@@ -121,7 +121,7 @@ impl EventGroup<'_> {
     }
 
     /// Returns whether the next event in the window belongs in this row.
-    fn takes(&self, next: &Event, side: Ordering) -> bool {
+    fn accepts(&self, next: &Event, side: Ordering) -> bool {
         let (Some(first), Some(last)) = (self.events.first(), self.events.last()) else { return true };
         if side != self.side {
             return false;
@@ -149,7 +149,7 @@ impl<'a> DiagramWindow<'a> {
     #[must_use]
     pub fn diagram(self) -> Diagram {
         let groups = self.groups();
-        let lanes = self.choose_lanes(&groups);
+        let lifelines = self.choose_lifelines(&groups);
         let mut rows: Vec<DiagramRow> = Vec::new();
         let mut row_of = BTreeMap::new();
         for group in &groups {
@@ -160,35 +160,37 @@ impl<'a> DiagramWindow<'a> {
                 rows.push(DiagramRow { side, ..row(RowContent::Pause(pause)) });
             }
             row_of.extend(group.events.iter().map(|event| (event.step, rows.len())));
-            rows.push(row(self.content(group, &lanes)));
+            rows.push(row(self.content(group, &lifelines)));
         }
-        let flights = self.flights(&groups, &lanes, &row_of);
-        Diagram { lanes, rows, flights }
+        let arrows = self.arrows(&groups, &lifelines, &row_of);
+        Diagram { lanes: lifelines, rows, flights: arrows }
     }
 
-    fn words(self) -> LabelContext<'a> {
+    fn label_context(self) -> LabelContext<'a> {
         LabelContext { events: self.events, names: self.names, names_partition: self.index.has_many_partitions() }
     }
 
     /// Returns the event groups that fit in the window, with the cursor in the lower half.
     fn groups(self) -> Vec<EventGroup<'a>> {
         let steps = self.index.steps(self.with_routine);
-        let here = steps.partition_point(|step| *step < self.cursor);
+        let current = steps.partition_point(|step| *step < self.cursor);
         let next = steps.partition_point(|step| *step <= self.cursor);
         let is_shown = |step: &&Step| {
-            event_at(self.events, **step)
-                .is_some_and(|event| event.step <= self.horizon && (self.with_routine || self.index.is_known(event, self.horizon)))
+            event_at(self.events, **step).is_some_and(|event| {
+                event.step <= self.horizon && (self.with_routine || self.index.is_important_at(event, self.horizon))
+            })
         };
-        let read = self.rows * EVENTS_PER_ROW;
-        let mut past: Vec<Step> = steps.get(..here).unwrap_or(&[]).iter().rev().take(read).filter(is_shown).copied().collect();
+        let scan_limit = self.rows * EVENTS_PER_ROW;
+        let mut past: Vec<Step> =
+            steps.get(..current).unwrap_or(&[]).iter().rev().take(scan_limit).filter(is_shown).copied().collect();
         past.reverse();
-        let later = steps.get(next..).unwrap_or(&[]).iter().take(read).filter(is_shown).copied();
+        let later = steps.get(next..).unwrap_or(&[]).iter().take(scan_limit).filter(is_shown).copied();
         // The event at the cursor always gets a row, even if it is routine.
         let all = past.into_iter().chain([self.cursor]).chain(later);
         let mut groups: Vec<EventGroup<'a>> = Vec::new();
         for event in all.filter_map(|step| event_at(self.events, step)) {
             let side = if event.step > self.cursor { Ordering::Greater } else { Ordering::Less };
-            match groups.last_mut().filter(|group| group.takes(event, side)) {
+            match groups.last_mut().filter(|group| group.accepts(event, side)) {
                 Some(group) => group.events.push(event),
                 None => groups.push(EventGroup { events: vec![event], side }),
             }
@@ -197,24 +199,24 @@ impl<'a> DiagramWindow<'a> {
         if let Some(group) = groups.get_mut(now) {
             group.side = Ordering::Equal;
         }
-        self.cut(&groups, now)
+        self.fit_to_window(&groups, now)
     }
 
     /// Returns the event groups around `now` that fit in the window, allowing one row for each time gap between groups.
-    fn cut(self, groups: &[EventGroup<'a>], now: usize) -> Vec<EventGroup<'a>> {
+    fn fit_to_window(self, groups: &[EventGroup<'a>], now: usize) -> Vec<EventGroup<'a>> {
         let at = |index: usize| groups.get(index).and_then(EventGroup::first).map_or(Instant::ZERO, |event| event.at);
         // Counts the rows that an event group needs, including the row for any preceding time gap.
         let rows = |index: usize| 1 + usize::from(index > 0 && at(index).since(at(index - 1)) >= PAUSE_MIN);
-        let (mut first, mut end, mut taken) = (now, now + 1, 1);
+        let (mut first, mut end, mut occupied) = (now, now + 1, 1);
         // Fill up to three fifths of the rows with events before the cursor, and the rest with events after it. If there are too
         // few later events, use the spare rows for earlier events.
-        for (most, is_past) in [(self.rows * 3 / 5, true), (self.rows, false), (self.rows, true)] {
+        for (max_rows, is_past) in [(self.rows * 3 / 5, true), (self.rows, false), (self.rows, true)] {
             loop {
                 let (has_more, cost) = if is_past { (first > 0, rows(first)) } else { (end < groups.len(), rows(end)) };
-                if !has_more || taken + cost > most {
+                if !has_more || occupied + cost > max_rows {
                     break;
                 }
-                taken += cost;
+                occupied += cost;
                 if is_past {
                     first -= 1;
                 } else {
@@ -227,32 +229,32 @@ impl<'a> DiagramWindow<'a> {
 
     /// Assigns lanes to the processes in the window, starting with the processes closest to the cursor. If there is room, the other
     /// processes get lanes too.
-    fn choose_lanes(self, groups: &[EventGroup<'a>]) -> Vec<ProcessLane> {
+    fn choose_lifelines(self, groups: &[EventGroup<'a>]) -> Vec<ProcessLifeline> {
         let now = groups.iter().position(|group| group.side == Ordering::Equal).unwrap_or(0);
         let mut nearest: Vec<usize> = (0..groups.len()).collect();
         // Treat rows after the cursor as twice as far away, because past events matter more.
         nearest.sort_by_key(|index| if *index > now { (index - now) * 2 } else { now - index });
-        let mut taking_part: Vec<ProcessId> = Vec::new();
+        let mut participants: Vec<ProcessId> = Vec::new();
         for event in nearest.into_iter().filter_map(|index| groups.get(index)).flat_map(|group| &group.events) {
             for process in [Some(event.process), self.peer(event)].into_iter().flatten() {
-                if process != ProcessId::World && !taking_part.contains(&process) {
-                    taking_part.push(process);
+                if process != ProcessId::World && !participants.contains(&process) {
+                    participants.push(process);
                 }
             }
         }
         let mut others: Vec<ProcessId> = self.names.processes().map(|(process, _)| process).collect();
-        others.retain(|process| *process != ProcessId::World && !taking_part.contains(process));
+        others.retain(|process| *process != ProcessId::World && !participants.contains(process));
         let mut folded = Vec::new();
-        if taking_part.len() > self.lanes {
-            folded = taking_part.split_off(self.lanes.saturating_sub(1));
+        if participants.len() > self.lanes {
+            folded = participants.split_off(self.lanes.saturating_sub(1));
             folded.sort_unstable();
         } else {
-            others.truncate(self.lanes_with_room.saturating_sub(taking_part.len()));
-            taking_part.append(&mut others);
+            others.truncate(self.lanes_with_room.saturating_sub(participants.len()));
+            participants.append(&mut others);
         }
-        taking_part.sort_by_key(|process| (self.column(*process), *process));
-        let lanes = taking_part.into_iter().map(ProcessLane::Process);
-        lanes.chain((!folded.is_empty()).then_some(ProcessLane::Others(folded))).collect()
+        participants.sort_by_key(|process| (self.column(*process), *process));
+        let lifelines = participants.into_iter().map(ProcessLifeline::Process);
+        lifelines.chain((!folded.is_empty()).then_some(ProcessLifeline::Others(folded))).collect()
     }
 
     /// Returns the left-to-right position of a process in the diagram. Producers are to the left of the servers, and other clients
@@ -280,7 +282,7 @@ impl<'a> DiagramWindow<'a> {
         }
     }
 
-    fn content(self, group: &EventGroup<'a>, lanes: &[ProcessLane]) -> RowContent {
+    fn content(self, group: &EventGroup<'a>, lifelines: &[ProcessLifeline]) -> RowContent {
         let advances =
             group.events.iter().any(|event| matches!(event.fact, Fact::Replica(ReplicaFact::HighWatermarkAdvanced { .. })));
         let is_local = |event: &&&Event| match &event.fact {
@@ -292,49 +294,49 @@ impl<'a> DiagramWindow<'a> {
         };
         let local: Vec<&Event> = group.events.iter().filter(is_local).copied().collect();
         // Format only the last event of each kind, because a row may hold hundreds of events.
-        let kinds = local.chunk_by(|one, next| (one.process, one.fact.tag()) == (next.process, next.fact.tag()));
-        let notes: Vec<Note> = kinds.filter_map(|events| self.note(events, lanes)).collect();
+        let kinds = local.chunk_by(|previous, next| (previous.process, previous.fact.tag()) == (next.process, next.fact.tag()));
+        let notes: Vec<Note> = kinds.filter_map(|events| self.note(events, lifelines)).collect();
         let world = group.events.iter().find(|event| event.process == ProcessId::World);
         if let (Some(world), true) = (world, notes.is_empty()) {
-            let words = match &world.fact {
+            let labels = match &world.fact {
                 // The full text of a fault starts with its time, which the row already shows.
-                Fact::Fault(FaultFact::FaultStruck { fault, .. }) => self.names.fault_in_short(*fault),
-                _ => label::event(world, self.words()).into_iter().next().unwrap_or_default(),
+                Fact::Fault(FaultFact::FaultStruck { fault, .. }) => self.names.fault_summary(*fault),
+                _ => label::event(world, self.label_context()).into_iter().next().unwrap_or_default(),
             };
-            return RowContent::World(format!("{} {words}", label::mark(world, self.words()).sign()));
+            return RowContent::World(format!("{} {labels}", label::symbol(world, self.label_context()).as_char()));
         }
         RowContent::Events(notes)
     }
 
     /// Returns a single annotation that summarizes a series of events of the same kind in one process.
-    fn note(self, events: &[&Event], lanes: &[ProcessLane]) -> Option<Note> {
+    fn note(self, events: &[&Event], lifelines: &[ProcessLifeline]) -> Option<Note> {
         let last = events.last()?;
-        let lane = index_of(lanes, last.process)?;
-        let mut words = label::event(last, self.words());
+        let lifeline = index_of(lifelines, last.process)?;
+        let mut labels = label::event(last, self.label_context());
         if events.len() > 1 {
-            words = label::several(events.len(), &words);
+            labels = label::repeated(events.len(), &labels);
         }
-        if matches!(lanes.get(lane), Some(ProcessLane::Others(_))) {
+        if matches!(lifelines.get(lifeline), Some(ProcessLifeline::Others(_))) {
             let name = self.names.process(last.process);
-            words.iter_mut().for_each(|words| *words = format!("{name} {words}"));
+            labels.iter_mut().for_each(|labels| *labels = format!("{name} {labels}"));
         }
-        Some(Note { lane, mark: label::mark(last, self.words()), words })
+        Some(Note { lane: lifeline, mark: label::symbol(last, self.label_context()), words: labels })
     }
 
-    fn flights(self, groups: &[EventGroup<'a>], lanes: &[ProcessLane], row_of: &BTreeMap<Step, usize>) -> Vec<DiagramArrow> {
+    fn arrows(self, groups: &[EventGroup<'a>], lifelines: &[ProcessLifeline], row_of: &BTreeMap<Step, usize>) -> Vec<DiagramArrow> {
         let mut departures: Vec<Step> = Vec::new();
         let steps = self.index.steps(self.with_routine);
         let first = groups.first().and_then(EventGroup::first).map_or(self.cursor, |event| event.step);
         let last = groups.last().and_then(|group| group.events.last()).map_or(self.cursor, |event| event.step);
         let earlier = steps.get(..steps.partition_point(|step| *step < first)).unwrap_or(&[]);
-        let waits = |step: &Step| {
+        let is_in_flight = |step: &Step| {
             event_at(self.events, *step).is_some_and(|event| {
                 matches!(event.fact, Fact::Network(NetworkFact::MessageSent { .. }))
-                    && (self.with_routine || self.index.is_known(event, self.horizon))
+                    && (self.with_routine || self.index.is_important_at(event, self.horizon))
                     && self.index.end(*step).is_none_or(|end| end > last)
             })
         };
-        departures.extend(earlier.iter().rev().take(SEARCHED).copied().filter(waits));
+        departures.extend(earlier.iter().rev().take(LOOKBACK_STEPS).copied().filter(is_in_flight));
         for event in groups.iter().flat_map(|group| &group.events) {
             let departure = match &event.fact {
                 Fact::Network(NetworkFact::MessageSent { .. } | NetworkFact::MessageDuplicated { .. }) => Some(event.step),
@@ -344,68 +346,72 @@ impl<'a> DiagramWindow<'a> {
         }
         departures.sort_unstable();
         departures.dedup();
-        let mut flights: Vec<DiagramArrow> = departures.into_iter().filter_map(|step| self.flight(step, lanes, row_of)).collect();
-        assign_slots(&mut flights);
-        flights
+        let mut arrows: Vec<DiagramArrow> = departures.into_iter().filter_map(|step| self.arrow(step, lifelines, row_of)).collect();
+        assign_slots(&mut arrows);
+        arrows
     }
 
-    fn flight(self, departure: Step, lanes: &[ProcessLane], row_of: &BTreeMap<Step, usize>) -> Option<DiagramArrow> {
+    fn arrow(self, departure: Step, lifelines: &[ProcessLifeline], row_of: &BTreeMap<Step, usize>) -> Option<DiagramArrow> {
         let event = event_at(self.events, departure)?;
-        let sending = match &event.fact {
+        let send_step = match &event.fact {
             Fact::Network(NetworkFact::MessageDuplicated { sent, .. }) => *sent,
             _ => departure,
         };
-        let (sent, message) = message_at(self.events, sending)?;
+        let (sent, message) = message_at(self.events, send_step)?;
         let to = self.peer(event)?;
         let end = self.index.end(departure).filter(|end| *end <= self.horizon);
         let is_lost = end
             .and_then(|end| event_at(self.events, end))
             .is_some_and(|event| matches!(event.fact, Fact::Network(NetworkFact::MessageDropped { .. })));
-        let mut words = label::message(sent, message, self.words());
-        if sending != departure {
-            words.iter_mut().for_each(|words| *words = format!("duplicate {words}"));
+        let mut labels = label::message(sent, message, self.label_context());
+        if send_step != departure {
+            labels.iter_mut().for_each(|labels| *labels = format!("duplicate {labels}"));
         }
-        let (from_lane, to_lane) = (index_of(lanes, event.process)?, index_of(lanes, to)?);
-        let name = |lane: usize, process: ProcessId| {
-            matches!(lanes.get(lane), Some(ProcessLane::Others(_))).then(|| self.names.process(process).into_owned())
+        let (from_lifeline, to_lifeline) = (index_of(lifelines, event.process)?, index_of(lifelines, to)?);
+        let name = |lifeline: usize, process: ProcessId| {
+            matches!(lifelines.get(lifeline), Some(ProcessLifeline::Others(_))).then(|| self.names.process(process).into_owned())
         };
-        if let Some(name) = name(from_lane, event.process) {
-            words.iter_mut().for_each(|words| *words = format!("{name}: {words}"));
+        if let Some(name) = name(from_lifeline, event.process) {
+            labels.iter_mut().for_each(|labels| *labels = format!("{name}: {labels}"));
         }
-        if let Some(name) = name(to_lane, to) {
-            words.iter_mut().for_each(|words| *words = format!("{words} to {name}"));
+        if let Some(name) = name(to_lifeline, to) {
+            labels.iter_mut().for_each(|labels| *labels = format!("{labels} to {name}"));
         }
         Some(DiagramArrow {
-            from: from_lane,
-            to: to_lane,
+            from: from_lifeline,
+            to: to_lifeline,
             sent: row_of.get(&departure).copied(),
             end: end.and_then(|end| row_of.get(&end).copied()),
             is_lost,
-            is_late: self.index.is_late(sending, self.horizon),
+            is_late: self.index.is_late(send_step, self.horizon),
             slot: 0,
-            words,
+            words: labels,
         })
     }
 }
 
-fn index_of(lanes: &[ProcessLane], process: ProcessId) -> Option<usize> {
-    lanes.iter().position(|lane| match lane {
-        ProcessLane::Process(known) => *known == process,
-        ProcessLane::Others(folded) => folded.contains(&process),
+fn index_of(lifelines: &[ProcessLifeline], process: ProcessId) -> Option<usize> {
+    lifelines.iter().position(|lifeline| match lifeline {
+        ProcessLifeline::Process(candidate) => *candidate == process,
+        ProcessLifeline::Others(folded) => folded.contains(&process),
     })
 }
 
 /// Assigns each in-flight message to the free column that is closest to the receiver's vertical line.
-fn assign_slots(flights: &mut [DiagramArrow]) {
-    let mut taken: BTreeMap<(usize, bool, usize), Vec<(usize, usize)>> = BTreeMap::new();
-    for flight in flights {
-        let rows = (flight.sent.unwrap_or(0), flight.end.unwrap_or(usize::MAX));
-        let from_left = flight.from < flight.to;
+fn assign_slots(arrows: &mut [DiagramArrow]) {
+    let mut occupied: BTreeMap<(usize, bool, usize), Vec<(usize, usize)>> = BTreeMap::new();
+    for arrow in arrows {
+        let rows = (arrow.sent.unwrap_or(0), arrow.end.unwrap_or(usize::MAX));
+        let from_left = arrow.from < arrow.to;
         let is_free = |slot: &usize| {
-            let used = taken.get(&(flight.to, from_left, *slot));
+            let used = occupied.get(&(arrow.to, from_left, *slot));
             used.is_none_or(|used| used.iter().all(|(first, last)| rows.0 > *last || rows.1 < *first))
         };
-        flight.slot = (0..SLOTS).find(is_free).unwrap_or(SLOTS - 1);
-        taken.entry((flight.to, from_left, flight.slot)).or_default().push(rows);
+        arrow.slot = (0..SLOTS_MAX).find(is_free).unwrap_or(SLOTS_MAX - 1);
+        occupied.entry((arrow.to, from_left, arrow.slot)).or_default().push(rows);
     }
 }
+
+// These former names remain available for existing programs.
+#[doc(hidden)]
+pub use self::ProcessLifeline as ProcessLane;

@@ -34,34 +34,38 @@ pub struct MessageIndex {
     /// The step at which each message was delivered or lost, indexed by the step at which it was sent.
     ends: Vec<Step>,
     /// Maps each message's send step to the first step at which the message is known to be important.
-    known: Vec<Step>,
+    important_since: Vec<Step>,
     /// Maps the delivery step of a duplicate message to the step at which the message was duplicated.
-    copies: BTreeMap<Step, Step>,
+    duplicates: BTreeMap<Step, Step>,
     /// The messages that a fault delays or that must be retransmitted.
     late: BTreeMap<Step, Step>,
     /// The steps that the view shows by default, in order.
-    story: Vec<Step>,
+    default_steps: Vec<Step>,
     /// The steps that the view shows when routine messages are included.
-    all: Vec<Step>,
+    all_steps: Vec<Step>,
     /// The steps at which routine messages were sent, in order.
     routine: [Vec<Step>; 3],
     /// The steps at which each process started (`true`) or stopped (`false`).
-    lives: BTreeMap<ProcessId, Vec<(Step, bool)>>,
+    up_changes: BTreeMap<ProcessId, Vec<(Step, bool)>>,
     /// The steps at which each broker started (`true`) or stopped (`false`) leading a partition, according to its local state.
-    leads: BTreeMap<(ProcessId, TopicPartition), Vec<(Step, bool)>>,
+    leadership_changes: BTreeMap<(ProcessId, TopicPartition), Vec<(Step, bool)>>,
     producers: BTreeSet<ProcessId>,
     has_many_partitions: bool,
 }
 
 impl MessageIndex {
     #[must_use]
-    pub fn of(events: &[Event], names: &Names) -> Self {
+    pub fn from_events(events: &[Event], names: &Names) -> Self {
         let internal = names.topics().filter(|(_, name)| is_internal(name)).map(|(topic, _)| topic).collect();
         let mut builder = IndexBuilder {
             events,
             internal,
-            index: Self { ends: vec![Step::NONE; events.len()], known: vec![Step::NONE; events.len()], ..Self::default() },
-            copies: BTreeMap::new(),
+            index: Self {
+                ends: vec![Step::NONE; events.len()],
+                important_since: vec![Step::NONE; events.len()],
+                ..Self::default()
+            },
+            duplicates: BTreeMap::new(),
             lost: BTreeMap::new(),
             partitions: BTreeSet::new(),
         };
@@ -83,7 +87,7 @@ impl MessageIndex {
     pub fn departure(&self, event: &Event) -> Option<Step> {
         match &event.fact {
             Fact::Network(NetworkFact::MessageDelivered { sent, .. } | NetworkFact::MessageDropped { sent, .. }) => {
-                Some(self.copies.get(&event.step).copied().unwrap_or(*sent))
+                Some(self.duplicates.get(&event.step).copied().unwrap_or(*sent))
             }
             _ => None,
         }
@@ -91,7 +95,7 @@ impl MessageIndex {
 
     #[must_use]
     pub fn is_late(&self, sent: Step, horizon: Step) -> bool {
-        self.late.get(&sent).is_some_and(|known| *known <= horizon)
+        self.late.get(&sent).is_some_and(|late_since| *late_since <= horizon)
     }
 
     #[must_use]
@@ -108,12 +112,12 @@ impl MessageIndex {
     /// Returns all steps of the run that the view shows.
     #[must_use]
     pub fn steps(&self, with_routine: bool) -> &[Step] {
-        if with_routine { &self.all } else { &self.story }
+        if with_routine { &self.all_steps } else { &self.default_steps }
     }
 
     /// Returns whether the event is known to be important as of step `horizon`.
     #[must_use]
-    pub fn is_known(&self, event: &Event, horizon: Step) -> bool {
+    pub fn is_important_at(&self, event: &Event, horizon: Step) -> bool {
         let sent = match &event.fact {
             Fact::Network(NetworkFact::MessageSent { .. }) => event.step,
             Fact::Network(
@@ -123,7 +127,7 @@ impl MessageIndex {
             ) => *sent,
             _ => return event.step <= horizon,
         };
-        event.step <= horizon && get(&self.known, sent).is_some_and(|known| known <= horizon)
+        event.step <= horizon && get(&self.important_since, sent).is_some_and(|important_since| important_since <= horizon)
     }
 
     /// Returns the number of routine messages sent between `first` and `last` (inclusive).
@@ -137,23 +141,23 @@ impl MessageIndex {
     /// running.
     #[must_use]
     pub fn is_up(&self, process: ProcessId, step: Step) -> bool {
-        self.lives.get(&process).is_none_or(|lives| latest(lives, step))
+        self.up_changes.get(&process).is_none_or(|up_changes| latest(up_changes, step))
     }
 
     /// Returns whether a broker acts as the leader of a partition after the given step.
     #[must_use]
     pub fn leads(&self, process: ProcessId, partition: TopicPartition, step: Step) -> bool {
-        self.leads.get(&(process, partition)).is_some_and(|leads| latest(leads, step)) && self.is_up(process, step)
+        self.leadership_changes.get(&(process, partition)).is_some_and(|leads| latest(leads, step)) && self.is_up(process, step)
     }
 }
 
 fn get(steps: &[Step], at: Step) -> Option<Step> {
-    steps.get(usize::try_from(at.0).ok()?).and_then(|step| step.some())
+    steps.get(usize::try_from(at.0).ok()?).and_then(|step| step.to_option())
 }
 
 fn latest(changes: &[(Step, bool)], step: Step) -> bool {
     let after = changes.partition_point(|(at, _)| *at <= step);
-    after.checked_sub(1).and_then(|last| changes.get(last)).is_some_and(|(_, is_so)| *is_so)
+    after.checked_sub(1).and_then(|last| changes.get(last)).is_some_and(|(_, value)| *value)
 }
 
 /// A sender, a receiver and a message type.
@@ -165,7 +169,7 @@ struct IndexBuilder<'a> {
     index: MessageIndex,
     /// The duplicates that have not been delivered yet. Each entry maps the original send step and the connection to the step of
     /// the duplication.
-    copies: BTreeMap<(Step, u32), Step>,
+    duplicates: BTreeMap<(Step, u32), Step>,
     /// Whether the last message in each direction was lost.
     lost: BTreeMap<Direction, bool>,
     partitions: BTreeSet<TopicPartition>,
@@ -177,8 +181,8 @@ impl IndexBuilder<'_> {
             Fact::Network(fact) => self.observe_network(event, fact),
             fact => {
                 self.observe_state(event, fact);
-                if event.is_beat() {
-                    self.observe_beat(event);
+                if event.is_key_event() {
+                    self.observe_key_event(event);
                 }
             }
         }
@@ -187,15 +191,15 @@ impl IndexBuilder<'_> {
     fn observe_network(&mut self, event: &Event, fact: &NetworkFact) {
         match fact {
             NetworkFact::MessageSent { message, .. } => {
-                if self.matters(event, message) {
-                    self.mark(event.step, event.step);
+                if self.is_important_message(event, message) {
+                    self.mark_important(event.step, event.step);
                 }
             }
             NetworkFact::MessageDelivered { sent, connection, .. } => {
-                match self.copies.remove(&(*sent, connection.0)) {
-                    Some(copy) => {
-                        self.index.copies.insert(event.step, copy);
-                        self.end(copy, event.step);
+                match self.duplicates.remove(&(*sent, connection.0)) {
+                    Some(duplicate) => {
+                        self.index.duplicates.insert(event.step, duplicate);
+                        self.end(duplicate, event.step);
                     }
                     None => self.end(*sent, event.step),
                 }
@@ -212,10 +216,10 @@ impl IndexBuilder<'_> {
                 self.observe_loss(*sent, event.step);
             }
             NetworkFact::MessageDuplicated { sent, connection, .. } => {
-                self.copies.insert((*sent, connection.0), event.step);
-                self.mark(*sent, event.step);
+                self.duplicates.insert((*sent, connection.0), event.step);
+                self.mark_important(*sent, event.step);
             }
-            NetworkFact::RequestRefused { sent, .. } => self.mark(*sent, event.step),
+            NetworkFact::RequestRefused { sent, .. } => self.mark_important(*sent, event.step),
             NetworkFact::MessageDelayed { sent, .. } => {
                 self.index.late.entry(*sent).or_insert(event.step);
             }
@@ -235,9 +239,9 @@ impl IndexBuilder<'_> {
         let Some((direction, message)) = self.direction(sent) else { return };
         // A failed link drops every message, so showing the first loss is enough.
         let was_lost = self.lost.insert(direction, true).unwrap_or(false);
-        let is_story = message.partition != Some(TopicPartition::METADATA) && !self.is_internal(message.partition);
-        if !was_lost && is_story {
-            self.mark(sent, at);
+        let is_important = message.partition != Some(TopicPartition::METADATA) && !self.is_internal(message.partition);
+        if !was_lost && is_important {
+            self.mark_important(sent, at);
         }
     }
 
@@ -247,14 +251,14 @@ impl IndexBuilder<'_> {
         }
     }
 
-    fn mark(&mut self, sent: Step, by: Step) {
-        if let Some(known) = usize::try_from(sent.0).ok().and_then(|sent| self.index.known.get_mut(sent)) {
-            *known = (*known).min(by);
+    fn mark_important(&mut self, sent: Step, by: Step) {
+        if let Some(important_since) = usize::try_from(sent.0).ok().and_then(|sent| self.index.important_since.get_mut(sent)) {
+            *important_since = (*important_since).min(by);
         }
     }
 
     /// Returns whether a message is important, based on its contents or on the request that it responds to.
-    fn matters(&mut self, event: &Event, message: &MessageFacts) -> bool {
+    fn is_important_message(&mut self, event: &Event, message: &MessageFacts) -> bool {
         let request = event.trail.origin;
         if self.is_internal(message.partition) {
             return false;
@@ -262,32 +266,35 @@ impl IndexBuilder<'_> {
         match (message.api, message.is_response) {
             (ApiKey::Fetch, _) if message.partition == Some(TopicPartition::METADATA) => false,
             (ApiKey::Fetch, true) => {
-                let has_news = message.batches > 0 || message.diverging.is_some() || message.error.is_some();
-                if has_news {
-                    self.mark(request, event.step);
+                let has_changes = message.batches > 0 || message.diverging.is_some() || message.error.is_some();
+                if has_changes {
+                    self.mark_important(request, event.step);
                 }
-                has_news
+                has_changes
             }
             // A fetch request acknowledges the records that the previous fetch returned.
             (ApiKey::Fetch, false) => match event_at(self.events, event.trail.cause).map(|cause| &cause.fact) {
-                Some(Fact::Network(NetworkFact::MessageDelivered { sent, .. })) => message_at(self.events, *sent)
-                    .is_some_and(|(_, answer)| answer.api == ApiKey::Fetch && (answer.batches > 0 || answer.diverging.is_some())),
+                Some(Fact::Network(NetworkFact::MessageDelivered { sent, .. })) => {
+                    message_at(self.events, *sent).is_some_and(|(_, response)| {
+                        response.api == ApiKey::Fetch && (response.batches > 0 || response.diverging.is_some())
+                    })
+                }
                 Some(Fact::Client(ClientFact::PollReturned { poll })) => !poll.records.is_empty(),
                 _ => false,
             },
             (ApiKey::Produce, _) => true,
             (_, true) if message.error.is_some() => true,
             (ApiKey::BrokerHeartbeat | ApiKey::Heartbeat | ApiKey::ConsumerGroupHeartbeat | ApiKey::Metadata, _) => false,
-            (_, true) => get(&self.index.known, request).is_some(),
+            (_, true) => get(&self.index.important_since, request).is_some(),
             (_, false) => false,
         }
     }
 
-    fn observe_beat(&mut self, event: &Event) {
+    fn observe_key_event(&mut self, event: &Event) {
         if self.is_internal(fold::partition(&event.fact)) {
             return;
         }
-        self.index.story.push(event.step);
+        self.index.default_steps.push(event.step);
         let Some(arrival) = event_at(self.events, event.trail.cause) else { return };
         let Fact::Network(NetworkFact::MessageDelivered { sent, .. }) = &arrival.fact else { return };
         let Some((origin, message)) = message_at(self.events, *sent) else { return };
@@ -296,34 +303,34 @@ impl IndexBuilder<'_> {
         if event.at.since(arrival.at) > EFFECT_MAX || !is_about_data {
             return;
         }
-        self.mark(*sent, event.step);
+        self.mark_important(*sent, event.step);
         if message.is_response && message.api != ApiKey::Fetch {
-            self.mark(origin.trail.origin, event.step);
+            self.mark_important(origin.trail.origin, event.step);
         }
     }
 
     fn observe_state(&mut self, event: &Event, fact: &Fact) {
         let process = event.process;
-        let life = match fact {
+        let up_change = match fact {
             Fact::World(WorldFact::ProcessStarted { .. }) => Some(true),
             Fact::World(fact) if fact.is_end_of_process() => Some(false),
             _ => None,
         };
-        if let Some(is_up) = life {
-            self.index.lives.entry(process).or_default().push((event.step, is_up));
+        if let Some(is_up) = up_change {
+            self.index.up_changes.entry(process).or_default().push((event.step, is_up));
             // A restarted broker leads no partitions until the metadata makes it a leader again.
-            let led = self.index.leads.iter_mut().filter(|((broker, _), _)| *broker == process);
+            let led = self.index.leadership_changes.iter_mut().filter(|((broker, _), _)| *broker == process);
             led.for_each(|(_, leads)| leads.push((event.step, false)));
         }
-        let lead = match fact {
+        let leadership_change = match fact {
             Fact::Replica(ReplicaFact::BecameLeader { partition, .. }) => Some((*partition, true)),
             Fact::Replica(ReplicaFact::BecameFollower { partition, .. } | ReplicaFact::ReplicaResigned { partition, .. }) => {
                 Some((*partition, false))
             }
             _ => None,
         };
-        if let Some((partition, leads)) = lead {
-            self.index.leads.entry((process, partition)).or_default().push((event.step, leads));
+        if let Some((partition, leads)) = leadership_change {
+            self.index.leadership_changes.entry((process, partition)).or_default().push((event.step, leads));
         }
         match fact {
             Fact::Client(ClientFact::SendInvoked { .. }) => {
@@ -350,10 +357,10 @@ impl IndexBuilder<'_> {
 
     fn finish(mut self) -> MessageIndex {
         let index = &mut self.index;
-        let beats = std::mem::take(&mut index.story);
-        let mut beats = beats.into_iter().peekable();
+        let key_events = std::mem::take(&mut index.default_steps);
+        let mut key_events = key_events.into_iter().peekable();
         for event in self.events {
-            let is_beat = beats.next_if_eq(&event.step).is_some();
+            let is_key_event = key_events.next_if_eq(&event.step).is_some();
             let sent = match &event.fact {
                 Fact::Network(NetworkFact::MessageSent { .. }) => event.step,
                 Fact::Network(
@@ -361,16 +368,16 @@ impl IndexBuilder<'_> {
                     | NetworkFact::MessageDropped { sent, .. }
                     | NetworkFact::MessageDuplicated { sent, .. },
                 ) => *sent,
-                _ if is_beat => {
-                    index.story.push(event.step);
-                    index.all.push(event.step);
+                _ if is_key_event => {
+                    index.default_steps.push(event.step);
+                    index.all_steps.push(event.step);
                     continue;
                 }
                 _ => continue,
             };
-            index.all.push(event.step);
-            if get(&index.known, sent).is_some() {
-                index.story.push(event.step);
+            index.all_steps.push(event.step);
+            if get(&index.important_since, sent).is_some() {
+                index.default_steps.push(event.step);
             } else if let Fact::Network(NetworkFact::MessageSent { message, .. }) = &event.fact
                 && let Some(routine) = index.routine.get_mut(kind(message.api) as usize)
             {

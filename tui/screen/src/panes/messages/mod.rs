@@ -19,11 +19,11 @@ use tribunal::trace::narration::label;
 use tribunal::trace::view::{PartitionView, ProcessState};
 
 use self::diagram::{Diagram, DiagramWindow, RowContent};
-use self::draw::{DrawContext, LaneTitle};
+use self::draw::{DrawContext, LifelineTitle};
 use self::index::Routine;
-use super::put::{Pane, width};
+use super::canvas::{Pane, width};
 use super::view::{ScreenView, ViewText};
-use super::{lanes, side};
+use super::{logs, side};
 use crate::screen::update::pause_and_move;
 use crate::screen::{Model, theme};
 
@@ -56,12 +56,12 @@ impl ScreenView for MessagesView {
 
     fn zoom(&self, model: &mut Model) {
         model.with_routine = !model.with_routine;
-        let words = if model.with_routine { "showing all messages" } else { "showing only important messages" };
-        model.notice = Some(words.to_owned());
+        let label = if model.with_routine { "showing all messages" } else { "showing only important messages" };
+        model.notice = Some(label.to_owned());
     }
 
     fn select(&self, model: &mut Model, by: isize) {
-        match neighbour(model, by > 0) {
+        match neighbor(model, by > 0) {
             Some(step) => pause_and_move(model, step),
             None => model.notice = Some("there are no more messages".to_owned()),
         }
@@ -89,31 +89,31 @@ pub fn draw(model: &Model, pane: &mut Pane<'_>) {
     if pane.width() < WIDTH_WITH_LOGS {
         return draw_messages(model, pane);
     }
-    let (all, height) = (pane.width(), pane.height());
-    let logs = (all * 2 / 5).clamp(60, 84);
-    draw_messages(model, &mut pane.part(0, 0, all - logs, height));
-    let mut beside = pane.part(all - logs, 0, logs, height);
-    let preferred = lanes::preferred_rows(model, height).min(height);
+    let (total_width, height) = (pane.width(), pane.height());
+    let logs = (total_width * 2 / 5).clamp(60, 84);
+    draw_messages(model, &mut pane.part(0, 0, total_width - logs, height));
+    let mut side_pane = pane.part(total_width - logs, 0, logs, height);
+    let preferred = logs::preferred_rows(model, height).min(height);
     let rows = if height - preferred >= SIDE_ROWS { preferred } else { height };
-    lanes::draw(model, &mut beside.part(1, 0, logs - 1, rows));
-    side::draw(model, &mut beside.part(0, rows, logs, height - rows));
+    logs::draw(model, &mut side_pane.part(1, 0, logs - 1, rows));
+    side::draw(model, &mut side_pane.part(0, rows, logs, height - rows));
     for y in 0..rows {
-        beside.glyph(0, y, if y == 0 { '┬' } else { '│' }, theme::faint());
+        side_pane.glyph(0, y, if y == 0 { '┬' } else { '│' }, theme::faint());
     }
 }
 
 fn draw_messages(model: &Model, pane: &mut Pane<'_>) {
     let rows = usize::try_from(pane.height() - 2).unwrap_or(0);
-    let diagram = window(model, rows, draw::lanes(pane.width())).diagram();
+    let diagram = window(model, rows, draw::lifeline_capacity(pane.width())).diagram();
     heading(model, &diagram, pane);
     draw::names(&diagram, pane, 1, |process| title(model, process));
-    let partition = model.shown().and_then(|shown| shown.id);
+    let partition = model.selected_partition().and_then(|recorded| recorded.id);
     let ctx = DrawContext { diagram: &diagram, index: &model.recording.messages, partition };
     let (width, height) = (pane.width(), pane.height());
     draw::rows(&ctx, &mut pane.part(0, 2, width, height - 2));
 }
 
-fn window(model: &Model, rows: usize, (lanes, lanes_with_room): (usize, usize)) -> DiagramWindow<'_> {
+fn window(model: &Model, rows: usize, (lifelines, lifelines_with_room): (usize, usize)) -> DiagramWindow<'_> {
     let recording = &model.recording;
     DiagramWindow {
         events: recording.events(),
@@ -123,14 +123,14 @@ fn window(model: &Model, rows: usize, (lanes, lanes_with_room): (usize, usize)) 
         horizon: model.horizon(),
         with_routine: model.with_routine,
         rows,
-        lanes,
-        lanes_with_room,
+        lanes: lifelines,
+        lanes_with_room: lifelines_with_room,
     }
 }
 
 /// Returns the step of the next or previous row.
 #[must_use]
-pub fn neighbour(model: &Model, is_next: bool) -> Option<Step> {
+pub fn neighbor(model: &Model, is_next: bool) -> Option<Step> {
     let diagram = window(model, 8, (8, 8)).diagram();
     let mut rows = diagram.rows.iter().filter(|row| !matches!(row.content, RowContent::Pause(_)));
     let row = if is_next { rows.find(|row| row.side == Ordering::Greater) } else { rows.rfind(|row| row.side == Ordering::Less) };
@@ -139,10 +139,8 @@ pub fn neighbour(model: &Model, is_next: bool) -> Option<Step> {
 
 fn heading(model: &Model, diagram: &Diagram, pane: &mut Pane<'_>) {
     let now = diagram.rows.iter().position(|row| row.side == Ordering::Equal).unwrap_or(0);
-    let in_flight = diagram
-        .flights
-        .iter()
-        .filter(|flight| flight.sent.is_none_or(|sent| sent <= now) && flight.end.is_none_or(|end| end > now));
+    let in_flight =
+        diagram.flights.iter().filter(|arrow| arrow.sent.is_none_or(|sent| sent <= now) && arrow.end.is_none_or(|end| end > now));
     let in_flight = match in_flight.count() {
         0 => "time runs downward".to_owned(),
         count => format!("{count} in flight"),
@@ -158,8 +156,8 @@ fn heading(model: &Model, diagram: &Diagram, pane: &mut Pane<'_>) {
             }
         }
     };
-    let room = pane.width() - width("Messages") - 8;
-    let right = all.iter().find(|words| width(words) <= room).or(all.last());
+    let available = pane.width() - width("Messages") - 8;
+    let right = all.iter().find(|label| width(label) <= available).or(all.last());
     pane.heading(0, "Messages", right.map_or("", String::as_str));
 }
 
@@ -171,28 +169,35 @@ fn hidden(model: &Model, diagram: &Diagram) -> String {
         (Routine::Fetch, "empty fetch", "empty fetches"),
         (Routine::Other, "other", "others"),
     ];
-    let counts = kinds.into_iter().filter_map(|(kind, one, many)| {
+    let counts = kinds.into_iter().filter_map(|(kind, singular, plural)| {
         let count = model.recording.messages.routine(kind, first.first, last.last.min(model.horizon()));
-        (count > 0).then(|| format!("{count} {}", if count == 1 { one } else { many }))
+        (count > 0).then(|| format!("{count} {}", if count == 1 { singular } else { plural }))
     });
     counts.collect::<Vec<_>>().join(", ")
 }
 
-fn title(model: &Model, process: ProcessId) -> LaneTitle {
+fn title(model: &Model, process: ProcessId) -> LifelineTitle {
     let name = model.recording.names.process(process).into_owned();
-    let state = model.view.process(process).map(|known| known.state).unwrap_or_default();
-    let leader =
-        model.shown().and_then(|shown| shown.id).and_then(|id| model.view.partition(id)).and_then(PartitionView::leader_id);
+    let state = model.view.process(process).map(|process_view| process_view.state).unwrap_or_default();
+    let leader = model
+        .selected_partition()
+        .and_then(|recorded| recorded.id)
+        .and_then(|id| model.view.partition(id))
+        .and_then(PartitionView::leader_id);
     let is_leader = leader.is_some_and(|leader| process == ProcessId::Broker(leader));
-    let peers = model.view.cut_from(process);
-    let mut brokers =
-        model.view.processes().iter().map(|known| known.process).filter(|known| matches!(known, ProcessId::Broker(_)));
-    let is_cut_off = !peers.is_empty() && brokers.all(|broker| broker == process || peers.contains(&broker));
-    let (sign, state, style) = match state {
+    let peers = model.view.partitioned_peers(process);
+    let mut brokers = model
+        .view
+        .processes()
+        .iter()
+        .map(|process_view| process_view.process)
+        .filter(|process_view| matches!(process_view, ProcessId::Broker(_)));
+    let is_isolated = !peers.is_empty() && brokers.all(|broker| broker == process || peers.contains(&broker));
+    let (symbol, state, style) = match state {
         ProcessState::Down(_) | ProcessState::Halted => ('✖', "down".to_owned(), theme::fault()),
         ProcessState::Stopped => ('✖', "stopped".to_owned(), theme::fault()),
         ProcessState::Paused => ('‖', "paused".to_owned(), theme::fault()),
-        ProcessState::NotStarted | ProcessState::Up if is_cut_off => {
+        ProcessState::NotStarted | ProcessState::Up if is_isolated => {
             ('≠', if is_leader { "leader" } else { "isolated" }.to_owned(), theme::fault())
         }
         ProcessState::NotStarted | ProcessState::Up if is_leader => ('★', "leader".to_owned(), theme::leader()),
@@ -201,5 +206,9 @@ fn title(model: &Model, process: ProcessId) -> LaneTitle {
             (' ', label::role(process, model.recording.messages.is_producer(process)).to_owned(), theme::strong())
         }
     };
-    LaneTitle { sign, name, state, style }
+    LifelineTitle { sign: symbol, name, state, style }
 }
+
+// These former names remain available for existing programs.
+#[doc(hidden)]
+pub use self::neighbor as neighbour;

@@ -11,11 +11,11 @@ use tribunal::trace::{Names, Trace};
 use tribunal::trial::Trial;
 use tribunal_tests::traces;
 
-use super::diagram::{Diagram, DiagramRow, DiagramWindow, ProcessLane, RowContent};
+use super::diagram::{Diagram, DiagramRow, DiagramWindow, ProcessLifeline, RowContent};
 use super::index::MessageIndex;
 use crate::export::Format;
 use crate::screen::tests::text;
-use crate::screen::theme::{Colours, Look};
+use crate::screen::theme::{Appearance, Colors};
 use crate::screen::{Model, Recording, ScreenMessage, ViewKind, snapshot, update};
 
 fn model(trace: Trace) -> Model {
@@ -36,37 +36,37 @@ fn crash() -> Model {
 }
 
 #[test]
-fn messages_around_the_crash_at_three_sizes() {
+fn renders_messages_around_crash_at_three_sizes() {
     insta::assert_snapshot!("crash-80x24", text(&crash(), (80, 24)));
     insta::assert_snapshot!("crash-140x40", text(&crash(), (140, 40)));
     insta::assert_snapshot!("crash-200x60", text(&crash(), (200, 60)));
 }
 
 #[test]
-fn without_colours_and_in_ascii_every_sign_differs() {
-    let look = Look { colours: Colours::Mono, ascii: true };
-    let frame = snapshot(&crash(), (80, 24).into(), Format::Text, look);
+fn symbols_are_distinct_in_monochrome_ascii() {
+    let appearance = Appearance { colours: Colors::Mono, ascii: true };
+    let frame = snapshot(&crash(), (80, 24).into(), Format::Text, appearance);
     assert!(frame.is_ascii(), "{frame}");
     insta::assert_snapshot!("crash-80x24-ascii", frame);
-    let signs = "│┃┊●◆★✖◀▶≠‖↺◷⇤─";
-    let mut buffer = ratatui_core::buffer::Buffer::with_lines([signs]);
-    look.apply(&mut buffer);
+    let symbols = "│┃┊●◆★✖◀▶≠‖↺◷⇤─";
+    let mut buffer = ratatui_core::buffer::Buffer::with_lines([symbols]);
+    appearance.apply(&mut buffer);
     let mut plain: Vec<&str> = buffer.content.iter().map(ratatui_core::buffer::Cell::symbol).collect();
     plain.sort_unstable();
     plain.dedup();
-    assert_eq!(plain.len(), signs.chars().count(), "{plain:?}");
+    assert_eq!(plain.len(), symbols.chars().count(), "{plain:?}");
 }
 
 #[test]
-fn the_story_of_a_simulated_run_is_not_buried_under_routine() {
+fn hides_routine_messages_by_default() {
     let (name, toml) = scenario::embedded("06-lost-ack").expect("it is embedded");
     let scenario = Scenario::read(toml, name).expect("it is valid");
-    let trace = Trial::of(&scenario).run(scenario.seed).trace.expect("it is kept");
+    let trace = Trial::new(&scenario).run(scenario.seed).trace.expect("it is kept");
     let mut model = model(trace);
     assert!(model.move_to_text("1.205s"));
     let frame = text(&model, (80, 24));
-    for words in ["produce E", "append 1", "stored at 1", "acked 1", "✖ crashes", "✖╌", "empty fetches"] {
-        assert!(frame.contains(words), "`{words}` is missing:\n{frame}");
+    for label in ["produce E", "append 1", "stored at 1", "acked 1", "✖ crashes", "✖╌", "empty fetches"] {
+        assert!(frame.contains(label), "`{label}` is missing:\n{frame}");
     }
     assert!(!frame.contains("metadata"), "{frame}");
     update(&mut model, ScreenMessage::Zoom);
@@ -80,26 +80,26 @@ fn window<'a>(events: &'a [Event], names: &'a Names, index: &'a MessageIndex, cu
 }
 
 #[test]
-fn nothing_after_the_horizon_can_be_seen() {
+fn hides_events_after_horizon() {
     let events = &traces::LOST_RECORD.events;
-    let names = Names::of(events);
-    let whole = MessageIndex::of(events, &names);
+    let names = Names::from_events(events);
+    let full_index = MessageIndex::from_events(events, &names);
     // A client's position in the diagram depends on whether it is a producer, so start at the first send.
     let first = events.iter().position(|event| event.fact.name() == "SendInvoked").expect("records are sent");
     for end in first..events.len() {
         let cursor = events[end].step;
-        let hidden = DiagramWindow { horizon: cursor, ..window(events, &names, &whole, cursor) }.diagram();
-        let known = &events[..=end];
-        let part = MessageIndex::of(known, &names);
-        assert_eq!(hidden, window(known, &names, &part, cursor).diagram(), "at {cursor}");
+        let hidden = DiagramWindow { horizon: cursor, ..window(events, &names, &full_index, cursor) }.diagram();
+        let prefix = &events[..=end];
+        let prefix_index = MessageIndex::from_events(prefix, &names);
+        assert_eq!(hidden, window(prefix, &names, &prefix_index, cursor).diagram(), "at {cursor}");
         assert!(hidden.rows.iter().all(|row| row.last <= cursor && row.side != Ordering::Greater));
     }
 }
 
 /// Returns the diagram for a window of `rows` rows around the cursor, including routine messages.
 fn diagram(events: &[Event], cursor: Step, rows: usize) -> Diagram {
-    let names = Names::of(events);
-    let index = MessageIndex::of(events, &names);
+    let names = Names::from_events(events);
+    let index = MessageIndex::from_events(events, &names);
     DiagramWindow { with_routine: true, rows, ..window(events, &names, &index, cursor) }.diagram()
 }
 
@@ -109,11 +109,11 @@ fn row_of(diagram: &Diagram, step: Step) -> Option<usize> {
     diagram.rows.iter().position(has_step)
 }
 
-/// Returns the steps at which the first lost message is sent and dropped. `at_once` selects a message that is dropped immediately
+/// Returns the steps at which the first lost message is sent and dropped. `on_send` selects a message that is dropped immediately
 /// rather than in flight.
-fn lost(events: &[Event], at_once: bool) -> (Step, Step) {
+fn lost(events: &[Event], on_send: bool) -> (Step, Step) {
     let lost = |event: &Event| match event.fact {
-        Fact::Network(NetworkFact::MessageDropped { sent, .. }) if (sent.next() == event.step) == at_once => {
+        Fact::Network(NetworkFact::MessageDropped { sent, .. }) if (sent.next() == event.step) == on_send => {
             Some((sent, event.step))
         }
         _ => None,
@@ -122,69 +122,69 @@ fn lost(events: &[Event], at_once: bool) -> (Step, Step) {
 }
 
 #[test]
-fn a_message_that_is_lost_at_once_has_one_row_and_one_that_is_lost_on_its_way_has_two() {
+fn dropped_message_rows_depend_on_drop_time() {
     let events = &traces::LOST_RECORD.events;
-    let flight = |(sent, lost): (Step, Step), cursor: Step| {
-        let shown = diagram(events, cursor, 20);
-        let rows = (row_of(&shown, sent), row_of(&shown, lost));
-        let flight = shown.flights.into_iter().find(|flight| flight.sent == rows.0 && flight.end == rows.1);
-        assert!(rows.0.is_some() && flight.is_some_and(|flight| flight.is_lost), "{rows:?}");
+    let arrow = |(sent, lost): (Step, Step), cursor: Step| {
+        let visible = diagram(events, cursor, 20);
+        let rows = (row_of(&visible, sent), row_of(&visible, lost));
+        let arrow = visible.flights.into_iter().find(|arrow| arrow.sent == rows.0 && arrow.end == rows.1);
+        assert!(rows.0.is_some() && arrow.is_some_and(|arrow| arrow.is_lost), "{rows:?}");
         rows
     };
-    let at_once = lost(events, true);
-    let (sent, end) = flight(at_once, at_once.1);
+    let on_send = lost(events, true);
+    let (sent, end) = arrow(on_send, on_send.1);
     assert_eq!(sent, end);
     let later = lost(events, false);
-    let (sent, end) = flight(later, later.1);
+    let (sent, end) = arrow(later, later.1);
     assert!(sent < end);
-    let (sent, end) = flight(at_once, at_once.0);
+    let (sent, end) = arrow(on_send, on_send.0);
     assert!(sent < end, "a row is not partly in the future");
 }
 
 /// Returns four steps for the first duplicated message: the original send, the duplication and the two deliveries.
-fn copied(events: &[Event]) -> [Step; 4] {
-    let copy = traces::first(events, |event| matches!(event.fact, Fact::Network(NetworkFact::MessageDuplicated { .. })));
-    let Fact::Network(NetworkFact::MessageDuplicated { sent, .. }) = copy.fact else { unreachable!() };
+fn duplication_steps(events: &[Event]) -> [Step; 4] {
+    let duplicate = traces::first(events, |event| matches!(event.fact, Fact::Network(NetworkFact::MessageDuplicated { .. })));
+    let Fact::Network(NetworkFact::MessageDuplicated { sent, .. }) = duplicate.fact else { unreachable!() };
     let arrives = |event: &Event| matches!(event.fact, Fact::Network(NetworkFact::MessageDelivered { sent: of, .. }) if of == sent);
-    [sent, copy.step, traces::first(events, arrives).step, traces::last(events, arrives).step]
+    [sent, duplicate.step, traces::first(events, arrives).step, traces::last(events, arrives).step]
 }
 
 #[test]
-fn a_copy_is_a_message_of_its_own_and_a_late_one_is_marked() {
-    let events = &traces::LATE_COPIES.events;
-    let steps = copied(events);
+fn draws_duplicates_separately_and_marks_delays() {
+    let events = &traces::LATE_DUPLICATE.events;
+    let steps = duplication_steps(events);
     let diagram = diagram(events, steps[3], 40);
-    let [sent, copy_sent, end, copy_end] = steps.map(|step| row_of(&diagram, step));
-    let flights: Vec<_> = diagram.flights.iter().filter(|flight| flight.end == end || flight.end == copy_end).collect();
-    let rows: Vec<_> = flights.iter().map(|flight| (flight.sent, flight.end)).collect();
-    assert_eq!(rows, [(sent, end), (copy_sent, copy_end)]);
-    assert_eq!(flights[0].slot + 1, flights[1].slot, "they wait side by side");
-    assert!(sent < copy_sent && end < copy_end);
-    assert!(flights.iter().all(|flight| flight.is_late));
-    assert_eq!(flights[1].words[0], format!("duplicate {}", flights[0].words[0]));
+    let [sent, duplicate_sent, end, duplicate_end] = steps.map(|step| row_of(&diagram, step));
+    let arrows: Vec<_> = diagram.flights.iter().filter(|arrow| arrow.end == end || arrow.end == duplicate_end).collect();
+    let rows: Vec<_> = arrows.iter().map(|arrow| (arrow.sent, arrow.end)).collect();
+    assert_eq!(rows, [(sent, end), (duplicate_sent, duplicate_end)]);
+    assert_eq!(arrows[0].slot + 1, arrows[1].slot, "they wait side by side");
+    assert!(sent < duplicate_sent && end < duplicate_end);
+    assert!(arrows.iter().all(|arrow| arrow.is_late));
+    assert_eq!(arrows[1].words[0], format!("duplicate {}", arrows[0].words[0]));
 }
 
 #[test]
-fn processes_without_room_share_a_lane() {
+fn overflow_processes_share_lifeline() {
     let events = &traces::LOST_RECORD.events;
-    let names = Names::of(events);
-    let index = MessageIndex::of(events, &names);
+    let names = Names::from_events(events);
+    let index = MessageIndex::from_events(events, &names);
     let cursor = traces::first(events, is_crash).step;
     let diagram = DiagramWindow { lanes: 3, lanes_with_room: 3, ..window(events, &names, &index, cursor) }.diagram();
     assert_eq!(diagram.lanes.len(), 3);
-    assert!(matches!(&diagram.lanes[2], ProcessLane::Others(folded) if folded.len() >= 2), "{:?}", diagram.lanes);
-    assert!(diagram.flights.iter().all(|flight| flight.from < 3 && flight.to < 3));
+    assert!(matches!(&diagram.lanes[2], ProcessLifeline::Others(folded) if folded.len() >= 2), "{:?}", diagram.lanes);
+    assert!(diagram.flights.iter().all(|arrow| arrow.from < 3 && arrow.to < 3));
 }
 
 #[test]
-fn a_message_in_flight_during_the_whole_window_is_drawn() {
-    let events = &traces::LATE_COPIES.events;
-    let [sent, copy_sent, end, _] = copied(events);
-    let known = diagram(&events[..usize::try_from(end.0).expect("a short run")], copy_sent, 20);
-    let flight = known.flights.iter().find(|flight| flight.sent.is_some() && flight.sent == row_of(&known, sent));
-    assert_eq!(flight.map(|flight| flight.end), Some(None), "it has not arrived yet");
-    let diagram = diagram(events, Step(u32::midpoint(copy_sent.0, end.0)), 5);
-    let waiting: Vec<_> = diagram.flights.iter().filter(|flight| flight.sent.is_none() && flight.end.is_none()).collect();
+fn draws_message_in_flight_across_window() {
+    let events = &traces::LATE_DUPLICATE.events;
+    let [sent, duplicate_sent, end, _] = duplication_steps(events);
+    let prefix = diagram(&events[..usize::try_from(end.0).expect("a short run")], duplicate_sent, 20);
+    let arrow = prefix.flights.iter().find(|arrow| arrow.sent.is_some() && arrow.sent == row_of(&prefix, sent));
+    assert_eq!(arrow.map(|arrow| arrow.end), Some(None), "it has not arrived yet");
+    let diagram = diagram(events, Step(u32::midpoint(duplicate_sent.0, end.0)), 5);
+    let waiting: Vec<_> = diagram.flights.iter().filter(|arrow| arrow.sent.is_none() && arrow.end.is_none()).collect();
     assert_eq!(waiting.len(), 1, "{:?}", diagram.flights);
     assert_eq!(waiting[0].words, ["fetch 0", "fetch"]);
 }
@@ -203,7 +203,7 @@ fn arrow_keys_move_from_row_to_row() {
 }
 
 #[test]
-fn a_pause_has_a_row_and_the_cursor_always_has_one() {
+fn pauses_and_cursor_have_rows() {
     let model = crash();
     let mut cursor = model.clone();
     for event in model.recording.events() {

@@ -9,10 +9,10 @@ use super::*;
 use crate::export::Format;
 use crate::screen::keys::{KeyCode, PressedKey};
 use crate::screen::model::ViewKind;
+use crate::screen::navigation_tests::lost_ack;
 use crate::screen::tests::text;
-use crate::screen::theme::Colours;
-use crate::screen::walk_tests::lost_ack;
-use crate::screen::{Look, frame, keys, snapshot, update};
+use crate::screen::theme::Colors;
+use crate::screen::{Appearance, frame, keys, snapshot, update};
 
 fn press(model: &mut Model, pressed: &[PressedKey]) {
     for key in pressed {
@@ -22,60 +22,60 @@ fn press(model: &mut Model, pressed: &[PressedKey]) {
     }
 }
 
-fn letters(text: &str) -> Vec<PressedKey> {
+fn chars(text: &str) -> Vec<PressedKey> {
     text.chars().map(PressedKey::Char).collect()
 }
 
 /// Returns the model at the first question.
 fn at_question() -> Model {
     let mut model = lost_ack();
-    model.move_to_opening();
-    press(&mut model, &letters("nn"));
+    model.move_to_initial_step();
+    press(&mut model, &chars("nn"));
     assert_eq!(model.overlay, ScreenOverlay::Question);
     model
 }
 
 #[test]
-fn a_question_hides_the_future_and_its_answer_names_the_steps() {
+fn question_hides_later_steps_and_answer_cites_them() {
     let mut model = at_question();
     insta::assert_snapshot!("question-80x24", text(&model, (80, 24)));
     let question = model.open_question().expect("it is open").clone();
-    let letter = ('a'..='z').zip(&question.choices).find(|(_, choice)| **choice == question.answer.right);
-    press(&mut model, &[PressedKey::Char(letter.expect("the right answer is a choice").0)]);
+    let ch = ('a'..='z').zip(&question.choices).find(|(_, choice)| **choice == question.answer.right);
+    press(&mut model, &[PressedKey::Char(ch.expect("the right answer is a choice").0)]);
     assert_eq!(model.overlay, ScreenOverlay::Answer);
     insta::assert_snapshot!("answer-80x24", text(&model, (80, 24)));
     let question_step = model.cursor();
-    press(&mut model, &letters("a"));
+    press(&mut model, &chars("a"));
     assert_eq!(Some(&model.cursor()), question.answer.because.first(), "a step can be visited");
-    press(&mut model, &letters("N"));
+    press(&mut model, &chars("N"));
     assert_eq!((model.cursor(), &model.overlay), (question_step, &ScreenOverlay::Answer));
     press(&mut model, &[PressedKey::Code(KeyCode::Enter)]);
     assert!(model.cursor() > question_step && model.overlay == ScreenOverlay::None);
 }
 
 #[test]
-fn nothing_on_the_screen_tells_what_comes_after_a_question() {
+fn screen_reveals_nothing_after_open_question() {
     let mut model = at_question();
     let question_step = model.cursor();
-    let whole = lost_ack().recording;
-    assert!(question_step < whole.last());
-    for shows in ViewKind::ALL {
-        model.shows = shows;
-        let shown = text(&model, (200, 60));
-        for later in ["violated", "crashes", "elects b1", "✖", "✗", &format!("{}", whole.last())] {
-            assert!(!shown.contains(later), "{shows:?} tells `{later}`:\n{shown}");
+    let full = lost_ack().recording;
+    assert!(question_step < full.last());
+    for view_kind in ViewKind::ALL {
+        model.shows = view_kind;
+        let rendered = text(&model, (200, 60));
+        for later in ["violated", "crashes", "elects b1", "✖", "✗", &format!("{}", full.last())] {
+            assert!(!rendered.contains(later), "{view_kind:?} tells `{later}`:\n{rendered}");
         }
     }
     // The timeline still spans the whole run.
-    assert!(text(&model, (80, 24)).contains(&whole.end().to_string()));
-    for way in [PressedKey::Code(KeyCode::Right), PressedKey::Char('n')] {
-        press(&mut model, &[way]);
-        assert_eq!((model.cursor(), &model.overlay), (question_step, &ScreenOverlay::Question), "{way:?}");
+    assert!(text(&model, (80, 24)).contains(&full.end().to_string()));
+    for key in [PressedKey::Code(KeyCode::Right), PressedKey::Char('n')] {
+        press(&mut model, &[key]);
+        assert_eq!((model.cursor(), &model.overlay), (question_step, &ScreenOverlay::Question), "{key:?}");
         assert!(model.notice.as_ref().is_some_and(|notice| notice.contains("question")), "{:?}", model.notice);
     }
     press(&mut model, &[PressedKey::Code(KeyCode::Left)]);
     assert!(model.cursor() < question_step && model.overlay == ScreenOverlay::None, "one may look back");
-    press(&mut model, &letters("G"));
+    press(&mut model, &chars("G"));
     assert_eq!(
         (model.cursor(), &model.overlay),
         (question_step, &ScreenOverlay::Question),
@@ -84,22 +84,22 @@ fn nothing_on_the_screen_tells_what_comes_after_a_question() {
 }
 
 #[test]
-fn an_answer_is_typed_or_marked_and_a_question_can_be_skipped() {
+fn questions_can_be_typed_selected_or_skipped() {
     let mut model = at_question();
-    press(&mut model, &letters("19"));
+    press(&mut model, &chars("19"));
     press(&mut model, &[PressedKey::Code(KeyCode::Backspace), PressedKey::Code(KeyCode::Enter)]);
     let reply = |model: &Model, index| match model.guide.results.get(&index) {
         Some(QuestionResult::Answered(reply)) => reply.chosen.clone(),
         other => format!("{other:?}"),
     };
     assert_eq!(reply(&model, 1), "1");
-    press(&mut model, &letters("n"));
+    press(&mut model, &chars("n"));
     assert_eq!(model.overlay, ScreenOverlay::Question);
-    press(&mut model, &letters("z"));
+    press(&mut model, &chars("z"));
     assert!(model.notice.as_ref().is_some_and(|notice| notice.contains("not a valid answer")), "{:?}", model.notice);
     press(&mut model, &[PressedKey::Code(KeyCode::Down), PressedKey::Code(KeyCode::Down), PressedKey::Code(KeyCode::Enter)]);
     assert_eq!(reply(&model, 2), "no");
-    press(&mut model, &letters("nnn"));
+    press(&mut model, &chars("nnn"));
     assert!(model.notice.as_ref().is_some_and(|notice| notice.contains("1 of 2 answered correctly")), "{:?}", model.notice);
 
     let mut model = at_question();
@@ -107,58 +107,58 @@ fn an_answer_is_typed_or_marked_and_a_question_can_be_skipped() {
     assert_eq!(model.guide.results.get(&1), Some(&QuestionResult::Skipped));
     press(&mut model, &[PressedKey::Code(KeyCode::Esc)]);
     assert!(!model.is_future_hidden() && model.guide.index.is_none(), "without a question it leaves the guide");
-    press(&mut model, &letters("G"));
+    press(&mut model, &chars("G"));
     assert_eq!(model.cursor(), model.recording.last());
 }
 
 #[test]
-fn an_answer_names_its_steps_also_where_the_next_question_hides_them() {
+fn answer_cites_steps_hidden_by_next_question() {
     let scenario = Scenario::embedded("09-slow-poll").expect("it is embedded").expect("it is well formed");
     let outcome = tribunal::run(&scenario, scenario.seed);
-    let recording = Recording::of_run(outcome.trace.expect("it was kept"), scenario, None);
+    let recording = Recording::from_run(outcome.trace.expect("it was kept"), scenario, None);
     let mut model = Model::new(Arc::new(recording));
-    press(&mut model, &letters("nnb"));
+    press(&mut model, &chars("nnb"));
     assert!(text(&model, (80, 24)).contains("a) 3.318s c2 is assigned orders-0"), "{}", text(&model, (80, 24)));
     let question_step = model.cursor();
-    press(&mut model, &letters("a"));
+    press(&mut model, &chars("a"));
     assert_eq!(model.cursor(), question_step, "but they cannot be visited yet");
     assert!(model.notice.as_ref().is_some_and(|notice| notice.contains("after the next question")), "{:?}", model.notice);
 }
 
 #[test]
-fn a_fault_cannot_be_tried_at_a_question_and_a_run_with_one_has_no_guide() {
+fn open_question_blocks_fork_and_fork_has_no_guide() {
     let mut model = at_question();
     press(&mut model, &[PressedKey::Code(KeyCode::Left)]);
-    press(&mut model, &letters("f"));
+    press(&mut model, &chars("f"));
     assert_eq!(model.overlay, ScreenOverlay::None);
     assert!(model.notice.as_ref().is_some_and(|notice| notice.contains("question")), "{:?}", model.notice);
-    press(&mut model, &letters("rn"));
+    press(&mut model, &chars("rn"));
     assert_eq!(
         (model.overlay.clone(), model.followed.is_some()),
         (ScreenOverlay::Question, false),
         "the guide replaces a record's life"
     );
     press(&mut model, &[PressedKey::Code(KeyCode::Esc), PressedKey::Code(KeyCode::Esc)]);
-    press(&mut model, &letters("n"));
+    press(&mut model, &chars("n"));
     press(&mut model, &[PressedKey::Code(KeyCode::Esc)]);
     assert!(!model.is_future_hidden());
-    press(&mut model, &letters("f"));
+    press(&mut model, &chars("f"));
     press(&mut model, &[PressedKey::Code(KeyCode::Tab), PressedKey::Code(KeyCode::Enter)]);
     assert!(model.fork.is_some(), "{:?}", model.notice);
-    press(&mut model, &letters("n"));
+    press(&mut model, &chars("n"));
     assert!(model.guide.index.is_none() && model.notice.as_ref().is_some_and(|notice| notice.contains("press u to undo")));
-    press(&mut model, &letters("un"));
+    press(&mut model, &chars("un"));
     assert_eq!(model.guide.index, Some(0));
 }
 
 #[test]
-fn a_question_is_whole_without_colour_and_in_ascii_and_a_run_without_a_guide_says_so() {
-    let look = Look { colours: Colours::Mono, ascii: true };
-    let shown = snapshot(&at_question(), (80, 24).into(), Format::Text, look);
-    assert!(shown.is_ascii() && shown.contains(">a) 0") && shown.contains("d) 3"), "{shown}");
+fn renders_ascii_question_and_reports_missing_guide() {
+    let appearance = Appearance { colours: Colors::Mono, ascii: true };
+    let rendered = snapshot(&at_question(), (80, 24).into(), Format::Text, appearance);
+    assert!(rendered.is_ascii() && rendered.contains(">a) 0") && rendered.contains("d) 3"), "{rendered}");
     let plain = Recording::new(tribunal_tests::traces::LOST_RECORD.clone(), &[], Vec::new());
     let mut model = Model::new(Arc::new(plain));
-    press(&mut model, &letters("n"));
+    press(&mut model, &chars("n"));
     assert_eq!(model.notice.as_deref(), Some("this run has no guide"));
 }
 
@@ -166,22 +166,22 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 12, failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn whatever_is_pressed_an_open_question_is_not_passed(
+    fn random_keys_never_pass_open_question(
         pressed in proptest::collection::vec((0_usize..22, 60_u16..160, 16_u16..50), 1..60),
     ) {
         let codes: Vec<PressedKey> = [PressedKey::Code(KeyCode::Left), PressedKey::Code(KeyCode::Right), PressedKey::Code(KeyCode::Up), PressedKey::Code(KeyCode::Down), PressedKey::Code(KeyCode::Enter), PressedKey::Code(KeyCode::Esc), PressedKey::Code(KeyCode::Tab)]
             .into_iter()
-            .chain(letters("nnnnNabc1G g?v]"))
+            .chain(chars("nnnnNabc1G g?v]"))
             .collect();
         let mut model = lost_ack();
         for (key, width, height) in pressed {
             press(&mut model, &[codes[key]]);
             let _ = frame(&model, Rect::new(0, 0, width, height));
-            if model.guide.index.is_some() && let Some(open) = model.first_open() {
+            if model.guide.index.is_some() && let Some(open) = model.first_unanswered() {
                 prop_assert!(model.cursor() <= model.recording.guide.moments[open].step);
             }
             let recording = &model.recording;
-            let seen = recording.with_links(model.cursor());
+            let seen = recording.skip_link_changes(model.cursor());
             prop_assert_eq!(&model.view, &recording.course.view_at(recording.events(), seen));
         }
     }

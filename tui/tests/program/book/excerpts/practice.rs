@@ -141,4 +141,4 @@ pub const PRACTICE: &[Excerpt] = &[
 ];
 
 /// Keeps the line that counts the produce requests that one broker has received after 10 s.
-const REQUESTS: super::Keep = &[line("10000.000,\"b3\" … RequestsPerSec,request=Produce\"")];
+const REQUESTS: super::LineRanges = &[line("10000.000,\"b3\" … RequestsPerSec,request=Produce\"")];

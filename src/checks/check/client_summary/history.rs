@@ -1,0 +1,310 @@
+//! Tracks the records that external applications send, identified by their content. The history stores each record's send count,
+//! its position in the send order, and the connections that carried it.
+//!
+//! A retry arrives as a new request. The Java client and librdkafka keep the record's timestamp on a retry, but kafkajs, kafka-go
+//! and sarama assign a new timestamp. After a failed attempt, identical content from the same client therefore counts as a retry of
+//! the same record.
+//!
+//! Invariant: if the evidence is ambiguous, two sends count as two records. If an application sends identical content again after a
+//! successful send, the repetition is assumed to be deliberate. After a deliberate repetition, a record with the same content
+//! counts as a retry only if its timestamp matches too.
+
+use std::sync::Arc;
+
+use super::Span;
+use super::queue_times::QueueTimes;
+use tribunal_model::event::{ConnectionNumber, SentRecord};
+use tribunal_model::ids::{Digest, Offset, ProcessId, Step, TopicId, TopicPartition};
+use tribunal_model::sorted::SortedMap;
+use tribunal_model::time::{Instant, Timestamp};
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct SendHistory {
+    contents: SortedMap<(TopicId, Digest), SentContent>,
+    /// The counter that numbers records in the order in which they were sent.
+    count: u64,
+    /// The failed attempts, which the producer may retry.
+    failed_attempts: SortedMap<RetryIdentity, Vec<Attempt>>,
+    pub(super) queued: QueueTimes,
+    /// Links each connection to an earlier connection from the same producer, if one is known.
+    earlier: SortedMap<ConnectionNumber, ConnectionNumber>,
+}
+
+/// All records with identical content in one topic.
+#[derive(Clone, Debug)]
+pub(super) struct SentContent {
+    pub(super) record: Arc<SentRecord>,
+    arrivals: Vec<SendPosition>,
+    /// The number of sends, assuming that a retry can have a new timestamp.
+    send_count: usize,
+    /// The number of distinct sends, assuming that a retried record keeps its original timestamp.
+    send_count_by_timestamp: usize,
+    is_intentional_duplicate: bool,
+    last_step: Step,
+}
+
+/// A record's position in the send order, and the connection over which the record first arrived.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct SendPosition {
+    partition: TopicPartition,
+    number: u64,
+    connection: ConnectionNumber,
+}
+
+/// The properties that a record shares with its retry. The partition is not included, because a record without a key may be retried
+/// on another partition.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct RetryIdentity {
+    producer: ProcessId,
+    topic: TopicId,
+    digest: Digest,
+}
+
+/// An attempt to send a record.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Attempt {
+    /// The time at which the first attempt began.
+    pub(super) started_at: Instant,
+    pub(super) is_first: bool,
+    /// Whether the send has already been counted as slow.
+    pub(super) is_slow: bool,
+    /// The sender, timestamp and arrival index of a record from an external application.
+    origin: Option<(RetryIdentity, Timestamp, usize)>,
+}
+
+impl Attempt {
+    /// Creates the `Attempt` that represents a simulated producer's send. A simulated producer emits a send event only for its
+    /// first attempt.
+    pub(super) fn first(at: Instant) -> Self {
+        Self { started_at: at, is_first: true, is_slow: false, origin: None }
+    }
+}
+
+impl SendHistory {
+    /// Tracks an application's attempt to send a record, whether it is the first attempt or a retry. See [`QueueTimes::send`] for
+    /// the meaning of `leaderless`.
+    pub(super) fn begin(
+        &mut self,
+        (producer, at, step): (ProcessId, Instant, Step),
+        (partition, leaderless): (TopicPartition, Span),
+        record: &Arc<SentRecord>,
+        connection: ConnectionNumber,
+    ) -> Attempt {
+        let sender = RetryIdentity { producer, topic: partition.topic, digest: record.digest };
+        let content = self.contents.entry((partition.topic, record.digest)).or_insert_with(|| SentContent::new(record));
+        content.last_step = step;
+        let failed_attempts = self.failed_attempts.entry(sender).or_default();
+        let at_same_time = |attempt: &Attempt| attempt.origin.is_some_and(|(_, timestamp, _)| timestamp == record.timestamp);
+        let same_timestamp = failed_attempts.iter().position(at_same_time);
+        let retried = same_timestamp.or_else(|| (!content.is_intentional_duplicate && !failed_attempts.is_empty()).then_some(0));
+        let retried = retried.map(|index| failed_attempts.remove(index));
+        content.send_count += usize::from(retried.is_none());
+        content.send_count_by_timestamp += usize::from(same_timestamp.is_none());
+        content.is_intentional_duplicate |= retried.is_none() && content.send_count > 1;
+        let before = retried.and_then(|attempt| Some((attempt.origin?.2, attempt)));
+        let before = before.filter(|(index, _)| content.arrivals.get(*index).is_some_and(|arrival| arrival.partition == partition));
+        let index = before.map_or(content.arrivals.len(), |(index, _)| index);
+        let first = if let Some(arrival) = content.arrivals.get(index) {
+            arrival.connection
+        } else {
+            content.arrivals.push(SendPosition { partition, number: self.count, connection });
+            self.count += 1;
+            connection
+        };
+        // Several producers may share a `client.id`. When a record from one connection is retried on another, both connections must
+        // belong to the same producer.
+        let (first, connection) = (self.first_connection(first), self.first_connection(connection));
+        if first != connection {
+            self.earlier.insert(first.max(connection), first.min(connection));
+        }
+        let started_at = match retried {
+            Some(first) => first.started_at,
+            None => Instant(at.0.saturating_sub(self.queued.send(producer, partition.topic, record.timestamp, at, leaderless).0)),
+        };
+        Attempt {
+            started_at,
+            is_first: retried.is_none(),
+            is_slow: retried.is_some_and(|first| first.is_slow),
+            origin: Some((sender, record.timestamp, index)),
+        }
+    }
+
+    /// Notes that an attempt was rejected or will never receive a response.
+    pub(super) fn fail_attempt(&mut self, attempt: Attempt) {
+        if let Some((sender, ..)) = attempt.origin {
+            self.failed_attempts.entry(sender).or_default().push(attempt);
+        }
+    }
+
+    /// Notes that a process has terminated. If its next incarnation sends the same content, that send is not a retry.
+    pub(super) fn end_incarnation(&mut self, process: ProcessId) {
+        self.failed_attempts.retain(|sender, _| sender.producer != process);
+    }
+
+    /// Returns the topic and the digest of each distinct record that was sent.
+    pub(super) fn contents(&self) -> impl Iterator<Item = (TopicId, Digest)> {
+        self.contents.keys().copied()
+    }
+
+    pub(super) fn get(&self, topic: TopicId, digest: Digest) -> Option<&SentContent> {
+        self.contents.get(&(topic, digest))
+    }
+
+    /// Returns the first connection of the producer that owns `connection`.
+    fn first_connection(&self, mut connection: ConnectionNumber) -> ConnectionNumber {
+        while let Some(earlier) = self.earlier.get(&connection) {
+            connection = *earlier;
+        }
+        connection
+    }
+
+    /// Returns the offsets of the reordered records. A reordered record is stored after a later send from the same producer.
+    /// `stored` yields the partition's records in offset order.
+    pub(super) fn reordered(&self, partition: TopicPartition, stored: impl Iterator<Item = (Offset, Digest)>) -> Vec<Offset> {
+        let mut latest: SortedMap<ConnectionNumber, u64> = SortedMap::new();
+        let mut waiting: SortedMap<Digest, Vec<(u64, ConnectionNumber)>> = SortedMap::new();
+        let mut reordered = Vec::new();
+        for (offset, digest) in stored {
+            let Some(sent) = self.get(partition.topic, digest) else { continue };
+            let arrivals = || {
+                let in_partition = sent.arrivals.iter().filter(|arrival| arrival.partition == partition);
+                in_partition.map(|arrival| (arrival.number, self.first_connection(arrival.connection))).collect()
+            };
+            let waiting = waiting.entry(digest).or_insert_with(arrivals);
+            // Identical records are indistinguishable, so assume that this record is the earliest copy that is consistent with the
+            // send order.
+            let follows = |(number, producer): &(u64, ConnectionNumber)| latest.get(producer).is_none_or(|latest| latest < number);
+            if let Some(index) = waiting.iter().position(follows) {
+                let (number, producer) = waiting.remove(index);
+                latest.insert(producer, number);
+            } else if !waiting.is_empty() {
+                waiting.remove(0);
+                reordered.push(offset);
+            }
+        }
+        reordered
+    }
+}
+
+impl SentContent {
+    fn new(record: &Arc<SentRecord>) -> Self {
+        Self {
+            record: Arc::clone(record),
+            arrivals: Vec::new(),
+            send_count: 0,
+            send_count_by_timestamp: 0,
+            is_intentional_duplicate: false,
+            last_step: Step(0),
+        }
+    }
+
+    /// Returns the step of the latest attempt to send this content.
+    pub(super) fn last_step(&self) -> Step {
+        self.last_step
+    }
+
+    /// Returns how many times the application sent this content, excluding the producer's retries.
+    pub(super) fn send_count(&self) -> usize {
+        if self.is_intentional_duplicate { self.send_count_by_timestamp } else { self.send_count }
+    }
+
+    /// Returns the record's key, if any. An empty key counts as no key, because librdkafka sends an empty key for a keyless record
+    /// and its partitioner treats both alike.
+    pub(super) fn key(&self) -> Option<&[u8]> {
+        self.record.key.as_deref().filter(|key| !key.is_empty())
+    }
+
+    /// Returns the bytes that identify the record, which are its key or, if it has no key, its value.
+    pub(super) fn name(&self) -> &[u8] {
+        self.key().or(self.record.value.as_deref()).unwrap_or_default()
+    }
+
+    /// Returns the position in the send order of the first record with this content.
+    pub(super) fn number(&self) -> u64 {
+        self.arrivals.first().map(|arrival| arrival.number).unwrap_or_default()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tribunal_model::ids::PartitionIndex;
+
+    use super::*;
+
+    const TOPIC: TopicId = TopicId(1);
+
+    fn partition(index: u32) -> TopicPartition {
+        TopicPartition { topic: TOPIC, partition: PartitionIndex(index) }
+    }
+
+    fn record(content: u64, at: i64) -> Arc<SentRecord> {
+        Arc::new(SentRecord { key: None, value: None, timestamp: Timestamp(at), digest: Digest(content) })
+    }
+
+    /// Builds a history from tuples of content, timestamp, connection and whether the send was acknowledged.
+    fn build_history(sends: &[(u64, i64, u32, bool)]) -> SendHistory {
+        let mut history = SendHistory::default();
+        for (second, (content, at, connection, is_acknowledged)) in (0..).zip(sends) {
+            let sender = (ProcessId::Client(1), Instant(second * 1_000_000), Step(0));
+            let attempt =
+                history.begin(sender, (partition(0), Span::default()), &record(*content, *at), ConnectionNumber(*connection));
+            if !is_acknowledged {
+                history.fail_attempt(attempt);
+            }
+        }
+        history
+    }
+
+    fn reordered_count(sends: &SendHistory, stored: &[u64]) -> u64 {
+        sends.reordered(partition(0), (0..).map(Offset).zip(stored.iter().copied().map(Digest))).len() as u64
+    }
+
+    fn send_count(sends: &SendHistory, content: u64) -> Option<usize> {
+        sends.get(TOPIC, Digest(content)).map(SentContent::send_count)
+    }
+
+    #[test]
+    fn retry_after_later_record_is_reordered() {
+        // The first record is rejected, and the producer resends it to another broker.
+        let sends = build_history(&[(1, 10, 1, false), (2, 20, 1, true), (1, 10, 2, true)]);
+        assert_eq!(reordered_count(&sends, &[1, 2]), 0);
+        assert_eq!(reordered_count(&sends, &[2, 1]), 1);
+        assert_eq!(send_count(&sends, 1), Some(1));
+    }
+
+    #[test]
+    fn retry_with_new_timestamp_is_same_record() {
+        let sends = build_history(&[(1, 10, 1, false), (2, 20, 1, true), (1, 30, 1, true)]);
+        assert_eq!((send_count(&sends, 1), reordered_count(&sends, &[2, 1])), (Some(1), 1));
+    }
+
+    #[test]
+    fn send_latency_spans_retries_across_partitions() {
+        let mut history = build_history(&[(1, 10, 1, false)]);
+        let sender = (ProcessId::Client(1), Instant(5_000_000), Step(0));
+        let attempt = history.begin(sender, (partition(3), Span::default()), &record(1, 60), ConnectionNumber(2));
+        assert_eq!((attempt.started_at, attempt.is_first, send_count(&history, 1)), (Instant(0), false, Some(1)));
+    }
+
+    #[test]
+    fn order_is_not_checked_across_producers() {
+        let two_producers = build_history(&[(1, 10, 1, true), (2, 20, 2, true)]);
+        assert_eq!(reordered_count(&two_producers, &[2, 1]), 0);
+    }
+
+    #[test]
+    fn counts_intentional_duplicates_as_sends() {
+        // In the first case, the application sends the same content twice within a millisecond. In the second case, one of the
+        // application's periodic sends fails, so the next send may or may not be a retry.
+        assert_eq!(send_count(&build_history(&[(1, 10, 1, true), (1, 10, 1, true)]), 1), Some(2));
+        assert_eq!(
+            send_count(&build_history(&[(1, 10, 1, true), (1, 20, 1, false), (1, 30, 1, true), (1, 40, 1, true)]), 1),
+            Some(4)
+        );
+        // An identical timestamp identifies the retry.
+        assert_eq!(
+            send_count(&build_history(&[(1, 10, 1, true), (1, 20, 1, false), (1, 20, 1, true), (1, 40, 1, true)]), 1),
+            Some(3)
+        );
+    }
+}

@@ -1,0 +1,399 @@
+//! The client summary, which reports lost records, rejected sends, unread records, and periods without writes, reads or a leader.
+//! Unlike the checks, which report whether Kafka's guarantees were upheld, the summary reports the impact on clients even if no
+//! guarantee applied.
+//!
+//! The summary is computed by folding over events and shares the checks' [`Ledger`], so it works on both live runs and saved
+//! traces. Every verdict takes its lost, skipped and duplicated records from this summary. Call
+//! [`super::Checks::enable_client_summary`] to enable the summary.
+//!
+//! Invariant: the cost of processing an event depends only on the records in that event. A whole partition is examined only when a
+//! server terminates or a leader takes over, and only from the first offset at which the leader's log diverges.
+//!
+//! The summary does not cover records that were read but neither processed nor committed. The `processed-at-least-once` check
+//! covers those records.
+
+mod activity;
+pub mod applications;
+mod calls;
+mod external;
+mod health;
+mod history;
+mod lag;
+mod late_writes;
+mod leaders;
+pub(super) mod losses;
+mod queue_times;
+mod readable;
+mod reads;
+pub(super) mod sends;
+mod shares;
+mod skips;
+mod text;
+mod writes;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::guarantees::ClientStart;
+use crate::check::shared::ledger::{Ledger, PartitionLedger};
+use crate::check::shared::state::SharedState;
+use calls::CallTracker;
+use health::HealthTracker;
+use late_writes::LateWrites;
+use leaders::LeaderTracker;
+use losses::Losses;
+use reads::ReadTracker;
+use sends::SendTracker;
+use text::MIN_REPORTED_WAIT;
+use tribunal_model::error::ErrorCode;
+use tribunal_model::event::{Acks, ClientFact, ConnectionNumber, ControllerFact, Event, Fact, LogFact, ReplicaFact, WorldFact};
+use tribunal_model::ids::{Offset, ProcessId};
+use tribunal_model::time::{Duration, Instant};
+use writes::WriteTracker;
+
+pub use activity::{Activity, ClientHalt};
+pub use health::{ExpiredCertificate, Health, OutOfSync};
+pub use lag::{LagEndpoint, TopicLag};
+pub use shares::ShareGroupSummary;
+pub use skips::{SkipCause, SkippedRecords};
+
+/// The grace period at the end of a run. Records written during the grace period may still be in flight and do not count as
+/// missing.
+const GRACE_PERIOD: Duration = Duration(5_000_000);
+
+/// A span of simulated time.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Span {
+    pub from: Instant,
+    pub length: Duration,
+}
+
+/// A count of records that were lost for the same reason.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct MissingRecords {
+    pub records: u64,
+    /// A description of the setting or fault that caused the loss.
+    pub why: String,
+}
+
+/// The client summary for one producer.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ProducerSummary {
+    /// The producer's name in the scenario.
+    pub client: String,
+    /// The producer's acknowledged records that were lost. Deliberately deleted records do not count.
+    pub lost: Vec<MissingRecords>,
+    /// The number of failed sends, by error.
+    pub failed: BTreeMap<ErrorCode, u64>,
+    /// The number of sends with an unknown outcome, by last error.
+    pub unknown: BTreeMap<ErrorCode, u64>,
+    /// The number of sends that timed out, by the last error that a broker had returned for them.
+    pub behind_timeouts: BTreeMap<ErrorCode, u64>,
+    /// The number of records sent with `acks=0` that no leader ever wrote to its log.
+    pub never_stored: u64,
+    /// The number of records sent with `acks=0` that a leader wrote to its log but that were later lost.
+    pub stored_and_lost: u64,
+    /// The number of records that were stored after the producer had abandoned the attempt and closed its connection.
+    pub stored_late: u64,
+    /// The longest delay of a late write, measured from when the producer closed the connection until the broker stored the record.
+    pub latest: Duration,
+    /// The longest period during which the producer had records to send but received no acknowledgment.
+    pub without_writes: Span,
+    /// The longest period without an acknowledgment for any single partition.
+    pub partition_without_writes: Span,
+    /// The partition that `partition_without_writes` refers to, such as `orders-0`. The name is empty if no partition had such a
+    /// period.
+    pub longest_partition: String,
+    /// The time that the producer waited before it could assign its first record to a partition.
+    pub without_sends: Span,
+    /// The number of records that the producer sent.
+    pub sends: u64,
+    /// The number of sends that waited a second or longer for a response.
+    pub slow_sends: u64,
+    /// The duration of the slowest send.
+    pub longest_send: Span,
+    /// The destinations of sends that failed or had an unknown outcome. Each entry holds a partition, its leader and the number of
+    /// unsuccessful sends.
+    pub failed_at: Vec<(String, String, u64)>,
+}
+
+/// The client summary for a consumer group or a standalone consumer.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ConsumerSummary {
+    /// The group ID, or the consumer's name in the scenario.
+    pub name: String,
+    pub is_group: bool,
+    /// The number of records that the group or consumer received.
+    pub received: u64,
+    /// The acknowledged records that the group or consumer skipped, by partition and cause.
+    pub skipped: Vec<SkippedRecords>,
+    /// The totals of `skipped`, by topic and cause.
+    pub passed_over: Vec<MissingRecords>,
+    /// The longest wait of a record and the peak lag, for each topic.
+    pub lag: Vec<TopicLag>,
+    /// The number of acknowledged records that were still unread at the end of the run, after being readable for at least 5 s.
+    pub unread: u64,
+    /// Like `unread`, but for a group or consumer that had shut down for good before the run ended.
+    pub unread_after_stop: u64,
+    /// The number of records that were read again although the application did not seek back to them.
+    pub read_again: u64,
+    /// The number of records that were lost after being consumed.
+    pub read_and_lost: u64,
+    /// The number of records whose offsets were committed although the records were never processed.
+    pub never_processed: u64,
+    /// The number of failed commits, by error.
+    pub failed_commits: BTreeMap<ErrorCode, u64>,
+    /// The longest period during which a partition had unread records but none were read.
+    pub without_reads: Span,
+    /// The partition that `without_reads` refers to, such as `orders-0`. The name is empty if no partition had such a period.
+    pub longest_partition: String,
+}
+
+/// The availability summary for a topic's partitions.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct TopicSummary {
+    pub topic: String,
+    /// The number of partitions that had no leader for a second or longer.
+    pub leaderless: u64,
+    /// The longest period during which one of the topic's partitions had no live leader.
+    pub without_leader: Span,
+    /// The partition that `without_leader` refers to, such as `orders-0`.
+    pub partition: String,
+}
+
+/// A producer's transaction counts, by outcome.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct TransactionCounts {
+    pub committed: u64,
+    pub aborted: u64,
+    /// The number of transactions that the coordinator aborted after `transaction.timeout.ms`.
+    pub timed_out: u64,
+    /// The number of failed commits.
+    pub refused: u64,
+    /// The number of transactions that had been open for at least 5 s when the run ended.
+    pub open: u64,
+}
+
+/// The client summary for a client's transaction, group membership and admin calls.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct CallSummary {
+    /// The client's name in the scenario.
+    pub client: String,
+    /// The number of failed calls, by call name and error.
+    pub failed: BTreeMap<(String, ErrorCode), u64>,
+    /// The name and start time of a call that had been pending for at least 5 s when the run ended.
+    pub unanswered: Option<(String, Instant)>,
+    pub transactions: TransactionCounts,
+    /// The error that stopped the client for the rest of the run, and the time of that error.
+    pub ended: Option<(ErrorCode, Instant)>,
+}
+
+/// The client summary for a run.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ClientSummary {
+    /// The producers, in scenario order.
+    pub producers: Vec<ProducerSummary>,
+    /// The consumer groups and standalone consumers.
+    pub readers: Vec<ConsumerSummary>,
+    pub share_groups: Vec<ShareGroupSummary>,
+    /// The replication factor of `__share_group_state` and the number of brokers, if too few brokers prevent its creation.
+    pub missing_share_state: Option<(u32, u32)>,
+    pub topics: Vec<TopicSummary>,
+    /// The clients that made transaction, group membership or admin calls.
+    pub calls: Vec<CallSummary>,
+    /// The total time during which the metadata quorum had no live leader.
+    pub without_quorum: Duration,
+    /// The number of records that were stored more often than their applications sent them.
+    pub duplicates: u64,
+    /// The topics that rejected writes because their `min.insync.replicas` exceeds their replication factor.
+    pub unwritable: Vec<UnwritableTopic>,
+    /// The names of the topics that had at least one committed record, apart from the records of aborted transactions.
+    pub topics_with_records: BTreeSet<String>,
+    pub health: Health,
+    pub activity: Activity,
+}
+
+/// A topic that can never accept a write with `acks=all`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct UnwritableTopic {
+    pub topic: String,
+    pub min_insync_replicas: usize,
+    pub replicas: usize,
+}
+
+impl ClientSummary {
+    /// Returns the number of acknowledged records that were lost.
+    #[must_use]
+    pub fn lost_records(&self) -> u64 {
+        let lost = self.producers.iter().flat_map(|producer| &producer.lost);
+        lost.map(|missing| missing.records).sum()
+    }
+}
+
+/// The state from which the client summary is built during a run.
+#[derive(Clone, Debug, Default)]
+pub(super) struct SummaryBuilder {
+    pub(super) sends: SendTracker,
+    producers: WriteTracker,
+    late_writes: LateWrites,
+    pub(super) losses: Losses,
+    consumers: ReadTracker,
+    leaders: LeaderTracker,
+    calls: CallTracker,
+    health: HealthTracker,
+    activity: Activity,
+    now: Instant,
+}
+
+impl SummaryBuilder {
+    /// Creates the initial state. `client_starts` specifies when each client starts and which topics it reads.
+    pub(super) fn new(client_starts: &BTreeMap<ProcessId, ClientStart>) -> Self {
+        Self { producers: WriteTracker::new(client_starts), consumers: ReadTracker::new(client_starts), ..Self::default() }
+    }
+
+    /// Creates the initial state for external applications, which produce a separate event for every send attempt.
+    pub(super) fn for_applications() -> Self {
+        Self { sends: SendTracker::for_applications(), consumers: ReadTracker::for_applications(), ..Self::default() }
+    }
+
+    /// Saves the log state that an event may overwrite. This method must be called before the `Ledger` applies the event.
+    pub(super) fn prepare(&mut self, event: &Event, ledger: &Ledger) {
+        match &event.fact {
+            Fact::Log(LogFact::LogTruncated { partition, .. } | LogFact::LogCreated { partition })
+            | Fact::Replica(ReplicaFact::BecameLeader { partition, .. } | ReplicaFact::BecameFollower { partition, .. }) => {
+                self.losses.snapshot_logs(event.process, ledger.partition(*partition));
+            }
+            Fact::Log(LogFact::LogRecovered { recovery }) => {
+                self.losses.snapshot_logs(event.process, ledger.partition(recovery.partition));
+            }
+            Fact::World(WorldFact::DiskReplaced { .. }) => self.losses.snapshot_logs(event.process, ledger.data_partitions()),
+            _ => self.losses.clear_snapshots(),
+        }
+    }
+
+    /// Processes a `MessageSent` or `MessageDelivered` event. These events do not change any log, so this method is called instead
+    /// of both `prepare` and `observe`.
+    #[inline]
+    pub(super) fn observe_message(&mut self, event: &Event, fact: &tribunal_model::event::NetworkFact) {
+        self.now = event.at;
+        self.activity.observe_message(event, fact);
+        self.late_writes.observe(event, fact);
+    }
+
+    /// Processes an event after the `Ledger` has applied it. See [`SendTracker`] for the meaning of `sender`.
+    pub(super) fn observe(&mut self, event: &Event, state: &SharedState, sender: ConnectionNumber) {
+        let ledger = &state.ledger;
+        self.now = event.at;
+        self.activity.observe(event);
+        self.health.observe(event, state);
+        self.losses.note_truncations(event, ledger);
+        match &event.fact {
+            Fact::Client(fact) => {
+                self.sends.observe(event, fact, (ledger, &self.leaders), sender);
+                self.observe_client(event, fact, state);
+            }
+            // With acks=0 there is no response, so only the leader's append shows that a record arrived.
+            Fact::Log(LogFact::RecordsAppended { batch, partition }) => {
+                self.late_writes.append(event, batch.records.len());
+                self.losses.note_append(event, *partition, batch);
+                for (producer, offset, digest) in self.producers.store(*partition, batch) {
+                    self.losses.acknowledge((producer, None, event.at), ledger.partition(*partition), offset, digest, Acks::None);
+                }
+            }
+            Fact::Network(fact) => self.late_writes.observe(event, fact),
+            Fact::Group(fact) => self.consumers.observe_group(event, fact, ledger),
+            Fact::Transaction(fact) => self.calls.observe_transaction(fact),
+            Fact::Replica(fact) => {
+                if let ReplicaFact::BecameLeader { partition, .. } = fact {
+                    self.losses.evaluate(event, ledger.partition(*partition));
+                }
+                if let ReplicaFact::BecameLeader { partition, .. }
+                | ReplicaFact::HighWatermarkAdvanced { partition, .. }
+                | ReplicaFact::ProduceCommitted { partition, .. } = fact
+                {
+                    self.consumers.commit(event.at, ledger.partition(*partition));
+                }
+                self.leaders.observe_replica(event.at, fact, ledger);
+            }
+            Fact::Controller(fact) => {
+                self.losses.observe_controller(event, fact);
+                if let ControllerFact::TopicDeleted { topic } = fact {
+                    self.producers.delete(*topic, event.at);
+                }
+                self.leaders.observe_controller(event.at, fact, ledger);
+            }
+            Fact::World(WorldFact::RunEnded { .. }) if state.guarantees.skips_tail => self.losses.forget_lost_disks(),
+            Fact::World(fact) => self.observe_world(event, fact, ledger),
+            _ => {}
+        }
+    }
+
+    fn observe_client(&mut self, event: &Event, fact: &ClientFact, state: &SharedState) {
+        let ledger = &state.ledger;
+        if let ClientFact::SendAcknowledged { partition, acks, offset: Some(offset), by: ack_source, digest, .. } = fact {
+            let ack_source = (event.process, *ack_source, event.at);
+            self.losses.acknowledge(ack_source, ledger.partition(*partition), *offset, *digest, *acks);
+        }
+        self.producers.observe(event, fact);
+        self.consumers.observe(event, fact, state);
+        self.calls.observe(event, fact);
+    }
+
+    fn observe_world(&mut self, event: &Event, fact: &WorldFact, ledger: &Ledger) {
+        // Scenarios never set a client's clock, so this event describes the host clock of an external client.
+        if let (ProcessId::Client(_), WorldFact::ClockSet { offset_us, .. }) = (event.process, fact) {
+            self.sends.set_clock(*offset_us);
+        }
+        if fact.is_end_of_process() {
+            self.sends.end_incarnation(event.process);
+            self.producers.end_incarnation(event.process, event.at);
+            self.calls.end_incarnation(event.process);
+            self.consumers.end_incarnation(event.process, matches!(fact, WorldFact::ProcessStopped { .. }));
+            self.leaders.update_all(event.at, ledger);
+        }
+        self.losses.observe_world(event, fact);
+    }
+
+    /// Returns the client summary for the run so far.
+    pub(super) fn report(&self, state: &SharedState) -> ClientSummary {
+        let SharedState { ledger, names, .. } = state;
+        let losses = self.losses.report(ledger);
+        let has_record = |ledger: &&PartitionLedger| {
+            ledger.is_deleted || (0..ledger.committed_end().0).any(|offset| !ledger.transactions.is_hidden(Offset(offset)))
+        };
+        ClientSummary {
+            producers: self.producers.report(self.now, names, &losses, &self.late_writes, &self.sends),
+            readers: self.consumers.report(self.now, &self.losses, state),
+            share_groups: shares::report(state),
+            missing_share_state: state.shares.insufficient_brokers,
+            topics: self.leaders.report(self.now, names),
+            calls: self.calls.report(self.now, names),
+            without_quorum: Duration::ZERO,
+            duplicates: 0,
+            unwritable: self.producers.unwritable(state),
+            topics_with_records: ledger
+                .data_partitions()
+                .filter(has_record)
+                .map(|partition_ledger| names.topic(partition_ledger.partition.topic).into_owned())
+                .collect(),
+            health: self.health.report(self.now, state),
+            activity: self.activity.clone(),
+        }
+    }
+}
+
+/// Updates `longest` if the span from `from` to `to` is longer. On a tie, the earlier span is kept.
+fn keep_longest(longest: &mut Span, from: Instant, to: Instant) {
+    let length = to.since(from);
+    if length > longest.length {
+        *longest = Span { from, length };
+    }
+}
+
+// These former names remain available for existing programs.
+#[doc(hidden)]
+pub use self::{
+    CallSummary as CallAccount, ClientSummary as Account, ConsumerSummary as ReaderAccount, LagEndpoint as Handled,
+    MissingRecords as Missing, ProducerSummary as ProducerAccount, ShareGroupSummary as ShareGroupAccount,
+    SkippedRecords as Skipped, TopicSummary as TopicAccount,
+};

@@ -1,0 +1,123 @@
+//! Tracks how long each send took from its first attempt to its final response. Also counts the failed sends for each leader.
+//!
+//! A simulated producer reports each send once, regardless of how often it retries. For an external application, every attempt is
+//! visible, and [`SendHistory`] determines which attempts belong to the same send.
+
+use std::collections::BTreeMap;
+
+use super::history::{Attempt, SendHistory};
+use super::leaders::LeaderTracker;
+use super::{MIN_REPORTED_WAIT, Span, keep_longest};
+use crate::check::shared::ledger::Ledger;
+use tribunal_model::error::ErrorCode;
+use tribunal_model::event::{ClientFact, ConnectionNumber, Event};
+use tribunal_model::ids::{ProcessId, SendId, TopicPartition};
+use tribunal_model::sorted::SortedMap;
+use tribunal_model::time::Instant;
+
+#[derive(Clone, Debug, Default)]
+pub(in crate::check) struct SendTracker {
+    pending: SortedMap<(ProcessId, SendId), Attempt>,
+    stats: SortedMap<ProcessId, SendStats>,
+    /// The send history for external applications. Simulated producers do not need a history.
+    pub(super) history: Option<SendHistory>,
+}
+
+/// The send statistics of one producer.
+#[derive(Clone, Debug, Default)]
+pub(super) struct SendStats {
+    pub(super) total: u64,
+    /// The number of sends that took [`MIN_REPORTED_WAIT`] or longer.
+    pub(super) slow: u64,
+    pub(super) longest: Span,
+    /// The number of unsuccessful sends, grouped by partition, leader and error. A failure is attributed to the partition's leader
+    /// at the time of the failure.
+    pub(super) failed: SortedMap<(TopicPartition, Option<ProcessId>), BTreeMap<ErrorCode, u64>>,
+}
+
+impl SendTracker {
+    /// Creates a tracker for external clients, for which every send attempt produces an event.
+    pub(super) fn for_applications() -> Self {
+        Self { history: Some(SendHistory::default()), ..Self::default() }
+    }
+
+    /// Processes a client event. For an external application, `sender` is the connection that carried the record.
+    pub(super) fn observe(
+        &mut self,
+        event: &Event,
+        fact: &ClientFact,
+        (ledger, leaders): (&Ledger, &LeaderTracker),
+        sender: ConnectionNumber,
+    ) {
+        let producer = event.process;
+        match fact {
+            ClientFact::SendInvoked { partition, send, record, .. } => {
+                let attempt = match &mut self.history {
+                    Some(history) => {
+                        let leaderless = leaders.longest_leaderless(*partition, event.at);
+                        history.begin((producer, event.at, event.step), (*partition, leaderless), record, sender)
+                    }
+                    None => Attempt::first(event.at),
+                };
+                self.stats.entry(producer).or_default().total += u64::from(attempt.is_first);
+                self.pending.insert((producer, *send), attempt);
+            }
+            ClientFact::SendAcknowledged { send, .. } => {
+                if let Some(attempt) = self.pending.remove(&(producer, *send)) {
+                    self.end(producer, attempt, event.at);
+                }
+            }
+            ClientFact::SendUnknown { partition, send, code, .. } | ClientFact::SendFailed { partition, send, code, .. } => {
+                let leader = ledger.partition(*partition).and_then(|ledger| ledger.newest_leader).map(|(leader, _)| leader);
+                let failed = self.stats.entry(producer).or_default().failed.entry((*partition, leader)).or_default();
+                *failed.entry(*code).or_default() += 1;
+                let Some(attempt) = self.pending.remove(&(producer, *send)) else { return };
+                let attempt = self.end(producer, attempt, event.at);
+                if let Some(history) = &mut self.history {
+                    history.fail_attempt(attempt);
+                }
+            }
+            _ => {}
+        }
+    }
+
+    /// Marks the end of an attempt. A retry of the same send is still timed from the start of the first attempt.
+    fn end(&mut self, producer: ProcessId, mut attempt: Attempt, at: Instant) -> Attempt {
+        let stats = self.stats.entry(producer).or_default();
+        keep_longest(&mut stats.longest, attempt.started_at, at);
+        if !attempt.is_slow && at.since(attempt.started_at) >= MIN_REPORTED_WAIT {
+            attempt.is_slow = true;
+            stats.slow += 1;
+        }
+        attempt
+    }
+
+    /// Sets how far the clock of the application's host is ahead of the simulated clock.
+    pub(super) fn set_clock(&mut self, clock_offset_us: i64) {
+        if let Some(history) = &mut self.history {
+            history.queued.set_clock(clock_offset_us);
+        }
+    }
+
+    /// Discards the pending sends of a terminated process.
+    pub(super) fn end_incarnation(&mut self, process: ProcessId) {
+        self.pending.retain(|(producer, _), _| *producer != process);
+        self.history.iter_mut().for_each(|history| history.end_incarnation(process));
+    }
+
+    /// Returns a producer's send statistics up to `now`, including pending sends.
+    pub(super) fn stats(&self, producer: ProcessId, now: Instant) -> SendStats {
+        let mut stats = self.stats.get(&producer).cloned().unwrap_or_default();
+        for attempt in self.pending.range((producer, SendId(0))..=(producer, SendId(u32::MAX))).map(|(_, attempt)| attempt) {
+            keep_longest(&mut stats.longest, attempt.started_at, now);
+            stats.slow += u64::from(!attempt.is_slow && now.since(attempt.started_at) >= MIN_REPORTED_WAIT);
+        }
+        stats
+    }
+
+    /// Returns the duration of the slowest send by any producer.
+    pub(super) fn longest(&self, now: Instant) -> Span {
+        let longest = self.stats.keys().map(|producer| self.stats(*producer, now).longest);
+        longest.max_by_key(|span| span.length).unwrap_or_default()
+    }
+}

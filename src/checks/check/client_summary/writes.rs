@@ -1,0 +1,276 @@
+//! Tracks the responses that producers received and how long producers went without an acknowledgment.
+
+use std::collections::BTreeMap;
+
+use super::super::guarantees::ClientStart;
+use super::late_writes::LateWrites;
+use super::losses::{LossGroup, LossReason, RecordLoss};
+use super::sends::SendTracker;
+use super::{GRACE_PERIOD, ProducerSummary, Span, UnwritableTopic, keep_longest};
+use crate::check::shared::state::SharedState;
+use tribunal_model::error::ErrorCode;
+use tribunal_model::event::{Acks, BatchFacts, ClientFact, Event, RecordFacts};
+use tribunal_model::ids::{Digest, Offset, ProcessId, TopicId, TopicPartition};
+use tribunal_model::sorted::{SortedMap, SortedSet};
+use tribunal_model::time::{Duration, Instant};
+use tribunal_trace::Names;
+
+#[derive(Clone, Debug, Default)]
+struct ProducerStats {
+    failed: BTreeMap<ErrorCode, u64>,
+    unknown: BTreeMap<ErrorCode, u64>,
+    /// The last error that a broker returned for each partition since the partition's last acknowledgment.
+    last_errors: SortedMap<TopicPartition, ErrorCode>,
+    timeout_causes: BTreeMap<ErrorCode, u64>,
+    total: SendCounts,
+    /// The producer's sends, by partition.
+    by_partition: SortedMap<TopicPartition, SendCounts>,
+    /// The time at which the producer's first record is ready to be sent.
+    starts_at: Option<Instant>,
+    first_send: Option<Instant>,
+}
+
+/// A set of sends whose responses are tracked together.
+#[derive(Clone, Debug, Default)]
+struct SendCounts {
+    /// The number of sends that are awaiting a response.
+    pending: u64,
+    /// The start of the current period with pending sends but no acknowledgment.
+    waiting_since: Option<Instant>,
+    failed_at: Instant,
+    longest: Span,
+}
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct WriteTracker {
+    producers: SortedMap<ProcessId, ProducerStats>,
+    /// The deleted topics, for which the time without acknowledgments is no longer measured.
+    deleted: SortedSet<TopicId>,
+    /// The partitions that rejected a write with `NOT_ENOUGH_REPLICAS`.
+    under_min_isr: SortedSet<TopicPartition>,
+    /// The records sent with `acks=0` that no leader has written yet.
+    unconfirmed: SortedMap<(TopicPartition, Digest), (ProcessId, Instant)>,
+}
+
+impl WriteTracker {
+    pub(super) fn new(client_starts: &BTreeMap<ProcessId, ClientStart>) -> Self {
+        let producers = client_starts.iter().filter(|(_, client_start)| client_start.reads.is_empty());
+        let stats = |(process, client_start): (&ProcessId, &ClientStart)| {
+            (*process, ProducerStats { starts_at: Some(client_start.at), ..ProducerStats::default() })
+        };
+        Self { producers: producers.map(stats).collect(), ..Self::default() }
+    }
+
+    /// Processes a client event.
+    pub(super) fn observe(&mut self, event: &Event, fact: &ClientFact) {
+        let live = |partition: TopicPartition| (!self.deleted.contains(&partition.topic)).then_some(partition);
+        if let ClientFact::SendRetried { partition, code, .. }
+        | ClientFact::SendUnknown { partition, code, .. }
+        | ClientFact::SendFailed { partition, code, .. } = fact
+            && *code == ErrorCode::NotEnoughReplicas
+        {
+            self.under_min_isr.insert(*partition);
+        }
+        match fact {
+            ClientFact::SendRetried { partition, code, .. } if !is_without_response(*code) => {
+                self.producers.entry(event.process).or_default().last_errors.insert(*partition, *code);
+            }
+            ClientFact::SendInvoked { partition, acks, record, .. } => {
+                if *acks == Acks::None {
+                    self.unconfirmed.insert((*partition, record.digest), (event.process, event.at));
+                }
+                let stats = self.producers.entry(event.process).or_default();
+                stats.first_send.get_or_insert(event.at);
+                stats.update_counts(live(*partition), |counts| counts.send(event.at));
+            }
+            ClientFact::SendAcknowledged { partition, .. } => {
+                let stats = self.producers.entry(event.process).or_default();
+                stats.last_errors.remove(partition);
+                stats.update_counts(live(*partition), |counts| counts.acknowledge(event.at));
+            }
+            ClientFact::SendUnknown { partition, code, .. } => {
+                let stats = self.producers.entry(event.process).or_default();
+                *stats.unknown.entry(*code).or_default() += 1;
+                stats.note_timeout(*partition, *code);
+                stats.update_counts(live(*partition), |counts| counts.fail(event.at));
+            }
+            ClientFact::SendFailed { partition, code, .. } => {
+                let stats = self.producers.entry(event.process).or_default();
+                *stats.failed.entry(*code).or_default() += 1;
+                stats.note_timeout(*partition, *code);
+                stats.update_counts(live(*partition), |counts| counts.fail(event.at));
+            }
+            // The record was never queued (`max.block.ms`), so no response is pending. The time that the producer spent blocked
+            // still counts as waiting time.
+            ClientFact::SendRefused { code, .. } => {
+                let stats = self.producers.entry(event.process).or_default();
+                *stats.failed.entry(*code).or_default() += 1;
+                stats.total.waiting_since.get_or_insert(event.at);
+                stats.total.failed_at = event.at;
+            }
+            _ => {}
+        }
+    }
+
+    /// Processes a batch that a leader wrote. Returns the records in the batch that were sent with `acks=0`, each with its
+    /// producer.
+    pub(super) fn store(&mut self, partition: TopicPartition, batch: &BatchFacts) -> Vec<(ProcessId, Offset, Digest)> {
+        if self.unconfirmed.is_empty() {
+            return Vec::new();
+        }
+        let mut confirm = |record: &RecordFacts| {
+            let (producer, _) = self.unconfirmed.remove(&(partition, record.digest))?;
+            Some((producer, record.offset, record.digest))
+        };
+        batch.records.iter().filter_map(&mut confirm).collect()
+    }
+
+    /// Stops measuring the time without acknowledgments for the partitions of a deleted topic. Sends to a recreated topic with the
+    /// same name are tracked separately.
+    pub(super) fn delete(&mut self, topic: TopicId, at: Instant) {
+        self.deleted.insert(topic);
+        let by_partition = self.producers.values_mut().flat_map(|stats| &mut stats.by_partition);
+        for (_, counts) in by_partition.filter(|(partition, _)| partition.topic == topic) {
+            counts.end(at);
+        }
+    }
+
+    /// Stops measuring the time without acknowledgments for a terminated process.
+    pub(super) fn end_incarnation(&mut self, process: ProcessId, at: Instant) {
+        if let Some(stats) = self.producers.get_mut(&process) {
+            for counts in stats.by_partition.values_mut().chain([&mut stats.total]) {
+                counts.end(at);
+            }
+        }
+    }
+
+    /// Returns the topics that rejected writes because they have fewer replicas than `min.insync.replicas`.
+    pub(super) fn unwritable(&self, state: &SharedState) -> Vec<UnwritableTopic> {
+        let unwritable = self.under_min_isr.iter().filter_map(|partition| {
+            let replicas = state.ledger.partition(*partition)?.facts.as_ref()?.replicas.len();
+            let min_insync_replicas = state.retention_state.min_insync_replicas(partition.topic)?;
+            let topic = state.names.topic(partition.topic).into_owned();
+            (min_insync_replicas > replicas).then_some(UnwritableTopic { topic, min_insync_replicas, replicas })
+        });
+        let mut unwritable: Vec<_> = unwritable.collect();
+        unwritable.dedup();
+        unwritable
+    }
+
+    /// Returns the summary for each producer, in scenario order.
+    pub(super) fn report(
+        &self,
+        now: Instant,
+        names: &Names,
+        lost: &[RecordLoss],
+        late: &LateWrites,
+        sends: &SendTracker,
+    ) -> Vec<ProducerSummary> {
+        let mut losses: SortedMap<ProcessId, SortedMap<LossReason, LossGroup>> = SortedMap::new();
+        let mut stored_and_lost: SortedMap<ProcessId, u64> = SortedMap::new();
+        for lost in lost {
+            if lost.acks == Acks::None {
+                *stored_and_lost.entry(lost.producer).or_default() += 1;
+                continue;
+            }
+            losses.entry(lost.producer).or_default().entry(lost.cause.reason).or_default().add(lost.cause);
+        }
+        let mut never_stored: SortedMap<ProcessId, u64> = SortedMap::new();
+        for (process, sent_at) in self.unconfirmed.values() {
+            *never_stored.entry(*process).or_default() += u64::from(now.since(*sent_at) >= GRACE_PERIOD);
+        }
+        let summarize = |(process, stats): (&ProcessId, &ProducerStats)| {
+            let lost = losses.get(process).into_iter().flatten();
+            let spans = stats.by_partition.iter().map(|(partition, counts)| (counts.longest_until(now), *partition));
+            // If several partitions have equally long waits, choose the first partition.
+            let longest = spans.reduce(|best, other| if other.0.length > best.0.length { other } else { best });
+            let (partition_without_writes, partition) = longest.unzip();
+            let starts_at = stats.starts_at.unwrap_or_default();
+            let without_sends =
+                stats.starts_at.map_or(Duration::ZERO, |starts_at| stats.first_send.unwrap_or(now).since(starts_at));
+            let late = late.for_producer(*process);
+            let send_stats = sends.stats(*process, now);
+            let failed_at = send_stats.failed.iter().map(|((partition, leader), codes)| {
+                let leader = leader.map_or_else(String::new, |leader| names.process(leader).into_owned());
+                (names.partition(*partition), leader, codes.values().sum())
+            });
+            ProducerSummary {
+                sends: send_stats.total,
+                slow_sends: send_stats.slow,
+                longest_send: send_stats.longest,
+                failed_at: failed_at.collect(),
+                stored_late: late.records,
+                latest: late.max_delay,
+                client: names.process(*process).into_owned(),
+                lost: lost.map(|(_, loss_group)| loss_group.describe(names)).collect(),
+                failed: stats.failed.clone(),
+                unknown: stats.unknown.clone(),
+                behind_timeouts: stats.timeout_causes.clone(),
+                never_stored: never_stored.get(process).copied().unwrap_or_default(),
+                stored_and_lost: stored_and_lost.get(process).copied().unwrap_or_default(),
+                without_writes: stats.total.longest_until(now),
+                partition_without_writes: partition_without_writes.unwrap_or_default(),
+                longest_partition: partition.map_or_else(String::new, |partition| names.partition(partition)),
+                without_sends: Span { from: starts_at, length: without_sends },
+            }
+        };
+        self.producers.iter().map(summarize).collect()
+    }
+}
+
+/// Returns whether a producer reports this error when it receives no response from the broker.
+fn is_without_response(code: ErrorCode) -> bool {
+    matches!(code, ErrorCode::RequestTimedOut | ErrorCode::NetworkException)
+}
+
+impl ProducerStats {
+    /// Attributes a send that timed out to the last error that a broker returned for its partition.
+    fn note_timeout(&mut self, partition: TopicPartition, code: ErrorCode) {
+        if let Some(last) = self.last_errors.get(&partition).filter(|_| code == ErrorCode::RequestTimedOut) {
+            *self.timeout_causes.entry(*last).or_default() += 1;
+        }
+    }
+
+    /// Applies `change` to the send counters of both the partition and the producer as a whole.
+    fn update_counts(&mut self, partition: Option<TopicPartition>, change: impl Fn(&mut SendCounts)) {
+        change(&mut self.total);
+        if let Some(partition) = partition {
+            change(self.by_partition.entry(partition).or_default());
+        }
+    }
+}
+
+impl SendCounts {
+    fn end(&mut self, at: Instant) {
+        self.longest = self.longest_until(at);
+        (self.pending, self.waiting_since) = (0, None);
+    }
+
+    fn send(&mut self, at: Instant) {
+        self.pending += 1;
+        self.waiting_since.get_or_insert(at);
+    }
+
+    fn acknowledge(&mut self, at: Instant) {
+        if let Some(since) = self.waiting_since {
+            keep_longest(&mut self.longest, since, at);
+        }
+        self.pending = self.pending.saturating_sub(1);
+        self.waiting_since = (self.pending > 0).then_some(at);
+    }
+
+    /// Handles an unsuccessful send. The period without acknowledgments continues until a later send succeeds.
+    fn fail(&mut self, at: Instant) {
+        self.pending = self.pending.saturating_sub(1);
+        self.failed_at = at;
+    }
+
+    fn longest_until(&self, now: Instant) -> Span {
+        let mut longest = self.longest;
+        if let Some(since) = self.waiting_since {
+            // If no sends are pending, the producer stopped waiting when it abandoned its last send.
+            keep_longest(&mut longest, since, if self.pending > 0 { now } else { self.failed_at });
+        }
+        longest
+    }
+}

@@ -1,0 +1,90 @@
+//! Detects standalone consumers that have stopped reading although more records are available.
+//!
+//! No other check detects a stalled consumer, because a stalled consumer skips no records. `converges` runs this test after the
+//! cluster itself has converged.
+
+use tribunal_model::sorted::SortedMap;
+
+use crate::check::LogPosition;
+use crate::check::finding::CheckContext;
+use crate::check::list::Shared;
+use crate::check::shared::ledger::PartitionLedger;
+use tribunal_model::event::{ClientFact, Event, Fact, WorldFact};
+use tribunal_model::ids::{Offset, ProcessId, TopicPartition};
+use tribunal_model::time::{Duration, Instant};
+
+#[derive(Clone, Debug, Default)]
+pub(in crate::check) struct StallDetector {
+    consumers: SortedMap<ProcessId, ConsumerProgress>,
+}
+
+#[derive(Clone, Debug, Default)]
+struct ConsumerProgress {
+    /// The consumer's next offset in each partition.
+    positions: SortedMap<TopicPartition, Offset>,
+    /// The last time that the consumer made progress in any partition. A backlog in one partition can delay the other partitions.
+    last_progress_at: Instant,
+}
+
+impl StallDetector {
+    pub(in crate::check) fn observes(fact: &Fact) -> bool {
+        match fact {
+            Fact::Client(fact) => matches!(
+                fact,
+                ClientFact::PositionSet { .. }
+                    | ClientFact::PollReturned { .. }
+                    | ClientFact::RecordProcessed { .. }
+                    | ClientFact::ReadFailed { .. }
+                    | ClientFact::TruncationDetected { .. }
+            ),
+            Fact::World(fact) => fact.is_end_of_process() || matches!(fact, WorldFact::ProcessResumed {}),
+            _ => false,
+        }
+    }
+
+    pub(in crate::check) fn observe(&mut self, event: &Event) {
+        let consumer = self.consumers.entry(event.process).or_default();
+        consumer.last_progress_at = event.at;
+        match &event.fact {
+            Fact::Client(ClientFact::PositionSet { partition, offset, .. }) => {
+                consumer.positions.insert(*partition, *offset);
+            }
+            Fact::Client(ClientFact::PollReturned { poll }) => {
+                consumer.positions.insert(poll.partition, poll.position);
+            }
+            // After a read error or a detected truncation, the application must choose a new position itself.
+            Fact::Client(ClientFact::ReadFailed { partition, .. } | ClientFact::TruncationDetected { partition, .. }) => {
+                consumer.positions.remove(partition);
+            }
+            Fact::World(fact) if fact.is_end_of_process() => consumer.positions.clear(),
+            _ => {}
+        }
+    }
+
+    /// Returns the first consumer that has a readable record available but has made no progress for half of `heal-time`.
+    pub(in crate::check) fn first_stalled(&self, ctx: CheckContext<'_>, shared: Shared<'_>) -> Option<(LogPosition, String)> {
+        let (now, timeout) = (ctx.event.at, Duration(shared.guarantees.heal_time.0 / 2));
+        let mut stalled = self.consumers.iter().filter(|(_, consumer)| now.since(consumer.last_progress_at) >= timeout);
+        stalled.find_map(|(process, consumer)| {
+            let is_read_committed = shared.guarantees.read_committed.contains(process);
+            consumer.positions.iter().find_map(|(partition, position)| {
+                let ledger = shared.ledger.partition(*partition)?;
+                let end = readable_end(ledger, is_read_committed, now)?;
+                let unread = (position.0..end.0).map(Offset).find(|offset| ledger.is_readable(*offset))?;
+                let (name, location_text) = (ctx.names.process(*process), ctx.names.location(*partition, unread));
+                let detail =
+                    format!("{name} has read nothing since {}, although {location_text} is available", consumer.last_progress_at);
+                Some((LogPosition::new(*partition, unread), detail))
+            })
+        })
+    }
+}
+
+/// Returns the offset up to which the leader lets a consumer read. Returns `None` if there is no leader, or if the log has grown
+/// recently, because a transaction marker may have just made the records visible.
+fn readable_end(ledger: &PartitionLedger, is_read_committed: bool, now: Instant) -> Option<Offset> {
+    let (leader, _) = ledger.newest_leader.filter(|_| !ledger.is_deleted)?;
+    let leader = ledger.replica(leader).filter(|leader| ledger.recent_ends.delayed_end(now, leader.end()) == leader.end())?;
+    let open = ledger.transactions.open().map(|(_, first_stalled)| first_stalled).filter(|_| is_read_committed);
+    open.chain([leader.high_watermark]).min()
+}

@@ -1,0 +1,68 @@
+//! Verifies, as part of the `converges` check, that a stable group receives no new assignment until the next disruption. A group
+//! that keeps rebalancing has not converged, even if it is stable between rebalances.
+//!
+//! A new assignment is justified if the coordinator removed a member that no longer corresponds to a live consumer. The coordinator
+//! removes such a member when the application stops polling, or when the session of a terminated consumer finally expires. The
+//! session of a static member often expires long after its process has terminated. Removing a live consumer that then rejoins does
+//! not justify a new assignment.
+//!
+//! After a topic is created or deleted, each group may receive one more assignment at any later time. Members with a pattern
+//! subscription notice the change only when they refresh their metadata after `metadata.max.age.ms`.
+
+use tribunal_model::sorted::SortedSet;
+
+use super::ObservedGroups;
+use tribunal_model::event::{GroupFact, GroupId};
+
+/// Tracks whether assignments must stay unchanged, and which groups may still receive a new assignment.
+#[derive(Clone, Debug, Default)]
+pub(in super::super) struct AssignmentStability {
+    is_enforced: bool,
+    exempt: SortedSet<GroupId>,
+    /// Whether a topic was created or deleted while groups existed.
+    have_topics_changed: bool,
+    /// The groups that have used their one extra assignment since the last topic change.
+    reassigned: SortedSet<GroupId>,
+}
+
+impl AssignmentStability {
+    /// Requires assignments to stay unchanged from now on. Call this method once all groups are stable.
+    pub(in super::super) fn begin(&mut self) {
+        self.is_enforced = true;
+        self.exempt.clear();
+    }
+
+    pub(in super::super) fn is_enforced(&self) -> bool {
+        self.is_enforced
+    }
+
+    /// Notes that a topic was created or deleted.
+    pub(in super::super) fn change_topics(&mut self) {
+        self.have_topics_changed = true;
+        self.reassigned.clear();
+    }
+
+    /// Allows assignments to change again after a disruption or an admin operation.
+    pub(in super::super) fn end(&mut self) {
+        self.is_enforced = false;
+    }
+
+    /// Returns the group ID if the event `fact` gives the group a new assignment for no valid reason. Call this method before the
+    /// event is applied.
+    pub(in super::super) fn evaluate<'a>(&mut self, groups: &ObservedGroups, fact: &'a GroupFact) -> Option<&'a GroupId> {
+        if !self.is_enforced {
+            return None;
+        }
+        match fact {
+            GroupFact::MemberLeft { group, member, .. } if !groups.is_live(group, member) => {
+                self.exempt.insert(group.clone());
+                None
+            }
+            GroupFact::AssignmentDecided { group, .. } => {
+                let is_exempt = self.exempt.remove(group) || (self.have_topics_changed && self.reassigned.insert(group.clone()));
+                (!is_exempt).then_some(group)
+            }
+            _ => None,
+        }
+    }
+}

@@ -1,0 +1,245 @@
+//! The cluster definition in a session's scenario. The rest of the scenario is generated from the session's commands.
+
+use toml::{Table, Value, toml};
+
+use super::named_clients;
+use crate::ids::{BrokerId, ProcessId};
+use crate::scenario::{ClusterLink, Document, Scenario, ScenarioError, format_time, read_time};
+use crate::time::{Duration, Timestamp};
+
+/// The cluster definition of a session.
+#[derive(Clone, Debug, PartialEq)]
+pub struct ClusterDefinition {
+    pub(super) description: String,
+    /// The scenario keys that define the cluster.
+    pub(super) tables: Table,
+    /// The names of the topics in `[[topics]]`.
+    pub(super) topics: Vec<String>,
+    /// The names of the cluster's regions, plus the cluster's own name from the `[line]` table. Faults refer to these names,
+    /// so external clients cannot use them.
+    pub(super) locations: Vec<String>,
+    /// The external clients that the scenario's regions and faults name, plus one client that represents the applications at the
+    /// remote end of the inter-cluster link (`[line]`).
+    pub(super) expected: Vec<String>,
+    /// The scenario's `[[faults]]` tables.
+    pub(super) faults: Vec<Document>,
+    /// The difference between the session's wall-clock time and the wall-clock time of an ordinary simulated run, in microseconds.
+    pub(super) clock_offset_us: i64,
+    /// The name, clock offset and clock drift of each server.
+    clocks: Vec<(String, i64, i32)>,
+}
+
+// A valid scenario contains no NaN, so every cluster definition equals itself.
+impl Eq for ClusterDefinition {}
+
+/// The cluster of `tribunal shell`. The layout is part of the trace hash of every saved session.
+const SHELL_CLUSTER: &str = "profile = \"kafka\"\n\n[cluster]\nbrokers = 3\nconfig = { \"auto.create.topics.enable\" = true }\n";
+
+impl ClusterDefinition {
+    /// Returns the keys that define the cluster, and the cluster's faults.
+    pub(super) fn documents(&self) -> Result<(Document, Document), ScenarioError> {
+        let is_shell = self.tables == Self::default().tables;
+        let keys = if is_shell { Document::parse(SHELL_CLUSTER, "shell")? } else { Document::from_table(&self.tables)? };
+        // The layout of the faults is part of the trace hash, so they are printed like the other tables.
+        let tables: Vec<Table> = self.faults.iter().filter_map(Document::to_table).collect();
+        let faults = (!tables.is_empty()).then(|| ("faults".to_owned(), tables.into()));
+        Ok((keys, Document::from_table(&faults.into_iter().collect())?))
+    }
+
+    /// Returns the `[[clocks]]` tables for the servers and the given clients.
+    pub(super) fn clocks<'c>(&'c self, clients: impl Iterator<Item = &'c str>) -> impl Iterator<Item = Document> {
+        let servers = self.clocks.iter().map(|(name, skew, drift)| (name.as_str(), *skew, *drift));
+        servers.chain(clients.map(|name| (name, 0, 0))).filter(|_| self.clock_offset_us != 0).map(|(name, skew, drift)| {
+            let offset = self.clock_offset_us.saturating_add(skew);
+            let (sign, offset) = (if offset < 0 { "-" } else { "" }, format_time(Duration(offset.unsigned_abs())));
+            Document::from_entry("process", name).with("offset", format!("{sign}{offset}")).with("drift-ppm", drift)
+        })
+    }
+}
+
+impl Default for ClusterDefinition {
+    /// Returns the three-broker cluster that `tribunal shell` uses.
+    fn default() -> Self {
+        Self {
+            description: "A session of `tribunal shell`.".to_owned(),
+            tables: SHELL_CLUSTER.parse().expect("the constant is valid TOML"),
+            topics: Vec::new(),
+            locations: Vec::new(),
+            expected: Vec::new(),
+            faults: Vec::new(),
+            clock_offset_us: 0,
+            clocks: Vec::new(),
+        }
+    }
+}
+
+/// The top-level keys that hold a scenario's metadata, expected results and clients. A session ignores these keys because they do
+/// not describe the cluster.
+const IGNORED_KEYS: [&str; 19] = [
+    "name",
+    "kind",
+    "story",
+    "fixed-by",
+    "sources",
+    "edition",
+    "seed",
+    "duration",
+    "heal-time",
+    "expect",
+    "rules",
+    "lesson",
+    "guide",
+    "vary",
+    "producers",
+    "consumers",
+    "services",
+    "admin",
+    "clocks",
+];
+
+impl ClusterDefinition {
+    /// Builds the cluster for external clients from a scenario, or uses the default three brokers. The servers' wall clocks start
+    /// at the time given by `now`.
+    ///
+    /// Also returns the names of the scenario's clients, which are omitted from the session. Returns an error if the scenario is
+    /// invalid or has a fault that cannot affect an external application.
+    pub fn served(scenario: Option<&Scenario>, now: Timestamp) -> Result<(Self, Vec<String>), ScenarioError> {
+        scenario.map_or(Ok(()), named_clients::check)?;
+        let root = scenario.map_or_else(|| Some(toml! { profile = "kafka" cluster = { brokers = 3 } }), Scenario::table);
+        let mut root =
+            root.ok_or_else(|| super::limits::session_error("the scenario's text is not valid TOML".to_owned(), None))?;
+        let ignored = ["producers", "consumers", "services"].into_iter().flat_map(|list| {
+            let clients = root.get(list).and_then(Value::as_array).cloned().unwrap_or_default();
+            clients.into_iter().filter_map(|client| client.get("id")?.as_str().map(str::to_owned))
+        });
+        let ignored = ignored.collect();
+        IGNORED_KEYS.iter().for_each(|key| drop(root.remove(*key)));
+        // The simulated latencies are as low as possible, because real clients and the host machine add their own latency.
+        add_missing(&mut root, toml! { network = { latency = ["1us", "1us"] } });
+        add_missing(&mut root, toml! { disk = { write = ["0us", "0us"], read = ["0us", "0us"], sync = ["0us", "0us"] } });
+        if let Some(cluster) = root.get_mut("cluster").and_then(Value::as_table_mut)
+            && let Value::Table(config) = cluster.entry("config").or_insert_with(|| Table::new().into())
+        {
+            let replicas = i64::from(scenario.map_or(3, |scenario| scenario.cluster.initial_brokers().min(3)));
+            // Kafka's default makes a new group wait three seconds for more members.
+            add_missing(config, toml! { "group.initial.rebalance.delay.ms" = 0 });
+            // An automatically created topic with a single replica would be unavailable as soon as its broker crashed.
+            add_missing(config, toml! { "auto.create.topics.enable" = true "default.replication.factor" = replicas });
+            // Lower the replication factor of the internal topics, as Kafka's sample configuration does. With the defaults, a small
+            // cluster could not support consumer groups or transactions.
+            if replicas < 3 {
+                add_missing(config, toml! { "offsets.topic.replication.factor" = replicas });
+                add_missing(config, toml! { "transaction.state.log.replication.factor" = replicas });
+                add_missing(config, toml! { "transaction.state.log.min.isr" = 1 });
+                add_missing(config, toml! { "share.coordinator.state.topic.replication.factor" = replicas });
+                add_missing(config, toml! { "share.coordinator.state.topic.min.isr" = 1 });
+            }
+        }
+        root.remove("faults");
+        let mut faults = scenario.map(Scenario::fault_documents).unwrap_or_default();
+        let targeted_clients = scenario.map(|scenario| named_clients::resolve(&mut faults, scenario));
+        // The expected guarantees are normally derived from the producers' settings, but the settings of external clients are
+        // unknown. Assume only the guarantee that every application relies on: records acknowledged with acks=all are durable.
+        add_missing(&mut root, toml! { expect = { holds = ["acks-all-durable"] } });
+        let link = scenario.and_then(|scenario| scenario.geography.line.as_ref());
+        root.extend(link.map(|link| ("line".to_owned(), link_table(link))));
+        let locations = scenario.into_iter().flat_map(|scenario| scenario.geography.locations());
+        let applications = applications_in_regions(&root, scenario).into_iter().chain(targeted_clients.into_iter().flatten());
+        let cluster = Self {
+            locations: locations.filter(|location| link.is_none_or(|link| link.to != *location)).map(str::to_owned).collect(),
+            expected: link.map(|link| link.to.clone()).into_iter().chain(applications).collect(),
+            description: "A session of `tribunal serve`.".to_owned(),
+            tables: root,
+            topics: scenario.map_or_else(Vec::new, |scenario| scenario.topics.iter().map(|topic| topic.name.clone()).collect()),
+            faults,
+            clock_offset_us: (now.0 - Timestamp::RUN_START.0).saturating_mul(1_000),
+            clocks: server_clocks(scenario),
+        };
+        Ok((cluster, ignored))
+    }
+
+    /// Adds a super user to the cluster.
+    #[must_use]
+    pub fn with_super_user(mut self, name: &str) -> Self {
+        if let Value::Array(users) = self.tables.entry("users").or_insert_with(|| Value::Array(Vec::new())) {
+            users.push(toml! { name = name "super" = true }.into());
+        }
+        self
+    }
+
+    /// Adds an extra delay to every fault that is triggered by an event.
+    #[must_use]
+    pub fn with_fault_delay(mut self, delay: Duration) -> Self {
+        for fault in self.faults.iter_mut().filter(|fault| delay != Duration::ZERO && fault.has("after")) {
+            let wait = fault.string("delay-after").and_then(|wait| read_time(wait).ok());
+            *fault = std::mem::take(fault).with("delay-after", wait.unwrap_or_default().plus(delay));
+        }
+        self
+    }
+}
+
+/// Builds the `[line]` table, which describes the link to another cluster. The table names this cluster explicitly, because a
+/// session's scenario is always named `session`.
+fn link_table(link: &ClusterLink) -> Value {
+    let distance = link.distance.map(|distance| ("distance", format_time(distance)));
+    let keys = [("from", link.from.clone()), ("to", link.to.clone())].into_iter().chain(distance);
+    keys.map(|(key, value)| (key.to_owned(), Value::String(value))).collect::<Table>().into()
+}
+
+/// Returns the region members that are external clients rather than part of the cluster.
+fn applications_in_regions(root: &Table, scenario: Option<&Scenario>) -> Vec<String> {
+    let servers: Vec<String> =
+        scenario.into_iter().flat_map(|scenario| scenario.cluster.servers()).map(|id| id.to_string()).collect();
+    let regions = root.get("regions").and_then(Value::as_array).into_iter().flatten();
+    let members = regions.filter_map(|region| region.get("machines")?.as_array()).flatten().filter_map(Value::as_str);
+    members.filter(|name| *name != "admin" && !servers.iter().any(|server| server == name)).map(str::to_owned).collect()
+}
+
+/// Adds each of the `defaults` that `table` does not already contain.
+fn add_missing(table: &mut Table, defaults: Table) {
+    for (key, value) in defaults {
+        table.entry(key).or_insert(value);
+    }
+}
+
+/// Returns the name, clock offset and clock drift of each server.
+fn server_clocks(scenario: Option<&Scenario>) -> Vec<(String, i64, i32)> {
+    let servers: Vec<ProcessId> = match scenario {
+        Some(scenario) => scenario.cluster.servers().collect(),
+        None => (1..=3).map(|id| ProcessId::Broker(BrokerId(id))).chain([ProcessId::Controller(1)]).collect(),
+    };
+    let clocks = scenario.map_or(&[][..], |scenario| &scenario.clocks);
+    let clock_spec = |server: &ProcessId| clocks.iter().find(|clock| clock.process == *server);
+    servers
+        .iter()
+        .map(|server| {
+            (
+                server.to_string(),
+                clock_spec(server).map_or(0, |clock| clock.offset_us),
+                clock_spec(server).map_or(0, |clock| clock.drift_ppm),
+            )
+        })
+        .collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn delays_only_event_triggered_faults() {
+        let text = "name = \"outage\"\nduration = \"1min\"\ncluster = { brokers = 3 }\ntopics = [{ name = \"orders\" }]\n\
+            faults = [{ at = \"2s\", crash = \"b1\" }, { after = \"9 records in orders\", crash = \"b2\" },\n\
+            { after = \"9 records in orders\", delay-after = \"1s\", crash = \"b3\" }]";
+        let scenario = Scenario::read(text, "outage").expect("it has no mistake");
+        let (cluster, _) = ClusterDefinition::served(Some(&scenario), Timestamp::RUN_START).expect("it can be served");
+        let delays = |cluster: ClusterDefinition| -> Vec<Option<String>> {
+            cluster.faults.iter().map(|fault| fault.string("delay-after").map(str::to_owned)).collect()
+        };
+        assert_eq!(delays(cluster.clone()), [None, None, Some("1s".to_owned())]);
+        assert_eq!(
+            delays(cluster.with_fault_delay(Duration::from_millis(50))),
+            [None, Some("0.05s".to_owned()), Some("1.05s".to_owned())]
+        );
+    }
+}

@@ -1,0 +1,162 @@
+//! Finds signs that a run tested less than its author intended.
+//!
+//! Unlike a failure, each of these signs can be deliberate. A doubt therefore never fails a run. If the test does not say what the
+//! run must show, a doubt turns `PASSED` into `NO VERDICT`. Otherwise, it is only listed as not tested.
+
+use super::{Allowance, RunEvidence, Verdict};
+use crate::check::ClientSummary;
+use crate::check::client_summary::applications::Findings;
+use crate::check::client_summary::{Activity, SkipCause};
+use crate::event::{FaultIndex, counted};
+use crate::ids::ProcessId;
+use crate::scenario::{ChaosKind, Scenario};
+
+/// A clause that describes a doubt, and the kind of problem that a test can allow to dismiss it.
+pub(super) type TestGap = (Allowance, String);
+
+impl Verdict {
+    /// Adds the doubts that are not allowed. `is_specific` is set if the test states what the run must show.
+    pub(super) fn add_test_gaps(&mut self, gaps: Vec<TestGap>, allowed: &[Allowance], is_specific: bool) {
+        for (_, gap) in gaps.into_iter().filter(|(kind, _)| !allowed.contains(kind)) {
+            if is_specific {
+                self.not_tested.push(format!("a part of the workload, because {gap}"));
+            } else {
+                self.doubts.push(gap);
+            }
+        }
+    }
+}
+
+/// Returns the doubts about a run of simulated clients.
+pub(super) fn for_run(evidence: &RunEvidence<'_>) -> Vec<TestGap> {
+    let RunEvidence { scenario, account: client_summary, counts, .. } = *evidence;
+    let mut gaps = for_faults(scenario, &client_summary.activity);
+    if let Some(chaos) = &scenario.chaos {
+        // Random faults are expected to leave work unfinished in some runs.
+        let is_random = |fault: &&FaultIndex| **fault >= FaultIndex::FIRST_RANDOM;
+        let activity = &client_summary.activity;
+        if counts.acked > 0 && activity.fired.iter().filter(is_random).all(|fault| activity.after_records.contains(fault)) {
+            gaps.push((Allowance::Unused, "no random fault fired before the last record".to_owned()));
+        }
+        let hits_consumers =
+            |kind: &ChaosKind| matches!(kind, ChaosKind::ClientCrash | ChaosKind::ClientPause | ChaosKind::ClientClose);
+        // In a swarm, each seed omits some clients on purpose.
+        if chaos.kinds.iter().any(hits_consumers) && scenario.consumers.is_empty() && !scenario.is_swarm {
+            gaps.push((Allowance::Unused, "[chaos] lists faults for consumers, but the scenario has no consumer".to_owned()));
+        }
+        return gaps;
+    }
+    if counts.acked > 0 && counts.acked < counts.sends.div_ceil(2) {
+        gaps.push((Allowance::Idle, format!("only {} of {} were acknowledged", counts.acked, counted(counts.sends, "send"))));
+    }
+    for consumer_summary in
+        client_summary.readers.iter().filter(|consumer_summary| consumer_summary.unread + consumer_summary.unread_after_stop > 0)
+    {
+        let noun = if consumer_summary.is_group { "group" } else { "consumer" };
+        let records = counted(consumer_summary.unread + consumer_summary.unread_after_stop, "record");
+        gaps.push((Allowance::Unread, format!("{noun} {} left {records} unread", consumer_summary.name)));
+    }
+    let shares = scenario.consumers.iter().filter_map(|consumer| consumer.setup.share.as_ref());
+    for name in shares.map(|share| share.group.as_str()).collect::<std::collections::BTreeSet<_>>() {
+        let group = client_summary.share_groups.iter().find(|group| group.name == name).cloned().unwrap_or_default();
+        if let pending @ 1.. = group.unacknowledged + group.undelivered {
+            gaps.push((Allowance::Unread, format!("share group {name} left {} unacknowledged", counted(pending, "record"))));
+        } else if counts.acked > 0 && group.accepted + group.rejected + group.exhausted + group.deleted + group.skipped == 0 {
+            gaps.push((Allowance::Idle, format!("share group {name} received no record{}", unmet_replication(scenario))));
+        }
+    }
+    let inputs: Vec<&String> = scenario.producers.iter().map(|producer| &producer.setup.topic).collect();
+    let outputs = scenario.consumers.iter().filter_map(|consumer| Some(&consumer.setup.application.writes.as_ref()?.topic));
+    for topic in inputs
+        .iter()
+        .copied()
+        .chain(outputs)
+        .filter(|topic| counts.acked > 0 && !client_summary.topics_with_records.contains(*topic))
+    {
+        gaps.push((Allowance::Idle, format!("no record was committed to {topic}")));
+    }
+    let is_read = |topic: &str| {
+        client_summary.readers.iter().flat_map(|consumer_summary| &consumer_summary.lag).any(|lag| lag.topic == topic)
+    };
+    // The parser verifies the names of topics, but it cannot verify a pattern.
+    if scenario.consumers.iter().any(|consumer| consumer.setup.pattern.is_some()) {
+        let unread = inputs.into_iter().filter(|topic| client_summary.topics_with_records.contains(*topic) && !is_read(topic));
+        gaps.extend(unread.map(|topic| (Allowance::Unread, format!("no consumer read {topic}"))));
+    }
+    gaps.dedup();
+    gaps
+}
+
+/// Returns a doubt if no fault could have affected a record. One such fault among others may prepare a later one.
+pub(super) fn for_faults(scenario: &Scenario, activity: &Activity) -> Vec<TestGap> {
+    // In combined mode, a broker without replicas can still be a controller.
+    let is_unused = |victim: &Option<ProcessId>| {
+        matches!(victim, Some(server @ ProcessId::Broker(broker))
+            if !activity.replica_hosts.contains(*broker) && !scenario.cluster.controllers().contains(server))
+    };
+    let gap = match () {
+        () if activity.fired.is_empty() || activity.active.is_empty() => None,
+        () if activity.fired.is_subset(&activity.before_records) => Some("every fault ended before the first record"),
+        () if activity.victims.values().all(is_unused) => Some("every fault hit a broker that hosts no replica"),
+        () => None,
+    };
+    gap.map(|gap| (Allowance::Unused, gap.to_owned())).into_iter().collect()
+}
+
+/// Returns a doubt if a client kept asking for a topic that was never created, which usually means that its name is misspelled.
+pub(super) fn for_topics(activity: &Activity) -> Vec<TestGap> {
+    let gap = "a client requested a topic that does not exist (UNKNOWN_TOPIC_OR_PARTITION)";
+    activity.has_unknown_topic.then(|| (Allowance::Idle, gap.to_owned())).into_iter().collect()
+}
+
+/// Returns the doubts about the records of external applications.
+pub(super) fn for_applications(scenario: Option<&Scenario>, findings: &Findings, client_summary: &ClientSummary) -> Vec<TestGap> {
+    let (activity, mut gaps) = (&client_summary.activity, for_topics(&client_summary.activity));
+    if !activity.fired.is_empty() && !activity.active.is_empty() && activity.fired.is_subset(&activity.after_records) {
+        gaps.push((Allowance::Unused, "every fault fired after the last record".to_owned()));
+    }
+    for service in scenario.iter().flat_map(|scenario| &scenario.services).map(|service| &service.setup) {
+        if !activity.active.is_empty() && !activity.active.contains(&service.process) {
+            gaps.push((Allowance::Idle, format!("no client with client.id={} produced or consumed a record", service.name)));
+        }
+    }
+    for group in client_summary.readers.iter().filter(|consumer| consumer.is_group && consumer.received > 0) {
+        let missed = group.skipped.iter().filter(|skipped| skipped.cause == SkipCause::BeforeStart).map(|skipped| skipped.records);
+        if let missed @ 1.. = missed.sum::<u64>() {
+            gaps.push((Allowance::Skipped, format!("group {} started after the first {}", group.name, counted(missed, "record"))));
+        }
+    }
+    let declared = scenario.map(|scenario| scenario.topics.as_slice()).unwrap_or_default();
+    if findings.written > 0
+        && !declared.is_empty()
+        && declared.iter().all(|topic| !client_summary.topics_with_records.contains(&topic.name))
+    {
+        gaps.push((Allowance::Idle, "the application wrote to none of the scenario's topics".to_owned()));
+    }
+    if findings.never_stored > 0 {
+        gaps.push((
+            Allowance::Lost,
+            format!("the application sent {} that no broker stored", counted(findings.never_stored, "record")),
+        ));
+    }
+    if !client_summary.activity.groups.is_empty() && client_summary.activity.fetched_records == 0 && findings.written > 0 {
+        gaps.push((Allowance::Idle, "the application used a consumer group but fetched no record".to_owned()));
+    }
+    gaps
+}
+
+/// Returns a clause that names the replication factors of a share group's internal topics if the cluster is too small for them.
+fn unmet_replication(scenario: &Scenario) -> String {
+    let config = &scenario.cluster.config;
+    let factors = [
+        ("offsets.topic.replication.factor", config.offsets_topic_replication),
+        ("share.coordinator.state.topic.replication.factor", config.share_topic_replication),
+    ];
+    let unmet = factors.into_iter().filter(|(_, factor)| *factor > u32::from(scenario.cluster.brokers));
+    let settings: Vec<String> = unmet.map(|(key, factor)| format!("{key}={factor}")).collect();
+    if settings.is_empty() {
+        String::new()
+    } else {
+        format!(", because the cluster has too few brokers for {}", settings.join(" and "))
+    }
+}

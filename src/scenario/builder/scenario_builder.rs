@@ -1,0 +1,224 @@
+//! Builds scenarios in code, starting from [`Scenario::builder`].
+//!
+//! Invariant: a builder only collects the keys of a scenario, which the scenario reader then validates. A scenario built in code
+//! therefore has the same defaults, limits and error messages as a scenario file, and its text can also be run from the command
+//! line.
+
+use toml::{Table, Value};
+
+use crate::builder::table_builders::{ConsumerBuilder, FaultBuilder, ProducerBuilder, TableKeys, TopicBuilder};
+use crate::error::ScenarioError;
+use crate::format::tables::{EDITION_MAX, SCENARIO};
+use crate::model::types::Scenario;
+use crate::parser::units::format_time;
+use crate::value::Document;
+use tribunal_model::time::Duration;
+
+/// Builds a [`Scenario`], which consists of a cluster, its clients and its faults. The defaults match the file format. A scenario
+/// file must specify the number of brokers and the duration, but the builder defaults to three brokers and 10 s of simulated time.
+///
+/// Processes, roles and events use the same syntax as in a scenario file, such as `b1`, `leader(orders-0)` and `p1 ack 2`. All
+/// validation happens in [`build`](Self::build).
+///
+/// ```
+/// use tribunal::{Duration, Scenario};
+///
+/// let scenario = Scenario::builder("orders")
+///     .topic("orders", |topic| topic.replication_factor(3).config("min.insync.replicas", 2))
+///     .producer("p1", "orders", |producer| producer.config("acks", "all").records_per_second(100))
+///     .consumer("c1", |consumer| consumer.group("billing").subscribe(["orders"]))
+///     .fault(|fault| fault.at(Duration::from_secs(2)).crash("leader(orders-0)").restart_after(Duration::from_secs(1)))
+///     .toml("[network]\nlatency = [\"1ms\", \"20ms\"]")
+///     .build()?;
+/// assert_eq!(scenario.cluster.brokers, 3);
+/// # Ok::<(), tribunal::ScenarioError>(())
+/// ```
+#[derive(Clone, Debug)]
+#[must_use]
+pub struct ScenarioBuilder {
+    name: String,
+    keys: TableKeys,
+}
+
+impl Scenario {
+    /// Returns a builder for a scenario. The name may contain lowercase letters, digits and `-`.
+    pub fn builder(name: &str) -> ScenarioBuilder {
+        let keys = TableKeys::default().set("name", name).set("edition", EDITION_MAX);
+        let builder = ScenarioBuilder { name: name.to_owned(), keys };
+        builder.duration(Duration::from_secs(10)).brokers(3)
+    }
+}
+
+impl ScenarioBuilder {
+    /// Sets the simulated duration of a run. The default is 10 s.
+    pub fn duration(self, duration: Duration) -> Self {
+        self.with(|keys| keys.set("duration", format_time(duration)))
+    }
+
+    /// Sets the number of brokers, which are named `b1`, `b2` and so on. The default is 3.
+    pub fn brokers(self, count: u16) -> Self {
+        self.with(|keys| keys.set_nested("cluster", "brokers", i64::from(count)))
+    }
+
+    /// Sets the number of voters in the metadata quorum, which are named `k1`, `k2` and so on. The default is 1.
+    pub fn controllers(self, count: u16) -> Self {
+        self.with(|keys| keys.set_nested("cluster", "controllers", i64::from(count)))
+    }
+
+    /// Sets the Kafka release whose behavior and defaults the cluster follows, such as `3.6`. The default is the latest release.
+    pub fn kafka(self, release: &str) -> Self {
+        self.with(|keys| keys.set_nested("cluster", "kafka", release))
+    }
+
+    /// Sets a Kafka configuration key on all servers, such as `replica.lag.time.max.ms`.
+    pub fn server_config(self, key: &str, value: impl ToString) -> Self {
+        self.with(|keys| keys.set("cluster", TableKeys::default().config(key, value).table))
+    }
+
+    /// Adds a topic that is created at the start of the run.
+    pub fn topic(self, name: &str, define: impl FnOnce(TopicBuilder) -> TopicBuilder) -> Self {
+        let topic = define(TopicBuilder(TableKeys::default().set("name", name)));
+        self.with(|keys| keys.push("topics", topic.0))
+    }
+
+    /// Adds a producer that writes to a topic or to a single partition, such as `orders-0`.
+    pub fn producer(self, id: &str, topic: &str, define: impl FnOnce(ProducerBuilder) -> ProducerBuilder) -> Self {
+        let producer = define(ProducerBuilder(TableKeys::default().set("id", id).set("topic", topic)));
+        self.with(|keys| keys.push("producers", producer.0))
+    }
+
+    pub fn consumer(self, id: &str, define: impl FnOnce(ConsumerBuilder) -> ConsumerBuilder) -> Self {
+        let consumer = define(ConsumerBuilder(TableKeys::default().set("id", id)));
+        self.with(|keys| keys.push("consumers", consumer.0))
+    }
+
+    /// Adds a service, which is a Rust program that a test runs in the simulation. Faults refer to the service by `id`. See the
+    /// book's chapter on testing services.
+    pub fn service(self, id: &str) -> Self {
+        self.with(|keys| keys.push("services", TableKeys::default().set("id", id)))
+    }
+
+    pub fn fault(self, define: impl FnOnce(FaultBuilder) -> FaultBuilder) -> Self {
+        let fault = define(FaultBuilder(TableKeys::default()));
+        self.with(|keys| keys.push("faults", fault.0))
+    }
+
+    /// Requires a check such as `any-ack-durable` to pass, even if the settings do not provide that guarantee.
+    pub fn must_hold(self, check: &str) -> Self {
+        self.with(|keys| keys.set_nested("expect", "holds", vec![check]))
+    }
+
+    /// Adds any other scenario keys, written in TOML. When a key is already set, the builder merges tables, extends lists and
+    /// replaces any other value.
+    pub fn toml(self, text: &str) -> Self {
+        self.with(|keys| keys.toml("ScenarioBuilder::toml", text))
+    }
+
+    /// Builds the scenario, or returns the first validation error, which quotes the offending key.
+    pub fn build(self) -> Result<Scenario, ScenarioError> {
+        let table = self.keys.into_table()?;
+        let file = format!("{}.toml", self.name);
+        Document::parse(&text(table), &file).map_err(ScenarioError::in_generated_text)?.read_generated(&file)
+    }
+
+    fn with(self, change: impl FnOnce(TableKeys) -> TableKeys) -> Self {
+        Self { keys: change(self.keys), ..self }
+    }
+}
+
+/// Serializes a scenario, with its keys in the order in which the format lists them.
+fn text(table: Table) -> String {
+    let index_of = |key: &str| SCENARIO.keys.iter().position(|candidate| candidate.is_named(key));
+    let serialize = |(key, value): (String, Value)| (index_of(&key), Table::from_iter([(key, value)]).to_string());
+    let mut parts: Vec<(Option<usize>, String)> = table.into_iter().map(serialize).collect();
+    // Plain values must precede tables, because a value that follows a table header belongs to that table.
+    parts.sort_by_key(|(index, text)| (text.starts_with('['), *index));
+    let mut text = String::new();
+    for (_, part) in parts {
+        if part.starts_with('[') {
+            text.push('\n');
+        }
+        text.push_str(&part);
+    }
+    text
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn small_scenario() -> ScenarioBuilder {
+        Scenario::builder("small").topic("orders", |topic| topic.replication_factor(3))
+    }
+
+    /// Removes the source text and the source locations from a scenario.
+    fn without_source(mut scenario: Scenario) -> Scenario {
+        scenario.faults.iter_mut().for_each(|fault| fault.line = 0);
+        Scenario { text: String::new(), file: String::new(), ..scenario }
+    }
+
+    #[test]
+    fn built_scenario_equals_parsed_file() {
+        let second = Duration::from_secs(1);
+        let built = small_scenario()
+            .duration(Duration::from_secs(4))
+            .kafka("3.6")
+            .server_config("log.segment.bytes", 8192)
+            .producer("p1", "orders", |producer| producer.config("acks", 1).records_per_second(20).toml("load = { keys = 2 }"))
+            .consumer("c1", |consumer| consumer.group("g1").subscribe(["orders"]))
+            .consumer("c2", |consumer| consumer.assign(["orders-0"]))
+            .fault(|fault| fault.at(second).cut("leader(orders-0)", "followers(orders-0)").heal_after(second))
+            .fault(|fault| fault.after("p1 ack 2").crash("b1"))
+            .must_hold("any-ack-durable");
+        let text = r#"
+            name = "small"
+            edition = 2
+            duration = "4s"
+            cluster = { brokers = 3, kafka = "3.6", config = { "log.segment.bytes" = 8192 } }
+            topics = [{ name = "orders", replication-factor = 3 }]
+            producers = [{ id = "p1", topic = "orders", config = { acks = "1" }, load = { rate = 20, keys = 2 } }]
+            consumers = [{ id = "c1", group = "g1", topics = ["orders"] }, { id = "c2", assign = ["orders-0"] }]
+            faults = [
+                { at = "1s", cut = ["leader(orders-0)", "followers(orders-0)"], heal-after = "1s" },
+                { after = "p1 ack 2", crash = "b1" },
+            ]
+            expect = { holds = ["any-ack-durable"] }"#;
+        let built = built.build().expect("it is well formed");
+        assert_eq!(without_source(built), without_source(Scenario::read(text, "small").expect("so is this")));
+    }
+
+    #[test]
+    fn preserves_record_text() {
+        for text in ["", "a \"b\" \\ c", "tab\tnew\nline\u{7f}", "\r\n", "καί 漢 🦀", "'''\"\"\"", "# no comment"] {
+            let built = small_scenario().producer("p1", "orders", |producer| producer.send(Duration::ZERO, text, text)).build();
+            let scenario = built.expect("any text may be sent");
+            let sends: Vec<_> = scenario.producers.iter().flat_map(|producer| &producer.sends).collect();
+            let [(_, record)] = sends.as_slice() else { panic!("one record is sent: {sends:?}") };
+            assert_eq!((record.key.as_deref(), record.value.as_deref()), (Some(text.as_bytes()), Some(text.as_bytes())));
+        }
+    }
+
+    #[test]
+    fn added_toml_can_set_top_level_keys() {
+        let scenario =
+            small_scenario().toml("[[topics]]\nname = \"payments\"\n").toml("luck = \"none\"\nduration = \"3s\"").build();
+        let scenario = scenario.expect("it is well formed");
+        assert_eq!((scenario.topics.len(), scenario.duration), (2, Duration::from_secs(3)));
+        assert!(scenario.text.starts_with("name = "), "{}", scenario.text);
+    }
+
+    #[test]
+    fn returns_errors_with_locations() {
+        let build_error = |builder: ScenarioBuilder| builder.build().expect_err("it is wrong").to_string();
+        let typo = build_error(small_scenario().topic("payments", |topic| topic.config("min.insync.replica", 2)));
+        assert!(
+            typo.starts_with("\"min.insync.replica\" = \"2\": ") && typo.contains("did you mean `min.insync.replicas`?"),
+            "{typo}"
+        );
+        let invalid_toml = build_error(small_scenario().fault(|fault| fault.toml("crash = b1")).toml("also wrong"));
+        assert!(invalid_toml.starts_with("FaultBuilder::toml:1:9: invalid TOML"), "{invalid_toml}");
+        let no_list = build_error(small_scenario().toml("topics = 3"));
+        assert!(no_list.contains("`topics` must be a list of tables"), "{no_list}");
+        assert!(build_error(Scenario::builder("Not a name")).contains("is not a valid scenario name"));
+    }
+}

@@ -1,0 +1,197 @@
+//! Derives the guarantees that Kafka provides under a scenario's settings and faults. The checks evaluate a run against these
+//! guarantees.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::model::data_loss;
+use crate::{ConsumerSpec, Expectation, FaultAction, ProcessingGuarantee, ProducerSpec, ResponseFault, Scenario, Tail};
+use tribunal_checks::check::{ClientStart, Guarantees, ProcessingGuarantees};
+use tribunal_kafka::client::consumer::ConsumerSetup;
+use tribunal_model::config::{IsolationLevel, ProducerConfig, TopicConfig};
+use tribunal_model::event::Acks;
+use tribunal_model::ids::{ProcessId, Sequence};
+use tribunal_model::time::Duration;
+
+impl Scenario {
+    /// Returns the guarantees that apply under the current settings.
+    #[must_use]
+    pub fn guarantees(&self) -> Guarantees {
+        let producers = || self.all_producers();
+        // With several requests in flight, a retried batch may be written after a later batch.
+        let ordered_producers = producers().filter(|(_, config)| config.max_in_flight == 1);
+        let (at_risk, voters) = (data_loss::servers_at_risk(self), self.cluster.voters());
+        let idempotent = producers().filter(|(_, config)| config.enable_idempotence);
+        Guarantees {
+            // A service's `acks` setting is not known until the service sends a record.
+            acks: producers().map(|(_, config)| config.acks).chain(self.services.first().map(|_| Acks::All)).collect(),
+            unclean_leader_election: self.topics.iter().any(|topic| self.topic_config(&topic.config).unclean_leader_election),
+            in_order: ordered_producers.map(|(process, _)| process).collect(),
+            idempotent: idempotent.map(|(process, _)| process).collect(),
+            first_sequences: producers()
+                .map(|(_, config)| Sequence(config.first_sequence))
+                .filter(|it| *it != Sequence::FIRST)
+                .collect(),
+            heal_time: self.heal_time,
+            duration: self.duration,
+            skips_tail: self.strategy.tail == Tail::Skipped,
+            never_healed: self.faults.iter().any(|fault| fault.lasts.is_none() && prevents_convergence(&fault.action)),
+            variants: self.weakest_variants(),
+            // With acks=all, a record is stored on at least min.insync.replicas disks. The record therefore survives unless at
+            // least that many disks are lost.
+            copies_unbounded: self.topics.iter().any(|topic| {
+                let min_isr = usize::try_from(self.topic_config(&topic.config).min_insync_replicas).unwrap_or(usize::MAX);
+                at_risk.iter().filter(|server| matches!(server, ProcessId::Broker(_))).count() >= min_isr
+            }),
+            // Kafka's guarantees apply only while a majority of the voters have intact disks.
+            voters_unbounded: at_risk.iter().filter(|server| voters.contains(server)).count() * 2 >= voters.len(),
+            processing: self.processing_guarantees(),
+            read_committed: self
+                .consumers
+                .iter()
+                .map(|consumer| &consumer.setup)
+                .filter(reads_committed)
+                .map(|setup| setup.process)
+                .collect(),
+            exactly_once: self.exactly_once_groups(),
+            topic_defaults: self.cluster.topic_defaults.clone(),
+            retention_patience: self.retention_grace_period(),
+            named: self.expectation().map(Expectation::listed_checks).unwrap_or_default(),
+            steady_readers: self.steady_consumers(),
+            begins: self.client_start_times(),
+        }
+    }
+
+    fn steady_consumers(&self) -> BTreeSet<ProcessId> {
+        let is_steady = |consumer: &&ConsumerSpec| {
+            let (config, application) = (&consumer.setup.config, &consumer.setup.application);
+            // These durations limit how long the consumer can go without making progress, even if one of its requests gets no
+            // response.
+            let waits = [application.per_record, application.per_poll, config.fetch_max_wait, config.request_timeout];
+            let is_quick = waits.iter().all(|wait| wait.0 <= self.heal_time.0 / 4) && application.writes.is_none();
+            !consumer.setup.assign.is_empty() && consumer.commands.is_empty() && is_quick
+        };
+        self.consumers.iter().filter(is_steady).map(|consumer| consumer.setup.process).collect()
+    }
+
+    /// Returns the time at which each client becomes active. A producer becomes active when it sends its first record. A consumer
+    /// with manually assigned partitions becomes active when it starts reading.
+    fn client_start_times(&self) -> BTreeMap<ProcessId, ClientStart> {
+        let first = |producer: &ProducerSpec| {
+            let loads = producer.load.iter().map(|load| load.from);
+            let first = producer.sends.iter().map(|(at, _)| *at).chain(loads).min()?;
+            Some((producer.setup.process, ClientStart { at: first.max(producer.start), reads: BTreeSet::new() }))
+        };
+        let consumers = self.consumers.iter().filter(|consumer| !consumer.setup.assign.is_empty());
+        let consumer_start = |consumer: &ConsumerSpec| {
+            let input_topics = consumer.setup.assign.iter().map(|(topic, _)| topic.clone()).collect();
+            (consumer.setup.process, ClientStart { at: consumer.start, reads: input_topics })
+        };
+        self.producers.iter().filter_map(first).chain(consumers.map(consumer_start)).collect()
+    }
+
+    /// Returns all producers, including the producers of consumer applications that write output records.
+    fn all_producers(&self) -> impl Iterator<Item = (ProcessId, &ProducerConfig)> {
+        let producers = self.producers.iter().map(|producer| (producer.setup.process, &producer.setup.config));
+        let setups = self.consumers.iter().map(|consumer| &consumer.setup);
+        producers.chain(setups.filter_map(|setup| Some((setup.process, &setup.application.writes.as_ref()?.config))))
+    }
+
+    /// Returns the groups in which every member guarantees exactly-once processing of every record.
+    fn exactly_once_groups(&self) -> BTreeSet<String> {
+        let group_id = |consumer: &ConsumerSpec| consumer.setup.config.group_id.as_deref().cloned();
+        let is_partial = |consumer: &ConsumerSpec| {
+            let writes_all = consumer.setup.application.writes.as_ref().is_some_and(|writes| writes.above.is_none());
+            consumer.promise != ProcessingGuarantee::ExactlyOnce || !writes_all
+        };
+        let mut groups: BTreeSet<String> = self.consumers.iter().filter_map(group_id).collect();
+        for partial in self.consumers.iter().filter(|consumer| is_partial(consumer)).filter_map(group_id) {
+            groups.remove(&partial);
+        }
+        groups
+    }
+
+    /// Returns the processing guarantee of each application. A group provides only the guarantees that all of its members provide.
+    fn processing_guarantees(&self) -> BTreeMap<ProcessId, ProcessingGuarantees> {
+        let mut groups: Vec<(Option<&str>, ProcessingGuarantees)> = Vec::new();
+        let mut group_indexes = Vec::new();
+        for consumer in &self.consumers {
+            let name = consumer.setup.config.group_id.as_deref().map(String::as_str);
+            let existing = groups.iter().position(|(other, _)| name.is_some() && *other == name);
+            let index = existing.unwrap_or_else(|| {
+                // A consumer without a group commits no offsets, so it may skip or reprocess records after a restart.
+                let group_guarantee =
+                    ProcessingGuarantees { group: groups.len(), at_least_once: name.is_some(), at_most_once: name.is_some() };
+                groups.push((name, group_guarantee));
+                groups.len() - 1
+            });
+            if let Some((_, group)) = groups.get_mut(index) {
+                group.at_least_once &= consumer.promise == ProcessingGuarantee::AtLeastOnce;
+                group.at_most_once &= consumer.promise == ProcessingGuarantee::AtMostOnce;
+            }
+            group_indexes.push((consumer.setup.process, index));
+        }
+        let guarantee_at = |index: usize| groups.get(index).map(|(_, group)| *group);
+        group_indexes.into_iter().filter_map(|(process, index)| Some((process, guarantee_at(index)?))).collect()
+    }
+
+    /// Returns the expected result for the current settings, or `None` if the scenario does not define one.
+    #[must_use]
+    pub fn expectation(&self) -> Option<&Expectation> {
+        self.expectation_for(&self.settings)
+    }
+
+    /// Returns the longest time that any broker needs to run three retention checks.
+    fn retention_grace_period(&self) -> Duration {
+        let servers = self.cluster.servers.iter().map(|server| &server.config).chain([&self.cluster.config]);
+        let times = servers.map(|config| {
+            let three_intervals = config.retention_check_interval.0.saturating_mul(3);
+            Duration(three_intervals.saturating_add(config.initial_task_delay.0))
+        });
+        times.max().unwrap_or(Duration::MAX)
+    }
+
+    fn topic_config(&self, overrides: &[(String, String)]) -> TopicConfig {
+        let mut config = self.cluster.topic_defaults.clone();
+        for (key, value) in overrides {
+            config.set(key, value).expect("the parser has validated the configuration");
+        }
+        config
+    }
+}
+
+impl Expectation {
+    /// Returns every check listed in the expected result. These checks affect the verdict even if they are only advisory or the
+    /// configuration does not guarantee the checked property.
+    #[must_use]
+    pub fn listed_checks(&self) -> BTreeSet<String> {
+        self.violated.iter().chain(&self.may_violate).chain(&self.holds).cloned().collect()
+    }
+
+    /// Returns the checks that are expected or allowed to be violated.
+    #[must_use]
+    pub fn allowed_violations(&self) -> BTreeSet<String> {
+        self.violated.iter().chain(&self.may_violate).cloned().collect()
+    }
+}
+
+fn reads_committed(setup: &&ConsumerSetup) -> bool {
+    setup.config.isolation_level == IsolationLevel::ReadCommitted
+}
+
+/// Returns whether a permanent fault with this action would prevent the cluster from converging. The convergence check
+/// ignores processes that are down and does not depend on clocks.
+fn prevents_convergence(action: &FaultAction) -> bool {
+    matches!(
+        action,
+        FaultAction::Pause { .. }
+            | FaultAction::Disk { times: None, .. }
+            | FaultAction::DiskCapacity { .. }
+            | FaultAction::Cut { .. }
+            | FaultAction::Flap { .. }
+            | FaultAction::Loss { .. }
+            | FaultAction::Delay { .. }
+            | FaultAction::Jitter { .. }
+            | FaultAction::Duplicate { .. }
+            | FaultAction::Answer(ResponseFault { times: None, .. })
+    )
+}

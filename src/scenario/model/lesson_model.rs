@@ -1,0 +1,68 @@
+//! The data types for `[lesson]`, which gives a scenario a title and selects what the Flow view shows.
+
+use tribunal_model::ids::PartitionIndex;
+
+/// The presentation of a scenario. No field affects a run.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct LessonSpec {
+    /// A short title, or an empty string.
+    pub title: String,
+    /// The suggestion that follows the text of the guide's last stop, or an empty string.
+    pub next: String,
+    /// Whether the animation follows one record instead of showing the Flow view.
+    pub follows_record: bool,
+    /// What the Flow view shows unless a guide stop selects something else.
+    pub flow: FlowSpec,
+    /// The selection of each guide stop, in the order of [`Scenario::guide`](crate::Scenario::guide). A selection applies until the
+    /// next stop.
+    pub stops: Vec<FlowSpec>,
+}
+
+/// The layers and partitions that the Flow view shows. A field that is `None` leaves the choice to the lesson or to the view.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct FlowSpec {
+    pub layers: Option<Vec<Layer>>,
+    /// Topic names, each with a partition index unless all partitions of the topic are meant.
+    pub partitions: Option<Vec<(String, Option<PartitionIndex>)>>,
+}
+
+/// A kind of detail in the Flow view.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[non_exhaustive]
+pub enum Layer {
+    /// Producers, partitions, records and consumers. This layer is always shown.
+    Base,
+    /// One row for each replica, and the links between the replicas.
+    Replicas,
+    /// The state and the members of each consumer group.
+    Group,
+    /// Segments, their age, timestamps and clocks.
+    Time,
+    /// Values, tombstones and the table that each consumer has built.
+    Keys,
+    /// The outcome of each record's transaction, the markers and the last stable offset.
+    Transactions,
+    /// Lag over time, throughput and response times.
+    Backlog,
+    /// The records that each share group has in flight, with their holders and delivery counts.
+    Share,
+}
+
+impl Layer {
+    pub const ALL: [Self; 8] =
+        [Self::Base, Self::Replicas, Self::Group, Self::Time, Self::Keys, Self::Transactions, Self::Backlog, Self::Share];
+    /// The names that a scenario file uses, in the order of [`Layer::ALL`].
+    pub const NAMES: [&str; 8] = ["base", "replicas", "group", "time", "keys", "transactions", "backlog", "share"];
+
+    #[must_use]
+    pub fn from_name(name: &str) -> Option<Self> {
+        Self::ALL.into_iter().zip(Self::NAMES).find(|(_, candidate)| *candidate == name).map(|(layer, _)| layer)
+    }
+
+    #[must_use]
+    pub fn name(self) -> &'static str {
+        Self::NAMES.get(self as usize).copied().unwrap_or_default()
+    }
+}

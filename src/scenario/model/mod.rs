@@ -1,0 +1,15 @@
+//! The data types of a parsed scenario, and the logic that determines when its faults fire and which guarantees the checks enforce.
+
+pub(super) mod allowance;
+pub(super) mod data_loss;
+pub(super) mod fault_model;
+pub(super) mod geography;
+pub(super) mod guarantees;
+pub(super) mod guide_model;
+pub(super) mod lesson_model;
+pub(super) mod releases;
+pub(super) mod response_fault_model;
+pub(super) mod security_model;
+pub(super) mod strategy;
+pub(super) mod trigger_match;
+pub(super) mod types;

@@ -1,0 +1,194 @@
+//! Parses `[chaos]`, which configures random faults.
+
+use crate::error::ParseResult;
+use crate::format::document::{KeyItem, ValidatedTable};
+use crate::format::fault_tables::{CHAOS, SPEEDUP_MAX};
+use crate::model::fault_model::{Chaos, ChaosKind};
+use crate::model::strategy::{CriticalEvent, SearchStrategy, Tail};
+use crate::model::types::Scenario;
+use crate::parser::scope::NamesInScope;
+use crate::parser::timing::time_range;
+use tribunal_model::config::nearest;
+use tribunal_model::time::{Duration, Instant};
+
+macro_rules! chaos_kinds {
+    ($($kind:ident $word:literal)*) => {
+        /// The name of each kind of random fault.
+        pub(crate) const CHAOS_KINDS: &[&str] = &[$($word),*];
+
+        /// The kinds of random faults, in the same order as their names.
+        const KINDS: &[ChaosKind] = &[$(ChaosKind::$kind),*];
+
+        impl ChaosKind {
+            /// Returns the name of this kind in the `kinds` list of `[chaos]`.
+            #[must_use]
+            pub fn word(self) -> &'static str {
+                match self { $(Self::$kind => $word),* }
+            }
+        }
+    };
+}
+
+chaos_kinds! {
+    Crash "crash"
+    Power "power-off"
+    DiskReplaced "replace-disk"
+    Pause "pause"
+    Cut "cut"
+    CutOneWay "cut-one-way"
+    Loss "loss"
+    Delay "delay"
+    Duplicate "duplicate"
+    ClockJump "clock-jump"
+    ClockDrift "clock-drift"
+    ShutDown "shutdown"
+    WriteFails "write-fails"
+    ReadFails "read-fails"
+    SyncFails "sync-fails"
+    SyncLies "sync-lies"
+    ShortRead "short-read"
+    BitRot "bit-rot"
+    MisdirectedWrite "misdirected-write"
+    Full "full"
+    Stalls "stalls"
+    Reassign "reassign"
+    Elect "elect"
+    Voter "voter"
+    ClientCrash "client-crash"
+    ClientPause "client-pause"
+    ClientClose "client-close"
+    Glitch "glitch"
+    Flap "flap"
+    Jitter "jitter"
+    RecreateTopic "recreate-topic"
+    AddPartitions "add-partitions"
+    ChangeSetting "change-setting"
+    ChangeAcl "change-acl"
+    DeleteRecords "delete-records"
+    ResetOffsets "reset-offsets"
+    ChangeProtocol "change-protocol"
+}
+
+/// The parsed contents of `[chaos]`.
+pub(crate) struct ParsedChaos {
+    pub(crate) chaos: Option<Chaos>,
+    /// Whether random faults protect a disk that holds the only replica of a topic.
+    pub(crate) protects_single_replicas: bool,
+    pub(crate) is_swarm: bool,
+    pub(crate) strategy: SearchStrategy,
+}
+
+pub(crate) fn chaos(root: &ValidatedTable<'_>, scope: &NamesInScope) -> ParseResult<ParsedChaos> {
+    let Some(item) = root.get("chaos") else {
+        return Ok(ParsedChaos {
+            chaos: None,
+            protects_single_replicas: true,
+            is_swarm: false,
+            strategy: SearchStrategy::default(),
+        });
+    };
+    let table = item.table(&CHAOS)?;
+    let from = table.get_or("from", Instant::ZERO, |item| scope.start_time(item))?;
+    let until = scope.end_time(&table.required("until"))?;
+    if from >= until {
+        return Err(table.required("until").error("`until` must be later than `from`"));
+    }
+    let item = table.required("every");
+    let interval = item.time()?;
+    if interval == Duration::ZERO {
+        return Err(item.error("`every` must be greater than zero"));
+    }
+    let (min_duration, max_duration) = time_range(&table.required("lasts"))?;
+    let item = table.required("kinds");
+    let mut kinds = Vec::new();
+    for token in item.items()? {
+        let index = CHAOS_KINDS.iter().position(|kind| *kind == token.raw_text());
+        let kind = index.and_then(|index| KINDS.get(index).copied());
+        let suggestion = nearest(token.raw_text(), CHAOS_KINDS.iter().copied()).unwrap_or_default();
+        kinds.push(
+            kind.ok_or_else(|| token.error(format!("unknown fault kind `{}` (did you mean `{suggestion}`?)", token.raw_text())))?,
+        );
+    }
+    if kinds.is_empty() {
+        return Err(item.error("`kinds` must not be empty"));
+    }
+    let protects_single_replicas = table.get_or("protect", true, |item| match item.text()? {
+        "last-copy" => Ok(true),
+        "none" => Ok(false),
+        _ => Err(item.error("`protect` must be \"last-copy\" or \"none\"")),
+    })?;
+    let is_swarm = table.get_or("swarm", false, KeyItem::boolean)?;
+    let strategy = strategy(&table, &kinds)?;
+    table.assert_all_read();
+    Ok(ParsedChaos {
+        chaos: Some(Chaos { from, until, every: interval, lasts_min: min_duration, lasts_max: max_duration, kinds }),
+        protects_single_replicas,
+        is_swarm,
+        strategy,
+    })
+}
+
+fn strategy(table: &ValidatedTable<'_>, kinds: &[ChaosKind]) -> ParseResult<SearchStrategy> {
+    let slows_messages = table.get_or("slow-messages", false, KeyItem::boolean)?;
+    let tail = table.get_or("tail", Tail::Full, |item| Ok(if item.text()? == "short" { Tail::Short } else { Tail::Full }))?;
+    let halvings = table.get_or("speedup", 0, |item| match item.number::<u32>(1, SPEEDUP_MAX)? {
+        factor if factor.is_power_of_two() => Ok(factor.ilog2()),
+        _ => Err(item.error("`speedup` must be a power of two").help("the valid values are 1, 2, 4, 8, 16, 32 and 64")),
+    })?;
+    let aim = table.get_or("aim", Vec::new(), |item| {
+        let tokens = item.items()?;
+        if !tokens.is_empty() && kinds.iter().all(|kind| kind.is_operator_action()) {
+            let valid: Vec<_> = KINDS.iter().filter(|kind| !kind.is_operator_action()).map(|kind| kind.word()).collect();
+            let error = item.error("`aim` requires a kind of fault that hits a process, but `kinds` has only operator actions");
+            return Err(error.help(format!("add one of these kinds: {}", valid.join(", "))));
+        }
+        let is_listed = |event: &&CriticalEvent| tokens.iter().any(|token| ["all", event.word()].contains(&token.raw_text()));
+        Ok(CriticalEvent::ALL.iter().filter(is_listed).copied().collect())
+    })?;
+    Ok(SearchStrategy { slows_messages, aim, tail, halvings, ..SearchStrategy::default() })
+}
+
+/// Returns an error if `[chaos]` lists an operator action for which the scenario has no topic, group or permission.
+pub(crate) fn check_operator_actions(root: &ValidatedTable<'_>, scenario: &Scenario) -> ParseResult<()> {
+    let Some((item, chaos)) = root.get("chaos").zip(scenario.chaos.as_ref()) else { return Ok(()) };
+    let has_group =
+        scenario.consumers.iter().any(|consumer| !consumer.setup.subscribe.is_empty() || consumer.setup.pattern.is_some());
+    let has_acl = scenario.security.users.iter().flat_map(|user| &user.acls).any(|acl| acl.allows);
+    let missing = |kind: ChaosKind| match kind {
+        ChaosKind::RecreateTopic | ChaosKind::AddPartitions | ChaosKind::ChangeSetting | ChaosKind::DeleteRecords => {
+            scenario.topics.is_empty().then_some("a topic in [[topics]]")
+        }
+        ChaosKind::ResetOffsets | ChaosKind::ChangeProtocol if !has_group => Some("a consumer that subscribes as a group member"),
+        ChaosKind::ChangeProtocol => (!scenario.cluster.has_consumer_protocol()).then_some("a Kafka release that supports KIP-848"),
+        ChaosKind::ChangeAcl => (!has_acl).then_some("a user with `acls` in [[users]]"),
+        _ => None,
+    };
+    for (token, kind) in item.table(&CHAOS)?.required("kinds").items()?.iter().zip(&chaos.kinds) {
+        if let Some(needed) = missing(*kind) {
+            let valid: Vec<_> = KINDS.iter().filter(|kind| missing(**kind).is_none()).map(|kind| kind.word()).collect();
+            let error = token.error(format!("`{}` requires {needed}", kind.word()));
+            return Err(error.help(format!("the valid kinds for this scenario are {}", valid.join(", "))));
+        }
+    }
+    Ok(())
+}
+
+impl ChaosKind {
+    /// Returns whether this kind is an action of an operator, which has no single process as its target.
+    #[doc(hidden)]
+    pub fn is_operator_action(self) -> bool {
+        matches!(
+            self,
+            Self::Reassign
+                | Self::Elect
+                | Self::Voter
+                | Self::RecreateTopic
+                | Self::AddPartitions
+                | Self::ChangeSetting
+                | Self::ChangeAcl
+                | Self::DeleteRecords
+                | Self::ResetOffsets
+                | Self::ChangeProtocol
+        )
+    }
+}

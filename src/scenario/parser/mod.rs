@@ -1,0 +1,38 @@
+//! The scenario parser, with one module for each table of the format. [`read`] parses the tables in order.
+
+pub(super) mod admin;
+mod all_errors;
+pub(super) mod applications;
+pub(super) mod chaos;
+pub(super) mod client_names;
+pub(super) mod clients;
+pub(super) mod cluster;
+pub(super) mod consumers;
+pub(super) mod counts;
+pub(super) mod disk_faults;
+pub(super) mod expect;
+pub(super) mod faults;
+pub(super) mod guide;
+pub(super) mod lesson;
+pub(super) mod links;
+pub(super) mod locations;
+pub(super) mod measure;
+pub(super) mod messages;
+mod named_list;
+pub(super) mod pair;
+pub(super) mod pins;
+pub(super) mod read;
+pub(super) mod regions;
+pub(super) mod releases;
+pub(super) mod response_faults;
+pub(super) mod scope;
+pub(super) mod security;
+pub(super) mod services;
+pub(super) mod share_consumers;
+pub(super) mod swarm;
+pub(super) mod target;
+pub(super) mod timing;
+pub(super) mod topics;
+pub(super) mod trigger;
+pub(super) mod units;
+pub(super) mod vary;

@@ -1,0 +1,427 @@
+//! Parses a complete scenario. Every TOML key must be known, every referenced name must be defined, and every time must fall within
+//! the run.
+
+use std::fs;
+use std::io::ErrorKind;
+use std::path::Path;
+
+use toml::de::DeTable;
+
+use crate::changes::settings::{KeyValue, Settings};
+use crate::encoding::read_text;
+use crate::error::{ParseResult, ScenarioError, SourceText};
+use crate::format::canonical::normalized;
+use crate::format::document::{KeyItem, ValidatedTable, parse};
+use crate::format::limits;
+use crate::format::passwords::hide_passwords;
+use crate::format::tables::{EDITION_MAX, SCENARIO};
+use crate::model::geography::Geography;
+use crate::model::security_model::TokenSpec;
+use crate::model::types::{Expectation, Functions, Scenario, ScenarioKind};
+use crate::parser::admin::{admin, ignored_keys, max_partition_counts};
+use crate::parser::chaos::{ParsedChaos, chaos, check_operator_actions};
+use crate::parser::client_names::{ADMIN_ID, ClientNames};
+use crate::parser::clients::ClientParser;
+use crate::parser::cluster::{cluster, servers, variants};
+use crate::parser::expect::{RuleTable, expectation, rules};
+use crate::parser::faults::faults;
+use crate::parser::guide::{guide, settings_to_try};
+use crate::parser::lesson::lesson;
+use crate::parser::pair::ScenarioFile;
+use crate::parser::pins::choices;
+use crate::parser::regions::{geography, set_client_racks, set_racks};
+use crate::parser::releases::releases;
+use crate::parser::scope::{NamesInScope, all_topics};
+use crate::parser::security::{security, users};
+use crate::parser::services::services;
+use crate::parser::timing::{clocks, disk, network};
+use crate::parser::topics::{auto_created, topics};
+use crate::parser::vary::vary;
+use crate::value::Document;
+use tribunal_kafka::client::admin::AdminSetup;
+use tribunal_model::choice::Randomness;
+use tribunal_model::config::known::{HIDDEN, is_password};
+use tribunal_model::config::{Profile, Value};
+use tribunal_model::time::{Duration, Instant};
+
+/// The maximum size of a scenario in bytes. The limit is large enough for the scenario of a long `tribunal shell` session.
+#[doc(hidden)]
+pub const BYTES_MAX: u64 = 16 << 20;
+#[doc(hidden)]
+pub const DURATION_MAX: Duration = Duration::from_secs(30 * 86_400);
+
+/// The values of `kind`, in the order of [`KIND_VALUES`].
+pub(crate) const KINDS: &[&str] = &["story", "rule", "config", "boundary", "false-alarm", "measure", "chaos"];
+const KIND_VALUES: [ScenarioKind; 7] = [
+    ScenarioKind::Story,
+    ScenarioKind::Rule,
+    ScenarioKind::Config,
+    ScenarioKind::Boundary,
+    ScenarioKind::FalseAlarm,
+    ScenarioKind::Measure,
+    ScenarioKind::Chaos,
+];
+
+impl Scenario {
+    /// Parses a scenario from its text, or returns the first error in it. `file_name` identifies the text in error messages.
+    /// [`Scenario::errors`] returns the other errors as well.
+    pub fn read(text: &str, file_name: &str) -> Result<Self, ScenarioError> {
+        read_with(text, file_name, &[])
+    }
+
+    /// Loads a scenario from a file. Returns an error if the file cannot be read or the scenario is invalid.
+    pub fn load(path: &Path) -> Result<Self, ScenarioError> {
+        let file = ScenarioFile::load(path)?;
+        Self::read(&file.text, &file.name)
+    }
+
+    /// Returns a copy of the scenario with additional settings in the syntax of `--set KEY=VALUE`. A key is a `[variants]` key, a
+    /// server key, `topic.NAME.KEY`, `producer.ID.KEY` or `consumer.ID.KEY`. The new settings override any existing settings.
+    ///
+    /// Returns an error that points into `KEY=VALUE` if a setting is invalid.
+    pub fn with_settings(&self, settings: &[(String, String)]) -> Result<Self, ScenarioError> {
+        let merged: Vec<_> = self.settings.iter().chain(settings).cloned().collect();
+        Ok(self.copy_edits_to(read_with(&self.text, &self.file, &merged)?))
+    }
+
+    /// Returns the users who authenticate with tokens in the run with `seed`.
+    ///
+    /// These values are parsed on demand, because the public types have no field for them. They were validated when the scenario
+    /// was read.
+    #[doc(hidden)]
+    pub fn tokens(&self, seed: u64) -> Vec<TokenSpec> {
+        let read = || -> ParseResult<Vec<TokenSpec>> {
+            let source = SourceText::new(&self.file, &self.text);
+            let document = parse(source)?;
+            let root = ValidatedTable::open(source, document.get_ref(), document.span(), &SCENARIO)?;
+            // The scenario of a run does not keep the settings that `[[vary]]` selected, so select them again.
+            let settings = self.settings.iter().cloned().chain(self.pick(&vary(&root)?.0, seed));
+            let settings: Vec<_> = settings.map(|(key, value)| (format!("{key}={value}"), key, value)).collect();
+            let overrides: Vec<KeyValue<'_>> =
+                settings.iter().map(|(text, key, value)| command_line_setting(key, value, text)).collect();
+            Ok(users(&root, &Settings::new(&overrides, &root)?, &mut self.cluster.config.clone())?.1)
+        };
+        if self.security.users.is_empty() { Vec::new() } else { read().unwrap_or_default() }
+    }
+}
+
+impl ScenarioFile {
+    /// Wraps the text of a scenario. `name` identifies the text in error messages.
+    #[must_use]
+    pub fn new(name: impl Into<String>, text: impl Into<String>) -> Self {
+        Self { name: name.into(), text: text.into() }
+    }
+
+    /// Reads a scenario file without parsing it. Returns an error if the file cannot be read.
+    pub fn load(path: &Path) -> Result<Self, ScenarioError> {
+        let name = path.display().to_string();
+        let file_error = |message: &str| ScenarioError::without_text(&name, message.to_owned());
+        let read_error = |error: &std::io::Error| file_error(&format!("cannot read the file: {error}"));
+        if path.is_dir() {
+            return Err(file_error("expected a TOML file, but this path is a directory").help("specify a file in the directory"));
+        }
+        let file = fs::File::open(path).map_err(|error| match error.kind() {
+            ErrorKind::NotFound => file_error("no such file"),
+            _ => read_error(&error),
+        })?;
+        let text = read_text(file, BYTES_MAX).map_err(|error| match error.kind() {
+            ErrorKind::FileTooLarge | ErrorKind::InvalidData => file_error(&error.to_string()),
+            _ => read_error(&error),
+        })?;
+        Ok(Self { name, text })
+    }
+}
+
+fn too_large() -> String {
+    format!("the file is larger than {} MiB", BYTES_MAX >> 20)
+}
+
+/// Returns an error if the text is too large or empty.
+pub(crate) fn check_size(text: &str, file: &str) -> ParseResult<()> {
+    if u64::try_from(text.len()).unwrap_or(u64::MAX) > BYTES_MAX {
+        return Err(ScenarioError::without_text(file, too_large()));
+    }
+    if text.trim().is_empty() {
+        let empty = ScenarioError::without_text(file, "the file is empty".to_owned());
+        return Err(empty.help("a scenario requires at least `name`, `duration` and [cluster]"));
+    }
+    Ok(())
+}
+
+pub(crate) fn read_with(text: &str, file: &str, settings: &[(String, String)]) -> ParseResult<Scenario> {
+    check_size(text, file)?;
+    read_parts(&normalized(text), file, settings, true)
+}
+
+/// Reparses a validated scenario with the settings that were randomly chosen for a run.
+pub(crate) fn read_sampled(text: &str, file: &str, settings: &[(String, String)]) -> ParseResult<Scenario> {
+    read_parts(text, file, settings, false)
+}
+
+/// Parses a scenario. If `validates_alternatives` is true, the parser also validates the alternative settings that this run does not use.
+fn read_parts(text: &str, file: &str, settings: &[(String, String)], validates_alternatives: bool) -> ParseResult<Scenario> {
+    let source = SourceText::new(file, text);
+    read_root(source, parse(source)?.get_ref(), settings, validates_alternatives)
+}
+
+pub(crate) fn read_document(document: &Document, file: &str, settings: &[(String, String)]) -> ParseResult<Scenario> {
+    check_size(&document.text, file)?;
+    read_root(SourceText::new(file, &document.text), &document.values(), settings, true)
+}
+
+/// Reads the values of a scenario, which come either from a file or from a [`Document`].
+pub(super) fn read_root(
+    source: SourceText<'_>,
+    table: &DeTable<'_>,
+    settings: &[(String, String)],
+    validates_alternatives: bool,
+) -> ParseResult<Scenario> {
+    let SourceText { text, file, .. } = source;
+    if let Some(redacted) = hide_passwords(text, table) {
+        return read_parts(&redacted, file, settings, validates_alternatives);
+    }
+    let redacted =
+        |(key, value): &(String, String)| (key.clone(), if is_password(key) { HIDDEN.to_owned() } else { value.clone() });
+    let settings: Vec<(String, String)> = settings.iter().map(redacted).collect();
+    let root = ValidatedTable::open(source, table, 0..0, &SCENARIO)?;
+    let setting_texts: Vec<String> = settings.iter().map(|(key, value)| format!("{key}={value}")).collect();
+    let overrides: Vec<KeyValue<'_>> =
+        settings.iter().zip(&setting_texts).map(|((key, value), text)| command_line_setting(key, value, text)).collect();
+    let rules = rules(&root)?;
+    let mut scenario = assemble(&root, &Settings::new(&overrides, &root)?)?;
+    scenario.rules = rules.iter().map(|rule| rule.block.clone()).collect();
+    let (vary, values) = vary(&root)?;
+    if validates_alternatives {
+        limits::check(&root, &scenario)?;
+        validate_alternatives(&root, &rules, &values)?;
+    } else {
+        settings_to_try(&root)?;
+    }
+    root.assert_all_read();
+    text.clone_into(&mut scenario.text);
+    file.clone_into(&mut scenario.file);
+    (scenario.settings, scenario.vary) = (settings, vary);
+    Ok(scenario)
+}
+
+/// Validates the scenario with all of its alternative settings, which come from `[[rules]]`, `[[vary]]` and the `try` keys in
+/// `[[guide]]`.
+fn validate_alternatives<'a>(root: &ValidatedTable<'a>, rules: &[RuleTable<'a>], values: &[KeyValue<'a>]) -> ParseResult<()> {
+    // A `[[rules]]` entry applies only to a run with matching settings, but errors in the entry should be reported for every run.
+    for rule in rules {
+        assemble(root, &Settings::new(&rule.set, root)?)?;
+    }
+    for settings in settings_to_try(root)? {
+        assemble(root, &Settings::new(&settings, root)?)?;
+    }
+    for value in values {
+        assemble(root, &Settings::new(std::slice::from_ref(value), root)?)?;
+    }
+    Ok(())
+}
+
+fn command_line_setting<'a>(key: &str, value: &str, text: &'a str) -> KeyValue<'a> {
+    KeyValue {
+        source: SourceText::new("--set", text),
+        key: key.to_owned(),
+        value: value.to_owned(),
+        key_span: 0..key.len(),
+        value_span: key.len() + 1..text.len(),
+    }
+}
+
+/// Returns whether external clients can connect. If a saved session has a `[[clocks]]` entry for the admin client, then the session
+/// had external clients. The `[[clocks]]` entry stores the wall-clock time of the machine that ran those clients.
+fn has_applications(root: &ValidatedTable<'_>) -> bool {
+    let has_clients = ["producers", "consumers"].into_iter().any(|list| root.get(list).is_some());
+    let clocks = root.get("clocks").and_then(|item| item.items().ok()).unwrap_or_default();
+    let is_admin = |clock: &KeyItem<'_>| clock.value.get("process").and_then(|name| name.get_ref().as_str()) == Some(ADMIN_ID);
+    !has_clients || root.get("services").is_some() || clocks.iter().any(is_admin)
+}
+
+/// Returns whether a client uses transactions with any of the scenario's settings. The clients cannot be parsed first, because
+/// their tables refer to topics.
+fn has_transactions(root: &ValidatedTable<'_>, settings: &Settings<'_>) -> bool {
+    let enables = |key: &str, value: &str| {
+        let setting = if key == "setting" { value } else { key };
+        setting.ends_with("transactional.id") || (key.ends_with("commit") && value == "transaction")
+    };
+    root.has_nested(enables) || settings.has(enables)
+}
+
+/// Parses the parts of a scenario in dependency order.
+fn assemble(root: &ValidatedTable<'_>, settings: &Settings<'_>) -> ParseResult<Scenario> {
+    let profile =
+        root.get_or("profile", Profile::Fast, |item| Profile::parse(item.text()?).map_err(|reason| item.error(reason)))?;
+    let duration = duration(root)?;
+    let end = Instant::ZERO.plus(duration);
+    let (mut cluster, mut no_effect) = cluster(root, profile, settings)?;
+    let (users, tokens) = users(root, settings, &mut cluster.config)?;
+    let topics = topics(root, &cluster, settings, &mut no_effect)?;
+    let clients = ClientNames::parse(root, settings)?;
+    let admin_setup = admin_setup(&clients, profile, cluster.initial_broker_ids().collect());
+    let admin_commands = admin(root, &cluster, admin_setup.request_timeout, end)?;
+    let mut scope = NamesInScope {
+        cluster: cluster.clone(),
+        brokers: cluster.broker_ids().collect(),
+        bootstrap: admin_setup.bootstrap.clone(),
+        controllers: cluster.controllers(),
+        racks: Vec::new(),
+        geography: Geography::default(),
+        topics: all_topics(
+            max_partition_counts(&topics, auto_created(root, &topics, &cluster)?, &admin_commands),
+            &clients,
+            &cluster.config,
+            has_transactions(root, settings),
+            has_applications(root),
+        ),
+        clients,
+        has_applications: has_applications(root),
+        users: users.into_iter().map(|user| (user.name.clone(), user)).collect(),
+        tokens,
+        end,
+    };
+    // Parse the regions after the processes, because regions list processes. The racks are derived from the regions afterward.
+    scope.geography = geography(root, &scope)?;
+    set_racks(&mut cluster, &scope.geography);
+    scope.racks = cluster.all_racks();
+    no_effect.extend(ignored_keys(&admin_commands));
+    // Parse `[[servers]]` only after all names have been collected, because its tables refer to servers by name.
+    cluster.servers = servers(root, &cluster, &scope, &mut no_effect)?;
+    let variants = variants(root, cluster.release, settings)?;
+    let edition = root.get_or("edition", 1, |item| item.number(1, EDITION_MAX))?;
+    let releases = releases(root, &scope, settings)?;
+    let (release, mixed) = (cluster.release, &releases);
+    let mut client_parser =
+        ClientParser { root, profile, release, mixed_releases: mixed, edition, variants, settings, ignored_keys: &mut no_effect };
+    let producers = client_parser.producers(&scope)?;
+    let mut consumers = client_parser.consumers(&scope, &cluster.config)?;
+    set_client_racks(&mut consumers, &scope.geography);
+    let services = services(root, &scope, variants)?;
+    let expect = expectation(root.get("expect").as_ref())?;
+    let ParsedChaos { chaos, protects_single_replicas: spares_single_copies, is_swarm, strategy } = chaos(root, &scope)?;
+    let scenario = Scenario {
+        name: name(root)?,
+        kind: kind(root, &expect)?,
+        story: root.get_or("story", String::new(), |item| Ok(item.text()?.to_owned()))?,
+        fixed_by: root.get_or("fixed-by", String::new(), |item| Ok(item.text()?.to_owned()))?,
+        sources: root
+            .get_or("sources", Vec::new(), |item| item.items()?.iter().map(|item| Ok(item.text()?.to_owned())).collect())?,
+        seed: root.get_or("seed", 1, KeyItem::seed)?,
+        duration,
+        edition,
+        profile,
+        luck: root.get_or("randomness", Randomness::Seeded, randomness)?,
+        heal_time: root.get_or("heal-time", heal_time(profile), KeyItem::time)?,
+        variants,
+        releases,
+        functions: Functions::default(),
+        cluster,
+        network: network(root, &scope)?,
+        geography: scope.geography.clone(),
+        disk: disk(root)?,
+        topics,
+        admin: admin_setup,
+        admin_commands,
+        producers,
+        consumers,
+        services,
+        security: security(root, &scope, settings)?,
+        clocks: clocks(root, &scope)?,
+        faults: faults(root, &scope)?,
+        chaos,
+        spares_single_copies,
+        is_swarm,
+        strategy,
+        pins: choices(root, &scope)?,
+        vary: Vec::new(),
+        expect,
+        rules: Vec::new(),
+        guide: Vec::new(),
+        no_effect,
+        notes: scope.ambiguous_names(),
+        text: String::new(),
+        file: String::new(),
+        settings: Vec::new(),
+    };
+    check_operator_actions(root, &scenario)?;
+    // The guide is parsed last, so that errors affecting the run are reported first.
+    with_guide(scenario, root, &scope, !settings.is_empty())
+}
+
+/// Parses the lesson and the guide of a scenario.
+fn with_guide(
+    mut scenario: Scenario,
+    root: &ValidatedTable<'_>,
+    scope: &NamesInScope,
+    has_settings: bool,
+) -> ParseResult<Scenario> {
+    lesson(root, scope, has_settings)?;
+    let (stops, skipped) = guide(root, scope, has_settings)?;
+    scenario.guide = stops.into_iter().map(|(stop, _)| stop).collect();
+    scenario.notes.extend(skipped);
+    Ok(scenario)
+}
+
+fn name(root: &ValidatedTable<'_>) -> ParseResult<String> {
+    let item = root.required("name");
+    let name = item.text()?;
+    let is_legal = |ch: char| ch.is_ascii_lowercase() || ch.is_ascii_digit() || ch == '-';
+    if !name.is_empty() && name.chars().all(is_legal) {
+        return Ok(name.to_owned());
+    }
+    Err(item
+        .error(format!("`{name}` is not a valid scenario name"))
+        .help("use only lowercase letters, digits and `-`, as in lost-ack"))
+}
+
+fn kind(root: &ValidatedTable<'_>, expect: &Expectation) -> ParseResult<ScenarioKind> {
+    let Some(item) = root.get("kind") else { return Ok(ScenarioKind::Story) };
+    let index = KINDS.iter().position(|kind| *kind == item.raw_text());
+    let kind = index.and_then(|index| KIND_VALUES.get(index).copied()).unwrap_or(ScenarioKind::Story);
+    // A scenario of kind `measure` must specify expected counts, because it could otherwise never fail.
+    if kind == ScenarioKind::Measure && expect.counts.is_empty() {
+        let file_error = item.error("a scenario of kind `measure` requires `counts`");
+        return Err(file_error.help("add a key such as counts = { elections = \"<= 2\" } to [expect]"));
+    }
+    Ok(kind)
+}
+
+fn randomness(item: &KeyItem<'_>) -> ParseResult<Randomness> {
+    Ok(if item.text()? == "none" { Randomness::None } else { Randomness::Seeded })
+}
+
+fn heal_time(profile: Profile) -> Duration {
+    match profile {
+        Profile::Fast => Duration::from_secs(15),
+        Profile::Kafka => Duration::from_secs(150),
+    }
+}
+
+fn duration(root: &ValidatedTable<'_>) -> ParseResult<Duration> {
+    let item = root.required("duration");
+    let duration = item.time()?;
+    if duration == Duration::ZERO {
+        return Err(item.error("`duration` must be greater than zero"));
+    }
+    if duration <= DURATION_MAX { Ok(duration) } else { Err(item.error("`duration` must be at most 30d")) }
+}
+
+/// Configures the admin client with Kafka's defaults: `request.timeout.ms` is 30 s, `retry.backoff.ms` is 100 ms and
+/// `default.api.timeout.ms` is 60 s.
+fn admin_setup(clients: &ClientNames, profile: Profile, bootstrap: Vec<tribunal_model::ids::BrokerId>) -> AdminSetup {
+    let admin = clients.all.iter().find(|(name, _)| name == ADMIN_ID);
+    let process = admin.map(|(_, process)| *process).expect("every scenario has an admin client");
+    let ms = |kafka: u64| match profile {
+        Profile::Kafka => Duration::from_millis(kafka),
+        Profile::Fast => Duration::from_millis(kafka / 10),
+    };
+    AdminSetup {
+        process,
+        name: ADMIN_ID.to_owned(),
+        bootstrap,
+        request_timeout: ms(30_000),
+        retry_backoff: ms(100),
+        api_timeout: ms(60_000),
+    }
+}

@@ -1,0 +1,249 @@
+//! Generates the kind, target, intensity and duration of a random fault.
+
+use std::ops::RangeInclusive;
+
+use super::bounds::Bounds;
+use super::describe::describe;
+use crate::process::ProcessIndex;
+use tribunal_model::choice::{ChoiceKind, Choices, Distribution, Subject};
+use tribunal_model::event::{CrashKind, DiskFault};
+use tribunal_model::time::{Duration, Instant};
+use tribunal_scenario::{Chaos, ChaosKind, FaultAction, FaultSpec, Target, When};
+
+/// The range of random message delays.
+const DELAY: RangeInclusive<Duration> = Duration::from_millis(1)..=Duration::from_millis(200);
+/// The range of durations for a network glitch.
+const GLITCH: RangeInclusive<Duration> = Duration::from_millis(10)..=Duration::from_millis(2_000);
+/// The range of intervals at which a flapping link fails and recovers.
+const FLAP: RangeInclusive<Duration> = Duration::from_millis(5)..=Duration::from_millis(300);
+/// The range of durations for a randomly stalled disk call.
+const STALL: RangeInclusive<Duration> = Duration::from_millis(5)..=Duration::from_millis(400);
+/// The number of disk calls that a random stall affects. Log recovery at startup makes hundreds of consecutive disk calls, so
+/// stalling every call would block the broker long after the fault ends.
+const STALLED_CALLS: u32 = 20;
+/// The range of random message loss rates, as a percentage.
+const LOSS_PERCENT: RangeInclusive<u64> = 1..=15;
+/// The range of random request duplication rates, as a percentage.
+const DUPLICATE_PERCENT: RangeInclusive<u64> = 5..=50;
+/// One percent, expressed in parts per million.
+pub(super) const PERCENT: u32 = 10_000;
+/// The maximum random wall clock jump in either direction, in milliseconds.
+const JUMP_MS: u64 = 5_000;
+/// The maximum random clock drift in either direction, in parts per million.
+const DRIFT_PPM: u64 = 50_000;
+
+/// The result of generating a random fault.
+pub(super) enum GeneratedFault {
+    Inject(FaultSpec, Option<FollowUp>),
+    /// No process is currently an eligible target for this kind of fault.
+    NoTarget(FaultSpec),
+}
+
+/// The second step of an operator action.
+#[derive(Debug)]
+pub(super) struct FollowUp {
+    pub at: Instant,
+    pub kind: ChaosKind,
+    pub action: FaultAction,
+}
+
+/// Generates random faults that stay within Kafka's fault tolerance. Apart from making random choices, the generator does not
+/// modify the simulation.
+pub(super) struct FaultGenerator<'w> {
+    pub bounds: Bounds<'w>,
+    pub choices: &'w mut Choices,
+}
+
+impl FaultGenerator<'_> {
+    /// Generates a random fault. Returns `None` if `[chaos]` enables no fault kinds.
+    pub(super) fn fault(&mut self, chaos: &Chaos) -> Option<GeneratedFault> {
+        let kind = self.sample_kind(&chaos.kinds)?;
+        let duration = self.sample_duration(chaos, kind);
+        let generated = if kind.is_operator_action() {
+            self.sample_operator_action(kind, duration)
+        } else {
+            self.sample_target(kind).and_then(|victim| self.sample_action(kind, victim)).map(|action| (action, None))
+        };
+        Some(match generated {
+            // These operator actions begin by closing consumers.
+            Some((action @ FaultAction::ShutDown { .. }, Some(follow_up))) => GeneratedFault::Inject(
+                self.spec(&format!("before {}, client-close", kind.word()), action, duration),
+                Some(follow_up),
+            ),
+            Some((action, follow_up)) => GeneratedFault::Inject(self.spec(kind.word(), action, duration), follow_up),
+            None => self.no_target(kind.word()),
+        })
+    }
+
+    /// Returns the second step of an operator action.
+    pub(super) fn follow_up(&self, follow_up: &FollowUp) -> GeneratedFault {
+        let FollowUp { kind, action, .. } = follow_up;
+        GeneratedFault::Inject(self.spec(kind.word(), action.clone(), Duration::ZERO), None)
+    }
+
+    /// Completes a fault that starts now. `name` is the first word of its description.
+    pub(super) fn spec(&self, name: &str, action: FaultAction, duration: Duration) -> FaultSpec {
+        let now = self.bounds.now;
+        // An instantaneous action has no duration, but it still gets an end event like every other fault.
+        let (duration, span) = match action {
+            FaultAction::Order(_) | FaultAction::SwitchProtocol { .. } => (Duration::ZERO, String::new()),
+            FaultAction::ShutDown { .. } => (duration, format!(", back after {duration}")),
+            _ => (duration, format!(", for {duration}")),
+        };
+        let text = format!("{now} {}{span}", describe(self.bounds.setup, name, &action));
+        timed_fault(now, Some(duration), action, text)
+    }
+
+    pub(super) fn no_target(&self, name: &str) -> GeneratedFault {
+        let now = self.bounds.now;
+        GeneratedFault::NoTarget(timed_fault(now, None, no_op_action(), format!("{now} {name}: no eligible target")))
+    }
+
+    pub(super) fn sample_kind(&mut self, kinds: &[ChaosKind]) -> Option<ChaosKind> {
+        let sample = self.choices.choose(ChoiceKind::FaultKind, Subject::default(), Distribution::one_of(kinds.len()));
+        kinds.get(usize::try_from(sample).ok()?).copied()
+    }
+
+    pub(super) fn sample_duration(&mut self, chaos: &Chaos, kind: ChaosKind) -> Duration {
+        let durations = if kind == ChaosKind::Glitch { GLITCH } else { chaos.lasts_min..=chaos.lasts_max };
+        self.range_duration(kind as u64 * 2, durations).min(chaos.until.since(self.bounds.now))
+    }
+
+    /// Chooses the intensity and the affected links of a fault. Returns `None` for an operator action.
+    pub(super) fn sample_action(&mut self, kind: ChaosKind, victim: ProcessIndex) -> Option<FaultAction> {
+        let target = Target::Process(self.bounds.id(victim));
+        let from = vec![target.clone()];
+        let intensity_id = kind as u64 * 2 + 1;
+        Some(match kind {
+            ChaosKind::Crash | ChaosKind::ClientCrash => FaultAction::Crash { targets: from, kind: CrashKind::Process },
+            ChaosKind::Power => FaultAction::Crash { targets: from, kind: CrashKind::Power },
+            ChaosKind::DiskReplaced => FaultAction::Crash { targets: from, kind: CrashKind::DiskReplaced },
+            ChaosKind::Pause | ChaosKind::ClientPause => FaultAction::Pause { targets: from },
+            ChaosKind::ShutDown | ChaosKind::ClientClose => FaultAction::ShutDown { targets: from },
+            ChaosKind::Cut | ChaosKind::Glitch => FaultAction::Cut { from, to: self.sample_peers(victim, kind), one_way: false },
+            ChaosKind::Flap => {
+                let interval = self.range_duration(intensity_id, FLAP);
+                FaultAction::Flap { from, to: self.sample_peers(victim, kind), one_way: false, every: interval }
+            }
+            ChaosKind::Jitter => {
+                let max = self.range_duration(intensity_id, DELAY);
+                let to = self.sample_peers(victim, kind);
+                FaultAction::Jitter { from, to, least: Duration::ZERO, most: max, only: None }
+            }
+            ChaosKind::CutOneWay => {
+                let peers = self.sample_peers(victim, kind);
+                let is_inbound = self.range(intensity_id, 0..=1) == 1;
+                let (from, to) = if is_inbound { (peers, from) } else { (from, peers) };
+                FaultAction::Cut { from, to, one_way: true }
+            }
+            ChaosKind::Loss => {
+                let ppm = self.range_percent(intensity_id, LOSS_PERCENT);
+                FaultAction::Loss { from, to: self.sample_peers(victim, kind), ppm, only: None }
+            }
+            ChaosKind::Delay => {
+                let delay = self.range_duration(intensity_id, DELAY);
+                FaultAction::Delay { from, to: self.sample_peers(victim, kind), by: delay, only: None }
+            }
+            ChaosKind::Duplicate => {
+                // Only requests are duplicated, so the fault's target is the receiver.
+                let ppm = self.range_percent(intensity_id, DUPLICATE_PERCENT);
+                FaultAction::Duplicate { from: self.sample_peers(victim, kind), to: from, ppm, only: None }
+            }
+            ChaosKind::ClockJump => FaultAction::ClockJump { target, by_us: self.range_symmetric(intensity_id, JUMP_MS) * 1_000 },
+            ChaosKind::ClockDrift => {
+                let ppm = self.range_symmetric(intensity_id, DRIFT_PPM);
+                FaultAction::ClockDrift { target, ppm: i32::try_from(ppm).expect("the drift range fits in an i32") }
+            }
+            _ => FaultAction::Disk {
+                targets: from,
+                fault: disk_fault(kind)?,
+                file: None,
+                times: (kind == ChaosKind::Stalls).then_some(STALLED_CALLS),
+                stall: self.range_duration(intensity_id, STALL),
+            },
+        })
+    }
+
+    fn sample_target(&mut self, kind: ChaosKind) -> Option<ProcessIndex> {
+        let candidates = self.bounds.setup.indexes().filter(|index| self.bounds.may_inject(kind, *index)).collect::<Vec<_>>();
+        let sample = self.choices.choose(
+            ChoiceKind::FaultTarget,
+            Subject::default().with_detail(kind as u64),
+            Distribution::one_of(candidates.len()),
+        );
+        candidates.get(usize::try_from(sample).ok()?).copied()
+    }
+
+    /// Chooses the peers whose links to the target are affected: either all other processes or a random subset of them.
+    fn sample_peers(&mut self, victim: ProcessIndex, kind: ChaosKind) -> Vec<Target> {
+        let others =
+            self.bounds.setup.indexes().filter(|index| *index != victim).map(|index| self.bounds.id(index)).collect::<Vec<_>>();
+        let mask = Distribution::Range { low: 0, high: u64::MAX, quiet: 0 };
+        let subject = Subject::for_process(self.bounds.id(victim)).with_detail(kind as u64);
+        let sample = self.choices.choose(ChoiceKind::FaultTarget, subject, mask);
+        // With a probability of 3/4, all peers are selected. The two lowest bits of the random value make this decision.
+        // Otherwise, each remaining bit decides whether to select one peer, and at least one peer is always selected.
+        let has_all = sample % 4 != 3;
+        let chosen = |number: &usize| has_all || (sample >> (2 + *number % 62)) & 1 == 1;
+        let mut peers = others.iter().enumerate().filter(|(number, _)| chosen(number)).map(|(_, id)| *id).collect::<Vec<_>>();
+        if peers.is_empty() {
+            peers.extend(others.first());
+        }
+        peers.into_iter().map(Target::Process).collect()
+    }
+
+    /// Chooses a random intensity or duration. The `subject_id` argument distinguishes the random choices that are made for the same
+    /// fault.
+    fn range(&mut self, subject_id: u64, range: RangeInclusive<u64>) -> u64 {
+        let (low, high) = range.into_inner();
+        let distribution = Distribution::Range { low, high, quiet: low + (high - low) / 2 };
+        self.choices.choose(ChoiceKind::FaultSpan, Subject::default().with_detail(subject_id), distribution)
+    }
+
+    /// Chooses a percentage and returns it in parts per million.
+    fn range_percent(&mut self, subject_id: u64, range: RangeInclusive<u64>) -> u32 {
+        u32::try_from(self.range(subject_id, range)).expect("a percentage fits in a u32") * PERCENT
+    }
+
+    /// Chooses a duration in whole milliseconds, so that a scenario file can represent it exactly.
+    fn range_duration(&mut self, subject_id: u64, range: RangeInclusive<Duration>) -> Duration {
+        Duration::from_millis(self.range(subject_id, range.start().as_millis().max(1)..=range.end().as_millis().max(1)))
+    }
+
+    /// Chooses a number from `-most` to `max`, inclusive.
+    fn range_symmetric(&mut self, subject_id: u64, max: u64) -> i64 {
+        let sample = self.range(subject_id, 0..=max * 2);
+        i64::try_from(sample).expect("the range fits in an i64") - i64::try_from(max).expect("the range fits in an i64")
+    }
+}
+
+/// Returns a no-op action for a fault with no target. The action is a network partition that affects no links.
+fn no_op_action() -> FaultAction {
+    FaultAction::Cut { from: Vec::new(), to: Vec::new(), one_way: false }
+}
+
+fn timed_fault(at: Instant, duration: Option<Duration>, action: FaultAction, text: String) -> FaultSpec {
+    FaultSpec { when: When::At(at), action, lasts: duration, text, line: 0 }
+}
+
+/// The kinds of fault that affect disks.
+const DISK_FAULTS: [(ChaosKind, DiskFault); 9] = [
+    (ChaosKind::WriteFails, DiskFault::WriteFailed),
+    (ChaosKind::ReadFails, DiskFault::ReadFailed),
+    (ChaosKind::SyncFails, DiskFault::SyncFailed),
+    (ChaosKind::SyncLies, DiskFault::SyncLied),
+    (ChaosKind::ShortRead, DiskFault::ShortRead),
+    (ChaosKind::BitRot, DiskFault::BitRot),
+    (ChaosKind::MisdirectedWrite, DiskFault::MisdirectedWrite),
+    (ChaosKind::Full, DiskFault::Full),
+    (ChaosKind::Stalls, DiskFault::Stalled),
+];
+
+/// Returns the corresponding disk fault, or `None` if this kind of fault does not affect disks.
+fn disk_fault(kind: ChaosKind) -> Option<DiskFault> {
+    DISK_FAULTS.iter().find(|(other, _)| *other == kind).map(|(_, fault)| *fault)
+}
+
+pub(super) fn chaos_kind(fault: DiskFault) -> ChaosKind {
+    DISK_FAULTS.iter().find(|(_, other)| *other == fault).map(|(kind, _)| *kind).expect("the table lists every disk fault")
+}

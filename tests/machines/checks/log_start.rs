@@ -1,0 +1,103 @@
+//! Tests that the checks ignore records below the log start offset.
+
+use super::storage::{rejoin_isr, value};
+use super::testing::{Cluster, NO_VIOLATIONS, ORDERS, b};
+use tribunal::event::{LogFact, ReplicaFact};
+use tribunal::ids::{BrokerId, Offset};
+
+/// Builds the history from seed 0x2 of chaos/compaction. Broker b3 has an uncommitted record at offset 2. The leader's log start
+/// offset has moved past offset 2, so the leader's epoch cache has no entry that reveals the divergence.
+fn diverged_at_offset_2() -> Cluster {
+    let mut cluster = Cluster::new();
+    cluster.store(&[value(0, 1)]);
+    cluster.store(&[value(1, 2)]);
+    cluster.append(&[value(2, 3)]);
+    cluster.replicate(3);
+    cluster.isr = vec![1, 2];
+    cluster.elect(2);
+    cluster.store(&[value(2, 4)]);
+    cluster.store(&[value(0, 5)]);
+    cluster
+}
+
+fn set_log_start(cluster: &mut Cluster, broker: u16, new: u64) {
+    if broker != cluster.leader {
+        let learned = ReplicaFact::HighWatermarkLearned { partition: ORDERS, old: Offset(0), new: Offset(new) };
+        cluster.push(b(broker), learned);
+    }
+    cluster.push(b(broker), LogFact::LogStartAdvanced { partition: ORDERS, old: Offset(0), new: Offset(new) });
+}
+
+fn fail_over(cluster: &mut Cluster) {
+    let epoch = cluster.epoch;
+    cluster.begin_epoch(3, epoch);
+    cluster.log_mut(3).push((epoch, value(0, 5)));
+    let batch = Cluster::batch(3, epoch, &[value(0, 5)]);
+    cluster.push(b(3), LogFact::RecordsReplicated { partition: ORDERS, from: BrokerId(2), batch });
+}
+
+#[test]
+fn follower_may_diverge_below_leader_log_start() {
+    let mut cluster = diverged_at_offset_2();
+    let mut untrimmed = cluster.clone();
+    set_log_start(&mut cluster, 2, 3);
+    fail_over(&mut cluster);
+    set_log_start(&mut cluster, 3, 3);
+    rejoin_isr(&mut cluster);
+    cluster.store(&[value(1, 6)]);
+    // The log start offset had not been checkpointed yet, so the deleted records reappear (seed 0x2f6).
+    cluster.crash(3);
+    cluster.restart(3);
+    cluster.recover(3, 5);
+    assert_eq!(cluster.violated(), NO_VIOLATIONS);
+    fail_over(&mut untrimmed);
+    assert_eq!(untrimmed.violated(), ["log-matching"], "where the leader's log has that offset it is to be cut");
+    rejoin_isr(&mut untrimmed);
+    assert_eq!(untrimmed.violated(), ["committed-kept", "log-matching", "strong-isr", "weak-isr"]);
+}
+
+#[test]
+fn detects_divergence_above_leader_log_start() {
+    let mut cluster = diverged_at_offset_2();
+    set_log_start(&mut cluster, 2, 2);
+    fail_over(&mut cluster);
+    set_log_start(&mut cluster, 3, 2);
+    assert_eq!(cluster.violated(), ["log-matching"]);
+}
+
+#[test]
+fn only_leader_log_start_excuses_divergence() {
+    let mut cluster = diverged_at_offset_2();
+    set_log_start(&mut cluster, 1, 3);
+    fail_over(&mut cluster);
+    assert_eq!(cluster.violated(), ["log-matching"], "b2, which b3 follows, has that offset");
+}
+
+/// Regression test for seed 0x14b5 of chaos/compaction. The leader's log start offset advanced again before its response arrived.
+#[test]
+fn follower_behind_leader_log_start_discards_its_log() {
+    let mut cluster = diverged_at_offset_2();
+    cluster.store(&[value(1, 6)]);
+    set_log_start(&mut cluster, 2, 5);
+    fail_over(&mut cluster);
+    assert_eq!(cluster.violated(), NO_VIOLATIONS);
+}
+
+/// Regression test for seed 0xf4 of chaos/compaction. A full disk prevented b3 from recreating its log.
+#[test]
+fn empty_log_may_recover_at_any_offset() {
+    let mut cluster = Cluster::new();
+    cluster.store(&[value(0, 1)]);
+    cluster.store(&[value(1, 2)]);
+    cluster.isr = vec![1, 2];
+    cluster.change_isr();
+    let mut kept = cluster.clone();
+    set_log_start(&mut cluster, 3, 2);
+    for cluster in [&mut cluster, &mut kept] {
+        cluster.restart(3);
+        cluster.log_mut(3).clear();
+        cluster.recover(3, 0);
+    }
+    assert_eq!(cluster.violated(), NO_VIOLATIONS);
+    assert_eq!(kept.violated(), ["recovery-prefix"], "two records were in it");
+}

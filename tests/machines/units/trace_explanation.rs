@@ -1,0 +1,78 @@
+//! Tests `trace::story`.
+
+use tribunal::event::{Event, Fact, Names};
+use tribunal::ids::Step;
+use tribunal::trace::cursor::Cursor;
+use tribunal::trace::explanation::*;
+
+use tribunal::event::{ClientFact, LogFact, RaftFact, WorldFact};
+use tribunal_tests::traces;
+
+fn explain_step(events: &[Event], step: Step) -> EventExplanation {
+    explain(events, &Names::from_events(events), &Cursor::from_events(events), step)
+}
+
+/// Returns the explanation for the first matching event in a run with data loss.
+fn explain_first(predicate: impl Fn(&Event) -> bool) -> EventExplanation {
+    let events = &traces::LOST_RECORD.events;
+    explain_step(events, traces::first(events, predicate).step)
+}
+
+#[test]
+fn leader_crash_lists_unreplicated_records() {
+    let explanation = explain_first(|event| matches!(event.fact, Fact::World(WorldFact::ProcessCrashed { .. })));
+    assert!(explanation.what.contains("The broker led orders-0"), "{}", explanation.what);
+    let expected = "The record at offset 4 (E) was acknowledged to p1 but is on no other replica";
+    assert!(explanation.what.contains(expected), "{}", explanation.what);
+    assert!(explanation.why.first().is_some_and(|cause| cause.words.contains("crash leader(orders-0)")), "{:?}", explanation.why);
+    assert!(explanation.next.is_some());
+}
+
+#[test]
+fn truncation_lists_records_and_violated_guarantee() {
+    let explanation = explain_first(|event| matches!(event.fact, Fact::Log(LogFact::LogTruncated { .. })));
+    assert!(explanation.what.contains("removes offset 4 (E)"), "{}", explanation.what);
+    assert!(explanation.what.contains("was acknowledged to p1, and this was the last replica that had it"), "{}", explanation.what);
+}
+
+#[test]
+fn acknowledgment_reports_replica_count() {
+    let explanation =
+        explain_first(|event| matches!(&event.fact, Fact::Client(ClientFact::SendAcknowledged { send, .. }) if send.0 == 5));
+    assert!(explanation.what.contains("only on b1"), "{}", explanation.what);
+    let causes: Vec<&str> = explanation.why.iter().map(|cause| cause.words.as_str()).collect();
+    assert!(causes.contains(&"p1 sends \"E\" to orders-0 with acks=1"), "{causes:?}");
+}
+
+#[test]
+fn quorum_election_lists_unaware_nodes() {
+    let events = &traces::NETWORK_SPLIT.events;
+    let elected = traces::last(events, |event| matches!(event.fact, Fact::Raft(RaftFact::QuorumLeaderElected { .. })));
+    let description = explain_step(events, elected.step).what;
+    assert!(
+        description.starts_with("k2 wins a majority of the votes and becomes leader of the metadata quorum in epoch 2."),
+        "{description}"
+    );
+    assert!(description.contains("k1 is unaware of the election"), "{description}");
+}
+
+#[test]
+fn revocation_lists_records_to_reprocess() {
+    let events = &traces::GROUPS.events;
+    let lost = traces::first(events, |event| matches!(event.fact, Fact::Client(ClientFact::PartitionsLost { .. })));
+    let description = explain_step(events, lost.step).what;
+    assert!(description.contains("had read orders-2 up to offset 16 but had committed only offset 12"), "{description}");
+}
+
+#[test]
+fn every_event_has_explanation() {
+    for trace in [&*traces::LOST_RECORD, &*traces::NETWORK_SPLIT, &*traces::GROUPS] {
+        let (events, names, cursor) = (&trace.events, trace.names(), Cursor::from_events(&trace.events));
+        for event in events {
+            let explanation = explain(events, &names, &cursor, event.step);
+            assert!(explanation.what.ends_with(['.', '»']), "{}", explanation.what);
+            assert!(!explanation.what.contains("  ") && !explanation.what.contains(".."), "{}", explanation.what);
+        }
+        assert_eq!(explain(events, &names, &cursor, Step::NONE), EventExplanation::default());
+    }
+}

@@ -1,0 +1,76 @@
+//! Tests that the `readers` chaos scenario detects a disabled protocol rule for every kind of consumer.
+//!
+//! Each run includes only one kind of consumer, to prove that each kind exposes the problem on its own.
+
+use tribunal::check::Status;
+use tribunal::scenario::{Scenario, embedded};
+use tribunal::time::Duration;
+use tribunal::trial::Trial;
+
+/// Each entry holds the text that identifies one kind of consumer in the scenario file, the old protocol rule to enable, and the
+/// check that must fail.
+const DISABLED_RULES: &[(&str, (&str, &str), &str)] = &[
+    ("cooperative-sticky", ("commit-fencing", "off"), "no-stale-commit"),
+    ("commit = \"each\"", ("commit-fencing", "off"), "no-stale-commit"),
+    ("commit = \"before\"", ("commit-fencing", "off"), "processed-at-most-once"),
+    ("group = \"latest\"", ("commit-fencing", "off"), "no-stale-commit"),
+    ("group = \"latest-848\"", ("commit-fencing", "off"), "no-stale-commit"),
+];
+
+/// The maximum number of seeds to try.
+const SEEDS: u64 = 500;
+
+#[test]
+fn detects_disabled_rule_for_every_consumer_kind() {
+    let (_, text) = embedded("readers").expect("it is embedded");
+    let (head, rest) = text.split_once("[[consumers]]").expect("it has readers");
+    let (consumers, tail) = rest.split_once("[chaos]").expect("it has faults");
+    for (consumer_kind, (rule, variant), check) in DISABLED_RULES {
+        let consumer =
+            consumers.split("[[consumers]]").find(|consumer| consumer.contains(consumer_kind)).expect("it is in the storm");
+        let chaos =
+            Scenario::read(&format!("{head}[[consumers]]{consumer}[chaos]{tail}"), "readers.toml").expect("it is well formed");
+        let broken = chaos.with_settings(&[((*rule).to_owned(), (*variant).to_owned())]).expect("a rule of old");
+        let is_found = |seed: u64| {
+            let outcome = Trial::new(&broken).keep_trace(false).run(seed);
+            outcome.checks.iter().any(|result| result.name == *check && result.status == Status::Violated)
+        };
+        assert!((0..SEEDS).any(is_found), "{rule}={variant} is not found by {consumer_kind}");
+    }
+}
+
+/// If a member has left the group, its commit fails immediately and the member keeps polling.
+#[test]
+fn member_keeps_polling_after_unsendable_commit() {
+    let text = r#"
+name = "left-while-committing"
+duration = "30s"
+profile = "fast"
+[cluster]
+brokers = 1
+config = { "offsets.topic.replication.factor" = 1 }
+[[topics]]
+name = "orders"
+[[producers]]
+id = "p1"
+topic = "orders"
+load = { from = "1s", until = "25s", rate = 20 }
+[[consumers]]
+id = "c1"
+group = "g1"
+topics = ["orders"]
+config = { "auto.offset.reset" = "earliest", "max.poll.interval.ms" = 2000, "session.timeout.ms" = 2000, "max.poll.records" = 50 }
+processing = { per-record = "10ms", commit = "after" }
+[[faults]]
+after = "c1 processed 20"
+crash = "b1"
+restart-after = "4s"
+"#;
+    let scenario = Scenario::read(text, "left.toml").expect("it is well formed");
+    for seed in 1..6 {
+        let outcome = Trial::new(&scenario).keep_trace(false).with_client_summary().run(seed);
+        let consumers = outcome.account.expect("it was kept").readers;
+        let longest = consumers.first().expect("there is a group").without_reads.length;
+        assert!(longest < Duration::from_secs(8), "seed {seed}: {longest:?}");
+    }
+}

@@ -1,0 +1,19 @@
+//! Runs a single client's state machine one input at a time, without a simulator.
+
+use tribunal::choice::Choices;
+use tribunal::context::{Context, Input, Machine, Outbox, StepInfo};
+use tribunal::ids::{Incarnation, ProcessId};
+use tribunal::sim::disk::SimDisk;
+use tribunal::time::{CausalContext, Instant, Timestamp};
+
+/// The process ID of the client under test.
+pub const CLIENT_ID: ProcessId = ProcessId::Client(1);
+
+/// Delivers one input to the state machine at `now`, with no clock skew.
+pub fn step_client(machine: &mut dyn Machine, input: Input, now: Instant, choices: &mut Choices) -> Outbox {
+    let wall = Timestamp(Timestamp::RUN_START.0 + i64::try_from(now.0 / 1_000).expect("a test is short"));
+    let moment = StepInfo { at: now, process: CLIENT_ID, incarnation: Incarnation(1), mono: now, wall, trail: CausalContext::NONE };
+    let mut out = Outbox::default();
+    machine.step(input, &mut Context::new(moment, &mut SimDisk::default(), choices, &mut out));
+    out
+}

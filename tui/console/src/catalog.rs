@@ -1,0 +1,91 @@
+//! Groups the embedded scenarios by category for the scenario picker and the web page.
+
+use std::collections::BTreeMap;
+use std::sync::LazyLock;
+
+use tribunal::config::nearest;
+use tribunal::scenario::{self, CHAOS, LESSONS, MUSEUM, Scenario, USE_CASES};
+
+/// The first steps for a newcomer. The README and the start page list the same steps.
+pub const GETTING_STARTED: &str = "\
+New to Kafka? Start here:
+  1. tribunal open picture          an animation: where did Bob's order go?
+  2. tribunal book what-is-kafka    an introduction to Kafka
+  3. tribunal book 00-tour          a guided tour
+  4. tribunal learn next            the first exercise";
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Choice {
+    pub name: String,
+    /// The scenario's description. The scenario list shows only the first sentence of the description.
+    pub story: String,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ScenarioCategory {
+    pub name: &'static str,
+    pub about: &'static str,
+    pub choices: Vec<Choice>,
+}
+
+/// Returns the embedded scenarios, grouped by category.
+#[must_use]
+pub fn groups() -> Vec<ScenarioCategory> {
+    let group = |name, about, scenarios: &[(&str, &str)]| ScenarioCategory {
+        name,
+        about,
+        choices: scenarios.iter().map(|(name, text)| Choice { name: (*name).to_owned(), story: description(name, text) }).collect(),
+    };
+    vec![
+        group("Lessons", "one run for each chapter of the book", LESSONS),
+        group("Use cases", "how Kafka is used and operated", USE_CASES),
+        group("Museum", "reproductions of well-known failures", MUSEUM),
+        group("Chaos", "random faults; every check must pass", CHAOS),
+    ]
+}
+
+fn description(name: &str, text: &str) -> String {
+    Scenario::read(text, name).map(|scenario| scenario.story).unwrap_or_default()
+}
+
+/// Returns the line that describes a built-in scenario in a list: the lesson's title, if it has one, and the first sentence of its
+/// description.
+#[must_use]
+pub fn summary(choice: &Choice) -> String {
+    static TITLES: LazyLock<BTreeMap<&str, String>> = LazyLock::new(|| {
+        LESSONS.iter().filter_map(|(name, text)| Some((*name, Scenario::read(text, name).ok()?.lesson().title))).collect()
+    });
+    match TITLES.get(choice.name.as_str()).filter(|title| !title.is_empty()) {
+        Some(title) => format!("{title}: {}", first_sentence(&choice.story)),
+        None => first_sentence(&choice.story).to_owned(),
+    }
+}
+
+/// Returns the first sentence of a string.
+#[must_use]
+pub fn first_sentence(text: &str) -> &str {
+    text.split_inclusive(". ").next().unwrap_or(text).trim_end()
+}
+
+/// Returns a hint such as `did you mean …?` for a name that matches no embedded scenario.
+#[must_use]
+pub fn suggestion(name: &str) -> String {
+    let names = || scenario::builtin_scenarios().chain(MUSEUM.iter().copied()).map(|(name, _)| name);
+    // Suggest a name without its prefix only if that short name can be opened, which is not the case for museum scenarios.
+    let short_names = || {
+        names()
+            .filter_map(|name| name.split_once('-'))
+            .map(|(_, short_names)| short_names)
+            .filter(|short_names| scenario::embedded(short_names).is_some())
+    };
+    // Matching a whole word in a name is more reliable than matching a few letters.
+    let word_match = short_names().chain(names()).find(|candidate| candidate.split('-').any(|word| word == name));
+    match word_match.or_else(|| nearest(name, names().chain(short_names()))) {
+        Some(closest) => format!("did you mean `{closest}`?"),
+        None => format!("available scenarios: {}", names().collect::<Vec<_>>().join(", ")),
+    }
+}
+
+// These former names remain available for existing programs.
+#[doc(hidden)]
+pub use self::{GETTING_STARTED as DOOR, ScenarioCategory as StoryGroup};

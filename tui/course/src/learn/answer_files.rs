@@ -1,0 +1,94 @@
+//! Reads, creates and backs up the answer files in the student's directory.
+
+use std::fs::{self, File};
+use std::io::{self, Write as _};
+use std::path::{Path, PathBuf};
+
+use thiserror::Error;
+use tribunal::encoding::read_text;
+use tribunal_console::files;
+
+use super::exercise::Exercise;
+use super::{shop, text};
+
+/// The maximum size of an answer file. Answers are short, so a larger file is almost certainly the wrong file.
+const BYTES_MAX: u64 = 1 << 20;
+
+/// The reason why a student's file cannot be read.
+#[derive(Clone, Debug, PartialEq, Eq, Error)]
+pub enum UnreadableFile {
+    #[error("{0} does not exist")]
+    Missing(String),
+    #[error("{0} is a directory or a device, not a regular file")]
+    NotAFile(String),
+    #[error("{0} is larger than 1 MB, which is too large for an answer")]
+    TooLarge(String),
+    #[error("{0} is not valid UTF-8 text")]
+    NotText(String),
+    #[error("cannot read {0}: {1}")]
+    Other(String, String),
+}
+
+pub fn read(path: &Path) -> Result<String, UnreadableFile> {
+    let name = || path.display().to_string();
+    let other = |error: io::Error| match error.kind() {
+        io::ErrorKind::NotFound => UnreadableFile::Missing(name()),
+        _ => UnreadableFile::Other(name(), error.to_string()),
+    };
+    // Check the file type before opening the file, because opening a named pipe blocks until another process writes to it.
+    if !fs::metadata(path).map_err(other)?.is_file() {
+        return Err(UnreadableFile::NotAFile(name()));
+    }
+    read_text(File::open(path).map_err(other)?, BYTES_MAX).map_err(|error| match error.kind() {
+        io::ErrorKind::FileTooLarge => UnreadableFile::TooLarge(name()),
+        io::ErrorKind::InvalidData => UnreadableFile::NotText(name()),
+        _ => other(error),
+    })
+}
+
+/// Writes an exercise's starter file if the file does not exist. If the shop file already exists, any missing sections are appended
+/// to it. Returns whether anything was written.
+pub fn write_starter(directory: &Path, exercise: &Exercise) -> io::Result<bool> {
+    if !directory.as_os_str().is_empty() {
+        fs::create_dir_all(directory)?;
+    }
+    match File::create_new(directory.join(exercise.file())) {
+        Ok(mut file) => file.write_all(text::starter(exercise).as_bytes()).map(|()| true),
+        Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {
+            let file = directory.join(exercise.file());
+            // Leave an unreadable file unchanged. The read error is reported when the answer is graded.
+            let extended = exercise.shop.as_ref().and_then(|stage| shop::append_missing_sections(&read(&file).ok()?, stage));
+            extended.map_or(Ok(false), |text| files::replace(&file, &text).map(|()| true))
+        }
+        Err(error) => Err(error),
+    }
+}
+
+/// Renames the student's file to a backup with the first unused number, such as `06-durable.toml.1`. Returns the backup's path, or
+/// `None` if the file does not exist.
+pub fn back_up(directory: &Path, exercise: &Exercise) -> io::Result<Option<PathBuf>> {
+    let file = directory.join(exercise.file());
+    if fs::symlink_metadata(&file).is_err() {
+        return Ok(None);
+    }
+    for number in 1..10_000_u32 {
+        let backup = directory.join(format!("{}.{number}", exercise.file()));
+        // Reserve the backup name first, so that a concurrently created file is not overwritten.
+        match File::create_new(&backup) {
+            Ok(_) => {
+                let renamed = fs::rename(&file, &backup);
+                return match renamed {
+                    Ok(()) => Ok(Some(backup)),
+                    Err(error) => fs::remove_file(&backup).and(Err(error)),
+                };
+            }
+            Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {}
+            Err(error) => return Err(error),
+        }
+    }
+    Err(io::Error::from(io::ErrorKind::AlreadyExists))
+}
+
+// These former names remain available for existing programs.
+#[doc(hidden)]
+pub use self::{back_up as set_aside, write_starter as start};

@@ -1,0 +1,51 @@
+//! Conditions on a value, such as `= b2`, `!= none` or `<= 8`.
+
+use std::cmp::Ordering;
+
+/// The comparison operators, with their descriptions and the orderings that they accept. `<=` must come before `<`, because the
+/// first matching prefix is used.
+const OPERATORS: [(&str, &str, &[Ordering]); 6] = [
+    ("<=", "at most", &[Ordering::Less, Ordering::Equal]),
+    (">=", "at least", &[Ordering::Greater, Ordering::Equal]),
+    ("!=", "anything but", &[Ordering::Less, Ordering::Greater]),
+    ("<", "less than", &[Ordering::Less]),
+    (">", "more than", &[Ordering::Greater]),
+    ("=", "exactly", &[Ordering::Equal]),
+];
+
+/// Parses a condition into its operand, the operator's description and the orderings that the operator accepts.
+///
+/// Panics if `condition` has no operator. Conditions come from the built-in exercises, and a test loads all of them.
+fn parse(condition: &str) -> (&str, &'static str, &'static [Ordering]) {
+    let found = OPERATORS
+        .iter()
+        .find_map(|(operator, description, orderings)| Some((condition.strip_prefix(operator)?.trim(), *description, *orderings)));
+    found.unwrap_or_else(|| panic!("`{condition}` must start with <, <=, =, !=, >= or >"))
+}
+
+/// Describes a condition in English, such as `at most 8`.
+pub(super) fn describe(condition: &str) -> String {
+    let (limit, description, _) = parse(condition);
+    format!("{description} {limit}")
+}
+
+/// Returns whether a value satisfies a condition. Numbers are compared numerically, and all other values are compared as strings.
+pub(super) fn is_met(condition: &str, value: &str) -> bool {
+    let (limit, _, orderings) = parse(condition);
+    let order = match (value.parse::<u64>(), limit.parse::<u64>()) {
+        (Ok(value), Ok(limit)) => value.cmp(&limit),
+        _ => value.cmp(limit),
+    };
+    orderings.contains(&order)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::is_met;
+
+    #[test]
+    fn compares_numbers_numerically_and_strings_as_text() {
+        assert!(is_met("<= 10", "9") && !is_met("< 10", "10") && is_met(">= 10", "10"));
+        assert!(is_met("= b2", "b2") && is_met("!= b2", "no broker") && !is_met("= b2", "b1"));
+    }
+}

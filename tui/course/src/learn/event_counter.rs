@@ -1,0 +1,70 @@
+//! Counts of events that a goal can limit, in addition to the counters that every run reports.
+
+use std::collections::BTreeMap;
+
+use serde::Deserialize;
+use tribunal::event::{Acks, ClientFact, Event, Fact, LogFact, NetworkFact};
+use tribunal::ids::Step;
+use tribunal::trace::Trace;
+
+/// A kind of event that the grader counts in a run's trace.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum EventCounter {
+    /// The record batches that leaders appended, excluding those in internal topics.
+    Batches,
+    /// The segments that replicas closed, excluding those of internal topics.
+    ClosedSegments,
+    /// The reauthentications on the connection that had the most.
+    Reauthentications,
+    /// The records that were sent with `acks=0`. Other counts treat such a record as acknowledged as soon as it is sent.
+    SendsWithoutAcks,
+}
+
+impl EventCounter {
+    /// Returns the name of the count in a report.
+    pub(super) fn label(self) -> &'static str {
+        match self {
+            Self::Batches => "batches",
+            Self::ClosedSegments => "closed segments",
+            Self::Reauthentications => "reauthentications on one connection",
+            Self::SendsWithoutAcks => "records sent with acks=0, which no broker acknowledges",
+        }
+    }
+
+    /// Returns the steps of the counted events, in order.
+    pub(super) fn steps(self, trace: &Trace) -> Vec<Step> {
+        let names = trace.names();
+        let is_internal = |partition| names.partition(partition).starts_with("__");
+        let matching = |is_counted: &dyn Fn(&Fact) -> bool| {
+            trace.events.iter().filter(|event| is_counted(&event.fact)).map(|event| event.step).collect()
+        };
+        match self {
+            Self::Batches => {
+                matching(&|fact| matches!(fact, Fact::Log(LogFact::RecordsAppended { partition, .. }) if !is_internal(*partition)))
+            }
+            Self::ClosedSegments => {
+                matching(&|fact| matches!(fact, Fact::Log(LogFact::SegmentRolled { partition, .. }) if !is_internal(*partition)))
+            }
+            Self::Reauthentications => reauthentications(&trace.events),
+            Self::SendsWithoutAcks => {
+                matching(&|fact| matches!(fact, Fact::Client(ClientFact::SendInvoked { acks: Acks::None, .. })))
+            }
+        }
+    }
+}
+
+/// Returns every authentication except the first on the connection that authenticated most often.
+fn reauthentications(events: &[Event]) -> Vec<Step> {
+    let mut by_connection: BTreeMap<_, Vec<Step>> = BTreeMap::new();
+    for event in events {
+        if let Fact::Network(NetworkFact::ClientAuthenticated { connection, .. }) = &event.fact {
+            by_connection.entry(*connection).or_default().push(event.step);
+        }
+    }
+    by_connection.into_values().max_by_key(Vec::len).into_iter().flatten().skip(1).collect()
+}
+
+// These former names remain available for existing programs.
+#[doc(hidden)]
+pub use self::EventCounter as Tally;

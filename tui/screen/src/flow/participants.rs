@@ -1,0 +1,373 @@
+//! Lists the partitions, producers and consumers of a whole run, so that each keeps its place from the first step to the last.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use bytes::Bytes;
+use tribunal::event::keys::{one_line, readable};
+use tribunal::event::{Acks, ClientFact, ControllerFact, Event, Fact, GroupFact, GroupId, LogFact, Names, ShareFact, is_internal};
+use tribunal::ids::{BrokerId, Offset, ProcessId, TopicPartition};
+
+/// The maximum number of characters of a key or a value in a cell.
+pub(super) const LABEL_MAX: usize = 9;
+/// The maximum number of distinct keys that are tracked for each partition.
+const KEYS_MAX: usize = 32;
+
+/// A partition and the space that its records need.
+#[derive(Clone, Debug, Default)]
+pub(super) struct PartitionRow {
+    pub id: TopicPartition,
+    pub topic: String,
+    pub is_internal: bool,
+    /// Every broker that ever hosts a replica, sorted by ID.
+    pub brokers: BTreeSet<BrokerId>,
+    /// The highest log end offset that any replica reaches.
+    pub end: u64,
+    /// The number of records that leaders append.
+    pub records: u64,
+    /// The first few distinct keys, as text.
+    pub keys: BTreeSet<String>,
+    pub key_width: i32,
+    pub value_width: i32,
+    /// The offsets of the transaction markers.
+    pub markers: BTreeSet<Offset>,
+    pub has_transactions: bool,
+    pub has_deletions: bool,
+    pub is_compacted: bool,
+}
+
+impl PartitionRow {
+    /// Returns whether the first character of a key is enough to identify it.
+    pub fn has_distinct_initials(&self) -> bool {
+        let initials: BTreeSet<char> =
+            self.keys.iter().filter_map(|key| key.chars().next()).filter(|it| it.is_alphanumeric()).collect();
+        self.keys.len() < KEYS_MAX && initials.len() == self.keys.len()
+    }
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct FlowProducer {
+    pub process: ProcessId,
+    pub name: String,
+    pub acks: Acks,
+    /// The indexes of the partitions that the producer writes to.
+    pub partition_rows: BTreeSet<usize>,
+}
+
+/// The identity under which records are consumed.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum SubscriberId {
+    Group(GroupId),
+    /// A simulated consumer that assigns partitions to itself.
+    Consumer(ProcessId),
+    /// An external consumer that belongs to no group, identified by its `client.id`.
+    External(Arc<String>),
+}
+
+/// A consumer group, a share group, or a consumer that belongs to no group.
+#[derive(Clone, Debug)]
+pub(super) struct Subscriber {
+    pub id: SubscriberId,
+    pub name: String,
+    /// The simulated consumers, in the order of the scenario file. A group of external consumers has none.
+    pub members: Vec<ProcessId>,
+    /// The indexes of the partitions that the reader consumes.
+    pub partition_rows: BTreeSet<usize>,
+    /// The number of characters in the longest name of a member.
+    pub member_width: i32,
+    /// Whether the application reports each record that it has processed. Otherwise, a record counts as consumed when it is read.
+    pub reports_processing: bool,
+    pub is_share_group: bool,
+}
+
+impl Subscriber {
+    pub fn group(&self) -> Option<&GroupId> {
+        if let SubscriberId::Group(group) = &self.id { Some(group) } else { None }
+    }
+}
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct Participants {
+    /// The partitions, sorted by topic ID and index.
+    pub partition_rows: Vec<PartitionRow>,
+    pub producers: Vec<FlowProducer>,
+    pub subscribers: Vec<Subscriber>,
+    /// Whether the partitions belong to more than one topic, not counting internal topics.
+    pub has_several_topics: bool,
+    by_id: BTreeMap<SubscriberId, usize>,
+    /// The reader of each simulated consumer and of each `client.id`.
+    by_process: BTreeMap<ProcessId, usize>,
+    by_client: BTreeMap<Arc<String>, usize>,
+    /// The `client.id` of each member ID.
+    pub clients: BTreeMap<Arc<String>, Arc<String>>,
+}
+
+impl Participants {
+    pub fn from_events(events: &[Event], names: &Names) -> Self {
+        let mut participants = Self::default();
+        participants.add_partition_rows(events, names);
+        participants.observe(events, names);
+        participants
+    }
+
+    /// Adds the partitions and replicas that `events` mention. If existing partitions move, returns the new index of each of them.
+    pub fn add_partition_rows(&mut self, events: &[Event], names: &Names) -> Option<Vec<usize>> {
+        let mut partition_rows: BTreeMap<TopicPartition, BTreeSet<BrokerId>> = BTreeMap::new();
+        for event in events {
+            if let Fact::Controller(ControllerFact::PartitionChanged { partition, now }) = &event.fact
+                && *partition != TopicPartition::METADATA
+            {
+                partition_rows.entry(*partition).or_default().extend(&now.replicas);
+            }
+        }
+        self.partition_rows
+            .iter_mut()
+            .for_each(|partition_row| partition_row.brokers.extend(partition_rows.remove(&partition_row.id).into_iter().flatten()));
+        if partition_rows.is_empty() {
+            return None;
+        }
+        let partition_row = |(id, brokers): (TopicPartition, _)| {
+            let topic = names.topic(id.topic).into_owned();
+            PartitionRow { id, is_internal: is_internal(&topic), topic, brokers, key_width: 1, ..PartitionRow::default() }
+        };
+        let existing: Vec<TopicPartition> = self.partition_rows.iter().map(|partition_row| partition_row.id).collect();
+        self.partition_rows.extend(partition_rows.into_iter().map(partition_row));
+        self.partition_rows.sort_by_key(|partition_row| partition_row.id);
+        let topics: BTreeSet<&str> = self
+            .partition_rows
+            .iter()
+            .filter(|partition_row| !partition_row.is_internal)
+            .map(|partition_row| partition_row.topic.as_str())
+            .collect();
+        self.has_several_topics = topics.len() > 1;
+        let new_indexes: Vec<usize> = existing.into_iter().filter_map(|id| self.partition_row_index(id)).collect();
+        for partition_rows in self
+            .producers
+            .iter_mut()
+            .map(|it| &mut it.partition_rows)
+            .chain(self.subscribers.iter_mut().map(|it| &mut it.partition_rows))
+        {
+            *partition_rows = partition_rows.iter().filter_map(|partition_row| new_indexes.get(*partition_row).copied()).collect();
+        }
+        Some(new_indexes)
+    }
+
+    /// Adds the clients and records of `events`, whose partitions must have been added.
+    pub fn observe(&mut self, events: &[Event], names: &Names) {
+        for event in events {
+            match &event.fact {
+                Fact::Log(fact) => self.observe_log(fact, names),
+                Fact::Client(fact) => self.observe_client(event.process, fact, names),
+                Fact::Group(fact) => self.observe_group(fact),
+                Fact::Share(fact) => self.observe_share(event.process, fact, names),
+                _ => {}
+            }
+        }
+    }
+
+    pub fn partition_row_index(&self, partition: TopicPartition) -> Option<usize> {
+        self.partition_rows.binary_search_by_key(&partition, |partition_row| partition_row.id).ok()
+    }
+
+    pub fn partition_row(&self, partition: TopicPartition) -> Option<&PartitionRow> {
+        self.partition_rows.get(self.partition_row_index(partition)?)
+    }
+
+    pub fn subscriber_of_group(&self, group: &GroupId) -> Option<usize> {
+        self.by_id.get(&SubscriberId::Group(Arc::clone(group))).copied()
+    }
+
+    /// Returns the index of the consumer or group that an event concerns.
+    pub fn subscriber_of(&self, event: &Event) -> Option<usize> {
+        match &event.fact {
+            Fact::Client(ClientFact::RecordsFetched { client, .. }) => self.by_client.get(client).copied(),
+            Fact::Group(fact) => self.subscriber_of_group(fact.group()?),
+            Fact::Share(fact) => self.subscriber_of_group(fact.group()?),
+            _ => self.by_process.get(&event.process).copied(),
+        }
+    }
+
+    fn partition_row_mut(&mut self, partition: TopicPartition) -> Option<&mut PartitionRow> {
+        let index = self.partition_row_index(partition)?;
+        self.partition_rows.get_mut(index)
+    }
+
+    fn observe_log(&mut self, fact: &LogFact, names: &Names) {
+        match fact {
+            LogFact::RecordsAppended { partition, batch } => {
+                let Some(partition_row) = self.partition_row_mut(*partition) else { return };
+                partition_row.end = partition_row.end.max(batch.last.0.saturating_add(1));
+                partition_row.records += batch.records.len() as u64;
+                // The keys of other topics are measured when they are sent, which excludes transaction markers.
+                if partition_row.is_internal {
+                    partition_row.key_width = columns(names.keys(*partition).max_width().min(LABEL_MAX));
+                }
+            }
+            LogFact::TransactionBegan { partition, .. } => {
+                self.partition_row_mut(*partition).into_iter().for_each(|partition_row| partition_row.has_transactions = true);
+            }
+            LogFact::TransactionEnded { partition, marker, .. } => {
+                self.partition_row_mut(*partition).into_iter().for_each(|partition_row| _ = partition_row.markers.insert(*marker));
+            }
+            LogFact::LogStartAdvanced { partition, .. } => {
+                self.partition_row_mut(*partition).into_iter().for_each(|partition_row| partition_row.has_deletions = true);
+            }
+            LogFact::SegmentCleaned { cleaned } => {
+                self.partition_row_mut(cleaned.partition).into_iter().for_each(|partition_row| partition_row.is_compacted = true);
+            }
+            _ => {}
+        }
+    }
+
+    fn observe_client(&mut self, process: ProcessId, fact: &ClientFact, names: &Names) {
+        match fact {
+            ClientFact::SendInvoked { partition, acks, record, .. } => {
+                let Some(index) = self.partition_row_index(*partition) else { return };
+                if !self.producers.iter().any(|producer| producer.process == process) {
+                    let name = one_line(names.process(process)).into_owned();
+                    self.producers.push(FlowProducer { process, name, acks: *acks, partition_rows: BTreeSet::new() });
+                }
+                self.producers.iter_mut().filter(|it| it.process == process).for_each(|it| _ = it.partition_rows.insert(index));
+                let Some(partition_row) = self.partition_rows.get_mut(index) else { return };
+                let width = |bytes: &Bytes| columns(label(bytes).chars().count());
+                if let Some(key) = record.key.as_ref().or(record.value.as_ref()) {
+                    partition_row.key_width = partition_row.key_width.max(width(key));
+                    if partition_row.keys.len() < KEYS_MAX {
+                        partition_row.keys.insert(label(key));
+                    }
+                }
+                partition_row.value_width = partition_row.value_width.max(record.value.as_ref().map_or(1, width));
+            }
+            ClientFact::Subscribed { group, .. } | ClientFact::GroupJoined { group, .. } => {
+                let subscriber = self.add(SubscriberId::Group(Arc::clone(group)), group);
+                self.add_member(subscriber, process, names);
+            }
+            ClientFact::PartitionsAssigned { partitions, .. } => {
+                partitions.iter().for_each(|partition| self.consume(process, *partition, names));
+            }
+            ClientFact::PositionSet { partition, .. } | ClientFact::ReadFailed { partition, .. } => {
+                self.consume(process, *partition, names);
+            }
+            ClientFact::RecordProcessed { .. } => {
+                let subscriber = self.by_process.get(&process).and_then(|subscriber| self.subscribers.get_mut(*subscriber));
+                subscriber.into_iter().for_each(|subscriber| subscriber.reports_processing = true);
+            }
+            ClientFact::RecordsFetched { partition, client, .. } => {
+                let existing = self.by_client.get(client).copied();
+                let subscriber = existing.unwrap_or_else(|| self.add(SubscriberId::External(Arc::clone(client)), client));
+                self.by_client.insert(Arc::clone(client), subscriber);
+                self.add_partition_row(subscriber, *partition);
+            }
+            _ => {}
+        }
+    }
+
+    fn observe_group(&mut self, fact: &GroupFact) {
+        match fact {
+            GroupFact::MemberJoined { group, member } => {
+                let index = self.add(SubscriberId::Group(Arc::clone(group)), group);
+                self.by_client.entry(Arc::clone(&member.client)).or_insert(index);
+                self.clients.insert(Arc::clone(&member.member), Arc::clone(&member.client));
+                if let Some(subscriber) = self.subscribers.get_mut(index).filter(|subscriber| subscriber.members.is_empty()) {
+                    subscriber.member_width = subscriber.member_width.max(columns(member.client.chars().count()));
+                }
+            }
+            GroupFact::AssignmentDecided { group, assignment } => {
+                let subscriber = self.add(SubscriberId::Group(Arc::clone(group)), group);
+                assignment
+                    .members
+                    .iter()
+                    .flat_map(|(_, owned)| owned)
+                    .for_each(|partition| self.add_partition_row(subscriber, *partition));
+            }
+            _ => {}
+        }
+    }
+
+    fn observe_share(&mut self, process: ProcessId, fact: &ShareFact, names: &Names) {
+        let (ShareFact::ShareSubscribed { group, .. }
+        | ShareFact::ShareMemberJoined { group, .. }
+        | ShareFact::ShareAssignmentDecided { group, .. }) = fact
+        else {
+            return;
+        };
+        let index = self.add(SubscriberId::Group(Arc::clone(group)), group);
+        match fact {
+            ShareFact::ShareMemberJoined { member, .. } => {
+                self.clients.insert(Arc::clone(&member.member), Arc::clone(&member.client));
+            }
+            ShareFact::ShareAssignmentDecided { assignment, .. } => {
+                assignment
+                    .members
+                    .iter()
+                    .flat_map(|(_, assigned)| assigned)
+                    .for_each(|partition| self.add_partition_row(index, *partition));
+            }
+            _ => self.add_member(index, process, names),
+        }
+        // A share group is labeled with the number of its members instead of a member's name.
+        if let Some(subscriber) = self.subscribers.get_mut(index) {
+            (subscriber.is_share_group, subscriber.reports_processing, subscriber.member_width) =
+                (true, true, columns("99 members".len()));
+        }
+    }
+
+    fn add(&mut self, id: SubscriberId, name: &str) -> usize {
+        *self.by_id.entry(id.clone()).or_insert_with(|| {
+            let name = one_line(name).into_owned();
+            self.subscribers.push(Subscriber {
+                id,
+                name,
+                members: Vec::new(),
+                partition_rows: BTreeSet::new(),
+                member_width: 0,
+                reports_processing: false,
+                is_share_group: false,
+            });
+            self.subscribers.len() - 1
+        })
+    }
+
+    fn add_member(&mut self, index: usize, process: ProcessId, names: &Names) {
+        self.by_process.insert(process, index);
+        if let Some(subscriber) = self.subscribers.get_mut(index).filter(|subscriber| !subscriber.members.contains(&process)) {
+            subscriber.members.insert(subscriber.members.partition_point(|member| *member < process), process);
+            subscriber.member_width = subscriber.member_width.max(columns(names.process(process).chars().count()));
+        }
+    }
+
+    fn add_partition_row(&mut self, subscriber: usize, partition: TopicPartition) {
+        if let (Some(partition_row), Some(subscriber)) = (self.partition_row_index(partition), self.subscribers.get_mut(subscriber))
+        {
+            subscriber.partition_rows.insert(partition_row);
+        }
+    }
+
+    fn consume(&mut self, process: ProcessId, partition: TopicPartition, names: &Names) {
+        let existing = self.by_process.get(&process).copied();
+        let subscriber = existing.unwrap_or_else(|| {
+            let subscriber = self.add(SubscriberId::Consumer(process), &names.process(process));
+            self.add_member(subscriber, process, names);
+            subscriber
+        });
+        self.add_partition_row(subscriber, partition);
+    }
+}
+
+/// Formats a key or a value for a cell.
+pub(super) fn label(bytes: &Bytes) -> String {
+    format_truncated(bytes, LABEL_MAX)
+}
+
+/// Formats a key or a value with at most `max` characters. Only the start of a large value is examined.
+pub(super) fn format_truncated(bytes: &[u8], max: usize) -> String {
+    // A character has at most four bytes, and the cut must not split one.
+    let is_boundary = |end: &usize| bytes.get(*end).is_none_or(|byte| byte & 0xC0 != 0x80);
+    let end = (4 * max + 4..4 * max + 8).find(is_boundary).unwrap_or(4 * max + 4);
+    readable(bytes.get(..end).unwrap_or(bytes), max)
+}
+
+/// Converts a count to a number of columns or rows.
+pub(super) fn columns(count: usize) -> i32 {
+    i32::try_from(count).unwrap_or(i32::MAX / 4)
+}

@@ -1,0 +1,28 @@
+//! The symbols of each view, which are listed on the second page of the help.
+
+use crate::screen::model::ViewKind;
+
+/// Returns the symbols of a view with their meanings, most frequent first.
+#[must_use]
+pub fn for_view(view_kind: ViewKind) -> Vec<(&'static str, &'static str)> {
+    view_kind.view().text().symbols.iter().chain(TIMELINE_SYMBOLS).copied().collect()
+}
+
+#[must_use]
+pub fn title(view_kind: ViewKind) -> String {
+    format!("Symbols in the {} view", view_kind.view().text().name)
+}
+
+/// The symbols of the timeline, which appears below every view.
+pub(crate) const TIMELINE_SYMBOLS: &[(&str, &str)] = &[
+    ("━█╌", "past; cursor; future"),
+    ("✗", "violated check (press })"),
+    ("✖ ↺", "crash; recovery"),
+    ("★ ≠ ⇤", "election; fault; truncation"),
+    ("◷ ◆", "clock change; rebalance"),
+    ("▽", "retention or compaction"),
+];
+
+// These former names remain available for existing programs.
+#[doc(hidden)]
+pub use self::for_view as of;

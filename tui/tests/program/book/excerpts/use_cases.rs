@@ -1,0 +1,77 @@
+//! Excerpts for the pages about use cases, outdated advice and replaying an outage.
+
+use super::{Excerpt, excerpt, line};
+
+const AUDIT: &str = "audit book/scenarios/server.properties book/scenarios/shop.properties book/scenarios/topics.txt --only broker-crash,power-loss";
+
+pub const USE_CASES: &[Excerpt] = &[
+    // When to use Kafka
+    excerpt(
+        "queue-run.txt",
+        "run book/scenarios/two-groups.toml --long",
+        &[
+            line("bank ⇐ reads offset 0 of payments-0"),
+            line("bank ⇐ reads offset 1 of payments-0"),
+            line("bank ⇐ reads offset 2 of payments-0"),
+            line("bank ⇐ reads offset 3 of payments-0"),
+            ("audit · starts reading payments-0 at offset 0", "audit ⇐ reads offsets 0 to 3"),
+            line("audit · starts reading … seek"),
+            line("audit ⇐ reads offsets 0 to 3"),
+            line("PASSED: two-groups"),
+        ],
+    ),
+    // Share groups
+    excerpt(
+        "share-release.txt",
+        "run 22-share-groups --all",
+        &[
+            line("locks offset 2 (delivery 1)"),
+            line("fails to process offset 2"),
+            line("fails to process offset 2"),
+            line("marks offset 2 as available"),
+            line("locks offset 2 (delivery 5)"),
+            line("marks offset 2 as archived"),
+        ],
+    ),
+    // Outdated Kafka advice
+    excerpt("now-28.txt", "run book/scenarios/old-defaults.toml", &[("is partitioned from", "--set producer.p1.acks=all")]),
+    excerpt(
+        "now-30.txt",
+        "run book/scenarios/old-defaults.toml --set producer.p1.acks=all --long",
+        &[
+            line("p1   ⇒ sends \"E\""),
+            line("p1   ⇒ resends"),
+            line("acknowledgment for \"E\""),
+            line("Clients: no record was lost"),
+        ],
+    ),
+    excerpt("now-truncation.txt", "museum r1", &[("original … truncation=kip-101", "leader-completeness")]),
+    excerpt("now-idle.txt", "run 10-join-storm --long", &[("Partitions of group cooperative", "Partitions of group reconciled")]),
+    // Audit your configuration
+    excerpt("audit-table.txt", AUDIT, &[("Audit of", "All machines lose power ")]),
+    excerpt("audit-fix.txt", AUDIT, &[("A broker crashes: writes stopped", "--only broker-crash --set")]),
+    // Replay your outage
+    excerpt(
+        "outage-import.txt",
+        "import book/scenarios/server.properties book/scenarios/shop.properties book/scenarios/topics.txt",
+        &[("# Used", "The cluster has 3 brokers"), ("[cluster]", "load = ")],
+    ),
+    excerpt(
+        "outage-run.txt",
+        "run book/scenarios/outage.toml --long",
+        &[
+            line("shut down leader(orders-0)"),
+            line("★ elects b2 as leader of orders-0"),
+            line("NOT_ENOUGH_REPLICAS"),
+            line("shop ! fails to send"),
+            line("b1   ↺ restarts"),
+            ("Clients", "no write acknowledged"),
+            line("PASSED: outage"),
+        ],
+    ),
+    excerpt(
+        "outage-one.txt",
+        "run book/scenarios/outage.toml --set topic.orders.min.insync.replicas=1 --fault 'at = \"100s\", replace-disk = \"leader(orders-0)\", restart-after = \"10s\"'",
+        &[("sends \"k30\"", "Data loss: 91 acknowledged")],
+    ),
+];
