@@ -51,5 +51,5 @@ jobs:
           version=$(sed -n 's/^rust-version = "\(.*\)"/\1/p' Cargo.toml)
           rustup toolchain install "$version" --no-self-update --target wasm32-unknown-unknown
           rustup default "$version"
-      - run: cargo install --locked cargo-semver-checks mdbook
+      - run: cargo install --locked mdbook
       - run: .ci/full
