@@ -4,7 +4,7 @@
 #[doc(hidden)]
 impl crate::service::client::KafkaClient {
     pub fn tell(&self, call: crate::context::ClientCall) {
-        self.call_one_way(call)
+        self.call_one_way(call);
     }
 
     pub fn take_mail(&self) -> Option<(u32, crate::context::ClientReply)> {
@@ -12,6 +12,6 @@ impl crate::service::client::KafkaClient {
     }
 
     pub fn wait_for_mail(&self, timeout: Option<crate::time::Duration>) {
-        self.wait_for_mailbox(timeout)
+        self.wait_for_mailbox(timeout);
     }
 }

@@ -19,11 +19,11 @@ impl WakeHandle {
     }
 
     pub fn call(&self) {
-        self.wake()
+        self.wake();
     }
 
     pub fn hear(&self) {
-        self.clear_wakeup()
+        self.clear_wakeup();
     }
 
     pub fn take_notes(&self) -> Vec<String> {

@@ -29,7 +29,7 @@ impl Applications {
     }
 
     pub fn admit(&mut self, name: &str, client: ProcessId) {
-        self.register_client(name, client)
+        self.register_client(name, client);
     }
 }
 
@@ -50,11 +50,11 @@ impl ClientSummary {
 #[doc(hidden)]
 impl Checks {
     pub fn adopt(&mut self, guarantees: Guarantees, names: Names) {
-        self.reconfigure(guarantees, names)
+        self.reconfigure(guarantees, names);
     }
 
     pub fn keep_account(&mut self) {
-        self.enable_client_summary()
+        self.enable_client_summary();
     }
 
     pub fn account(&self) -> Option<ClientSummary> {

@@ -44,7 +44,7 @@ impl ClusterDefinition {
 #[doc(hidden)]
 impl Live {
     pub fn stop_by(&mut self, stop: Arc<AtomicBool>) {
-        self.set_interrupt_flag(stop)
+        self.set_interrupt_flag(stop);
     }
 
     pub fn wall(&self) -> Timestamp {

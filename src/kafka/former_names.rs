@@ -36,7 +36,7 @@ impl Broker {
     }
 
     pub fn take_metadata(&mut self, drained: CommittedMetadata, end: Offset, leader: Option<ProcessId>, cx: &mut Context<'_>) {
-        self.apply_local_metadata(drained, end, leader, cx)
+        self.apply_local_metadata(drained, end, leader, cx);
     }
 }
 
@@ -93,15 +93,15 @@ impl<A> Decision<A> {
 #[doc(hidden)]
 impl ConsumerGroup {
     pub fn note_metadata_seen(&mut self, version: u64) {
-        self.set_metadata_version(version)
+        self.set_metadata_version(version);
     }
 
     pub fn note_assigned(&mut self, at: Instant) {
-        self.set_assigned_at(at)
+        self.set_assigned_at(at);
     }
 
     pub fn note_reported(&mut self, member: &MemberId, owned: &[TopicPartition]) {
-        self.set_reported_partitions(member, owned)
+        self.set_reported_partitions(member, owned);
     }
 }
 
@@ -127,7 +127,7 @@ impl TransactionCoordinator {
         results: &[(TopicPartition, Option<ErrorCode>)],
         ctx: &mut CoordinatorContext<'_, '_>,
     ) {
-        self.handle_marker_response(sent, results, ctx)
+        self.handle_marker_response(sent, results, ctx);
     }
 }
 
@@ -185,7 +185,7 @@ impl RaftNode {
     }
 
     pub fn release_fetches(&mut self, cause: Step, cx: &mut Context<'_>) {
-        self.complete_delayed_fetches(cause, cx)
+        self.complete_delayed_fetches(cause, cx);
     }
 
     pub fn wants_snapshot(&self) -> bool {
@@ -221,7 +221,7 @@ impl Partition {
     }
 
     pub fn remove_set_aside(&mut self, cx: &mut Context<'_>) {
-        self.delete_removed_segments(cx)
+        self.delete_removed_segments(cx);
     }
 
     pub fn commitment(&self, required: Offset) -> Option<Result<BrokerSet, ErrorCode>> {
@@ -251,14 +251,14 @@ impl ReplicaSetup {
 #[doc(hidden)]
 impl Purgatory {
     pub fn park_fetch(&mut self, fetch: DelayedFetch, partitions: &mut Partitions, cx: &Context<'_>) {
-        self.delay_fetch(fetch, partitions, cx)
+        self.delay_fetch(fetch, partitions, cx);
     }
 
     pub fn park_produce(&mut self, produce: DelayedProduce, timeout: Duration, partitions: &mut Partitions, cx: &Context<'_>) {
-        self.delay_produce(produce, timeout, partitions, cx)
+        self.delay_produce(produce, timeout, partitions, cx);
     }
 
     pub fn park_delete(&mut self, delete: DelayedDelete, timeout: Duration, partitions: &mut Partitions, cx: &Context<'_>) {
-        self.delay_delete(delete, timeout, partitions, cx)
+        self.delay_delete(delete, timeout, partitions, cx);
     }
 }

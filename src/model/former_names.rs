@@ -26,11 +26,11 @@ impl Subject {
 #[doc(hidden)]
 impl Choices {
     pub fn change_luck(&mut self, seed: u64) {
-        self.reseed(seed)
+        self.reseed(seed);
     }
 
     pub fn note_all(&mut self) {
-        self.start_recording()
+        self.start_recording();
     }
 
     pub fn noted(&self) -> &[Pin] {
@@ -94,14 +94,14 @@ impl<'a> Context<'a> {
     }
 
     pub fn hand_over(&mut self, reply: ServiceReply) {
-        self.reply_to_service(reply)
+        self.reply_to_service(reply);
     }
 }
 
 #[doc(hidden)]
 impl Context<'_> {
     pub fn refuse_login(&mut self, reply_to: ReplyTo, cause: Step) {
-        self.reject_authentication(reply_to, cause)
+        self.reject_authentication(reply_to, cause);
     }
 }
 

@@ -20,7 +20,7 @@
 //! |---|---|
 //! | `host` | schedules the simulator and the services |
 //! | `shared` | holds the state that service code can reach from any of its threads |
-//! | `life` | holds the runtime of one service incarnation |
+//! | `incarnation` | holds the runtime of one service incarnation |
 //! | `clock` | gives each service its own system clock and random numbers |
 //! | `program` | polls the service's main future |
 //! | `panics` | detects panics in spawned tasks |

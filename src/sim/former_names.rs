@@ -16,7 +16,7 @@ use tribunal_scenario::{ChaosKind, Scenario};
 #[doc(hidden)]
 impl SimDisk {
     pub fn make_whole(&mut self) {
-        self.restore()
+        self.restore();
     }
 }
 
@@ -41,11 +41,11 @@ impl RunOptions {
 #[doc(hidden)]
 impl World {
     pub fn change_luck(&mut self, seed: u64) {
-        self.reseed(seed)
+        self.reseed(seed);
     }
 
     pub fn note_choices(&mut self) {
-        self.record_choices()
+        self.record_choices();
     }
 
     pub fn noted_choices(&self) -> Vec<Pin> {
@@ -54,11 +54,11 @@ impl World {
 
     #[track_caller]
     pub fn tell(&mut self, client: ProcessId, fact: ClientFact) {
-        self.emit_client_event(client, fact)
+        self.emit_client_event(client, fact);
     }
 
     pub fn hang_up(&mut self, connection: ConnectionNumber) {
-        self.disconnect(connection)
+        self.disconnect(connection);
     }
 
     pub fn harms_answers(&self) -> bool {
@@ -74,7 +74,7 @@ impl World {
     }
 
     pub fn log_in(&mut self, connection: ConnectionNumber, identity: Arc<Identity>, auth: Option<Authentication>) {
-        self.authenticate(connection, identity, auth)
+        self.authenticate(connection, identity, auth);
     }
 
     pub fn wall_of(&self, process: Option<ProcessId>) -> Timestamp {
@@ -82,11 +82,11 @@ impl World {
     }
 
     pub fn keep_inputs(&mut self, scenario: &Scenario, seed: u64) {
-        self.record_inputs(scenario, seed)
+        self.record_inputs(scenario, seed);
     }
 
     pub fn forget_inputs(&mut self) {
-        self.stop_recording_inputs()
+        self.stop_recording_inputs();
     }
 
     pub fn may_be_struck(&self, process: ProcessId, kind: ChaosKind) -> bool {
@@ -103,6 +103,6 @@ impl World {
 
     #[track_caller]
     pub fn note_dependency_call(&mut self, dependency: ProcessId, caller: &str) {
-        self.record_dependency_call(dependency, caller)
+        self.record_dependency_call(dependency, caller);
     }
 }

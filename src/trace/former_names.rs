@@ -95,11 +95,11 @@ impl View {
 #[doc(hidden)]
 impl<T: Clone> PagedMap<T> {
     pub fn cut_from(&mut self, offset: Offset) {
-        self.remove_from(offset)
+        self.remove_from(offset);
     }
 
     pub fn cut_below(&mut self, offset: Offset) {
-        self.remove_below(offset)
+        self.remove_below(offset);
     }
 }
 

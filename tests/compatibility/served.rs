@@ -48,7 +48,7 @@ fn serve<G: Gate + 'static, H>(watch: impl FnOnce(Host) -> (G, H), application: 
 
 /// Sends one record. Returns the error code, or `None` if the broker closed the connection.
 fn send(cluster: &Cluster) -> Option<i16> {
-    cluster.leader("orders").try_send::<ProduceResponse>(0, 9, &produce_request(batch(None), None)).as_ref().map(produced)
+    cluster.leader("orders").try_send::<ProduceResponse>(0, 9, &produce_request(batch(None), None)).as_ref().map(produce_error)
 }
 
 fn send_one(cluster: &Cluster) {

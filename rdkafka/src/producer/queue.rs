@@ -153,7 +153,7 @@ impl<D> Queue<D> {
             };
             match *notice {
                 ClientNotice::Disconnected(disconnection) => {
-                    self.events.extend(link.on_disconnect(disconnection).into_iter().map(Event::Report))
+                    self.events.extend(link.on_disconnect(disconnection).into_iter().map(Event::Report));
                 }
                 ClientNotice::Topic(topic, leaders) => {
                     self.topics.insert(topic, leaders.map_err(RDKafkaErrorCode::from_simulated));

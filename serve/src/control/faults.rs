@@ -55,7 +55,7 @@ impl ClusterControl {
         };
         match action {
             Some(FaultAction::Crash { .. } | FaultAction::ShutDown { .. }) => {
-                drop(self.stopped.insert(injection.number, affected.clone()))
+                drop(self.stopped.insert(injection.number, affected.clone()));
             }
             Some(FaultAction::Restart { .. }) => self.record_restart(live, &affected),
             _ => {}

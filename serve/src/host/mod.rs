@@ -13,25 +13,22 @@
 
 mod authentication;
 mod eviction;
+mod gateway;
 pub(crate) mod pending_outages;
 mod response_faults;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::panic::Location;
-use std::path::Path;
 use std::time::Duration as Wait;
 
 use bytes::Bytes;
 use mio::{Events, Interest, Poll, Token, Waker};
 use tribunal::context::Message;
-use tribunal::event::{ConnectionNumber, Event, RunFacts};
+use tribunal::event::ConnectionNumber;
 use tribunal::ids::{BrokerId, CorrelationId, ProcessId};
-use tribunal::live::external_clients::{ExchangeStatus, Gateway};
 use tribunal::protocol::{FetchResponse, MetadataRequest, MetadataResponse, Request, Response};
 use tribunal::sim::external_clients::Reachable;
 use tribunal::sim::world::World;
 use tribunal::time::{Duration, Instant};
-use tribunal::trace::TraceError;
 use tribunal_wire::{Reader, RequestHeader};
 
 use crate::apis::{self, ApiSupport, api_support, versions};
@@ -345,12 +342,8 @@ impl Host {
             let cluster = ClusterView::for_broker(connection.broker, world, listener_config, (connection.local, None))
                 .ok_or(DisconnectReason::Disconnected)?;
             let step = sasl.authenticate(&frame, None, &self.security, &cluster, connection.last_used);
-            return self.handle_sasl_step(
-                token,
-                step,
-                ResponseHeaderInfo { correlation_id: 0, is_flexible: false, is_raw_token: true },
-                world,
-            );
+            let header = ResponseHeaderInfo { correlation_id: 0, is_flexible: false, is_raw_token: true };
+            return self.handle_sasl_step(token, step, header, world);
         }
         let (key, version) = RequestHeader::peek(&frame).ok_or(DisconnectReason::Rejected)?;
         let mut input = Reader::new(frame.clone());
@@ -359,10 +352,8 @@ impl Host {
             ApiSupport::UnsupportedVersion => {
                 let header = RequestHeader::read(&mut input, false).map_err(|_| DisconnectReason::Rejected)?;
                 let CallPlan::Respond(body) = versions::unsupported() else { return Err(DisconnectReason::Rejected) };
-                return connection.send_response(
-                    ResponseHeaderInfo { correlation_id: header.correlation_id, is_flexible: false, is_raw_token: false },
-                    body,
-                );
+                let header = ResponseHeaderInfo { correlation_id: header.correlation_id, is_flexible: false, is_raw_token: false };
+                return connection.send_response(header, body);
             }
             ApiSupport::Unsupported => return Err(DisconnectReason::Unsupported { key, version, client: String::new() }),
         };
@@ -371,11 +362,8 @@ impl Host {
         let remote_process = self.other.as_ref().and_then(|other| other.process_for(&client));
         let is_remote = remote_process.is_some();
         let name = remote_process.unwrap_or(if client.is_empty() { "client" } else { &client });
-        let name = if self.applications.len() < APPLICATIONS_MAX || self.applications.contains_key(name) {
-            name
-        } else {
-            OVERFLOW_PROCESS
-        };
+        let has_room = self.applications.len() < APPLICATIONS_MAX || self.applications.contains_key(name);
+        let name = if has_room { name } else { OVERFLOW_PROCESS };
         let Some(process) = self.applications.entry(name.to_owned()).or_default() else {
             connection.delayed_request = Some(frame);
             self.delayed.push(token);
@@ -395,16 +383,10 @@ impl Host {
                 .ok_or(DisconnectReason::Disconnected)?;
         // The ApiVersions response header never has tagged fields, because the client may not know yet whether the broker supports
         // its version.
-        let header_info = ResponseHeaderInfo {
-            correlation_id: header.correlation_id,
-            is_flexible: api_version.is_flexible && key != versions::KEY,
-            is_raw_token: false,
-        };
-        match connection
-            .sasl
-            .as_mut()
-            .map(|sasl| sasl.step((key, api_version), &mut input, &self.security, &cluster, connection.last_used))
-        {
+        let is_flexible = api_version.is_flexible && key != versions::KEY;
+        let header_info = ResponseHeaderInfo { correlation_id: header.correlation_id, is_flexible, is_raw_token: false };
+        let sasl = connection.sasl.as_mut();
+        match sasl.map(|sasl| sasl.step((key, api_version), &mut input, &self.security, &cluster, connection.last_used)) {
             None | Some(SaslStep::PassThrough) => {}
             Some(step) => return self.handle_sasl_step(token, step, header_info, world),
         }
@@ -577,49 +559,4 @@ impl Host {
 fn keep_one_batch(fetched: &mut FetchResponse) {
     let with_records = fetched.partitions.iter_mut().filter(|partition| !partition.batches.is_empty());
     with_records.enumerate().for_each(|(index, partition)| partition.batches.truncate(usize::from(index == 0)));
-}
-
-impl Gateway for Host {
-    fn exchange(&mut self, world: &mut World, until: Instant) -> ExchangeStatus {
-        self.limit = until;
-        self.deliver(world);
-        self.resume_delayed(world);
-        self.send_delayed(world);
-        self.sync_ports(world);
-        if let Err(reason) = self.security.refresh_credentials(world, &mut self.ports.iter().map(|port| port.broker)) {
-            self.wake_handle.record_diagnostic(reason);
-        }
-        self.close_idle(world);
-        let next = world.next_time().map_or(until, |next| next.min(until));
-        let is_busy = world.has_arrivals() || !self.delayed.is_empty();
-        let wait =
-            if is_busy { Duration::ZERO } else { Duration(next.since(self.now()).0.saturating_sub(LOOKAHEAD_MAX.0)).min(WAIT_MAX) };
-        self.poll_sockets(Wait::from_micros(wait.0), world);
-        // Control commands take effect at the current simulated time, so bring that time up to date first. Simulated time does not
-        // advance while the simulation is idle, for example when all servers are down.
-        if self.wake_handle.is_wake_pending() {
-            self.advance_time(world);
-        }
-        let waiting = self.applications.iter().filter(|(_, process)| process.is_none() && !self.delayed.is_empty());
-        ExchangeStatus {
-            newcomers: waiting.map(|(name, _)| name.clone()).collect(),
-            is_called: self.wake_handle.is_wake_pending(),
-            // If a fault delays a response, even briefly, the response must not arrive early.
-            until: self.now().plus(if world.has_delayed_responses() { Duration::ZERO } else { LOOKAHEAD_MAX }),
-        }
-    }
-
-    fn admit(&mut self, name: &str, process: ProcessId) {
-        self.applications.insert(name.to_owned(), Some(process));
-    }
-
-    fn observe(&mut self, event: &Event, source: &'static Location<'static>) {
-        self.recording.observe(event, source);
-        self.report_denial(event);
-        self.other.iter().for_each(|other| other.observe(event));
-    }
-
-    fn save(&mut self, file: &Path, run: RunFacts) -> Result<bool, TraceError> {
-        self.recording.save(file, run)
-    }
 }

@@ -13,7 +13,7 @@
 //! * Every group with a live consumer and a coordinator is stable and remains stable until the next disruption.
 //!
 //! The check fails if a condition is false at the first event after a quiet period, or at the end of the run. The check also fails
-//! if a stable group receives a new assignment without a valid reason (see `group::rest`). The module `shared::quiet_period` decides when
+//! if a stable group receives a new assignment without a valid reason (see `group::assignment_stability`). The module `shared::quiet_period` decides when
 //! to evaluate the conditions and when to postpone the evaluation.
 //!
 //! A partition that has a live replica but no replica that the controller can elect fails the check at the end of the run. No

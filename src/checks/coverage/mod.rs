@@ -3,7 +3,7 @@
 //! When `explore` reports "0 failed", that result applies only to the situations that the runs actually reached. Coverage points
 //! show which situations were reached and which remain untested.
 //!
-//! The `table` module defines the coverage points, and the `before` module tracks the cluster state that their conditions use.
+//! The `table` module defines the coverage points, and the `prior_state` module tracks the cluster state that their conditions use.
 
 mod prior_state;
 mod table;

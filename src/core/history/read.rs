@@ -170,7 +170,7 @@ impl<R: Read> EdnParser<R> {
                 b"value" => self.value(&mut entry)?,
                 b"rebalance-log" => entry.rebalanced = self.rebalance_log()?,
                 b"seek-to-beginning?" => {
-                    entry.resets_position = self.scalar_token()? == Token::Other && self.tokens.text() == b"true"
+                    entry.resets_position = self.scalar_token()? == Token::Other && self.tokens.text() == b"true";
                 }
                 b"client" => entry.client = (self.scalar_token()? == Token::Text).then(|| self.text()),
                 _ => self.tokens.skip()?,

@@ -18,6 +18,7 @@ mod observed;
 mod producer_calls;
 #[doc(hidden)]
 pub mod replay;
+mod results;
 mod script;
 mod session_file;
 mod startup;
@@ -45,6 +46,7 @@ use members::BackgroundConsumers;
 pub use observed::Halt;
 use observed::ObservedState;
 pub use producer_calls::{SendOutcome, TransactionCallOutcome};
+pub use results::{AdminResult, InjectionResult};
 use script::{ClientTable, ScriptEntry, SessionScript};
 pub use session_file::RecordingExtent;
 use session_file::SessionWriter;
@@ -93,27 +95,6 @@ impl fmt::Debug for Live {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Live").field("now", &self.now()).field("script", &self.script).finish_non_exhaustive()
     }
-}
-
-/// The result of an admin command.
-#[derive(Clone, Debug)]
-#[doc(hidden)]
-pub struct AdminResult {
-    /// The error, if any. A command that received no response reports REQUEST_TIMED_OUT.
-    pub code: Option<ErrorCode>,
-    /// All responses that the admin client received during the command, in order.
-    pub responses: Vec<Response>,
-}
-
-/// The result of [`Live::fault`].
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct InjectionResult {
-    /// The fault's number, for use with [`Live::end_fault`].
-    pub number: usize,
-    /// Whether the fault had no effect because its target matched no process.
-    pub was_missed: bool,
-    /// The matching processes for each of the fault's targets, in order. For a link fault, both ends of the link are listed.
-    pub matched: Vec<Vec<ProcessId>>,
 }
 
 impl Live {

@@ -136,7 +136,7 @@ impl<'a> Trial<'a> {
     pub fn run_checked(&self, seed: u64, custom_check: Option<&mut dyn CustomCheck>) -> Outcome {
         let mut recorder = Recorder::new(self.keeps_trace);
         let outcome = run_and_evaluate(self.scenario, &self.options(seed), custom_check, &mut |event, source| {
-            recorder.observe(event, source)
+            recorder.observe(event, source);
         });
         Outcome {
             hash: recorder.hash(),

@@ -469,7 +469,7 @@ impl Machine for Admin {
                 self.enqueue(AdminCommand::Delete(RecordDeletion::new(request)), cx);
             }
             Input::Command(Command::Group(admin_command)) => {
-                self.enqueue(AdminCommand::Group(GroupOperation::new(admin_command)), cx)
+                self.enqueue(AdminCommand::Group(GroupOperation::new(admin_command)), cx);
             }
             Input::Command(Command::Transactions(admin_command)) => {
                 self.enqueue(AdminCommand::Transactions(TransactionOperation::new(admin_command)), cx);

@@ -284,16 +284,16 @@ impl Sender {
         match (sent_request, response) {
             (ProducerRequest::Metadata, Response::Metadata(response)) => self.apply_metadata(from, &response, cx),
             (ProducerRequest::ProducerId, Response::InitProducerId(response)) => {
-                self.handle_init_producer_id_response(response, cx)
+                self.handle_init_producer_id_response(response, cx);
             }
             (ProducerRequest::Produce(batches), Response::Produce(response)) => {
-                self.handle_produce_response(from, &batches, &response, cx)
+                self.handle_produce_response(from, &batches, &response, cx);
             }
             (ProducerRequest::FindCoordinator(txn_request), Response::FindCoordinator(response)) => {
                 self.apply_transaction_coordinator(txn_request, &response, cx);
             }
             (ProducerRequest::Transaction(txn_request), response) => {
-                self.handle_transaction_response(from, txn_request, &response, cx)
+                self.handle_transaction_response(from, txn_request, &response, cx);
             }
             (sent_request, response) => unreachable!("{from} responded to {sent_request:?} with API {}", response.api() as u8),
         }

@@ -267,7 +267,7 @@ impl GroupCoordinator {
                 }
             }
             OnCommit::Transaction { producer, is_commit } => {
-                self.complete_pending_offsets(write.partition, producer, is_commit, ctx)
+                self.complete_pending_offsets(write.partition, producer, is_commit, ctx);
             }
             OnCommit::ShareTask(task) => self.queue_share_task(*task, ctx),
         }

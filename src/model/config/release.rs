@@ -268,7 +268,7 @@ mod tests {
         for (index, row) in TABLE.iter().enumerate() {
             match row.setting {
                 Setting::Variant(name) => {
-                    Variants::default().set(name, row.kafka).unwrap_or_else(|reason| panic!("{name}: {reason}"))
+                    Variants::default().set(name, row.kafka).unwrap_or_else(|reason| panic!("{name}: {reason}"));
                 }
                 Setting::Key(owner, name) => {
                     assert!(owner.keys().iter().any(|key| key.name == name), "{name} is no modelled key");

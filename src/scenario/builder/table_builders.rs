@@ -63,7 +63,7 @@ impl TableKeys {
 fn merge(table: &mut Table, key: String, value: Value) {
     match (table.get_mut(&key), value) {
         (Some(Value::Table(existing)), Value::Table(added)) => {
-            added.into_iter().for_each(|(key, value)| merge(existing, key, value))
+            added.into_iter().for_each(|(key, value)| merge(existing, key, value));
         }
         (Some(Value::Array(existing)), Value::Array(added)) => existing.extend(added),
         (_, value) => {

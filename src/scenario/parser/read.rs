@@ -261,6 +261,7 @@ fn assemble(root: &ValidatedTable<'_>, settings: &Settings<'_>) -> ParseResult<S
     let clients = ClientNames::parse(root, settings)?;
     let admin_setup = admin_setup(&clients, profile, cluster.initial_broker_ids().collect());
     let admin_commands = admin(root, &cluster, admin_setup.request_timeout, end)?;
+    let partition_counts = max_partition_counts(&topics, auto_created(root, &topics, &cluster)?, &admin_commands);
     let mut scope = NamesInScope {
         cluster: cluster.clone(),
         brokers: cluster.broker_ids().collect(),
@@ -268,13 +269,7 @@ fn assemble(root: &ValidatedTable<'_>, settings: &Settings<'_>) -> ParseResult<S
         controllers: cluster.controllers(),
         racks: Vec::new(),
         geography: Geography::default(),
-        topics: all_topics(
-            max_partition_counts(&topics, auto_created(root, &topics, &cluster)?, &admin_commands),
-            &clients,
-            &cluster.config,
-            has_transactions(root, settings),
-            has_applications(root),
-        ),
+        topics: all_topics(partition_counts, &clients, &cluster.config, has_transactions(root, settings), has_applications(root)),
         clients,
         has_applications: has_applications(root),
         users: users.into_iter().map(|user| (user.name.clone(), user)).collect(),

@@ -147,10 +147,10 @@ impl ResponseFault {
                 Some(("from", value)) => spec.from = count(value)?,
                 Some(("client", value)) if !value.is_empty() => spec.clients = vec![value.to_owned()],
                 Some(("topic", value)) if !value.is_empty() => {
-                    spec.topic = Some(validate_filter(api, "topic", value, &WITH_TOPICS)?)
+                    spec.topic = Some(validate_filter(api, "topic", value, &WITH_TOPICS)?);
                 }
                 Some(("group", value)) if !value.is_empty() => {
-                    spec.group = Some(validate_filter(api, "group", value, &WITH_GROUP)?)
+                    spec.group = Some(validate_filter(api, "group", value, &WITH_GROUP)?);
                 }
                 _ => {
                     let help = "expected from=2 (start at the second request), times=3, times=always, client=ID, topic=orders, \

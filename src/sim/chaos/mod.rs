@@ -11,8 +11,8 @@
 //!
 //! * `plan` collects what the scenario offers to random faults, such as its topics and groups.
 //! * `bounds` decides which faults can be injected into each process without violating a guarantee.
-//! * `draw` generates one random fault within those limits.
-//! * `orders` generates the operator commands for replicas and voters, and `operator` those for topics, groups and ACLs.
+//! * `generator` generates one random fault within those limits.
+//! * `admin_commands` generates the operator commands for replicas and voters, and `operator` those for topics, groups and ACLs.
 //! * `slow_messages` delays one kind of message at a time.
 //! * `targeting` makes faults follow critical events.
 //! * `describe` formats a random fault as one line of text.

@@ -111,7 +111,7 @@ impl World {
                 }
             }
             FaultAction::Order(command) => {
-                self.chaos.send_admin_command(Some(fault), command.clone(), &mut self.slots, &mut self.env)
+                self.chaos.send_admin_command(Some(fault), command.clone(), &mut self.slots, &mut self.env);
             }
             FaultAction::Answer(response_fault) => self.transport.begin_response_fault(fault, response_fault),
             action => targets.into_iter().for_each(|index| self.apply_fault_to(fault, index, action, causal_context)),

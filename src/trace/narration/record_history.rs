@@ -363,7 +363,7 @@ impl HistoryBuilder<'_> {
                 self.remove(event, &format!("advances its log start offset to {new}, which is past the record"));
             }
             LogFact::LogDeleted { partition: log_partition } if is_holder && *log_partition == partition => {
-                self.remove(event, "deletes the entire log")
+                self.remove(event, "deletes the entire log");
             }
             _ => {}
         }

@@ -66,7 +66,7 @@ impl View {
                 self.end_process(process, ProcessState::Down(*kind), *kind == CrashKind::DiskReplaced);
             }
             WorldFact::ProcessHalted { .. } | WorldFact::AssertionFailed { .. } => {
-                self.end_process(process, ProcessState::Halted, false)
+                self.end_process(process, ProcessState::Halted, false);
             }
             WorldFact::ProcessStopped { .. } => self.end_process(process, ProcessState::Stopped, false),
             WorldFact::ShutdownRequested {} => self.process_mut(process).is_leaving = true,

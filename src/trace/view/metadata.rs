@@ -30,7 +30,7 @@ impl View {
             ControllerFact::BrokerFenced { broker, epoch } => self.set_fencing_state(*broker, *epoch, FencingState::Fenced),
             ControllerFact::BrokerUnfenced { broker, epoch } => self.set_fencing_state(*broker, *epoch, FencingState::Alive),
             ControllerFact::BrokerShuttingDown { broker, epoch } => {
-                self.set_fencing_state(*broker, *epoch, FencingState::ShuttingDown)
+                self.set_fencing_state(*broker, *epoch, FencingState::ShuttingDown);
             }
             ControllerFact::TopicCreated { topic } => self.create(topic),
             ControllerFact::TopicDeleted { topic } => {

@@ -200,7 +200,7 @@ impl goldenscript::Runner for Runner {
                 self.quorum.with_raft(node, RaftNode::resign);
             }
             "snapshot" => {
-                Self::servers(&mut args)?.into_iter().for_each(|node| self.quorum.with_node(node, RaftServer::write_snapshot))
+                Self::servers(&mut args)?.into_iter().for_each(|node| self.quorum.with_node(node, RaftServer::write_snapshot));
             }
             "show" => return Ok(self.format_state()),
             other => return Err(format!("unknown command {other}").into()),

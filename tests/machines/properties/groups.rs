@@ -150,7 +150,7 @@ impl World {
         match *step {
             Step::Wait { millis } => self.cluster.run(Duration::from_millis(millis)),
             Step::Delete { group: index } => {
-                self.send_as_member((index, 9), DeleteGroupsRequest { groups: vec![group(index)] }.into())
+                self.send_as_member((index, 9), DeleteGroupsRequest { groups: vec![group(index)] }.into());
             }
             Step::DeleteOffset { group: index, partition } => {
                 self.send_as_member(

@@ -88,11 +88,11 @@ impl Model {
     }
 
     pub fn open_moment(&mut self, index: usize) {
-        self.open_guide_step(index)
+        self.open_guide_step(index);
     }
 
     pub fn move_to_opening(&mut self) {
-        self.move_to_initial_step()
+        self.move_to_initial_step();
     }
 
     pub fn shown(&self) -> Option<&RecordedPartition> {

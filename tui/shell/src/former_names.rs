@@ -52,7 +52,7 @@ impl PromptSession {
     }
 
     pub fn forget_interrupt(&self) {
-        self.clear_interrupt()
+        self.clear_interrupt();
     }
 }
 
@@ -68,7 +68,7 @@ impl crate::served::control::Control {
 #[doc(hidden)]
 impl crate::served::lines::ConsoleLines {
     pub fn answered(&self, session: &dyn crate::served::console::Console) {
-        self.show_prompt(session)
+        self.show_prompt(session);
     }
 }
 

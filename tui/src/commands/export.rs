@@ -25,7 +25,7 @@ pub(crate) struct Export {
     #[command(flatten)]
     options: ScenarioOptions,
     /// The output format.
-    #[arg(long, value_enum, default_value_t = ExportForm::Cast)]
+    #[arg(long, value_enum, default_value_t = ExportFormat::Cast)]
     format: ExportFormat,
     /// Export the Flow view as an animated SVG image instead of the terminal UI. Records move from the producers through the
     /// partitions to the consumers, and each step has a caption.
@@ -59,7 +59,7 @@ pub(crate) struct Export {
     #[arg(long)]
     ascii: bool,
     /// The color mode.
-    #[arg(long, value_enum, default_value_t = ColourChoice::Auto)]
+    #[arg(long, value_enum, default_value_t = ColorChoice::Auto)]
     color: ColorChoice,
     /// The file to write. Defaults to standard output.
     #[arg(short, long, value_name = "FILE")]

@@ -32,7 +32,7 @@ use tribunal_console::problem::{ExitVerdict, Problem};
 use tribunal_shell::test;
 
 #[derive(Parser, Debug)]
-#[command(name = "tribunal", version, after_help = stories::ways_in())]
+#[command(name = "tribunal", version, after_help = scenarios::getting_started())]
 struct Arguments {
     #[command(subcommand)]
     command: Option<ProgramCommand>,

@@ -34,7 +34,7 @@ pub(crate) struct Play {
     #[arg(long)]
     ascii: bool,
     /// The color mode.
-    #[arg(long, value_enum, default_value_t = ColourChoice::Auto)]
+    #[arg(long, value_enum, default_value_t = ColorChoice::Auto)]
     color: ColorChoice,
     /// Do not capture the mouse, so that you can select text in the terminal.
     #[arg(long)]

@@ -31,13 +31,13 @@ pub(crate) struct Watch {
     #[arg(long, value_name = "WxH", value_parser = size)]
     snapshot: Option<Size>,
     /// The format of the frame.
-    #[arg(long, value_enum, default_value_t = FrameForm::Text, requires = "snapshot")]
+    #[arg(long, value_enum, default_value_t = FrameFormat::Text, requires = "snapshot")]
     format: FrameFormat,
     /// Use only ASCII characters.
     #[arg(long)]
     ascii: bool,
     /// The color mode.
-    #[arg(long, value_enum, default_value_t = ColourChoice::Auto)]
+    #[arg(long, value_enum, default_value_t = ColorChoice::Auto)]
     color: ColorChoice,
     /// Do not capture the mouse, so that you can select text in the terminal.
     #[arg(long)]

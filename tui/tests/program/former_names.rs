@@ -7,12 +7,12 @@ use std::path::{Path, PathBuf};
 
 use serde_json::Value;
 
-use crate::process::{feed, printed, program};
+use crate::process::{combined_output, program, run_with_stdin};
 
 /// Runs the program with `input` on its standard input. Returns the exit status and everything that the program printed.
 fn tribunal_with_input(command: &str, input: &str) -> (Option<i32>, String) {
-    let output = feed(program(command.split(' ')).current_dir(scratch()).env("NO_COLOR", "1"), input);
-    (output.status.code(), printed(&output))
+    let output = run_with_stdin(program(command.split(' ')).current_dir(scratch()).env("NO_COLOR", "1"), input);
+    (output.status.code(), combined_output(&output))
 }
 
 fn tribunal(command: &str) -> (Option<i32>, String) {

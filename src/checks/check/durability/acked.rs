@@ -72,10 +72,10 @@ impl AckedRecords {
         let process = ctx.event.process;
         match change {
             ObservedChange::Committed { partition, stored: Some(_), .. } => {
-                self.remove_committed(ledger.expect_partition(partition))
+                self.remove_committed(ledger.expect_partition(partition));
             }
             ObservedChange::BecameNewestLeader { partition } => {
-                self.evaluate(ctx, ledger.expect_partition(partition), process, "became leader")
+                self.evaluate(ctx, ledger.expect_partition(partition), process, "became leader");
             }
             ObservedChange::Recovered { recovery, .. } => {
                 let ledger = ledger.expect_partition(recovery.partition);

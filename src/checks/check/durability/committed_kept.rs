@@ -146,10 +146,10 @@ impl Check for CommittedKept {
                 self.evaluate_replica(ctx, shared.ledger.expect_partition(partition), process);
             }
             ObservedChange::Recovered { recovery, .. } => {
-                self.evaluate_replica(ctx, shared.ledger.expect_partition(recovery.partition), process)
+                self.evaluate_replica(ctx, shared.ledger.expect_partition(recovery.partition), process);
             }
             ObservedChange::PartitionChanged { partition, before } => {
-                self.evaluate_change(ctx, shared.ledger.expect_partition(partition), before)
+                self.evaluate_change(ctx, shared.ledger.expect_partition(partition), before);
             }
             ObservedChange::Committed { partition, epoch, commit, .. } => {
                 // The first commit of a new quorum leader shows whether that leader has the metadata that earlier leaders

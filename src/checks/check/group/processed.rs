@@ -274,7 +274,7 @@ impl Check for ProcessedAtLeastOnce {
                 self.poll(ctx, processing, poll, &|offset| shared.ledger.is_readable(poll.partition, offset));
             }
             ClientFact::RecordProcessed { partition, offset, .. } => {
-                self.process(processing, LogPosition::new(*partition, *offset))
+                self.process(processing, LogPosition::new(*partition, *offset));
             }
             ClientFact::RecordGivenUp { partition, offset, .. } => {
                 let is_readable = |offset| shared.ledger.is_readable(*partition, offset);

@@ -66,7 +66,7 @@ pub(super) fn suggestions(loss: &LossHistory<'_>, names: &Names) -> Vec<Suggesti
     let min_insync = format!("topic.{topic}.min.insync.replicas=2");
     let mut suggestions = Vec::new();
     let mut suggest = |settings: &[&str], reason| {
-        suggestions.push(Suggestion::new(settings.iter().map(|&text| text.to_owned()).collect(), reason))
+        suggestions.push(Suggestion::new(settings.iter().map(|&text| text.to_owned()).collect(), reason));
     };
     if is_never_stored(loss) {
         suggest(&["transactions=version-2"], "every transaction then has its own producer epoch and sequence numbers");

@@ -135,7 +135,7 @@ impl Check for ReplicationQuorumSuperset {
         match change {
             ObservedChange::PartitionChanged { partition, .. } => self.evaluate_isr(ctx, shared.ledger.expect_partition(partition)),
             ObservedChange::HighWatermarkAdvancing { partition } => {
-                self.evaluate_advance(ctx, shared.ledger.expect_partition(partition))
+                self.evaluate_advance(ctx, shared.ledger.expect_partition(partition));
             }
             _ => {}
         }

@@ -116,7 +116,7 @@ impl Check for EpochCache {
                 self.evaluate_end(ctx, shared.ledger.expect_partition(partition));
             }
             ObservedChange::Recovered { recovery, .. } => {
-                self.evaluate_recovery(ctx, shared.ledger.expect_partition(recovery.partition), recovery)
+                self.evaluate_recovery(ctx, shared.ledger.expect_partition(recovery.partition), recovery);
             }
             _ => {}
         }

@@ -158,7 +158,7 @@ impl Check for EpochsMonotone {
         let process = ctx.event.process;
         match &ctx.event.fact {
             Fact::Controller(ControllerFact::PartitionChanged { partition, now: metadata }) => {
-                self.evaluate_partition(ctx, *partition, metadata)
+                self.evaluate_partition(ctx, *partition, metadata);
             }
             Fact::Replica(ReplicaFact::BecameFollower { partition, epoch, .. }) => {
                 // A restarted broker replays older metadata, while a fetch from its previous incarnation may still be in flight.

@@ -33,7 +33,7 @@ impl LogMatching {
                 self.evaluate(ctx, ledger, process, batch.base);
             }
             ObservedChange::Recovered { recovery, .. } => {
-                self.evaluate(ctx, ledger.expect_partition(recovery.partition), process, recovery.start)
+                self.evaluate(ctx, ledger.expect_partition(recovery.partition), process, recovery.start);
             }
             _ => {}
         }

@@ -84,7 +84,7 @@ impl Check for OffsetBounds {
                 | ReplicaFact::HighWatermarkLearned { partition, .. },
             )
             | Fact::Log(LogFact::LogStartAdvanced { partition, .. }) => {
-                self.evaluate(ctx, shared.ledger.expect_partition(*partition))
+                self.evaluate(ctx, shared.ledger.expect_partition(*partition));
             }
             _ => {}
         }

@@ -122,7 +122,7 @@ impl Check for RecoveryPrefix {
     fn on_change(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>, change: ObservedChange<'_>) {
         match change {
             ObservedChange::Recovering { recovery } => {
-                self.evaluate(ctx, shared.ledger.expect_partition(recovery.partition), recovery)
+                self.evaluate(ctx, shared.ledger.expect_partition(recovery.partition), recovery);
             }
             ObservedChange::DiskReadCorrupted { partition } => self.0.retract(ctx.event, partition),
             _ => {}

@@ -71,7 +71,7 @@ impl DigestTable {
         loop {
             match self.slots.get(index)? {
                 Some((slot_partition, slot_digest, _)) if *slot_partition != partition || *slot_digest != digest => {
-                    index = (index + 1) & mask
+                    index = (index + 1) & mask;
                 }
                 Some(_) | None => return Some(index),
             }

@@ -343,7 +343,7 @@ impl Check for CompactionContract {
         let process = ctx.event.process;
         match change {
             ObservedChange::Appended { partition, batch, append_result } => {
-                self.write(process, shared, partition, batch, append_result)
+                self.write(process, shared, partition, batch, append_result);
             }
             ObservedChange::Truncated { partition, to } => self.truncate(process, partition, to),
             ObservedChange::StartAdvanced { partition, is_reset: true, .. } => self.truncate(process, partition, Offset::ZERO),

@@ -1,7 +1,7 @@
 //! The checks that cover time-based retention, size-based retention and log compaction.
 //!
-//! The `rules` module tracks topic configurations, and the `clocks` module tracks the brokers' wall clocks. The `segments` module
-//! tracks the segments of each log, and the `chains` module links committed records that have the same key.
+//! The `config_history` module tracks topic configurations, and the `clocks` module tracks the brokers' wall clocks. The `segments` module
+//! tracks the segments of each log, and the `key_chains` module links committed records that have the same key.
 
 mod clocks;
 pub(super) mod compaction_contract;

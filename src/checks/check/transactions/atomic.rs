@@ -63,7 +63,7 @@ impl Check for AtomicTransactions {
                 }
             }
             ObservedChange::TransactionOutcomeReported { transaction } => {
-                self.evaluate(ctx, &shared.applications, transaction, None)
+                self.evaluate(ctx, &shared.applications, transaction, None);
             }
             _ => {}
         }

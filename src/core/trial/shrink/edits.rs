@@ -318,7 +318,7 @@ fn shift_after(table: &mut Table, from: Duration, shift: Duration) {
             }
             Value::Table(inner) => shift_after(inner, from, shift),
             Value::Array(items) => {
-                items.iter_mut().filter_map(Value::as_table_mut).for_each(|inner| shift_after(inner, from, shift))
+                items.iter_mut().filter_map(Value::as_table_mut).for_each(|inner| shift_after(inner, from, shift));
             }
             _ => {}
         }

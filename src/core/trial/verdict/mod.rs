@@ -12,7 +12,7 @@
 //! | `faults` | faults that tested nothing |
 //! | `records` | skipped records, partitions without a leader and expired tokens |
 //! | `applications` | the records of external applications and services, and the [`Requirements`] of their tests |
-//! | `doubts` | signs that a run tested less than its author intended |
+//! | `test_gaps` | signs that a run tested less than its author intended |
 //! | `others` | searches, replayed sessions and Jepsen histories |
 
 mod applications;

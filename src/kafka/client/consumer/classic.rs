@@ -332,7 +332,7 @@ impl KafkaConsumer {
         let is_current = *sent == member.member_epoch() && member.should_heartbeat();
         match error {
             None if is_current => {
-                self.timers.set(ClientTimer::Group(GroupTimer::Session), cx.mono().plus(session), cx.causal_context())
+                self.timers.set(ClientTimer::Group(GroupTimer::Session), cx.mono().plus(session), cx.causal_context());
             }
             Some(ErrorCode::NotCoordinator | ErrorCode::CoordinatorNotAvailable) => {
                 // Retry soon, so that the new coordinator learns quickly that the member is alive.

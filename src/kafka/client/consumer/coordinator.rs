@@ -89,7 +89,7 @@ impl KafkaConsumer {
         for sent in lost {
             match sent {
                 GroupRequest::Join | GroupRequest::Sync(_) | GroupRequest::Heartbeat(..) => {
-                    self.handle_lost_classic_request(&sent, cx)
+                    self.handle_lost_classic_request(&sent, cx);
                 }
                 GroupRequest::ConsumerHeartbeat => self.handle_lost_heartbeat(cx),
                 GroupRequest::Leave => self.on_leave_complete(cx),

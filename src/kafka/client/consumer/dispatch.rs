@@ -60,7 +60,7 @@ impl KafkaConsumer {
                 }
             }
             (ConsumerRequest::FindCoordinator, Response::FindCoordinator(response)) => {
-                self.handle_find_coordinator_response(response, cx)
+                self.handle_find_coordinator_response(response, cx);
             }
             (sent, response) => unreachable!("{from} responded to {sent:?} with API {}", response.api() as u8),
         }
@@ -83,10 +83,10 @@ impl KafkaConsumer {
             }
             (GroupRequest::Join, Response::JoinGroup(response)) => self.handle_join_response(from, response, cx),
             (GroupRequest::Sync(generation), Response::SyncGroup(response)) => {
-                self.handle_sync_response(from, generation, response, cx)
+                self.handle_sync_response(from, generation, response, cx);
             }
             (GroupRequest::Heartbeat(sent), Response::Heartbeat(response)) => {
-                self.handle_heartbeat_response(from, &sent, response.error, cx)
+                self.handle_heartbeat_response(from, &sent, response.error, cx);
             }
             (GroupRequest::ConsumerHeartbeat, Response::ConsumerGroupHeartbeat(response)) => {
                 self.apply_consumer_heartbeat(from, response, cx);
@@ -96,7 +96,7 @@ impl KafkaConsumer {
                 self.apply_fetched_offsets(from, &local_ids, response, cx);
             }
             (GroupRequest::Commit(local_id), Response::OffsetCommit(response)) => {
-                self.handle_commit_response(from, local_id, response, cx)
+                self.handle_commit_response(from, local_id, response, cx);
             }
             (sent, response) => unreachable!("{from} responded to {sent:?} with API {}", response.api() as u8),
         }
@@ -108,7 +108,7 @@ impl KafkaConsumer {
         match (sent, *response) {
             (GroupRequest::Join, Response::JoinGroup(response)) => self.handle_join_response(from, &response, cx),
             (GroupRequest::Sync(generation), Response::SyncGroup(response)) => {
-                self.handle_sync_response(from, generation, &response, cx)
+                self.handle_sync_response(from, generation, &response, cx);
             }
             (sent, response) => unreachable!("{sent:?} received a response for API {}", response.api() as u8),
         }

@@ -126,7 +126,7 @@ impl ShareConsumer {
                     Response::FindCoordinator(response) => self.handle_find_coordinator_response(&response, cx),
                     Response::ShareFetch(response) => self.handle_session_response(from, response.error, response.partitions, cx),
                     Response::ShareAcknowledge(response) => {
-                        self.handle_session_response(from, response.error, response.partitions, cx)
+                        self.handle_session_response(from, response.error, response.partitions, cx);
                     }
                     other => unreachable!("a share consumer does not send API {}", other.api() as u8),
                 }

@@ -61,13 +61,13 @@ impl ResponseFilter {
         match response {
             Response::Metadata(metadata) => metadata.topics.retain(|topic| can_describe(ResourceKind::Topic, &topic.name)),
             Response::OffsetFetch(fetched) => {
-                fetched.partitions.retain(|item| can_describe(ResourceKind::Topic, &item.partition.topic))
+                fetched.partitions.retain(|item| can_describe(ResourceKind::Topic, &item.partition.topic));
             }
             Response::ListGroups(list) if !permissions.is_authorized_on_cluster(Operation::Describe) => {
                 list.groups.retain(|(group, ..)| can_describe(ResourceKind::Group, group));
             }
             Response::ListTransactions(list) => {
-                list.transactions.retain(|(id, ..)| can_describe(ResourceKind::TransactionalId, id))
+                list.transactions.retain(|(id, ..)| can_describe(ResourceKind::TransactionalId, id));
             }
             Response::DescribeTransactions(described) => {
                 let found = described.transactions.iter_mut().filter_map(|(_, result)| result.as_mut().ok());

@@ -227,12 +227,8 @@ impl LayoutChoices<'_> {
         let producer_width =
             names.max().map_or(0, |longest| (longest + 1).clamp(STATUS_WIDTH - i32::from(self.flow.is_low_traffic), NAME_MAX));
         let arrows = if self.producers.is_empty() { 0 } else { 3 + columns(self.producers.len().min(3)) };
-        let digits = self
-            .partition_rows
-            .iter()
-            .map(|partition_row| partition_row.id.partition.0)
-            .max()
-            .map_or(1, |index| columns(index.to_string().len()));
+        let digits =
+            self.partition_rows.iter().map(|row| row.id.partition.0).max().map_or(1, |index| columns(index.to_string().len()));
         let region =
             self.flow.regions.iter().map(|region| width(&region.name).min(8) + 1).max().filter(|_| !is_narrow).unwrap_or(0);
         let mut label_width = match (has_replicas, is_table) {

@@ -1,6 +1,6 @@
 //! The Flow view: producers on the left, partitions as rows of records in the middle, and consumers on the right.
 //!
-//! [`Flow::new`] reads the events of a run once. It lists the participants (`cast`), indexes what happened to each record (`history`)
+//! [`Flow::new`] reads the events of a run once. It lists the participants (`participants`), indexes what happened to each record (`history`)
 //! and chooses the steps that are worth showing (`steps`). [`Flow::frame`] then turns the trace view at any step into a
 //! [`FlowFrame`]: it decides which layers and partitions to show (`focus`), gives everything its place (`layout`) and fills those
 //! places (`draw`). [`Flow::caption`] describes a step in a sentence or two. [`LiveFlow`] keeps the same index for a run in progress.

@@ -53,7 +53,7 @@ pub(super) fn update(model: &mut Model, message: &ScreenMessage) {
 fn choose(model: &mut Model, delta: isize) {
     match &mut model.overlay {
         ScreenOverlay::Kinds(selection) => {
-            *selection = (*selection + Kind::ALL.len()).saturating_add_signed(delta) % Kind::ALL.len()
+            *selection = (*selection + Kind::ALL.len()).saturating_add_signed(delta) % Kind::ALL.len();
         }
         ScreenOverlay::WhatIf(menu) => menu.choose(delta),
         _ => {}

@@ -37,10 +37,10 @@ pub fn update(model: &mut Model, message: ScreenMessage) {
         ScreenMessage::KindForward if model.searched.is_some() => model.find(true),
         ScreenMessage::KindBack if model.searched.is_some() => model.find(false),
         ScreenMessage::KindForward => {
-            jump_to_kind(model, find::next(model.recording.events(), model.cursor(), is_kind(model.kind)), "after")
+            jump_to_kind(model, find::next(model.recording.events(), model.cursor(), is_kind(model.kind)), "after");
         }
         ScreenMessage::KindBack => {
-            jump_to_kind(model, find::previous(model.recording.events(), model.cursor(), is_kind(model.kind)), "before")
+            jump_to_kind(model, find::previous(model.recording.events(), model.cursor(), is_kind(model.kind)), "before");
         }
         ScreenMessage::VerdictForward => jump_to_problem(model, model.next_problem(), "after"),
         ScreenMessage::VerdictBack => jump_to_problem(model, model.previous_problem(), "before"),
@@ -168,7 +168,7 @@ fn jump_to_kind(model: &mut Model, step: Option<Step>, direction: &str) {
     match step {
         Some(step) => model.move_to(step),
         None => {
-            model.notice = Some(format!("no {} {direction} this step (press e to choose another event type)", model.kind.name()))
+            model.notice = Some(format!("no {} {direction} this step (press e to choose another event type)", model.kind.name()));
         }
     }
 }

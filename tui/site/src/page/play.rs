@@ -96,7 +96,7 @@ pub(super) fn handle(
         match saved.warning {
             Some(warning) => playground.notify(Severity::Bad, warning),
             None => {
-                playground.notify(Severity::Good, format!("Downloaded. Use `tribunal watch {FILE}` or `tribunal play {FILE}`."))
+                playground.notify(Severity::Good, format!("Downloaded. Use `tribunal watch {FILE}` or `tribunal play {FILE}`."));
             }
         }
         save = Some(PageDownload { name: FILE.to_owned(), text: saved.text });

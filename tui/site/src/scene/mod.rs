@@ -9,7 +9,7 @@
 //! | choosing the processes and offsets to show | `participants` |
 //! | turning events into captioned steps | `step` · `builder` |
 //! | timing | `schedule` |
-//! | layout and drawing | `layout` · `film` |
+//! | layout and drawing | `layout` · `render` |
 //! | clickable areas | `targets` |
 //!
 //! The wording of the captions is defined in [`tribunal::trace::narration::caption`].

@@ -104,7 +104,7 @@ impl RecordIndex {
                 self.change((*partition, *digest), |history| history.acknowledged = history.acknowledged.or(Some(at)));
             }
             ClientFact::SendFailed { partition, digest, .. } => {
-                self.change((*partition, *digest), |history| history.is_rejected = true)
+                self.change((*partition, *digest), |history| history.is_rejected = true);
             }
             ClientFact::PollReturned { poll } => {
                 if !self.polls.contains(&(poll.partition, client)) {

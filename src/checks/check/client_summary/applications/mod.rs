@@ -182,7 +182,7 @@ impl Applications {
     fn observe_group(&mut self, fact: &GroupFact) {
         match fact {
             GroupFact::OffsetCommitted { group, partition, offset, .. } => {
-                self.group_progress.on_commit(group, *partition, *offset)
+                self.group_progress.on_commit(group, *partition, *offset);
             }
             GroupFact::MemberJoined { group, member } => self.group_progress.on_join(group, &member.client),
             GroupFact::AssignmentDecided { group, assignment } => {

@@ -206,7 +206,7 @@ fn spans(names: &Names, view: &View, counts: &PartitionCounts, server: ListedSer
         Section::Quorum => quorum_spans(names, view, process_view, left, &mut all),
         Section::Brokers => broker_spans(names, view, counts, process_view, left, &mut all),
         Section::Clients => {
-            all.push(ClusterSpan::new(18, left - 19, state_text(process_view.state), state_style(process_view.state)))
+            all.push(ClusterSpan::new(18, left - 19, state_text(process_view.state), state_style(process_view.state)));
         }
     }
     all

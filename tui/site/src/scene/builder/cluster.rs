@@ -32,7 +32,7 @@ impl StepBuilder<'_> {
                 self.elect(leader.map(ProcessId::Broker));
             }
             Fact::Fault(FaultFact::LinkCut { from, to, .. }) => {
-                link(*from, *to).into_iter().for_each(|link| self.partition_link(link))
+                link(*from, *to).into_iter().for_each(|link| self.partition_link(link));
             }
             Fact::Fault(FaultFact::LinkHealed { from, to, .. }) => {
                 if let Some(link) = link(*from, *to).filter(|link| self.failed_links.remove(link)) {
