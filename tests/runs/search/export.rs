@@ -74,5 +74,5 @@ fn every_chaos_scenario_is_exported_exactly() {
     let scenarios: Vec<Scenario> =
         builtin_scenarios().filter(|(_, text)| text.contains("\n[chaos]")).map(|(name, _)| embedded(name)).collect();
     assert!(scenarios.len() >= 16, "only {} scenarios have random faults", scenarios.len());
-    scenarios.iter().for_each(|scenario| assert_export_is_exact(scenario, 1));
+    tribunal_tests::sample(&scenarios, 4).for_each(|scenario| assert_export_is_exact(scenario, 1));
 }

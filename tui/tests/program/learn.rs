@@ -6,6 +6,7 @@ use std::ops::ControlFlow;
 
 use tribunal::scenario::{ScenarioError, embedded};
 use tribunal::trial::explore::{Plan, explore};
+use tribunal_tests::{is_thorough, sample};
 use tribunal_tui::learn::grade::{FIRST_SEED, first_seed};
 use tribunal_tui::learn::{Exercise, Report, StudentAnswer, grade, text};
 
@@ -30,8 +31,8 @@ fn grade_and_print(exercise: &Exercise, answer: &str) -> (bool, String) {
 
 #[test]
 fn solutions_pass_and_starters_fail_as_expected() {
-    // By default, only a third of the exercises run, because a debug build is slow. `.ci/full` runs all of them.
-    let exercises: Vec<_> = Exercise::all().into_iter().step_by(if is_thorough() { 1 } else { 3 }).collect();
+    // By default, only a sixth of the exercises run, because grading is slow. `.ci/full` runs all of them.
+    let exercises: Vec<_> = sample(Exercise::all(), 6).collect();
     let count = u64::try_from(exercises.len()).expect("there are a few");
     // Use all cores, because grading one exercise takes a few dozen runs.
     let test = |index| exercises.get(usize::try_from(index).expect("there are a few")).map(check_answers);
@@ -116,15 +117,10 @@ fn lazy_answer_fails_and_report_says_why() {
     }
 }
 
-#[allow(clippy::disallowed_methods, reason = "a test is told so by whoever runs it")]
-fn is_thorough() -> bool {
-    std::env::var_os("TRIBUNAL_PROGRAM").is_some()
-}
-
 #[test]
 fn solutions_pass_with_other_seeds() {
     let has_seeds = |exercise: &&Exercise| exercise.goals.iter().any(|goal| goal.seeds > 0);
-    for exercise in Exercise::all().iter().filter(has_seeds).step_by(if is_thorough() { 1 } else { 3 }) {
+    for exercise in sample(Exercise::all().iter().filter(has_seeds), 6) {
         let report = grade_from_seed(exercise, &exercise.solution, first_seed(Some("Zoë"))).expect("a solution can be read");
         assert!(report.is_passed(), "{}:\n{}", exercise.id, text::report(exercise, &report));
     }
@@ -542,7 +538,7 @@ fn extending_shop_project_keeps_student_edits() {
 fn finished_shop_project_meets_all_goals() {
     let stages: Vec<_> = Exercise::all().into_iter().filter(|exercise| exercise.shop.is_some()).collect();
     let (last, stages) = stages.split_last().expect("the shop has pieces");
-    for stage in stages.iter().step_by(if is_thorough() { 1 } else { 4 }) {
+    for stage in sample(stages, 4) {
         let (is_passed, text) = grade_and_print(stage, &last.solution);
         assert!(is_passed, "{}:\n{text}", stage.id);
     }
