@@ -161,7 +161,6 @@ impl<K, V> SortedMap<K, V> {
 
 impl<K: Ord, V> SortedMap<K, V> {
     /// Returns the index of the last chunk whose first key is not greater than `key`.
-    #[cold] // Most maps have one chunk.
     fn chunk_of<Q: Ord + ?Sized>(&self, key: &Q) -> usize
     where
         K: Borrow<Q>,
@@ -175,7 +174,7 @@ impl<K: Ord, V> SortedMap<K, V> {
         K: Borrow<Q>,
     {
         let chunk = if self.rest.is_empty() { 0 } else { self.chunk_of(key) };
-        match search(self.chunk(chunk), key) {
+        match self.chunk(chunk).binary_search_by(|(other, _)| other.borrow().cmp(key)) {
             Ok(index) => Ok(ChunkIndex { chunk, index }),
             Err(index) => Err(ChunkIndex { chunk, index }),
         }
@@ -188,7 +187,7 @@ impl<K: Ord, V> SortedMap<K, V> {
     {
         // Most lookups use this method, so it avoids the extra work that `find` does.
         let chunk = if self.rest.is_empty() { self.first.as_slice() } else { self.chunk(self.chunk_of(key)) };
-        let index = search(chunk, key).ok()?;
+        let index = chunk.binary_search_by(|(other, _)| other.borrow().cmp(key)).ok()?;
         chunk.get(index).map(|(_, value)| value)
     }
 
@@ -279,22 +278,6 @@ impl<K: Ord, V> SortedMap<K, V> {
     pub fn append(&mut self, other: &mut Self) {
         self.extend(std::mem::take(other));
     }
-}
-
-/// Searches a chunk like [`slice::binary_search`], but stops at a match. The standard search always makes the maximum number of
-/// comparisons, which costs more than it saves in the small maps of a simulation.
-#[inline(always)]
-fn search<K: Borrow<Q>, V, Q: Ord + ?Sized>(chunk: &[(K, V)], key: &Q) -> Result<usize, usize> {
-    let (mut low, mut high) = (0, chunk.len());
-    while low < high {
-        let middle = low.wrapping_add(high) / 2;
-        match chunk[middle].0.borrow().cmp(key) {
-            Ordering::Equal => return Ok(middle),
-            Ordering::Less => low = middle + 1,
-            Ordering::Greater => high = middle,
-        }
-    }
-    Err(low)
 }
 
 /// A view of one key's slot in the map, which may be occupied or vacant.
