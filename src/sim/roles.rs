@@ -206,7 +206,7 @@ mod tests {
     }
 
     #[test]
-    fn uncommitted_voter_change_keeps_both_sets() {
+    fn old_and_new_voter_sets_are_kept_until_change_commits() {
         let mut roles = Roles::new(voters(0, &[2, 3]));
         roles.change_voters(ProcessId::Controller(2), &Arc::new(voters(483, &[1, 2, 3])));
         let counts = |roles: &Roles| roles.voter_sets().map(<[VoterKey]>::len);

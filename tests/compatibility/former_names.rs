@@ -27,7 +27,7 @@ fn without_text(scenario: Scenario) -> Scenario {
 }
 
 #[test]
-fn a_former_scenario_key_means_the_same_as_the_current_key() -> Result<(), Mistake> {
+fn deprecated_scenario_key_is_alias_of_current_key() -> Result<(), Mistake> {
     let former = without_text(read(FORMER)?);
     for (old, new) in RENAMED_KEYS {
         let text = FORMER.replace(&format!("{old} = "), &format!("{new} = "));
@@ -53,7 +53,7 @@ fn a_setting_overrides_a_key_under_either_name() -> Result<(), Mistake> {
 }
 
 #[test]
-fn the_schema_accepts_former_keys_without_suggesting_them() {
+fn schema_accepts_deprecated_keys_without_suggesting_them() {
     let schema = tribunal::scenario::schema();
     for (old, new) in RENAMED_KEYS {
         assert!(schema.contains(&format!("\"^{old}$\"")) && schema.contains(&format!("\"{new}\"")), "{old}");
@@ -79,7 +79,7 @@ impl OwnCheck for CountsEvents {
 }
 
 #[test]
-fn the_former_names_of_the_library_work() -> Result<(), Mistake> {
+fn deprecated_library_names_still_work() -> Result<(), Mistake> {
     let scenario = read(FORMER)?;
     let outcome = Trial::of(&scenario).with_account().with_check(|| CountsEvents(0)).run(1);
     assert!(outcome.account.is_some());

@@ -62,7 +62,7 @@ fn replace_disk(live: &mut Live) {
 }
 
 #[test]
-fn a_host_rejects_drops_and_delays_responses() {
+fn served_cluster_rejects_drops_and_delays_responses() {
     const DELAY: Duration = Duration::from_millis(300);
     let topic = |name: &str| Only { topic: Some(name.to_owned()), ..Only::default() };
     let client = Only { client: Some("tests".to_owned()), ..Only::default() };
@@ -93,7 +93,7 @@ fn a_host_rejects_drops_and_delays_responses() {
 }
 
 #[test]
-fn the_handle_of_a_watched_host_works_in_both_of_its_forms() {
+fn watched_host_handle_supports_legacy_and_current_api() {
     let (mut live, handle) = serve(Watched::new, send_one);
     replace_disk(&mut live);
 
@@ -113,7 +113,7 @@ fn the_handle_of_a_watched_host_works_in_both_of_its_forms() {
 }
 
 #[test]
-fn the_compat_module_has_exactly_the_earlier_types() {
+fn compat_module_keeps_legacy_types_unchanged() {
     let (mut live, handle) = serve(compat::Watched::new, send_one);
     let applications: Rc<RefCell<compat::Applications>> = handle;
     assert_eq!(applications.borrow().count(live.names(), "orders"), 1);

@@ -14,7 +14,7 @@ fn status(scenario: &Scenario, check: &str) -> Status {
 }
 
 #[test]
-fn check_fails_only_when_its_rule_is_disabled() {
+fn check_fails_only_when_its_safety_mechanism_is_disabled() {
     let scenarios = [
         ("broken-rules/tombstone-horizon.toml", "tombstone-horizon"),
         ("../scenarios/museum/c11-coordinator-forgot.toml", "fetched-offset"),

@@ -37,7 +37,7 @@ fn orders(brokers: u16, replicas: u16, extra_toml: &str) -> Scenario {
 }
 
 #[test]
-fn reports_loss_of_only_disk_without_guarantee() {
+fn losing_only_disk_is_reported_as_advisory_data_loss() {
     let scenario = orders(1, 1, "[[faults]]\nat = \"7s\"\nreplace-disk = \"b1\"\nrestart-after = \"4s\"\n");
     let outcome = run_scenario(&scenario);
     let violated: Vec<_> = outcome.checks.iter().filter(is_violated).map(|check| (check.name, check.decides)).collect();

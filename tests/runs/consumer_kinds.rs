@@ -21,7 +21,7 @@ const DISABLED_RULES: &[(&str, (&str, &str), &str)] = &[
 const SEEDS: u64 = 500;
 
 #[test]
-fn detects_disabled_rule_for_every_consumer_kind() {
+fn detects_disabled_safety_mechanism_for_every_consumer_type() {
     let (_, text) = embedded("readers").expect("it is embedded");
     let (head, rest) = text.split_once("[[consumers]]").expect("it has readers");
     let (consumers, tail) = rest.split_once("[chaos]").expect("it has faults");

@@ -55,7 +55,7 @@ fn search_reports_unreached_coverage_points() {
 }
 
 #[test]
-fn swarm_omits_faults_deterministically_per_seed() {
+fn swarm_testing_omits_fault_types_deterministically_per_seed() {
     let text = r#"
         name = "swarm"
         duration = "5s"

@@ -30,7 +30,7 @@ fn seed_determines_run() {
 }
 
 #[test]
-fn every_host_gives_same_run() {
+fn every_simulation_runtime_produces_same_run() {
     for scenario in scenarios() {
         let plain = hash(&scenario, HostKind::Plain, 0);
         for host in [HostKind::Inline, HostKind::Nodes].into_iter().filter(|host| host.available().is_ok()) {
@@ -75,7 +75,7 @@ fn fork(storm: &Scenario, at: Step) -> (u64, Scenario) {
 }
 
 #[test]
-fn fork_matches_saved_scenario_on_every_host() {
+fn forked_run_matches_saved_scenario_on_every_runtime() {
     let storm = Scenario::embedded("storm").expect("it is embedded").expect("it is well formed");
     for at in [Step(12_345)] {
         let (forked, saved) = fork(&storm, at);

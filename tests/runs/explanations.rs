@@ -66,7 +66,7 @@ fn unreachable_min_isr_is_fixed_with_kafka_setting() {
 }
 
 #[test]
-fn variant_fix_names_release_and_replaces_old_value() {
+fn suggested_upgrade_names_kafka_release_and_replaces_old_setting() {
     let (name, text) = embedded("r10-last-replica-standing").expect("the exhibit is built in");
     let scenario = Scenario::read(text, name).and_then(|it| it.with_settings(&[("elr".to_owned(), "off".to_owned())]));
     let (verdict, _) = explain(&scenario.expect("the exhibit is valid"), "any-ack-durable");

@@ -56,7 +56,7 @@ fn link_fault_affects_application_that_replaces_declared_client() {
 }
 
 #[test]
-fn application_faults_are_accepted_or_name_the_file() {
+fn fault_on_application_is_accepted_or_error_names_scenario_file() {
     let with_fault = |fault: &str| {
         serve(&format!("consumers = [{{ id = \"shop\", group = \"g\", topics = [\"orders\"] }}]\nfaults = [{{ {fault} }}]"))
     };

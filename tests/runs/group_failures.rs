@@ -49,7 +49,7 @@ fn is_replica_fetch(event: &Event) -> bool {
 }
 
 #[test]
-fn stuck_group_is_explained_by_its_load_its_conversion_and_its_joins() {
+fn stuck_group_report_lists_loading_protocol_change_and_joins() {
     let outcome = run(&Scenario::read(LOST_CONVERSION, "test.toml").expect("the scenario is valid"), 1);
     let GroupFailure { group, causes, history, .. } = failure(&outcome, "converges").expect("the group does not converge");
     assert_eq!((group.as_str(), causes), ("g", Vec::new()));
@@ -91,7 +91,7 @@ fn group_failure_causes_omit_replica_fetches() {
 }
 
 #[test]
-fn stale_commit_leads_to_its_request_and_to_pause_of_its_consumer() {
+fn stale_commit_report_includes_request_and_consumer_pause() {
     let outcome = run_embedded("c4-zombie-commit");
     let GroupFailure { causes, history, .. } = failure(&outcome, "no-stale-commit").expect("the commit is stale");
     let is_request = |event: &Event| matches!(&event.fact, Fact::Network(NetworkFact::MessageSent { message, .. }) if message.api == ApiKey::OffsetCommit);

@@ -54,7 +54,7 @@ fn find_problems(scenario: &Scenario) -> Vec<String> {
 }
 
 #[test]
-fn every_question_can_be_computed_and_has_more_than_one_response() {
+fn every_quiz_answer_is_computable_and_not_constant() {
     let mut problems = Vec::new();
     for (name, text) in tribunal_tests::sample(builtin_scenarios(), 4) {
         let scenario = Scenario::read(text, name).expect("embedded scenarios are well formed");
@@ -66,7 +66,7 @@ fn every_question_can_be_computed_and_has_more_than_one_response() {
 }
 
 #[test]
-fn detects_constant_and_unreachable_questions() {
+fn detects_unreachable_quiz_questions_and_constant_answers() {
     let head = "name = \"calm\"\nduration = \"3s\"\n[cluster]\nbrokers = 3\n[[topics]]\nname = \"orders\"\nreplication-factor = 3\n\
                 [[producers]]\nid = \"p1\"\ntopic = \"orders\"\nsend = [{ at = \"1s\", value = \"1\" }]\n";
     let with_guide = |guide: &str| {
@@ -133,7 +133,7 @@ do = "create-topic late"
 "#;
 
 #[test]
-fn each_measure_matches_run() {
+fn computed_quiz_answers_match_run() {
     let cases = [
         ("leader of orders-0", "2.9s", "b1"),
         ("leader of orders-0", "4.9s", "b2"),

@@ -73,7 +73,7 @@ fn leader_whose_followers_are_fenced_together_acknowledges_alone() {
 }
 
 #[test]
-fn follower_whose_leader_starts_inside_batch_replicates_again() {
+fn follower_rejoins_isr_when_leader_log_starts_mid_batch() {
     for_each_seed("start-inside-a-batch", |stats, run| {
         let is_full_isr = |fact: &Fact| matches!(fact, Fact::Replica(ReplicaFact::IsrAdopted { isr, .. }) if isr.len() == 3);
         let rejoined = stats.events.iter().find(|event| event.at > Instant(20_000_000) && is_full_isr(&event.fact));

@@ -24,7 +24,7 @@ fn violated(outcome: &Outcome) -> Vec<String> {
 /// `.ci/full` repeats this test with 50 seeds and random latencies, because a fix must also work when the timing differs from the
 /// exhibit's.
 #[test]
-fn every_exhibit_and_alternative_meets_expectations() {
+fn every_museum_scenario_and_alternative_meets_expectations() {
     for (name, scenario) in exhibits() {
         let outcome = run_scenario(&scenario, scenario.seed);
         assert_eq!(outcome.met, Some(true), "{name} as written: {:#?}", violated(&outcome));
@@ -87,7 +87,7 @@ fn next_transaction_commits_hanging_record() {
 /// An exhibit about a protocol rule or a setting must fail as written, and must pass with at least one of its alternative
 /// configurations.
 #[test]
-fn every_exhibit_matches_its_kind_and_is_described() {
+fn every_museum_scenario_matches_its_kind_and_is_described() {
     for (name, scenario) in exhibits() {
         let fails = !scenario.expect.violated.is_empty();
         let has_fix = scenario.rules.iter().any(|rule| rule.expect.violated.is_empty());

@@ -143,7 +143,7 @@ fn isolated_combined_node_stalls_writes_as_measured() {
 }
 
 #[test]
-fn isolated_broker_costs_session_or_request_timeout() {
+fn isolated_broker_stalls_writes_until_session_or_request_timeout() {
     let isolation = partition_link("A, [B, K, \"controllers\", \"idem\", \"plain\", \"c2\", \"c3\"]", 50);
     assert_stall(&[&isolation], 50, 292..=301);
     let others = write_stalls(&with_faults(&[&isolation], 50, false, 1));

@@ -118,7 +118,7 @@ fn drop_and_delay_faults_take_effect() {
 }
 
 #[test]
-fn two_terminating_faults_fire_in_sequence() {
+fn error_and_drop_faults_apply_to_successive_requests() {
     let outcome = run("", &["answer = \"Produce=NOT_ENOUGH_REPLICAS,client=p1\"", "answer = \"Produce=drop,client=p1\""]);
     let effects: Vec<(u64, u64)> =
         outcome.summary.faults.iter().map(|fault| (fault.effect.refused, fault.effect.dropped)).collect();

@@ -185,7 +185,7 @@ fn broker_checks_token_against_its_own_clock() {
 }
 
 #[test]
-fn vary_selects_lifetime_of_token() {
+fn token_lifetime_can_be_varied_per_seed() {
     let outcome = run(r#"vary = [{ setting = "user.shop.token-lifetime", values = ["10s"] }]"#, &[]);
     assert_eq!(times_of(&outcome, "TokenRefreshed"), [8_000]);
 }

@@ -30,7 +30,7 @@ fn shrinks_chaos_loss_to_readable_scenario() {
 }
 
 #[test]
-fn shrinks_failures_outside_guarantees() {
+fn shrinks_data_loss_and_stalls_that_violate_no_guarantee() {
     let scenario = embedded("06-lost-ack");
     let shrunk = shrink(&scenario, scenario.seed, &Goal::lost(), &mut |_| ControlFlow::Continue(())).expect("it loses a record");
     assert!(shrunk.size.events * 2 < shrunk.before && shrunk.size.faults <= 2, "{}", shrunk.scenario.text);
@@ -41,7 +41,7 @@ fn shrinks_failures_outside_guarantees() {
 }
 
 #[test]
-fn rejects_passing_run_and_keeps_best_when_stopped() {
+fn shrinking_rejects_passing_run_and_keeps_best_result_if_stopped() {
     let healthy = embedded("01-one-log");
     let goal = Goal::Violated("acks-all-durable".to_owned());
     let rejected = shrink(&healthy, healthy.seed, &goal, &mut |_| ControlFlow::Continue(()));
@@ -98,7 +98,7 @@ const DROPPED_RESPONSE: &str = r#"faults = [{ at = "0.5s", answer = "Produce=dro
 const POWER_FAILURE: &str = r#"faults = [{ at = "1.5s", power-off = "b1", restart-after = "1s" }]"#;
 
 #[test]
-fn violation_that_counts_only_because_it_is_expected_is_shrunk() {
+fn shrinks_violation_of_check_enabled_only_by_expectation() {
     let scenario = parse_valid(&format!("{ONE_RECORD}{DROPPED_RESPONSE}\nexpect = {{ violated = [\"no-duplicates\"] }}"));
     let (shrunk, outcome) = shrink_and_run(&scenario, 1, &Goal::Violated("no-duplicates".to_owned()));
     assert!(is_violated(&outcome, "no-duplicates") && shrunk.size.events < shrunk.before, "{}", shrunk.scenario.text);
@@ -114,7 +114,7 @@ fn known_kafka_bug_is_still_cause_after_shrinking() {
 }
 
 #[test]
-fn result_expects_advisory_violation() {
+fn shrunk_scenario_expects_advisory_violation() {
     let scenario = embedded("11-clock-skew");
     let (shrunk, _) = shrink_and_run(&scenario, scenario.seed, &Goal::Violated("healthy".to_owned()));
     assert_eq!(shrunk.scenario.expect.violated, ["healthy"]);
@@ -159,7 +159,7 @@ faults = [{ at = "20s", pause = "coordinator(packers)", resume-after = "30s" }]
 "#;
 
 #[test]
-fn wait_disappears_without_remaining_faults() {
+fn shrinking_keeps_fault_that_causes_stall() {
     let length = Duration::from_secs(20);
     let (shrunk, _) = shrink_and_run(&parse_valid(PAUSED_COORDINATOR), 1, &Goal::Waited(length));
     assert!(longest_wait(&shrunk.scenario) >= length && shrunk.scenario.text.contains("pause = "), "{}", shrunk.scenario.text);
@@ -169,7 +169,7 @@ fn wait_disappears_without_remaining_faults() {
 }
 
 #[test]
-fn wait_that_no_fault_causes_is_shrunk_without_faults_and_with_note() {
+fn shrinking_removes_all_faults_if_none_causes_stall() {
     let text = PAUSED_COORDINATOR.replace("brokers = 3", "brokers = 2").replace("factor = 3", "factor = 2");
     let length = Duration::from_secs(20);
     let (shrunk, _) =

@@ -37,7 +37,7 @@ fn failed_check(result: Result<(), NotKept>) -> Option<&'static str> {
 }
 
 #[test]
-fn the_former_assertions_pass_and_fail() {
+fn deprecated_assertions_still_pass_and_fail_correctly() {
     assert_eq!(failed_check(testing::kept(&orders(), 0..1)), None);
     assert_eq!(failed_check(testing::kept_with(&orders(), 0..1, || AlwaysFails)), Some("always-fails"));
     testing::assert_kept(&orders(), 0..1);
@@ -45,7 +45,7 @@ fn the_former_assertions_pass_and_fail() {
 }
 
 #[test]
-fn a_service_test_accepts_the_former_names() {
+fn service_test_accepts_deprecated_names() {
     let trial = || {
         let service = tribunal::service("worker", |env: Env| async move {
             assert_eq!((env.life(), env.incarnation()), (1, 1));

@@ -46,7 +46,7 @@ fn kinds(batch: &Batch) -> Vec<&'static str> {
 }
 
 #[test]
-fn services_apply_every_rule() {
+fn service_tests_apply_every_verdict_rule() {
     for rule in rules_for(Clients::Service) {
         // The idle row's only record is due when the run ends, so that run must not continue.
         let trial = service("packer", |_| packer(rule)).settling(Duration::ZERO);
@@ -62,7 +62,7 @@ fn services_apply_every_rule() {
 }
 
 #[test]
-fn testing_module_applies_every_rule() {
+fn testing_module_applies_every_verdict_rule() {
     for rule in rules_for(Clients::Simulated) {
         let result = testing::check_seeds(&build_scenario(rule, Clients::Simulated), 1..3);
         assert_eq!(result.is_ok(), rule.failure.is_none(), "{}: {result:?}", rule.name);
@@ -117,7 +117,7 @@ fn a_panic_in_a_blocking_closure_fails_with_custom_hook() {
 }
 
 #[test]
-fn undeclared_service_works_with_vary() {
+fn undeclared_service_works_with_randomized_settings() {
     let scenario = Scenario::builder("vary")
         .duration(Duration::from_secs(5))
         .topic("orders", |topic| topic)

@@ -110,7 +110,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn expectations_name_topics() {
+    fn parses_expectation_arguments_and_rejects_malformed_ones() {
         assert_eq!(ExpectedCount::read("orders=400"), Ok(ExpectedCount { topic: "orders".to_owned(), records: 400 }));
         assert!(
             ExpectedCount::read("orders").is_err()

@@ -367,7 +367,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn fault_target_application_exists_from_start() {
+    fn application_targeted_by_fault_is_declared_at_startup() {
         let fault = |response: &str| Document::from_entry("at", "1s").with("answer", response);
         let mut cluster = ClusterDefinition::default();
         cluster.faults = ["Produce=drop,client=my.shop", "Fetch=1s,client=my.shop.2,times=2"].map(fault).into();
@@ -381,7 +381,7 @@ mod tests {
     }
 
     #[test]
-    fn text_omits_removed_entries() {
+    fn session_script_omits_removed_entries() {
         let mut script = SessionScript::new(7);
         script.add(Instant(1_000), ScriptEntry::Admin("create-topic orders".to_owned()));
         let (before, size) = (script.full_document(Duration::from_secs(1)).text().to_owned(), script.size());

@@ -322,7 +322,7 @@ mod tests {
     }
 
     #[test]
-    fn commit_waits_for_records_and_pre_v2_partitions() {
+    fn commit_waits_for_sends_and_for_add_partitions_before_v2() {
         for rules in [TransactionRules::Kip98, TransactionRules::Version2] {
             let mut manager = ready_manager(rules);
             assert_eq!(manager.call(TransactionCall::Begin, None), CallResult::Done);

@@ -59,7 +59,7 @@ mod tests {
     }
 
     #[test]
-    fn list_must_match_aborted_transactions() {
+    fn detects_wrong_aborted_transaction_list() {
         let aborted_list =
             |first_offsets: &[u64]| first_offsets.iter().map(|first| (PRODUCER.id, Offset(*first))).collect::<Vec<_>>();
         assert_eq!(find_misreported_batch(&log(), &aborted_list(&[0])), None);

@@ -244,7 +244,7 @@ mod tests {
     /// This test deliberately duplicates the defaults in section 5 of KAFKA.md. For any key that the test does not list, the `fast`
     /// default must equal Kafka's default or one tenth of it.
     #[test]
-    fn fast_profile_matches_design() {
+    fn fast_timing_profile_has_expected_config_values() {
         let fast: &[(Owner, &str, &str)] = &[
             (Owner::Broker, "broker.heartbeat.interval.ms", "200"),
             (Owner::Broker, "broker.session.timeout.ms", "900"),

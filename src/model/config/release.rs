@@ -264,7 +264,7 @@ mod tests {
     const PROFILES: [Profile; 2] = [Profile::Kafka, Profile::Fast];
 
     #[test]
-    fn every_row_parses_and_cites_source() {
+    fn every_release_default_is_valid_and_cites_source() {
         for (index, row) in TABLE.iter().enumerate() {
             match row.setting {
                 Setting::Variant(name) => {
@@ -331,7 +331,7 @@ mod tests {
     }
 
     #[test]
-    fn names_match_releases() {
+    fn release_names_match_sorted_release_list() {
         let names: Vec<_> = Release::ALL.iter().map(Release::to_string).collect();
         assert_eq!(names, Release::NAMES);
         assert!(Release::ALL.is_sorted());

@@ -130,7 +130,7 @@ mod tests {
     }
 
     #[test]
-    fn run_text_excludes_guide() {
+    fn canonical_scenario_text_excludes_guide_and_lesson_tables() {
         let plain = "name = \"a\"\n[cluster]\nbrokers = 1\n[[faults]]\nat = \"1s\"\ncut = [\n  \"b1\",\n  [\"b2\"]]\n";
         let (head, tail) = plain.split_at(plain.find("[[faults]]").expect("it has a fault"));
         for guide in [

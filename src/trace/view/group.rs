@@ -212,7 +212,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn idle_time_excludes_owned_periods() {
+    fn partition_is_idle_only_while_no_consumer_owns_it() {
         let client = ProcessId::Client;
         let period =
             |id, from, end: Option<u64>| OwnershipPeriod { process: client(id), from: Instant(from), end: end.map(Instant) };

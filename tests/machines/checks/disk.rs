@@ -93,7 +93,7 @@ fn stale_leader_may_count_replica_lost_later() {
 
 /// The check fails if an ISR member recovers fewer records than it had synced, unless that broker's disk reports a fault.
 #[test]
-fn read_error_excuses_incomplete_recovery() {
+fn incomplete_recovery_is_allowed_after_disk_read_error() {
     let mut cluster = Cluster::new();
     cluster.produce(3, Acks::All);
     cluster.push(b(3), LogFact::LogFlushed { partition: ORDERS, to: Offset(3) });

@@ -117,7 +117,7 @@ fn crash_skips_records_only_if_group_moves_past_them() {
 }
 
 #[test]
-fn abandoned_record_is_skipped_once_committed_past() {
+fn unprocessed_record_counts_as_skipped_after_later_commit() {
     let mut cluster = cluster();
     let read = cluster.committed_from(0);
     let [first, second, third, _] = &read[..] else { panic!("four were committed") };

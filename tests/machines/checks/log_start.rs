@@ -66,7 +66,7 @@ fn detects_divergence_above_leader_log_start() {
 }
 
 #[test]
-fn only_leader_log_start_excuses_divergence() {
+fn divergence_is_allowed_only_below_current_leader_log_start() {
     let mut cluster = diverged_at_offset_2();
     set_log_start(&mut cluster, 1, 3);
     fail_over(&mut cluster);

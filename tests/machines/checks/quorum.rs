@@ -138,7 +138,7 @@ fn new_disk_is_new_voter_only_with_directory_ids() {
 }
 
 #[test]
-fn faulty_fsync_excuses_lost_vote_but_crash_does_not() {
+fn voter_may_lose_vote_after_faulty_fsync_but_not_crash_alone() {
     let mut cluster = Cluster::new();
     cluster.push(k(3), RaftFact::VoteCast { epoch: LeaderEpoch(5), candidate: voter(1, 1) });
     let mut healthy_disk = cluster.clone();
@@ -261,7 +261,7 @@ fn ignores_elr_member_with_disk_loss_until_removed() {
 /// All three brokers shut down uncleanly, and the last known leader returns with an empty disk. KIP-966 makes no guarantee in this
 /// case.
 #[test]
-fn losing_all_elr_members_excuses_only_earlier_records() {
+fn losing_all_elr_members_permits_loss_of_earlier_records_only() {
     let mut cluster = Cluster::new();
     cluster.produce(3, Acks::All);
     for broker in 1..=3 {

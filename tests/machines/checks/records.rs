@@ -56,7 +56,7 @@ const TESTED_ELSEWHERE: &[&str] = &[
 ];
 
 #[test]
-fn every_check_has_an_anomaly() {
+fn every_check_has_test_case_that_violates_it() {
     let checks: Vec<&str> = CLAIMS.iter().map(|check| check.name).collect();
     let table: Vec<&str> = Checks::new(Guarantees::default()).finish().iter().map(|result| result.name).collect();
     assert_eq!(table, checks);
@@ -156,7 +156,7 @@ fn record_acked_by_deposed_leader_is_lost_immediately() {
 }
 
 #[test]
-fn stale_leader_violates_nothing() {
+fn stale_leader_violates_only_single_leader_per_epoch() {
     let mut cluster = valid_history();
     let (epoch, end) = (cluster.epoch, Offset(cluster.end(3)));
     cluster.crash(3);
@@ -169,7 +169,7 @@ fn stale_leader_violates_nothing() {
 }
 
 #[test]
-fn old_truncation_rule_violates_six_checks() {
+fn truncating_to_high_watermark_violates_six_checks() {
     let mut cluster = valid_history();
     cluster.produce(1, Acks::All);
     cluster.crash(1);
@@ -329,7 +329,7 @@ fn consumed_records_must_not_be_truncated() {
 /// The truncation event is emitted before the log is truncated. If the broker crashes in between, the records that the event
 /// reports as truncated may still be in the log. The log must not contain any other records at those offsets.
 #[test]
-fn reported_truncation_may_never_have_happened() {
+fn crash_may_undo_reported_truncation() {
     let mut cluster = valid_history();
     let lost = cluster.log_mut(3).clone();
     cluster.crash(3);

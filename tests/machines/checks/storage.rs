@@ -180,7 +180,7 @@ fn latest_record_of_key_is_never_removed() {
 }
 
 #[test]
-fn only_committed_records_supersede() {
+fn compaction_removes_record_only_if_newer_one_is_committed() {
     let mut cluster = uncompacted_cluster();
     let mut early = cluster.clone();
     let base = early.append(&[value(1, 9)]);

@@ -238,7 +238,7 @@ impl Cluster {
 }
 
 #[test]
-fn each_record_has_one_committed_result() {
+fn each_input_record_has_exactly_one_committed_output() {
     let mut cluster = Cluster::new();
     cluster.produce(3, Acks::All);
     cluster.write_result(0);

@@ -62,7 +62,7 @@ fn chaos_scenario() -> Scenario {
 }
 
 #[test]
-fn every_host_gives_same_trace() {
+fn every_simulation_runtime_produces_same_trace() {
     let scenario = chaos_scenario();
     for seed in 0..4 {
         let (plain, summary) = hash_of(&scenario, &RunOptions::from_seed(seed));

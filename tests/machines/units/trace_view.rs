@@ -157,7 +157,7 @@ fn partitioned_controller_lags_committed_metadata() {
 }
 
 #[test]
-fn voter_set_counts_as_committed_only_below_committed_end() {
+fn removed_voter_remains_voter_until_change_commits() {
     let events = &traces::NETWORK_SPLIT.events;
     let written = view_until(
         events,

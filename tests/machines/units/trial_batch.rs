@@ -5,7 +5,7 @@ use tribunal::trial::batch::*;
 use tribunal::{ClientFact, Fact, Scenario, Status};
 
 #[test]
-fn seed_with_two_wrong_counts_is_counted_once() {
+fn seed_that_fails_two_expected_counts_is_counted_once() {
     let failure = |seed, detail: &str| Failure { seed, check: COUNTS, detail: detail.to_owned() };
     let failures = vec![failure(1, "acked is 17"), failure(1, "reads is 0"), failure(4, "acked is 16")];
     let batch = Batch { failures, ..Batch::default() };
@@ -37,7 +37,7 @@ fn rewording_details_does_not_change_groups() {
 }
 
 #[test]
-fn merging_batches_keeps_failure_kinds_separate() {
+fn merging_seed_results_keeps_failure_kinds_separate() {
     let mut batch = Batch::default();
     for (seed, kind) in [(3, "incomplete-isr"), (2, "no-partition-leader"), (1, "incomplete-isr")] {
         let mut first = Batch::default();
@@ -56,7 +56,7 @@ fn failures_without_kind_are_grouped_by_check() {
 }
 
 #[test]
-fn wrong_counts_are_grouped_by_counter() {
+fn count_mismatches_are_grouped_by_counter() {
     let text = "name = \"calm\"\nduration = \"1s\"\n[cluster]\nbrokers = 1\n[expect]\ncounts = { crashes = \"> 0\", restarts = \"> 0\" }\n";
     let batch = run_seeds(&Scenario::read(text, "calm.toml").expect("the scenario is valid"), 0..2);
     let kinds: Vec<_> =
@@ -66,7 +66,7 @@ fn wrong_counts_are_grouped_by_counter() {
 }
 
 #[test]
-fn lost_record_has_kind_and_points_to_its_acknowledgment() {
+fn record_loss_violation_links_to_acknowledgment_event() {
     let scenario = Scenario::embedded("06-lost-ack").expect("the lesson exists").expect("the lesson is valid");
     let outcome = tribunal::run(&scenario, scenario.seed);
     let lost = outcome.check("any-ack-durable").expect("the check exists");

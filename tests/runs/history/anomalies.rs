@@ -230,7 +230,7 @@ fn write_order_dependency_is_opt_in() {
 }
 
 #[test]
-fn validity_requires_evidence_and_lists_untested() {
+fn history_without_reads_or_acks_is_reported_as_untested() {
     let validity = |operations: &[&str]| analyze(&edn(operations), CheckerOptions::default()).validity;
     assert_eq!(validity(&[]), Validity::Untested("the history contains no operations"));
     assert_eq!(validity(&["0 fail send [[:send 0 1]]", "1 ok poll [[:poll {}]]"]), Validity::Untested("no records were read"));

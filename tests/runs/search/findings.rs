@@ -63,7 +63,7 @@ fn broker_with_data_loss_waits_for_unfence_commit() {
 }
 
 #[test]
-fn run_without_tail_ignores_undecided_disk_loss() {
+fn run_without_quiet_period_ignores_unconfirmed_data_loss() {
     let outcome = Trial::new(&saved_scenario("quorum-short-tail")).keep_trace(false).with_client_summary().run(0x6a_d12a);
     assert!(outcome.verdict.skips_tail);
     assert_eq!((outcome.lost_records, outcome.verdict.failures), (0, Vec::new()));

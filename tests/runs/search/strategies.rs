@@ -46,7 +46,7 @@ fn each_seed_slows_up_to_six_kinds_of_message() {
 }
 
 #[test]
-fn only_one_seed_in_five_runs_tail() {
+fn only_one_seed_in_five_runs_quiet_period_after_faults() {
     let (full, short) = (with_chaos(CRASHES), with_chaos(&format!("{CRASHES}tail = \"short\"")));
     for seed in 0..6 {
         let [full, short] = [&full, &short].map(|scenario| Trial::new(scenario).keep_trace(false).run(seed));

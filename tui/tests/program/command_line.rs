@@ -365,7 +365,7 @@ fn error_of_dump_lists_what_exists() {
 }
 
 #[test]
-fn museum_prints_one_exhibit_in_detail() {
+fn museum_command_prints_one_scenario_in_detail() {
     let single = tribunal(&["museum", "r1", "--seeds", "0..3"]);
     assert_eq!(status(&single), 0, "{}", combined_output(&single));
     let many = "truncation=kip-279  passed with 3 of 3 seeds";

@@ -384,7 +384,7 @@ fn with_two_clusters_each_request_names_its_cluster() {
 }
 
 #[test]
-fn served_offers_same_operations_in_rust() -> Result<(), String> {
+fn rust_api_offers_same_operations_as_control_api() -> Result<(), String> {
     let cluster = Served::start_with(None, 1, ClusterOptions::fixture().brokers(2))?;
     cluster.create_topic(TopicOptions::new("orders"))?;
     let leader = cluster.partitions("orders")?[0].leader;

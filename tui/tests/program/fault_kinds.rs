@@ -146,7 +146,7 @@ fn control_api_injects_and_heals_every_fault() {
 }
 
 #[test]
-fn served_injects_every_fault() {
+fn rust_api_injects_every_fault_into_served_cluster() {
     let scenario = Scenario::read(CLUSTER, "west").expect("the scenario is valid");
     let served = Served::start_with(Some(&scenario), 1, ClusterOptions::fixture()).expect("the cluster starts");
     for kind in served_kinds() {

@@ -170,7 +170,7 @@ fn each_alternative_has_its_own_output_files() {
 }
 
 #[test]
-fn shrunk_scenario_does_not_replace_explored_one() {
+fn shrunk_scenario_does_not_overwrite_input_file() {
     let directory = Directory::new();
     // Without its expectations, this exhibit fails the check after which the file is named.
     let (_, exhibit) = tribunal::scenario::embedded("r6").expect("the exhibit is built in");

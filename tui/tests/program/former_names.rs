@@ -33,7 +33,7 @@ fn copy_old_results(name: &str) {
 }
 
 #[test]
-fn a_former_flag_does_the_same_as_the_current_flag() {
+fn deprecated_flag_is_alias_of_current_flag() {
     copy_old_results("flags.jsonl");
     for (command, former, current) in [
         ("run 00-tour --quiet FLAG seeded", "--luck", "--randomness"),
@@ -51,7 +51,7 @@ fn a_former_flag_does_the_same_as_the_current_flag() {
 
 #[cfg(unix)]
 #[test]
-fn test_accepts_the_former_names_of_response_faults_and_allowed_results() {
+fn test_command_accepts_deprecated_fault_and_allow_options() {
     for options in [
         "--answer Produce=drop --allow again --allow doubled --allow disorder",
         "--response-fault Produce=drop --allow reprocessed --allow duplicates --allow reordered",
@@ -63,7 +63,7 @@ fn test_accepts_the_former_names_of_response_faults_and_allowed_results() {
 }
 
 #[test]
-fn the_shell_accepts_the_former_name_of_the_response_command() {
+fn shell_accepts_deprecated_name_of_response_command() {
     let printed = tribunal_with_input("shell", "answer Produce=drop\n");
     assert!(printed.0 == Some(0) && printed.1.contains("response Produce=drop"), "{}", printed.1);
     assert_eq!(printed, tribunal_with_input("shell", "response Produce=drop\n"));
@@ -85,7 +85,7 @@ fn the_help_shows_only_the_current_names() {
 }
 
 #[test]
-fn json_reports_coverage_under_the_former_and_the_current_names() {
+fn json_reports_coverage_under_deprecated_and_current_names() {
     copy_old_results("json.jsonl");
     let (_, printed) = tribunal("merge json.jsonl --json");
     let json: Value = serde_json::from_str(&printed).expect("the output is JSON");
@@ -120,7 +120,7 @@ fn a_session_replays_in_full_although_an_error_message_has_been_reworded() {
 }
 
 #[test]
-fn a_stored_answer_may_use_the_former_names_of_acl_settings() {
+fn saved_exercise_answer_may_use_deprecated_acl_setting_names() {
     let answer = "[set]\n\"user.packer.may\" = \"read topic orders*; read group packers\"\n\
                   \"user.packer.may-not\" = \"read topic orders-secret\"\n";
     fs::write(scratch().join("20-just-enough.toml"), answer).expect("the scratch directory is writable");

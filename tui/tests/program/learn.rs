@@ -89,7 +89,7 @@ const LAZY_ANSWERS: [(&str, &str, &str); 4] = [
 ];
 
 #[test]
-fn reasoned_answer_passes_unless_task_rules_it_out() {
+fn alternative_solution_passes_unless_exercise_forbids_it() {
     let exercises = Exercise::all();
     let find = |id| Exercise::find(&exercises, id).expect("there is this exercise");
     for (id, answer) in [
@@ -109,7 +109,7 @@ fn reasoned_answer_passes_unless_task_rules_it_out() {
 }
 
 #[test]
-fn lazy_answer_fails_and_report_says_why() {
+fn trivial_exercise_answer_fails_with_explanation() {
     let exercises = Exercise::all();
     for (id, answer, phrase) in LAZY_ANSWERS {
         let (is_passed, text) = grade_and_print(Exercise::find(&exercises, id).expect("there is this exercise"), answer);
@@ -158,7 +158,7 @@ fn solution_passes_with_every_salt() {
 }
 
 #[test]
-fn exercise_fits_its_name_and_terminal() {
+fn exercise_has_valid_id_and_duration_and_fits_80_columns() {
     for exercise in Exercise::all() {
         let id = exercise.id;
         assert_eq!(id.get(..3), Some(format!("{:02}-", exercise.chapter).as_str()), "{id} begins with its chapter");

@@ -118,7 +118,7 @@ fn results_can_be_written_to_pipe() {
 }
 
 #[test]
-fn search_and_its_merged_results_report_how_many_runs_had_tail() {
+fn search_and_merge_report_number_of_runs_with_quiet_period() {
     let directory = Directory::new();
     directory.write("short.toml", SHORT_TAIL);
     let (status, printed) = directory.run("explore short.toml --seeds 0..10 --results all");

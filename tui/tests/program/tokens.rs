@@ -177,7 +177,7 @@ fn verdict_of_test_names_expired_token() {
 }
 
 #[test]
-fn outage_does_not_test_client_that_creates_its_own_tokens() {
+fn identity_provider_outage_does_not_test_self_issued_tokens() {
     let verdict = test_with_outage(|address, _| {
         produce_one(&mut Client::connect(address), &token_for("shop", 600));
         std::thread::sleep(Duration::from_secs(3));

@@ -42,7 +42,7 @@ fn assert_command(rule: &Rule, front_end: &str, output: &Output) {
 }
 
 #[test]
-fn commands_and_library_apply_every_rule_to_simulated_clients() {
+fn cli_and_library_apply_every_verdict_rule_to_simulated_clients() {
     for rule in rules_for(Clients::Simulated) {
         let text = rule.scenario(Clients::Simulated);
         let (scenario, directory) = (Scenario::read(&text, "test.toml").expect("the scenario is valid"), directory_with(&text));
@@ -70,7 +70,7 @@ fn commands_and_library_apply_every_rule_to_simulated_clients() {
 }
 
 #[test]
-fn grader_applies_every_rule() {
+fn grader_applies_every_verdict_rule() {
     let exercise = "story = \"06-lost-ack\"\nchapter = 1\ntitle = \"\"\nminutes = 1\ntask = \"\"\nstarter-fails = []\nhints = [\"\", \"\", \"\"]\nnote = \"\"\n\
         [[goals]]\ntext = \"\"\nwhy = \"\"\nseeds = 1\nholds = [\"acks-all-durable\"]\n";
     let exercise = Exercise::read("01-test", exercise).expect("the exercise is valid");
@@ -107,7 +107,7 @@ fn test_application(directory: &Path, rule: &Rule) -> Output {
 }
 
 #[test]
-fn every_rule_applies_to_external_application() {
+fn every_verdict_rule_applies_to_external_application() {
     let through_commands = |rule: &Rule| {
         let directory = directory_with(&rule.scenario(Clients::External));
         assert_command(rule, "test", &test_application(directory.path(), rule));
@@ -155,7 +155,7 @@ fn fault_after_last_message_fails_served_verdict() {
 }
 
 #[test]
-fn without_expectations_run_keeps_status_0_and_puts_problem_first() {
+fn run_without_expectations_exits_0_and_prints_problem_first() {
     let rule = rules_for(Clients::Simulated).find(|rule| rule.name == "retention").expect("the table has this row");
     let with_expectations = rule.scenario(Clients::Simulated);
     for (scenario, settings) in

@@ -60,7 +60,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn variants_are_not_shown_as_kafka_settings() {
+    fn advice_does_not_show_simulator_switches_as_kafka_settings() {
         for variant in Variants::ALL {
             let text = advice(&[format!("{}={}", variant.name, variant.default)]);
             assert!(!text.starts_with("set") && text.contains("which Tribunal simulates as"), "{text}");

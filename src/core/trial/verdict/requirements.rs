@@ -278,7 +278,7 @@ mod tests {
     }
 
     #[test]
-    fn within_uses_longest_wait() {
+    fn latency_limit_is_compared_with_longest_write_wait() {
         let findings = Findings { longest_wait: Duration::from_millis(3_300), ..Findings::default() };
         let summary = |limit| within(Duration::from_secs(limit), &findings).failure.map(|failure| failure.summary);
         assert_eq!(summary(4), None);

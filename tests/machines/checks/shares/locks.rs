@@ -138,7 +138,7 @@ fn ack_is_invalid_only_for_records_not_held() {
 }
 
 #[test]
-fn lock_ends_only_with_write_that_has_delivery_count() {
+fn lock_release_requires_state_write_with_correct_delivery_count() {
     assert!(!breaks_a_lock_rule(|cluster| release(cluster, 0, 1)));
     assert!(breaks_a_lock_rule(|cluster| release(cluster, 0, 2)));
     assert!(breaks_a_lock_rule(|cluster| settle(cluster, "a", 0)));

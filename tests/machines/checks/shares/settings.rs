@@ -35,7 +35,7 @@ fn record_is_archived_at_configured_limit() {
 }
 
 #[test]
-fn last_delivery_of_record_contains_only_that_record() {
+fn record_is_delivered_alone_on_its_last_delivery_attempt() {
     for (limit, is_violated) in [("3", true), ("4", false)] {
         let violated = violated_after(|cluster| {
             configure(cluster, "share.delivery.count.limit", limit);

@@ -162,7 +162,7 @@ fn only_operator_may_discard_stored_acknowledgments() {
 }
 
 #[test]
-fn reinitialization_skip_is_known_bug_only_if_late() {
+fn skipped_records_are_known_bug_only_after_late_initialization() {
     let result = |is_by_operator| {
         let mut cluster = reinitialized_cluster(is_by_operator);
         load(&mut cluster, 3, Arc::default());

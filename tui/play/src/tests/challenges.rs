@@ -37,7 +37,7 @@ fn idle_consumer_needs_more_members_than_partitions() {
 }
 
 #[test]
-fn key_split_needs_resend_after_adding_partition() {
+fn key_challenge_requires_sending_again_after_adding_partition() {
     let mut playground = started_playground();
     (0..6).for_each(|_| playground.update(Message::Send));
     playground.perform(Action::AddPartition);
@@ -104,7 +104,7 @@ fn unacknowledged_record_is_not_lost() {
 }
 
 #[test]
-fn loss_prevention_needs_safe_working_replay() {
+fn loss_prevention_challenge_requires_replay_with_safe_settings() {
     let mut lost = started_playground();
     lost.set(Setting::Acks, "1");
     lost.isolate_write_and_crash();

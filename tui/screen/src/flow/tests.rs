@@ -151,7 +151,7 @@ fn hides_partition_and_loss_until_they_exist() {
 }
 
 #[test]
-fn track_shows_reprocessed_and_skipped_records() {
+fn consumer_row_shows_reprocessed_and_skipped_records() {
     let end = screen("03-commit-crash", "Result");
     assert!(row(&end, "c1 in packers").contains("2× 2× 2× 2× 2× 2× 2× ✓ ✓ ✓ ▲"), "{end}");
     assert!(row(&end, "c2 in billers").contains("✓ ✓ ✓ ✓ ✓ ✓ ✓ ! ! ! ▲"), "{end}");

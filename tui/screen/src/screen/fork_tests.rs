@@ -62,7 +62,7 @@ fn later_setting_replaces_earlier_in_command() {
 }
 
 #[test]
-fn slow_poll_fix_is_not_session_timeout() {
+fn fixes_suggested_for_slow_poll_exclude_session_timeout() {
     let (name, text) = tribunal::scenario::embedded("09-slow-poll").expect("the lesson is built in");
     let scenario = tribunal::Scenario::read(text, name).expect("the lesson is valid");
     let (recording, _) = record::record(scenario.clone(), scenario.seed, u64::MAX).expect("the run is short");

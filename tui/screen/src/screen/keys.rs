@@ -322,7 +322,7 @@ mod tests {
     }
 
     #[test]
-    fn key_pair_has_two_buttons() {
+    fn up_and_down_shortcut_has_one_button_per_key() {
         let first =
             |context| footer(context).first().map(|shortcut| shortcut.bindings.iter().map(|binding| binding.name).collect());
         assert_eq!(first(KeyContext::Menu), Some(vec!["↑ k", "↓ j"]));

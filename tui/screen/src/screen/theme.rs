@@ -365,7 +365,7 @@ mod tests {
     }
 
     #[test]
-    fn environment_selects_filters() {
+    fn environment_variables_select_color_mode_and_ascii() {
         let full =
             TerminalEnvironment { colorterm: Some("truecolor"), locale: Some("de_DE.UTF-8"), ..TerminalEnvironment::default() };
         assert_eq!(Appearance::from_environment(full), Appearance { colours: Colors::True, ascii: false });

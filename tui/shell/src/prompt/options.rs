@@ -306,7 +306,7 @@ mod tests {
     }
 
     #[test]
-    fn brackets_keep_commas() {
+    fn bracketed_config_value_may_contain_commas() {
         let pairs = pairs("cleanup.policy=[compact,delete],retention.ms=1000").expect("valid pairs");
         assert_eq!(pairs.first().map(|(_, value)| value.as_str()), Some("compact,delete"));
         assert_eq!(pairs.len(), 2);

@@ -47,7 +47,7 @@ const FACTS: &[(&str, &[&str])] = &[
 ];
 
 #[test]
-fn commands_of_every_entry_show_its_error_or_fact() {
+fn faq_commands_print_error_or_fact_that_entry_describes() {
     let entries = entries();
     for (phrase, _) in FACTS {
         assert_eq!(

@@ -67,7 +67,7 @@ fn compare_table(page: &str, table: &str) {
 }
 
 #[test]
-fn index_of_museum_has_every_exhibit() {
+fn museum_index_lists_every_museum_scenario() {
     let index = fs::read_to_string(book().join("museum/README.md")).expect("a page");
     let listed = links(&index);
     for file in files_below(&root().join("scenarios/museum"), "toml") {

@@ -48,7 +48,7 @@ faults = [{ at = "20s", shutdown = "b1", restart-after = "2s" }]
 }
 
 #[test]
-fn timeout_is_reported_with_error_behind_it() {
+fn send_timeout_is_reported_with_underlying_broker_error() {
     let text = run(r#"
 duration = "130s"
 cluster = { brokers = 3, kafka = "3.6" }

@@ -94,7 +94,7 @@ mod tests {
     }
 
     #[test]
-    fn latest_reset_has_no_unread_before_first_commit() {
+    fn reset_to_latest_has_no_unread_records_before_first_commit() {
         let group = group();
         let mut progress = GroupProgress::default();
         progress.on_join(&group, "screen");

@@ -80,7 +80,7 @@ fn window<'a>(events: &'a [Event], names: &'a Names, index: &'a MessageIndex, cu
 }
 
 #[test]
-fn hides_events_after_horizon() {
+fn sequence_diagram_hides_events_after_last_visible_step() {
     let events = &traces::LOST_RECORD.events;
     let names = Names::from_events(events);
     let full_index = MessageIndex::from_events(events, &names);
@@ -165,7 +165,7 @@ fn draws_duplicates_separately_and_marks_delays() {
 }
 
 #[test]
-fn overflow_processes_share_lifeline() {
+fn processes_that_do_not_fit_share_one_lifeline() {
     let events = &traces::LOST_RECORD.events;
     let names = Names::from_events(events);
     let index = MessageIndex::from_events(events, &names);
