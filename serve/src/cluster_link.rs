@@ -60,7 +60,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn mirror_maker_reads_remotely_writes_locally() {
+    fn only_mirror_maker_source_clients_use_cluster_link() {
         for client in [
             "west->east|MirrorSourceConnector-0|replication-consumer",
             "A->B|MirrorSourceConnector-0|offset-syncs-source-producer",

@@ -179,7 +179,7 @@ mod tests {
     }
 
     #[test]
-    fn session_keeps_omitted_partitions() {
+    fn incremental_fetch_keeps_omitted_partitions_in_session() {
         let mut sessions = FetchSessions::default();
         let (new, _) =
             sessions.begin((0, 0), vec![cached_partition(0, 5), cached_partition(1, 7)], &[]).expect("it is the first request");

@@ -70,7 +70,7 @@ fn alter_configs_replaces_all_keys() {
 }
 
 #[test]
-fn validate_only_returns_same_errors() {
+fn validate_only_request_returns_same_errors_as_real_request() {
     let cluster = Cluster::start();
     cluster.create_topic("orders", 1);
     let mut client = cluster.connect(1);

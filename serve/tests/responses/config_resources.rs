@@ -80,7 +80,7 @@ fn group_inherits_broker_config() {
 }
 
 #[test]
-fn broker_describes_only_local_loggers() {
+fn describing_loggers_of_another_broker_is_rejected() {
     let cluster = Cluster::start();
     let mut client = cluster.connect(1);
     assert_eq!(describe(&mut client, BROKER_LOGGER, "1").error_code, 0);

@@ -48,7 +48,7 @@ fn disabled_feature_responses_match_kafka() {
 }
 
 #[test]
-fn unregister_broker_fails_with_message() {
+fn unregister_broker_returns_unsupported_version() {
     let cluster = Cluster::start();
     let mut client = cluster.connect(1);
     let request = UnregisterBrokerRequest { broker_id: 2, ..Default::default() };

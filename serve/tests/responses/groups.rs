@@ -114,7 +114,7 @@ fn preserves_committed_offset_of_minus_one() {
 
 /// Version 1 has no top-level error code, so kafka-go only checks the partition errors.
 #[test]
-fn offset_fetch_v1_repeats_group_error() {
+fn offset_fetch_v1_returns_group_error_per_partition() {
     let cluster = Cluster::start();
     cluster.create_topic("orders", 1);
     drop(cluster.coordinator(0, "packers"));
@@ -127,7 +127,7 @@ fn offset_fetch_v1_repeats_group_error() {
 }
 
 #[test]
-fn unknown_group_commit_error_matches_version() {
+fn offset_commit_error_for_unknown_group_depends_on_api_version() {
     let cluster = Cluster::start();
     cluster.create_topic("orders", 1);
     let mut coordinator = cluster.coordinator(0, "packers");

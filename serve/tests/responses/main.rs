@@ -62,7 +62,7 @@ fn write(cluster: &Cluster, version: i16, records: bytes::Bytes) -> PartitionPro
 
 /// The client reports the invalid record and retries the valid records in the same batch.
 #[test]
-fn compacted_topic_reports_keyless_record() {
+fn compacted_topic_rejects_keyless_record_and_reports_its_index() {
     let cluster = Cluster::start();
     let config =
         CreatableTopicConfig { name: "cleanup.policy".to_owned(), value: Some("compact".to_owned()), ..Default::default() };

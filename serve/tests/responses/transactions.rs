@@ -31,7 +31,7 @@ fn state(coordinator: &mut Client) -> String {
 /// delayed batch would start a transaction that never completes. `read_committed` consumers would then stall until the transaction
 /// timed out.
 #[test]
-fn late_legacy_write_opens_no_transaction() {
+fn produce_before_v12_does_not_start_transaction_implicitly() {
     let cluster = Cluster::start();
     cluster.create_topic("orders", 1);
     let (id, epoch) = cluster.producer(ID);
@@ -103,7 +103,7 @@ fn fences_txn_commit_for_revoked_partition() {
 }
 
 #[test]
-fn unknown_group_returns_illegal_generation() {
+fn txn_offset_commit_for_unknown_group_returns_illegal_generation() {
     let cluster = Cluster::start();
     cluster.create_topic("orders", 1);
     let producer = cluster.producer(ID);
@@ -112,7 +112,7 @@ fn unknown_group_returns_illegal_generation() {
 }
 
 #[test]
-fn unknown_partition_fails_entire_add() {
+fn add_partitions_to_txn_adds_nothing_if_one_partition_is_unknown() {
     let cluster = Cluster::start();
     cluster.create_topic("orders", 1);
     let (id, epoch) = cluster.producer(ID);
@@ -189,7 +189,7 @@ fn list_transaction_ids(cluster: &Cluster, request: &ListTransactionsRequest) ->
 }
 
 #[test]
-fn filters_transactions_by_state_producer_duration() {
+fn list_transactions_filters_by_state_producer_id_and_duration() {
     let cluster = Cluster::start();
     cluster.create_topic("orders", 1);
     let (id, epoch) = cluster.producer(ID);

@@ -227,7 +227,7 @@ mod tests {
         [[guide]]\nat = \"1.5s\"\ntext = \"Later.\"\nask = \"leader of orders-0\"\n";
 
     #[test]
-    fn reprompts_on_invalid_answer_and_skips_on_eof() {
+    fn invalid_answer_repeats_prompt_and_eof_skips_question() {
         let long = [b"\xff\0what?\n?\n".as_slice(), &vec![b'x'; 100_000], b"\n1\n"].concat();
         let (score, text) = narrated(&format!("{TEXT}{GUIDE}"), &long);
         assert_eq!(score, Score { questions: 2, right: 1, skipped: 1 });

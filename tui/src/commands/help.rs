@@ -94,7 +94,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_command_belongs_to_exactly_one_task() {
+    fn help_lists_every_subcommand_in_exactly_one_category() {
         let program = crate::commands::Arguments::command();
         let mut commands: Vec<&str> = program.get_subcommands().map(Command::get_name).collect();
         let mut listed: Vec<&str> = TASKS.iter().flat_map(|(_, commands)| commands.iter().map(|(name, _)| *name)).collect();

@@ -33,7 +33,7 @@ fn send_until_acknowledged(arguments: &[&str]) -> (Option<i32>, String) {
 }
 
 #[test]
-fn lost_response_duplicates_without_idempotence() {
+fn lost_produce_response_causes_duplicate_without_idempotence() {
     let (status, verdict) = send_until_acknowledged(&[]);
     assert!(
         status == Some(0) && verdict.contains("PASSED: 1 record acknowledged and none lost, no record was duplicated"),
@@ -59,7 +59,7 @@ fn no_verdict_if_no_record_was_stored() {
 }
 
 #[test]
-fn checks_record_count_and_one_result_per_record() {
+fn count_and_each_options_detect_missing_records() {
     let (status, verdict) = send_until_acknowledged(&["--count", "orders=1", "--within", "30s"]);
     assert!(
         status == Some(0) && verdict.contains("no record was reordered, orders has 1 record, no wait exceeded 30.0 s"),
@@ -82,7 +82,7 @@ fn checks_record_count_and_one_result_per_record() {
 }
 
 #[test]
-fn response_fault_targets_one_topic_with_json_verdict() {
+fn response_fault_with_topic_filter_affects_only_that_topic() {
     let (status, verdict) = send_until_acknowledged(&["--json", "--response-fault", "Produce=drop,topic=orders-0"]);
     let verdict: serde_json::Value = serde_json::from_str(&verdict).expect("nothing else is printed");
     assert_eq!((status, &verdict["met"], &verdict["doubled"]["orders-0"]), (Some(1), &false.into(), &1.into()));
@@ -93,7 +93,7 @@ fn response_fault_targets_one_topic_with_json_verdict() {
 }
 
 #[test]
-fn all_faults_of_an_api_apply_to_each_response() {
+fn two_response_faults_on_same_api_both_apply_in_either_order() {
     for order in [["Produce=1ms,times=always", "Produce=drop"], ["Produce=drop", "Produce=1ms,times=always"]] {
         let (status, verdict) = send_until_acknowledged(&["--response-fault", order[0], "--response-fault", order[1]]);
         let reports_fault = |text: &str| verdict.contains(&format!("injected   `{text}"));
@@ -106,7 +106,7 @@ fn all_faults_of_an_api_apply_to_each_response() {
 }
 
 #[test]
-fn replays_response_fault_without_application() {
+fn session_with_response_fault_replays_without_application() {
     let file = std::env::temp_dir().join(format!("tribunal-application-{}.session", std::process::id())).display().to_string();
     let (status, verdict) = send_until_acknowledged(&["--response-fault", "Produce=drop", "--session", &file]);
     assert!(status == Some(1) && verdict.contains("Replay it with `tribunal replay`"), "{verdict}");
@@ -116,7 +116,7 @@ fn replays_response_fault_without_application() {
 }
 
 #[test]
-fn compares_latest_values_with_file() {
+fn expect_option_compares_latest_value_per_key_with_file() {
     let file = std::env::temp_dir().join(format!("tribunal-expected-{}.txt", std::process::id())).display().to_string();
     std::fs::write(&file, "cup=3\n").expect("it can be written");
     let (status, verdict) = send_until_acknowledged(&["--expect", &format!("orders={file}")]);

@@ -117,7 +117,7 @@ fn replicas_that_share_rack_are_found_among_many_safe_topics() {
 }
 
 #[test]
-fn cluster_that_accepts_no_writes_or_untested_failure_does_not_pass() {
+fn audit_fails_if_no_write_succeeds_or_failure_mode_is_untested() {
     let (status, report) =
         audit(&cluster("default.replication.factor=3\nmessage.max.bytes=1", ""), "--fail-on loss --only broker-crash");
     assert_eq!(

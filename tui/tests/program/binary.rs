@@ -89,7 +89,7 @@ fn ctrl_c_exits() {
 }
 
 #[test]
-fn grades_on_save_and_enter_opens_failing_run() {
+fn saving_exercise_grades_it_and_enter_opens_failing_run() {
     let directory = Directory::empty();
     let (course_dir, file) = (directory.path("course"), directory.path("course/06-durable.toml"));
     let mut terminal = open(&["learn", "--dir", course_dir.to_str().expect("a plain name"), "watch", "06-durable"]);

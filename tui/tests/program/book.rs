@@ -150,7 +150,7 @@ fn record_animations_match_runs() {
 }
 
 #[test]
-fn generated_and_shown_excerpts_match() {
+fn pages_use_every_generated_excerpt_and_no_unknown_excerpt() {
     let excerpts = excerpts();
     let generated: BTreeSet<&str> = excerpts.iter().map(|excerpt| &*excerpt.file).collect();
     assert_eq!(generated.len(), excerpts.len(), "two excerpts have one name");

@@ -51,7 +51,7 @@ send = [ { at = "1s", key = "a", value = "1" } ]
 "#;
 
 #[test]
-fn shows_lost_ack_and_fix_prevents_it() {
+fn lost_ack_scenario_loses_record_unless_acks_is_all() {
     let output = tribunal(&["run", "06-lost-ack", "--rules"]);
     assert_eq!(status(&output), 0, "{}", combined_output(&output));
     let text = combined_output(&output);
@@ -129,7 +129,7 @@ fn fault_whose_target_matches_no_process_is_error() {
 }
 
 #[test]
-fn saves_checks_diffs_and_explains_trace() {
+fn saved_trace_is_accepted_by_check_diff_and_explain_commands() {
     let directory = scratch("traces");
     let (first, second, truncated_path) = (directory.join("one.trace"), directory.join("two.trace"), directory.join("cut.trace"));
     let path = |path: &PathBuf| path.to_string_lossy().into_owned();
@@ -190,7 +190,7 @@ fn metrics_are_written_as_table() {
 }
 
 #[test]
-fn json_has_all_its_keys() {
+fn json_output_of_run_and_explore_has_all_expected_fields() {
     let output = tribunal(&["run", "06-lost-ack", "--json"]);
     let object: serde_json::Value = serde_json::from_slice(&output.stdout).expect("one JSON object");
     for key in [
@@ -244,7 +244,7 @@ fn runs_match_across_hosts_and_processes() {
 }
 
 #[test]
-fn no_command_prints_getting_started() {
+fn running_without_arguments_prints_getting_started_help() {
     let output = tribunal(&[]);
     assert_eq!(status(&output), 0);
     assert!(combined_output(&output).contains("tribunal run 06-lost-ack"), "{}", combined_output(&output));
@@ -260,7 +260,7 @@ fn snapshot_is_deterministic() {
 }
 
 #[test]
-fn every_consumer_is_shown_or_counted() {
+fn log_view_lists_consumers_or_shows_count_if_they_do_not_fit() {
     let frame =
         |size| combined_output(&tribunal(&["watch", "12-late-reader", "--at", "25s", "--view", "logs", "--snapshot", size]));
     let small = frame("80x24");
@@ -282,7 +282,7 @@ fn logs_show_offset_of_violated_check() {
 }
 
 #[test]
-fn records_of_groups_are_decoded_everywhere() {
+fn run_and_dump_commands_decode_consumer_offsets_records() {
     let run = combined_output(&tribunal(&["run", "03-commit-crash", "--all"]));
     assert!(run.contains("appends offset 3 to __consumer_offsets-3 in epoch 0 (packers orders-0)"), "{run}");
     let dump = combined_output(&tribunal(&["dump", "03-commit-crash", "--at", "10s", "--log", "__consumer_offsets-3@b2"]));
@@ -290,7 +290,7 @@ fn records_of_groups_are_decoded_everywhere() {
 }
 
 #[test]
-fn trace_needs_regular_file_and_is_recognized() {
+fn run_rejects_trace_as_scenario_and_non_regular_file_as_trace_output() {
     let scratch_dir = scratch("targets");
     let file = scratch_dir.join("run.trace").to_string_lossy().into_owned();
     assert_eq!(status(&tribunal(&["run", "06", "--quiet", "--trace", &file])), 0);
@@ -348,7 +348,7 @@ fn metadata_log_is_dumped_with_its_records_decoded() {
 }
 
 #[test]
-fn error_of_dump_lists_what_exists() {
+fn dump_rejects_invalid_server_partition_or_step_with_reason() {
     for (at, log, expected) in [
         ("100", "orders-0@b9", "unknown server `b9`"),
         ("100", "orders-0@p1", "only brokers and controllers have disks"),
@@ -382,7 +382,7 @@ fn museum_command_prints_one_scenario_in_detail() {
 }
 
 #[test]
-fn suggests_scenario_name_and_accepts_randomness() {
+fn misspelled_scenario_gets_suggestion_and_randomness_option_changes_run() {
     let output = tribunal(&["run", "06-lost-akc"]);
     assert_eq!(status(&output), 2);
     assert!(combined_output(&output).contains("did you mean `06-lost-ack`?"), "{}", combined_output(&output));
@@ -404,7 +404,7 @@ fn every_suggested_scenario_exists() {
 }
 
 #[test]
-fn partition_dump_requires_server() {
+fn dump_of_partition_without_broker_suggests_adding_broker() {
     let output = tribunal(&["dump", "06-lost-ack", "--at", "1.284s", "--log", "orders-0"]);
     assert!(combined_output(&output).contains("`orders-0@b1`"), "{}", combined_output(&output));
 }
@@ -490,7 +490,7 @@ fn exports_part_of_run_as_recording() {
 }
 
 #[test]
-fn exports_key_events_between_flow_steps() {
+fn export_accepts_range_that_lies_between_two_animation_steps() {
     let output = tribunal(&["export", "06-lost-ack", "--from", "900", "--to", "908"]);
     assert!(status(&output) == 0 && combined_output(&output).contains("--at 908"), "{}", combined_output(&output));
 }

@@ -183,7 +183,7 @@ fn records_have_their_exact_bytes_even_while_leader_is_down() {
 }
 
 #[test]
-fn records_and_lag_exclude_uncommitted_and_markers() {
+fn record_queries_and_lag_exclude_uncommitted_records_and_txn_markers() {
     let (_process, mut api) = fixture(&[]);
     for line in ["A", "commit", "B", "abort", "C"] {
         api.command(&if line.len() == 1 {
@@ -221,7 +221,7 @@ fn records_and_lag_exclude_uncommitted_and_markers() {
 }
 
 #[test]
-fn fault_with_after_waits_for_its_event_and_session_replays() {
+fn conditional_fault_fires_when_condition_is_met_and_session_replays() {
     let directory = Directory::empty();
     let session = directory.path("run.session").display().to_string();
     let (mut process, mut api) = fixture(&["--session", &session]);
@@ -247,7 +247,7 @@ fn fault_with_after_waits_for_its_event_and_session_replays() {
 }
 
 #[test]
-fn wait_delays_no_other_connection_and_heal_ends_fault() {
+fn wait_request_does_not_block_other_connections_and_heal_ends_fault() {
     let (_process, mut api) = fixture(&[]);
     let address = api.0.get_ref().peer_addr().expect("it is connected").to_string();
     let waiting = std::thread::spawn(move || Api::connect(&address).wait("b3 fenced"));
@@ -263,7 +263,7 @@ fn wait_delays_no_other_connection_and_heal_ends_fault() {
 }
 
 #[test]
-fn each_standard_outage_exposes_its_bug_with_single_record() {
+fn one_record_is_enough_to_get_expected_verdict_for_each_built_in_outage() {
     let cases: [(&str, i16, &[&str]); 6] = [
         ("leader-crash", -1, &[]),
         ("isolated-leader", -1, &[]),
@@ -349,7 +349,7 @@ fn server_exits_when_its_parent_is_killed() {
 }
 
 #[test]
-fn application_of_tribunal_test_can_use_control_api() {
+fn application_started_by_test_command_can_use_control_api() {
     let mut test = PipedProcess::start(&mut program(["test", "--", "sh", "-c", "echo $TRIBUNAL_CONTROL; cat"]));
     let mut api = Api::connect(&test.line());
     api.ok(&json!({ "op": "create-topic", "topic": "orders", "config": { "min.insync.replicas": 2 } }));

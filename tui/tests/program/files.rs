@@ -105,7 +105,7 @@ const WRITERS: [&str; 10] = [
 
 #[cfg(unix)]
 #[test]
-fn no_output_replaces_input_under_any_name() {
+fn output_cannot_overwrite_input_file_even_through_link() {
     let directory = Directory::new();
     std::os::unix::fs::symlink("tiny.toml", directory.path("symbolic")).expect("a symbolic link");
     fs::hard_link(directory.path("tiny.toml"), directory.path("hard")).expect("a hard link");
@@ -125,7 +125,7 @@ fn no_output_replaces_input_under_any_name() {
 
 #[cfg(unix)]
 #[test]
-fn no_output_replaces_another_output() {
+fn two_outputs_cannot_be_written_to_same_file() {
     let directory = Directory::new();
     std::os::unix::fs::symlink("new", directory.path("dangling")).expect("a symbolic link");
     for line in [
@@ -160,7 +160,7 @@ fn output_path_is_checked_before_work_starts() {
 }
 
 #[test]
-fn each_alternative_has_its_own_output_files() {
+fn each_alternative_configuration_writes_separate_output_files() {
     let directory = Directory::new();
     let rule = r#"rules = [{ name = "all", set = { "producer.p1.acks" = "all" }, violated = [] }]"#;
     directory.write("rules.toml", format!("{TINY}{rule}"));
@@ -182,7 +182,7 @@ fn shrunk_scenario_does_not_overwrite_input_file() {
 }
 
 #[test]
-fn closed_pipe_gives_status_of_verdict_or_141() {
+fn exit_status_after_broken_pipe_reflects_verdict_or_is_141() {
     let directory = Directory::new();
     directory.write("failing.toml", FAILING);
     for (line, status) in [
@@ -208,7 +208,7 @@ fn closed_pipe_gives_status_of_verdict_or_141() {
 }
 
 #[test]
-fn password_file_may_be_saved_by_windows_tool() {
+fn password_file_may_use_bom_crlf_and_utf16() {
     let text = "\u{feff}\r\n secret \r\n\r\n";
     for bytes in [text.into(), text.encode_utf16().flat_map(u16::to_le_bytes).collect::<Vec<u8>>()] {
         let directory = Directory::new();

@@ -70,7 +70,7 @@ fn shell_accepts_deprecated_name_of_response_command() {
 }
 
 #[test]
-fn the_help_shows_only_the_current_names() {
+fn help_omits_deprecated_names() {
     for (command, current, former) in [
         ("run", "--randomness", "--luck"),
         ("explore", "--coverage", "--marks"),
@@ -94,7 +94,7 @@ fn json_reports_coverage_under_deprecated_and_current_names() {
 }
 
 #[test]
-fn a_search_continues_in_a_results_file_whose_built_in_scenario_has_changed() {
+fn search_resumes_from_results_file_after_built_in_scenario_changes() {
     copy_old_results("continued.jsonl");
     let (status, printed) = tribunal("explore storm --seeds 0..2 --results continued.jsonl");
     assert_eq!(status, Some(0), "{printed}");
@@ -110,7 +110,7 @@ fn a_search_continues_in_a_results_file_whose_built_in_scenario_has_changed() {
 }
 
 #[test]
-fn a_session_replays_in_full_although_an_error_message_has_been_reworded() {
+fn old_session_replays_despite_reworded_error_message() {
     let session = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data/halt-53c3ee21.session");
     fs::copy(session, scratch().join("halt.session")).expect("the session file exists");
     let (status, printed) = tribunal("replay halt.session --trace halt.trace");

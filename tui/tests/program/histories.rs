@@ -54,7 +54,7 @@ fn exported_history_has_same_verdict_as_run() {
 }
 
 #[test]
-fn untested_history_is_not_valid() {
+fn history_without_reads_is_reported_as_not_tested() {
     assert_eq!(tribunal(&["check", &file("clean.edn", CLEAN)]).0, Some(0));
     let (status, printed, _) = tribunal(&["check", &file("empty.edn", "")]);
     assert_eq!(status, Some(1));
@@ -69,7 +69,7 @@ fn untested_history_is_not_valid() {
 }
 
 #[test]
-fn checks_malformed_history_up_to_error_line() {
+fn malformed_history_is_checked_up_to_first_invalid_line() {
     let path = file("broken.edn", &format!("{CLEAN}{{:process 0, :type :ok, :f :send, :value [[:send 0 [1 2]]]}}\n"));
     let (status, printed, message) = tribunal(&["check", &path]);
     assert_eq!(status, Some(2), "{printed}");

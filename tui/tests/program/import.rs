@@ -226,7 +226,7 @@ fn imports_strimzi_pools_zones_and_topics() {
 }
 
 #[test]
-fn spring_properties_follow_their_spellings_units_and_profiles() {
+fn imports_spring_properties_with_relaxed_names_units_and_profiles() {
     let directory = samples();
     let (scenario, _) = import(&directory, "application.yml");
     let (producer, consumer) = (&scenario.producers[0].setup.config, &scenario.consumers[0].setup.config);
@@ -275,7 +275,7 @@ fn file_encoding_does_not_change_scenario() {
 }
 
 #[test]
-fn keeps_one_topic_per_config_and_rack_placement() {
+fn topics_with_same_config_and_rack_placement_are_reduced_to_one() {
     let directory = Directory::empty();
     for (id, rack) in [(1, "a"), (2, "a"), (3, "b")] {
         directory.write(&format!("{id}.properties"), format!("node.id={id}\nbroker.rack={rack}\n"));

@@ -236,7 +236,7 @@ impl Directory {
 }
 
 #[test]
-fn student_begins_fails_asks_for_hints_and_passes() {
+fn solution_is_shown_only_after_all_hints_and_passes_exercise() {
     let student = Directory::empty();
     let solution = Exercise::find(&Exercise::all(), "06-durable").expect("there is this exercise").solution.clone();
     assert_eq!(student.learn(&["check", "durable"]).0, 1, "the starter is written and fails");
@@ -267,7 +267,7 @@ fn student_can_choose_exercise_and_has_personal_seeds() {
 }
 
 #[test]
-fn no_file_of_student_is_lost() {
+fn reset_backs_up_answer_and_keeps_student_notes() {
     let student = Directory::empty();
     student.write("06-durable.toml", "# mine\n");
     student.write("06-durable.toml.1", "# older\n");
@@ -346,7 +346,7 @@ fn reports_missing_compiler() {
 }
 
 #[test]
-fn teacher_regrades_receipts() {
+fn grade_command_reevaluates_submitted_answers() {
     let student = Directory::empty();
     let solution = Exercise::find(&Exercise::all(), "06-durable").expect("there is this exercise").solution.clone();
     student.write("06-durable.toml", &solution);
@@ -372,7 +372,7 @@ fn teacher_regrades_receipts() {
 }
 
 #[test]
-fn finds_receipts_in_any_submitted_form() {
+fn grade_command_finds_renamed_nested_and_utf16_submissions() {
     let student = Directory::empty();
     assert_eq!(student.learn(&["receipt", "anna"]).0, 0);
     let text = student.read("anna.receipt.toml");
@@ -432,7 +432,7 @@ fn answer_that_passed_in_earlier_release_still_counts() {
 
 /// Course 3 accepted some answers that fail now. Those answers still count, and so do all of its solutions.
 #[test]
-fn answer_that_passed_course_3_still_counts() {
+fn answer_that_passed_in_course_version_3_still_passes() {
     let exercises = Exercise::all();
     let from_course_3 = |id: &str| {
         let earlier = Exercise::find(&exercises, id).expect("there is this exercise").earlier_versions();
@@ -457,7 +457,7 @@ fn answer_that_passed_course_3_still_counts() {
 
 /// Teachers' spreadsheets refer to columns by position, and students select an exercise by its chapter number.
 #[test]
-fn new_exercises_do_not_displace_existing_ones() {
+fn new_exercises_do_not_change_order_of_existing_exercises() {
     let student = Directory::empty();
     student.write("ann.receipt.toml", "version = \"0.1.0+course.3\"\n[answers]\n");
     let (_, table) = student.learn(&["grade", ".", "--csv"]);

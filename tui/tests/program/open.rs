@@ -90,7 +90,7 @@ fn opens_file_and_reports_errors_before_serving() {
 }
 
 #[test]
-fn animation_has_url_and_runs_chosen_settings() {
+fn animation_uses_settings_from_its_url() {
     let program = Program::start(&["picture"]);
     assert_eq!(program.fragment.trim_start_matches('#'), "picture");
     let post = |is_all: bool| {

@@ -45,7 +45,7 @@ fn saved_session_can_be_explained_and_shrunk() {
 }
 
 #[test]
-fn watch_opens_playground_and_returns() {
+fn playground_opens_from_watch_command_and_quitting_returns_to_it() {
     let directory = Directory::empty();
     let mut terminal = start(&directory, &["watch", "06-lost-ack", "--at", "1.204s"]);
     press_and_wait(&mut terminal, "", "[0 Flow]");
@@ -56,7 +56,7 @@ fn watch_opens_playground_and_returns() {
 }
 
 #[test]
-fn serve_shows_real_client_and_injects_faults_of_menu() {
+fn serve_watch_shows_external_client_and_injects_faults_chosen_in_menu() {
     let directory = Directory::empty();
     let mut terminal = start(&directory, &["serve", "--watch", "--port", "0"]);
     let screen = press_and_wait(&mut terminal, "", "b3 up");
@@ -80,7 +80,7 @@ fn serve_shows_real_client_and_injects_faults_of_menu() {
 }
 
 #[test]
-fn advises_on_missing_terminal_or_unsuitable_scenario() {
+fn missing_terminal_or_unsupported_scenario_exits_2_with_hint() {
     for (arguments, advice) in [
         ("play", "tribunal open play"),
         ("play storm --snapshot 80x24", "cannot run [chaos]"),

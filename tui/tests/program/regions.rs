@@ -60,7 +60,7 @@ fn cross_region_write_latency_matches_kafka() {
 }
 
 #[test]
-fn consumer_fetches_locally_only_if_brokers_allow() {
+fn consumer_fetches_from_local_replica_only_if_replica_selector_allows_it() {
     let from_west = |arguments: &[&str]| distances(arguments)["reads"][0]["batches_from"]["west"].as_u64();
     assert_eq!(from_west(&["21-three-regions"]), None);
     assert!(from_west(&["21-three-regions", "--set", "replica.selector.class=LeaderSelector"]) > Some(20));

@@ -33,7 +33,7 @@ fn run_merge(files: &[String]) -> (i32, Value) {
 }
 
 #[test]
-fn missing_shards_are_named_however_search_ends() {
+fn merge_lists_missing_shards_regardless_of_search_stop_condition() {
     for limit in ["--time 10m", "--until-failure", "--jobs 1"] {
         let directory = Directory::new();
         let explore =
@@ -118,7 +118,7 @@ fn results_can_be_written_to_pipe() {
 }
 
 #[test]
-fn search_and_merge_report_number_of_runs_with_quiet_period() {
+fn search_and_merge_count_runs_that_end_with_fault_free_period() {
     let directory = Directory::new();
     directory.write("short.toml", SHORT_TAIL);
     let (status, printed) = directory.run("explore short.toml --seeds 0..10 --results all");

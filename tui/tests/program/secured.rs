@@ -92,7 +92,7 @@ fn invalid_request_does_not_reveal_whether_topic_exists() {
 }
 
 #[test]
-fn only_transactional_batch_needs_transactional_id() {
+fn only_transactional_batch_requires_transactional_id_authorization() {
     let cluster = SecuredCluster::start();
     let mut shop = cluster.client("shop");
     shop.leader("orders");
@@ -107,7 +107,7 @@ fn only_transactional_batch_needs_transactional_id() {
 }
 
 #[test]
-fn client_cannot_send_requests_of_broker() {
+fn client_is_not_authorized_to_send_inter_broker_requests() {
     let cluster = SecuredCluster::start();
     let mut shop = cluster.client("shop");
     shop.leader("orders");
@@ -175,7 +175,7 @@ fn change_to_authorizer_is_accepted_and_ignored() {
 }
 
 #[test]
-fn every_request_during_sasl_exchange_gets_error_response_of_kafka() {
+fn requests_during_sasl_exchange_get_same_error_responses_as_in_kafka() {
     let decode = |hex: &str| -> Vec<u8> {
         (0..hex.len()).step_by(2).map(|at| u8::from_str_radix(&hex[at..at + 2], 16).expect("it is hexadecimal")).collect()
     };

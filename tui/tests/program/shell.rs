@@ -16,7 +16,7 @@ const PAYMENTS: &str = "topics create payments --partitions 3 --replication-fact
     produce payments --key Bob 'said \"thanks\"'\n";
 
 #[test]
-fn record_is_produced_and_consumed_in_two_lines() {
+fn produce_and_consume_work_without_creating_topic_first() {
     let lines = "produce payments --key Alice \"Made a payment of $200 to Bob\"\nconsume payments --from-beginning\n";
     for seed in ["1", "2", "3"] {
         let printed = shell(&["--seed", seed], lines);
@@ -43,7 +43,7 @@ fn console_producer_auto_creates_topic() {
 }
 
 #[test]
-fn record_is_produced_and_consumed_in_three_lines() {
+fn consume_prints_records_produced_to_existing_topic() {
     let printed = shell(&[], &format!("{PAYMENTS}consume payments --from-beginning\n"));
     assert!(printed.contains("Alice: Made a payment of $200 to Bob\n"), "{printed}");
     assert!(printed.contains("Bob: said \"thanks\"\n"), "{printed}");
@@ -81,7 +81,7 @@ fn blocks(page: &str) -> Vec<&str> {
 }
 
 #[test]
-fn session_of_quickstart_page_prints_what_page_shows() {
+fn quickstart_commands_print_documented_output() {
     let page = include_str!("../../../book/src/quickstart.md");
     let [first, input, shown] = blocks(page)[..] else { panic!("two sessions are typed, and one is shown") };
     assert!(shell(&[], first).contains("Alice: Made a payment of $200 to Bob\nc1 read 1 record and reached the end"));
@@ -91,7 +91,7 @@ fn session_of_quickstart_page_prints_what_page_shows() {
 }
 
 #[test]
-fn group_is_described_in_kafkas_columns_and_its_reset_is_clamped() {
+fn group_description_has_kafka_columns_and_offset_reset_is_clamped() {
     let lines = format!(
         "{PAYMENTS}consume payments --from-beginning --group g\nconsume payments --from-beginning --group g\n\
          kafka-consumer-groups.sh --describe --group g\noffsets reset g payments --to-offset 99\n\
@@ -200,7 +200,7 @@ fn saved_session_runs_as_scenario() {
 }
 
 #[test]
-fn save_notes_checks_that_session_violates() {
+fn save_command_warns_if_session_violated_check() {
     let file = std::path::PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join("shell-lost.toml");
     let name = file.display().to_string();
     let lines = format!(
@@ -220,7 +220,7 @@ fn save_notes_checks_that_session_violates() {
 }
 
 #[test]
-fn acks_stop_below_min_isr() {
+fn produce_fails_while_isr_is_below_min_insync_replicas() {
     let printed = shell(
         &[],
         "topics create t --replication-factor 3 --config min.insync.replicas=2\nproduce t a\ncrash b2 b3\nwait 10s\nproduce t b\n\
@@ -245,7 +245,7 @@ fn lists_isr_in_controller_order() {
 }
 
 #[test]
-fn commands_from_guides_for_groups_topics_and_partitions_work() {
+fn common_kafka_tool_commands_for_groups_and_partitions_work() {
     let printed = shell(
         &[],
         "topics create t --partitions 2 --replication-factor 3 --config cleanup.policy=compact\nproduce t nokey\nproduce t --key k v\n\
@@ -275,7 +275,7 @@ fn commands_from_guides_for_groups_topics_and_partitions_work() {
 }
 
 #[test]
-fn every_property_of_console_tool_has_effect_or_note() {
+fn console_tool_properties_are_applied_or_reported_as_ignored() {
     let printed = shell(
         &[],
         "kafka-console-producer.sh --topic t --property parse.key=true --property key.separator=: --property null.marker=NIL\n\
@@ -341,7 +341,7 @@ fn records_are_deleted_by_offset_file() {
 }
 
 #[test]
-fn commands_from_guides_for_topics_and_brokers_work() {
+fn common_kafka_tool_commands_for_topics_and_brokers_work() {
     let printed = shell(
         &[],
         "topics create t --partitions 2 --replication-factor 3 --config min.insync.replicas=2\ntopics create u\nproduce u a\n\
@@ -377,7 +377,7 @@ fn status_shows_paused_and_unregistered_brokers() {
 }
 
 #[test]
-fn role_fault_prints_resolved_process() {
+fn fault_that_targets_leader_prints_which_broker_is_affected() {
     let printed = shell(
         &[],
         "topics create t --replication-factor 3\npause leader(t-0)\nresume b1\ncut leader(t-0) b1\ncut leader(t-0) b2\nheal b2 b1\n\
@@ -395,7 +395,7 @@ fn role_fault_prints_resolved_process() {
 }
 
 #[test]
-fn heal_ends_fault_between_two_of_its_servers() {
+fn heal_command_ends_network_partition_given_one_broker_from_each_side() {
     let printed = shell(&[], "cut b1,b2 b3 --one-way\nheal b1 b3\n");
     assert!(printed.contains("ended: cut b1,b2 -> b3\n"), "{printed}");
 }
@@ -421,7 +421,7 @@ fn response_fault_fires_once_or_until_healed() {
 }
 
 #[test]
-fn client_has_no_files_and_no_log() {
+fn client_crash_and_restart_messages_do_not_mention_files_or_logs() {
     let printed = shell(&[], "produce t a\ncrash p1\nrestart p1\n");
     assert!(printed.contains("  p1: down (killed)\n") && printed.ends_with("  p1: restarted\n"), "{printed}");
 }

@@ -116,7 +116,7 @@ fn option_without_effect_on_command_is_rejected() {
 }
 
 #[test]
-fn ignored_key_gets_note_and_is_still_described() {
+fn config_without_effect_prints_note_and_appears_in_describe_output() {
     let (printed, status) = shell(
         b"topics create t --config compression.type=gzip\nkafka-configs.sh --alter --broker 1 --add-config num.io.threads=9\n\
           kafka-configs.sh --describe --topic t\nkafka-configs.sh --describe --broker 1\nkafka-consumer-groups.sh --list --execute\n",
@@ -134,7 +134,7 @@ fn ignored_key_gets_note_and_is_still_described() {
 }
 
 #[test]
-fn deleting_topic_notes_that_its_producer_creates_it_again() {
+fn deleting_topic_warns_that_running_producer_will_recreate_it() {
     let (printed, status) =
         shell(b"topics create t\ntopics create u\nproduce t a\ntopics delete u\ntopics delete t\nwait 10m\ntopics list\n");
     assert_eq!(status, Some(0), "{printed}");
@@ -143,7 +143,7 @@ fn deleting_topic_notes_that_its_producer_creates_it_again() {
 }
 
 #[test]
-fn large_record_is_stored_and_saved_or_rejected_for_its_size() {
+fn large_record_is_stored_and_oversized_record_is_rejected() {
     let file = std::path::PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join("shell-large.toml");
     let name = file.display().to_string();
     let (key, value, larger) = ("k".repeat(70_000), "v".repeat(65_536), "w".repeat(1 << 20));

@@ -13,7 +13,7 @@ const ROLE: &str = "TRIBUNAL_TERMINAL_TEST";
 
 #[test]
 #[allow(clippy::disallowed_methods, reason = "the parent test passes the role in the environment")]
-fn the_screen_itself() {
+fn runs_ui_when_spawned_as_child_of_another_test() {
     match std::env::var(ROLE).as_deref() {
         Ok("run") => {
             let recording = Recording::new(traces::LOST_RECORD.clone(), &[], Vec::new());
@@ -26,7 +26,7 @@ fn the_screen_itself() {
 
 fn start(role: &str) -> Terminal {
     let mut command = CommandBuilder::new(std::env::current_exe().expect("this program"));
-    command.args(["--exact", "terminal_held::the_screen_itself", "--nocapture"]);
+    command.args(["--exact", "terminal_held::runs_ui_when_spawned_as_child_of_another_test", "--nocapture"]);
     command.env(ROLE, role);
     Terminal::start(command)
 }
@@ -63,6 +63,6 @@ fn keys_mouse_and_resizing_work_and_terminal_is_restored() {
 }
 
 #[test]
-fn after_panic_terminal_is_restored() {
+fn terminal_is_restored_after_panic() {
     wait_until_restored(start("panic"));
 }

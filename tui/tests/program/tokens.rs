@@ -160,7 +160,7 @@ fn produce_one(client: &mut Client, token: &str) {
 }
 
 #[test]
-fn verdict_of_test_names_expired_token() {
+fn verdict_reports_connection_rejected_for_expired_token() {
     let verdict = test_with_outage(|address, file| {
         let current = || std::fs::read_to_string(file).expect("the token was saved");
         let first = current();
@@ -177,7 +177,7 @@ fn verdict_of_test_names_expired_token() {
 }
 
 #[test]
-fn identity_provider_outage_does_not_test_self_issued_tokens() {
+fn identity_provider_outage_reports_that_no_client_used_token_file() {
     let verdict = test_with_outage(|address, _| {
         produce_one(&mut Client::connect(address), &token_for("shop", 600));
         std::thread::sleep(Duration::from_secs(3));

@@ -75,7 +75,7 @@ fn is_acknowledgment(fact: &Fact) -> bool {
 }
 
 #[test]
-fn clusters_share_prompt_and_link_can_fail() {
+fn one_control_port_manages_both_clusters_and_can_partition_them() {
     let arguments = ["serve", "west.toml", "east.toml", "--port", "0", "--control", "0", "--session", "run.session"];
     let mut clusters = TwoClusters::start("line = { to = \"east\", distance = \"100ms\" }", &arguments);
     let (control, west, east) = (
@@ -163,7 +163,7 @@ fn mirror(id: &'static str, mirrored: &[&str]) -> (Option<i32>, String, TwoClust
 }
 
 #[test]
-fn checks_both_clusters_and_mirrored_records() {
+fn test_command_checks_both_clusters_and_detects_unmirrored_records() {
     let (status, output_text, clusters) = mirror("west-copier", &["one", "two"]);
     assert!(status == Some(0) && output_text.contains("PASSED: the test passed in both clusters"), "{output_text}");
     let link_failures = clusters.times("run-east.trace", |fact| matches!(fact, Fact::Fault(FaultFact::LinkCut { .. })));

@@ -135,7 +135,7 @@ fn every_verdict_rule_applies_to_external_application() {
 }
 
 #[test]
-fn rejected_fault_fails_served_verdict() {
+fn verdict_fails_if_fault_injection_was_rejected() {
     let cluster = tribunal_serve::Served::start(None, 1).expect("there are free ports");
     cluster.inject("crash = \"controller\"").expect("the controller is up");
     cluster.inject("crash = \"coordinator(packers)\"").expect_err("no group has a coordinator yet");
@@ -144,7 +144,7 @@ fn rejected_fault_fails_served_verdict() {
 }
 
 #[test]
-fn fault_after_last_message_fails_served_verdict() {
+fn verdict_fails_if_fault_is_injected_after_last_client_request() {
     let baseline_rule = rules_for(Clients::External).next().expect("the first row is the control");
     let scenario = Scenario::read(&baseline_rule.scenario(Clients::External), "test.toml").expect("the scenario is valid");
     let cluster = tribunal_serve::Served::start(Some(&scenario), 1).expect("there are free ports");

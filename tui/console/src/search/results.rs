@@ -244,7 +244,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn line_preserves_failure_kinds() {
+    fn failure_kinds_round_trip_through_results_file_line() {
         let mut batch = Batch { seeds: 2, done: [1, 2].into(), ..Batch::default() };
         let failure = |seed, check| Failure { seed, check, detail: "the same text".to_owned() };
         batch.add_failure(failure(1, "converges"), FailureKind::Violation("incomplete-isr".to_owned()));
@@ -257,7 +257,7 @@ mod tests {
     }
 
     #[test]
-    fn groups_failures_by_check_without_kinds() {
+    fn failures_are_grouped_by_check_if_file_has_no_failure_kinds() {
         let line = r#"{"seeds":[1,2],"events":20,"turns":9,"failures":[[1,"converges","one",12],[2,"converges","two",8]]}"#;
         let parsed = read_line(line).expect("the line is valid");
         let [kind] = parsed.kinds().try_into().expect("one check failed");

@@ -102,7 +102,7 @@ fn rejects_action_missing_from_menus() {
 }
 
 #[test]
-fn reports_each_display_limit() {
+fn adding_more_than_screen_can_show_reports_limit() {
     for (column, limit) in [(MenuId::Producers, 3), (MenuId::Topic, 12), (MenuId::Consumers, 8), (MenuId::Brokers, 6)] {
         let mut playground = started_playground();
         let reason = (0..20).find_map(|_| playground.attempt(Message::Add(column.clone())).err()).expect("there is a limit");

@@ -21,7 +21,7 @@ fn normal_use_solves_no_challenge() {
 }
 
 #[test]
-fn idle_consumer_needs_more_members_than_partitions() {
+fn idle_consumer_challenge_requires_more_live_members_than_partitions() {
     let mut playground = started_playground();
     for _ in 0..2 {
         playground.update(Message::Add(MenuId::Consumers));
@@ -49,7 +49,7 @@ fn key_challenge_requires_sending_again_after_adding_partition() {
 }
 
 #[test]
-fn reprocessing_needs_crash_before_commit() {
+fn reprocessing_challenge_requires_crash_before_offset_commit() {
     for (wait, expected) in [(6_000, vec![]), (250, vec![2])] {
         let mut playground = started_playground();
         playground.update(Message::Send);
@@ -71,7 +71,7 @@ fn second_group_does_not_count_as_reprocessing() {
 }
 
 #[test]
-fn writes_must_be_stopped_by_exactly_one_crash() {
+fn blocked_writes_challenge_requires_exactly_one_broker_crash() {
     let attempt = |settings: &[(Setting, &str)], faults: &[(&str, &str)], sends: bool| {
         let mut playground = started_playground();
         settings.iter().for_each(|(setting, value)| playground.set(*setting, value));
@@ -93,7 +93,7 @@ fn writes_must_be_stopped_by_exactly_one_crash() {
 }
 
 #[test]
-fn unacknowledged_record_is_not_lost() {
+fn losing_unacknowledged_record_does_not_solve_data_loss_challenge() {
     for acks in ["0", "all"] {
         let mut playground = started_playground();
         playground.attempt(Message::Act(Action::Set(Setting::Acks, acks.to_owned()))).unwrap_or_default();
@@ -128,7 +128,7 @@ fn loss_prevention_challenge_requires_replay_with_safe_settings() {
 }
 
 #[test]
-fn replay_starts_at_actions_causing_loss() {
+fn replay_rewinds_to_just_before_actions_that_caused_data_loss() {
     let mut playground = started_playground();
     playground.set(Setting::Acks, "1");
     playground.update(Message::Add(MenuId::Consumers));

@@ -37,14 +37,14 @@ fn frames_match_snapshots() {
 }
 
 #[test]
-fn book_lists_every_key_and_challenge() {
+fn playground_docs_list_every_key_binding_and_challenge() {
     let page = tribunal_book::PAGES.iter().find(|(name, _)| *name == "playground").expect("the book has the page").1;
     assert!(crate::terminal::KEYS.iter().all(|(key, text)| page.contains(&format!("| `{key}` | {text} |"))));
     assert!(crate::challenge::CHALLENGES.iter().all(|challenge| page.contains(challenge.goal)));
 }
 
 #[test]
-fn plus_and_minus_apply_to_selection() {
+fn plus_and_minus_keys_add_and_remove_items_in_selected_column() {
     let brokers = |keys| type_keys(keys).playground.cluster_state().brokers().iter().map(|broker| broker.0).collect::<Vec<_>>();
     assert_eq!(brokers("\t+~"), [1, 2, 3, 4]);
     assert_eq!(brokers("\t+~-~"), [1, 2, 3]);
@@ -72,7 +72,7 @@ fn clicking_process_opens_its_menu() {
 }
 
 #[test]
-fn shows_kafka_equivalents_and_renders_any_size() {
+fn actions_have_kafka_equivalents_and_menus_render_at_any_size() {
     let mut screen = type_keys("l+\t+~");
     let now = screen.playground.cluster_state();
     assert!(

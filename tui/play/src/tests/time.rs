@@ -87,7 +87,7 @@ fn undo_restores_run_exactly() {
 }
 
 #[test]
-fn past_action_discards_later_actions_until_undo() {
+fn acting_after_rewind_discards_later_actions_and_undo_restores_them() {
     let mut playground = started_playground();
     playground.choose(&process("b1"), "Crash b1");
     playground.wait(1_000);
@@ -100,7 +100,7 @@ fn past_action_discards_later_actions_until_undo() {
 }
 
 #[test]
-fn long_session_evicts_events_but_can_seek() {
+fn long_session_evicts_old_events_but_can_still_rewind_to_them() {
     let mut playground = started_playground();
     playground.perform(Action::StartLoad(20));
     playground.move_to(Instant(20_000_000));

@@ -103,7 +103,7 @@ mod tests {
     }
 
     #[test]
-    fn draws_each_row_version_once() {
+    fn row_shared_by_several_frames_is_written_to_svg_once() {
         let image = animated_svg(&[frame("one"), frame("two"), frame("one"), frame("")], 1);
         assert_eq!([image.matches(">title<").count(), image.matches(">one<").count(), image.matches(">two<").count()], [1, 1, 1]);
         assert!(image.contains("0.000% { visibility: visible } 25.000% { visibility: hidden } 50.000%"), "{image}");
@@ -115,7 +115,7 @@ mod tests {
     }
 
     #[test]
-    fn handles_zero_and_one_frame() {
+    fn svg_is_empty_for_zero_frames_and_static_for_one_frame() {
         assert_eq!(animated_svg(&[], 0), "");
         assert!(!animated_svg(&[frame("one")], 0).contains("@keyframes"));
     }

@@ -81,7 +81,7 @@ fn collisions(frame: &FlowFrame) -> Vec<String> {
 }
 
 #[test]
-fn lessons_have_title_and_key_point_within_40_steps() {
+fn every_lesson_has_title_and_reaches_its_conclusion_within_40_steps() {
     for (name, model) in RUNS.iter() {
         let lesson = model.recording.scenario.as_ref().expect("it has a scenario").lesson();
         assert!(!lesson.title.is_empty() && lesson.flow.layers.is_some(), "{name}");
@@ -141,7 +141,7 @@ fn row_positions_are_stable_within_lesson() {
 }
 
 #[test]
-fn hides_partition_and_loss_until_they_exist() {
+fn new_partition_and_record_loss_are_not_shown_ahead_of_time() {
     assert!(!screen("02-grow", "about to get a third partition").contains("partition 2  "));
     assert_eq!(row(&screen("02-grow", "This is out of order"), "c-3"), "Bob ┃ c-3 lag 0");
     assert!(!screen("06-lost-ack", "b3 crashes").contains("E✗"));
@@ -195,7 +195,7 @@ fn time_layer_shows_clocks_and_segment_ages() {
 }
 
 #[test]
-fn key_and_transaction_layers_show_consumer_results() {
+fn shows_latest_value_per_key_and_transaction_outcomes() {
     let compacted = screen("12-price-list", "Result");
     assert!(row(&compacted, "pan ").contains("· pan · · jug cup lid pot jug"), "{compacted}");
     assert_eq!(row(&compacted, "Table of late"), "Table of late cup=4 jug=6 pan=9 pot=8");
@@ -282,7 +282,7 @@ fn no_overlap_with_share_groups_and_random_faults() {
 const CLUSTER: &str = "name = \"test\"\nedition = 2\nduration = \"4s\"\ncluster = { brokers = 3 }\n";
 
 #[test]
-fn reports_run_without_topics_or_consumers() {
+fn shows_notice_if_run_has_no_topics_or_no_consumers() {
     assert!(text(&read(CLUSTER), (80, 24)).contains("This run has no topic, so there are no records to show."));
     let producer =
         "topics = [{ name = \"t\" }]\nproducers = [{ id = \"p\", topic = \"t\", send = [{ at = \"1s\", value = \"v\" }] }]";

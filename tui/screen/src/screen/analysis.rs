@@ -161,7 +161,7 @@ mod tests {
     "#;
 
     #[test]
-    fn shrinks_saves_and_restores_failing_run() {
+    fn shrinking_failing_run_can_be_saved_and_undone() {
         let mut model = model(LOSS);
         update(&mut model, ScreenMessage::Shrink);
         assert_eq!(model.effect.take(), Some(ScreenEffect::Shrink), "{:?}", model.notice);
@@ -196,7 +196,7 @@ mod tests {
     }
 
     #[test]
-    fn reports_run_without_failure() {
+    fn shrinking_passing_run_reports_that_no_check_is_violated() {
         let mut model = model("name = \"calm\"\nduration = \"1s\"\ncluster = { brokers = 1 }");
         update(&mut model, ScreenMessage::Shrink);
         assert_eq!((model.effect.take(), model.notice.as_deref()), (None, Some("this run does not violate any check")));

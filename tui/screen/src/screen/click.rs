@@ -100,7 +100,7 @@ mod tests {
     }
 
     #[test]
-    fn events_records_partitions_and_keys_can_be_clicked() {
+    fn events_records_partitions_and_shortcuts_are_clickable() {
         let mut model = lost_ack();
         assert!(click_on(&mut model, "receives the acknowledgment for \"E\""));
         assert_eq!(model.cursor(), last(&model, "SendAcknowledged"));

@@ -13,7 +13,7 @@ fn setting(key: &str, value: &str) -> Change {
 }
 
 #[test]
-fn shifted_routine_events_are_not_a_difference() {
+fn run_comparison_ignores_timing_changes_of_routine_events() {
     let mut model = lost_ack();
     model.fork(&setting("producer.p1.linger.ms", "0")).expect("other times are another run");
     let fork = model.fork.clone().expect("a fork");
@@ -28,7 +28,7 @@ fn shifted_routine_events_are_not_a_difference() {
 }
 
 #[test]
-fn original_run_opens_at_start() {
+fn undoing_comparison_opens_original_run_at_its_start() {
     let original = lost_ack().recording;
     let mut changed = Model::new(Arc::clone(&original));
     changed.fork(&setting("producer.p1.acks", "all")).expect("another run");
@@ -43,7 +43,7 @@ fn original_run_opens_at_start() {
 }
 
 #[test]
-fn aborts_oversized_fork_and_shows_full_error() {
+fn run_over_event_limit_is_aborted_and_error_is_shown_in_full() {
     let mut model = lost_ack();
     let scenario = model.recording.scenario.as_deref().cloned().expect("a story of the program");
     let stopped = record::record(scenario, 1, 100).map(|_| ());
@@ -54,7 +54,7 @@ fn aborts_oversized_fork_and_shows_full_error() {
 }
 
 #[test]
-fn later_setting_replaces_earlier_in_command() {
+fn displayed_command_has_only_last_value_of_setting_changed_twice() {
     let mut model = lost_ack();
     model.fork(&setting("producer.p1.acks", "all")).expect("another run");
     model.fork(&setting("producer.p1.acks", "0")).expect("another run");

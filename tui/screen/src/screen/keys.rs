@@ -316,13 +316,13 @@ mod tests {
     }
 
     #[test]
-    fn letters_are_text_at_the_prompt() {
+    fn letter_typed_at_prompt_does_not_trigger_its_shortcut() {
         assert_eq!(message(Char('q'), &ScreenOverlay::None), Some(ScreenMessage::Quit));
         assert_eq!(message(Char('q'), &ScreenOverlay::GoTo(String::new())), Some(ScreenMessage::Typed('q')));
     }
 
     #[test]
-    fn up_and_down_shortcut_has_one_button_per_key() {
+    fn footer_has_separate_buttons_for_up_and_down_keys() {
         let first =
             |context| footer(context).first().map(|shortcut| shortcut.bindings.iter().map(|binding| binding.name).collect());
         assert_eq!(first(KeyContext::Menu), Some(vec!["↑ k", "↓ j"]));

@@ -76,7 +76,7 @@ fn follows_record_at_cursor() {
 }
 
 #[test]
-fn following_missing_record_changes_nothing() {
+fn jump_to_nonexistent_record_shows_error_and_does_not_move_cursor() {
     let mut model = lost_ack();
     go_to(&mut model, "1.190s");
     let before = model.cursor();
@@ -88,7 +88,7 @@ fn following_missing_record_changes_nothing() {
 }
 
 #[test]
-fn collapses_setup_and_expands_on_enter() {
+fn setup_events_are_collapsed_until_enter_is_pressed() {
     let mut model = lost_ack();
     model.shows = ViewKind::Story;
     let folded = text(&model);

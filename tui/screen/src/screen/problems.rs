@@ -114,7 +114,7 @@ mod tests {
         [[topics]]\nname = \"orders\"\nreplication-factor = 3\n";
 
     #[test]
-    fn reports_every_loss() {
+    fn each_data_loss_is_listed_as_separate_problem() {
         let crash = |at: &str, link_fault: &str| {
             format!(
                 "[[faults]]\nat = \"{link_fault}\"\ncut = [\"leader(orders-0)\", \"followers(orders-0)\"]\nheal-after = \"300ms\"\n\
@@ -132,7 +132,7 @@ mod tests {
     }
 
     #[test]
-    fn error_series_counts_as_one_problem() {
+    fn consecutive_send_errors_count_as_one_problem() {
         let producer = "[[producers]]\nid = \"p1\"\ntopic = \"orders\"\nconfig = { \"delivery.timeout.ms\" = 300, \
                         \"request.timeout.ms\" = 200, \"linger.ms\" = 0 }\nload = { from = \"1s\", until = \"7s\", rate = 50 }\n";
         let link_fault = "[[faults]]\nat = \"3s\"\ncut = [\"p1\", [\"b1\", \"b2\", \"b3\"]]\nheal-after = \"2s\"\n";

@@ -299,7 +299,7 @@ mod tests {
     use crate::screen::model::ScreenOverlay;
 
     #[test]
-    fn key_fires_once_and_shift_affects_only_arrows() {
+    fn key_release_is_ignored_and_shift_modifies_only_arrow_keys() {
         let message = |event| key(event).and_then(|key| keys::message(key, &ScreenOverlay::None));
         let pressed = KeyEvent::new(TerminalCode::Char('q'), KeyModifiers::NONE);
         assert_eq!(message(pressed), Some(ScreenMessage::Quit));

@@ -223,7 +223,7 @@ proptest! {
     })]
 
     #[test]
-    fn random_keys_and_sizes_render_state_at_cursor(
+    fn displayed_state_matches_cursor_after_random_key_presses_and_resizes(
         run in 0..4_usize,
         first in proptest::sample::select(ViewKind::ALL.to_vec()),
         inputs in proptest::collection::vec(any_input(), 1..80),

@@ -515,7 +515,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn finds_tool_by_any_path() {
+    fn recognizes_kafka_tool_regardless_of_directory_and_extension() {
         for call in [
             "kafka-topics.sh --list",
             "kafka-topics --list",

@@ -403,7 +403,7 @@ mod tests {
     }
 
     #[test]
-    fn options_select_describe_table() {
+    fn describe_options_determine_output_columns() {
         let view = |line: &str| GroupColumns::read(&mut options(line)).expect("one view");
         assert_eq!(view("--describe --all-groups"), GroupColumns::Offsets { with_epochs: false });
         assert_eq!(view("--describe --group g --members --verbose"), GroupColumns::Members { with_assignments: true });

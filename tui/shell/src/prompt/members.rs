@@ -243,7 +243,7 @@ mod tests {
     }
 
     #[test]
-    fn share_group_spreads_records_and_archives_bad_one() {
+    fn share_group_distributes_records_and_limits_delivery_attempts() {
         let mut session = PromptSession::new(1);
         let start = |name| format!("start consumer {name} --share-group g --fails-on bad");
         let started = last_output(&mut session, &["topics create t --replication-factor 3", &start("w1"), &start("w2")]);
@@ -257,7 +257,7 @@ mod tests {
     }
 
     #[test]
-    fn invalid_start_reports_error_and_changes_nothing() {
+    fn invalid_background_consumer_commands_are_rejected_with_reason() {
         let mut session = PromptSession::new(1);
         for (line, expected) in [
             ("start consumer", "no topic exists yet"),
@@ -278,7 +278,7 @@ mod tests {
     }
 
     #[test]
-    fn explains_slow_command_and_skips_server_setup() {
+    fn shell_explains_slow_produce_and_skips_server_setup_commands() {
         let mut session = PromptSession::new(1);
         let slow = last_output(&mut session, &["topics create t --replication-factor 3", "cut b1 b2", "produce t --acks all x"]);
         assert!(slow.contains(" s: b") && slow.contains("until the ISR shrank to"), "{slow}");

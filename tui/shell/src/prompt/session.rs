@@ -331,7 +331,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_producer_without_record_reads_input_lines() {
+    fn produce_command_reads_input_only_if_it_has_no_record_argument() {
         for line in ["produce t", "produce --topic t", "produce t --foo", "produce --topic=t --foo=1"] {
             assert!(expects_records(line), "{line}");
         }

@@ -397,7 +397,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn pattern_matches_names_and_regexes() {
+    fn topic_filter_accepts_name_lists_and_regexes() {
         let is_match = |text: &str, topic: &str| TopicFilter::pattern(text).expect("a valid pattern").matches(topic);
         assert!(is_match("orders,test", "orders") && is_match("orders, test", "test"));
         assert!(is_match("or.*", "orders") && !is_match("or.*", "the-orders"));

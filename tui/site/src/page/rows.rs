@@ -64,7 +64,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn splits_spans_by_style_and_rare_symbols() {
+    fn new_span_starts_at_style_change_and_around_special_symbol() {
         let mut buffer = Buffer::empty(Rect::new(0, 0, 9, 1));
         buffer.set_string(0, 0, "ab", theme::leader());
         buffer.set_string(2, 0, "─→c", theme::text().bg(theme::BAR));

@@ -32,7 +32,7 @@ fn open_in_new_page(frame: &RenderedFrame) -> RenderedFrame {
 }
 
 #[test]
-fn link_reproduces_frame() {
+fn opening_shared_link_restores_same_screen() {
     let mut page = Page::default();
     open(&mut page, "06-lost-ack?seed=3&set=producer.p1.acks=all");
     let frame = press(&mut page, &["ArrowRight", "ArrowRight", "3"]);
@@ -55,7 +55,7 @@ fn link_includes_injected_fault() {
 }
 
 #[test]
-fn link_opens_question_with_alt_text() {
+fn link_to_question_reopens_it_and_alt_text_lists_its_choices() {
     let mut page = Page::default();
     open(&mut page, "06-lost-ack");
     let question = press(&mut page, &["n", "n"]);
@@ -68,7 +68,7 @@ fn link_opens_question_with_alt_text() {
 }
 
 #[test]
-fn edited_scenario_runs_and_is_in_link() {
+fn edited_scenario_runs_and_is_encoded_in_shared_link() {
     let mut page = Page::default();
     open(&mut page, "06-lost-ack?set=producer.p1.acks=all");
     let source = send(&mut page, PageRequest::Text).text.expect("the scenario has a text");
@@ -170,7 +170,7 @@ fn grades_exercise_and_opens_its_run() {
 }
 
 #[test]
-fn web_submission_matches_cli() {
+fn web_page_creates_same_submission_file_as_cli() {
     let answers = std::collections::BTreeMap::from([("06-durable".to_owned(), "[set]".to_owned())]);
     let request = CourseRequest::Receipt { name: "alice".to_owned(), answers: answers.clone() };
     let CourseReply::Receipt(file) = course_request(&mut Page::default(), request) else { panic!("it is a file") };
@@ -204,7 +204,7 @@ fn every_request_gets_response() {
 }
 
 #[test]
-fn button_matches_its_key() {
+fn clicking_button_has_same_effect_as_pressing_its_key() {
     let mut page = Page::default();
     let frame = open(&mut page, "06-lost-ack");
     let names: Vec<&str> = frame.buttons.iter().map(|button| button.name.as_str()).collect();

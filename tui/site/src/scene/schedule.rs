@@ -14,7 +14,7 @@ use super::step::{
 /// When two runs are compared, their faults or elections are treated as the same step if they are at most this far apart in time.
 const SYNC_TOLERANCE: Duration = Duration::from_millis(100);
 /// The end time of an element that is never hidden.
-const ALWAYS: i64 = i64::MAX;
+const NEVER: i64 = i64::MAX;
 
 /// An element and the interval during which it is visible.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -61,7 +61,7 @@ pub(super) struct Schedule {
     pub(super) sentences: Vec<Sentence>,
     pub(super) length: i64,
     /// Maps each [`OverlaySlot`] to the index of the span that is visible after the most recently scheduled step.
-    open: BTreeMap<OverlaySlot, usize>,
+    visible: BTreeMap<OverlaySlot, usize>,
 }
 
 impl Schedule {
@@ -75,23 +75,23 @@ impl Schedule {
     pub(super) fn synchronized(mut a: &[SceneStep], mut b: &[SceneStep]) -> [Self; 2] {
         let mut schedules = [Self::default(), Self::default()];
         loop {
-            let shared = a.iter().enumerate().find_map(|(index, scene_step)| {
-                b.iter().position(|counterpart| is_same(scene_step, counterpart)).map(|counterpart| (index, counterpart))
+            let next_match = a.iter().enumerate().find_map(|(index, scene_step)| {
+                b.iter().position(|counterpart| is_same_step(scene_step, counterpart)).map(|counterpart| (index, counterpart))
             });
-            let (ends, rest) = (shared.unwrap_or((a.len(), b.len())), usize::from(shared.is_some()));
-            let sequences = [a.split_at(ends.0), b.split_at(ends.1)];
+            let (indexes, matched_steps) = (next_match.unwrap_or((a.len(), b.len())), usize::from(next_match.is_some()));
+            let sequences = [a.split_at(indexes.0), b.split_at(indexes.1)];
             for (schedule, (before, _)) in schedules.iter_mut().zip(sequences) {
                 before.iter().for_each(|scene_step| schedule.add(scene_step));
             }
             let length = schedules.iter().map(|schedule| schedule.length).max().unwrap_or(0);
             for (schedule, (_, after)) in schedules.iter_mut().zip(sequences) {
                 schedule.wait_until(length);
-                after.iter().take(rest).for_each(|scene_step| schedule.add(scene_step));
+                after.iter().take(matched_steps).for_each(|scene_step| schedule.add(scene_step));
             }
-            if shared.is_none() {
+            if next_match.is_none() {
                 return schedules;
             }
-            (a, b) = (a.split_at(ends.0 + 1).1, b.split_at(ends.1 + 1).1);
+            (a, b) = (a.split_at(indexes.0 + 1).1, b.split_at(indexes.1 + 1).1);
         }
     }
 
@@ -105,13 +105,15 @@ impl Schedule {
     fn add(&mut self, scene_step: &SceneStep) {
         // Elements that are added before the first caption are visible from the first frame.
         let is_initial = self.length == 0 && scene_step.is_silent();
-        let at = |after: i64, length: i64| if is_initial { -1 } else { length + PAUSE_BEFORE_MS + after };
+        let start_time = |delay: i64, length: i64| if is_initial { -1 } else { length + PAUSE_BEFORE_MS + delay };
         for effect in &scene_step.effects {
             match *effect {
-                Effect::Show(ref overlay, after) => self.show(overlay.clone(), at(after, self.length)),
-                Effect::Hide { subject, falls, after } => self.hide(subject, at(after, self.length), falls && !is_initial),
+                Effect::Show(ref overlay, after) => self.show(overlay.clone(), start_time(after, self.length)),
+                Effect::Hide { subject: slot, falls, after } => {
+                    self.hide(slot, start_time(after, self.length), falls && !is_initial)
+                }
                 Effect::Move { item, from, to, is_lost, after } => {
-                    self.movements.push(Movement { item, from, to, is_lost, at: at(after, self.length) });
+                    self.movements.push(Movement { item, from, to, is_lost, at: start_time(after, self.length) });
                 }
             }
         }
@@ -130,23 +132,23 @@ impl Schedule {
 
     /// Shows an element, replacing any element that occupies the same part of the drawing.
     fn show(&mut self, overlay: Overlay, at: i64) {
-        let subject = overlay.subject();
-        if self.open.get(&subject).and_then(|index| self.spans.get(*index)).is_some_and(|span| span.overlay == overlay) {
+        let slot = overlay.subject();
+        if self.visible.get(&slot).and_then(|index| self.spans.get(*index)).is_some_and(|span| span.overlay == overlay) {
             return;
         }
-        self.hide(subject, at, false);
-        self.open.insert(subject, self.spans.len());
-        self.spans.push(Appearance { overlay, from: at, until: ALWAYS, falls: false });
+        self.hide(slot, at, false);
+        self.visible.insert(slot, self.spans.len());
+        self.spans.push(Appearance { overlay, from: at, until: NEVER, falls: false });
     }
 
-    fn hide(&mut self, subject: OverlaySlot, at: i64, falls: bool) {
-        if let Some(span) = self.open.remove(&subject).and_then(|index| self.spans.get_mut(index)) {
+    fn hide(&mut self, slot: OverlaySlot, at: i64, falls: bool) {
+        if let Some(span) = self.visible.remove(&slot).and_then(|index| self.spans.get_mut(index)) {
             (span.until, span.falls) = (at, falls && at > span.from);
         }
     }
 
-    pub(super) fn overlay_at(&self, subject: OverlaySlot, time: i64) -> Option<&Overlay> {
-        self.spans.iter().find(|span| span.is_at(time) && span.overlay.subject() == subject).map(|span| &span.overlay)
+    pub(super) fn overlay_at(&self, slot: OverlaySlot, time: i64) -> Option<&Overlay> {
+        self.spans.iter().find(|span| span.is_at(time) && span.overlay.subject() == slot).map(|span| &span.overlay)
     }
 
     pub(super) fn is_down(&self, node: Participant, time: i64) -> bool {
@@ -194,14 +196,14 @@ impl Schedule {
     }
 }
 
-fn is_same(a: &SceneStep, b: &SceneStep) -> bool {
+fn is_same_step(a: &SceneStep, b: &SceneStep) -> bool {
     let distance = a.at.since(b.at).max(b.at.since(a.at));
-    let is_near = match a.kind {
+    let is_match = match a.kind {
         SceneStepKind::End => a.records == b.records,
         SceneStepKind::LinkFailure | SceneStepKind::Crash | SceneStepKind::Elect | SceneStepKind::Recover => {
             distance <= SYNC_TOLERANCE
         }
         _ => distance == Duration::ZERO,
     };
-    a.kind == b.kind && is_near && !a.is_silent() && !b.is_silent()
+    a.kind == b.kind && is_match && !a.is_silent() && !b.is_silent()
 }

@@ -47,7 +47,7 @@ fn animation_reports_record_outcome() {
 }
 
 #[test]
-fn lost_and_safe_captions_are_accurate() {
+fn caption_does_not_call_deleted_record_lost_or_uncommitted_record_safe() {
     let end = |name| captions(&scene(&lesson(name), RecordSelector::Any)).pop().unwrap_or_default().to_owned();
     assert!(!end("k12").contains("lost"), "its topic was deleted: {}", end("k12"));
     assert_eq!(end("t1"), "Bob’s order is in the log, but its transaction is still open.");
@@ -67,7 +67,7 @@ fn escapes_record_keys() {
 }
 
 #[test]
-fn large_run_shows_requested_topic_with_note() {
+fn animation_of_one_topic_notes_that_it_shows_only_part_of_run() {
     let run = lesson("01-one-log");
     assert!(
         scene(&run, RecordSelector::Topic("payments")).left_out.starts_with("The animation shows only part of the run (payments-")

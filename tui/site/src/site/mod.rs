@@ -375,7 +375,7 @@ mod tests {
     }
 
     #[test]
-    fn command_links_to_its_step() {
+    fn example_command_gets_link_that_opens_same_run_in_browser() {
         let frame = " tribunal watch 06-lost-ack --at 872          1 [2 Logs] 3";
         let run = "tribunal run 06-lost-ack --set producer.p1.acks=all --quiet";
         let markdown = format!("```text\n{frame}\n```\n\n```text\n{run}\n```\n\n```text\ntribunal run mine.toml\n```\n");
@@ -398,7 +398,7 @@ mod tests {
     }
 
     #[test]
-    fn collapses_only_prediction_answers() {
+    fn only_quiz_answer_is_collapsed_in_chapter() {
         let html = file("01-one-log.html", SiteExtras::default()).expect("the chapter exists").text;
         let (main, _) = html.split_once("</main>").expect("the page has a main element");
         let folded: Vec<&str> = main.split("<details").skip(1).filter_map(|rest| rest.split("</details>").next()).collect();
@@ -407,7 +407,7 @@ mod tests {
     }
 
     #[test]
-    fn collapses_long_listings_unless_explained() {
+    fn long_code_listings_are_collapsed_except_in_source_code_section() {
         let listing = format!("```rust\n{}```\n", "let a = 1;\n".repeat(12));
         let html =
             page("06-lost-ack", &format!("## {SOURCE}\n\n### Part\n\n{listing}\n## Other\n\n{listing}"), SiteExtras::default());

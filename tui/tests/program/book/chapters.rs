@@ -29,7 +29,7 @@ fn every_prediction_is_followed_by_one_short_folded_answer() {
 }
 
 #[test]
-fn terminal_prints_answer_after_chapter() {
+fn book_command_prints_quiz_answer_at_end_of_chapter() {
     let printed = text(&tribunal("book 01-one-log"));
     let (chapter, answer) = printed.split_once("\nAnswer to \"Predict first\"\n---").expect("the answer has a heading");
     assert!(chapter.contains("\n(The answers are at the end of this page.)\n\nThe trace\n"), "{chapter}");
@@ -38,7 +38,7 @@ fn terminal_prints_answer_after_chapter() {
 
 /// The listings are regenerated from the source code, so this test also notices an explanation that a change has made stale.
 #[test]
-fn rust_listings_end_chapter_and_their_explanations_quote_them() {
+fn rust_listings_are_in_last_section_and_contain_lines_that_text_quotes() {
     let mut listings = 0;
     for (page, markdown) in chapters() {
         let (lesson, source) = markdown.split_once(SOURCE).unwrap_or((&markdown, ""));

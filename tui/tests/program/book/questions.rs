@@ -61,7 +61,7 @@ fn faq_commands_print_error_or_fact_that_entry_describes() {
 }
 
 #[test]
-fn entry_with_missing_or_wrong_command_fails() {
+fn faq_validation_rejects_entry_with_missing_or_wrong_command() {
     let entry = |command: &str| check("CommitFailedException", &format!("```sh\n{command}\n```\n"));
     assert_eq!(entry("tribunal run 09-slow-poll"), Ok(()));
     assert!(entry("").is_err_and(|error| error.contains("has no command")));

@@ -77,7 +77,7 @@ fn museum_index_lists_every_museum_scenario() {
 }
 
 #[test]
-fn referenced_files_exist_without_repository() {
+fn files_used_in_book_are_available_without_source_checkout() {
     let directory = Directory::empty();
     let base_dir = directory.0.path();
     let run = |command: &str| {

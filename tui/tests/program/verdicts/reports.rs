@@ -60,7 +60,7 @@ producers = [{ id = "shop", topic = "orders", send = [{ at = "5s", value = "a pa
 }
 
 #[test]
-fn explore_reports_loss_that_no_guarantee_covers_in_its_first_line() {
+fn explore_summary_reports_data_loss_even_if_no_seed_fails() {
     let scenario = r#"
 duration = "20s"
 cluster = { brokers = 1 }
@@ -73,7 +73,7 @@ faults = [{ at = "10s", replace-disk = "b1" }]
 }
 
 #[test]
-fn search_fails_if_no_run_shows_what_scenario_requires() {
+fn explore_and_run_fail_if_scenario_expectation_is_never_met() {
     let scenario = "duration = \"3s\"\ncluster = { brokers = 1 }\ntopics = [{ name = \"orders\" }]\n";
     for expectation in ["violated = [\"acks-all-durable\"]", "holds = [\"acks-all-durable\"]"] {
         let directory = directory_with(&format!("{HEAD}{scenario}[expect]\n{expectation}"));

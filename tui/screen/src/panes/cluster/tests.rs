@@ -59,7 +59,7 @@ fn overview_shows_leaders_and_network_partitions() {
 }
 
 #[test]
-fn shows_committed_and_local_state_at_election() {
+fn cluster_view_after_leader_election_matches_snapshots() {
     insta::assert_snapshot!("elected-80x24", text(&after_election(), (80, 24)));
     insta::assert_snapshot!("elected-140x40", text(&after_election(), (140, 40)));
     insta::assert_snapshot!("elected-60x16", text(&after_election(), (60, 16)));
@@ -144,7 +144,7 @@ fn renders_at_any_size() {
 }
 
 #[test]
-fn logs_show_truncated_records_only_at_that_step() {
+fn log_view_shows_truncated_records_only_at_truncation_step() {
     let mut model = model_at(|event| matches!(event.fact, Fact::Log(LogFact::LogTruncated { partition: traces::ORDERS, .. })));
     model.shows = ViewKind::Logs;
     let rendered = text(&model, (80, 24));

@@ -51,7 +51,7 @@ fn ownership_row<'a>(rendered: &'a str, partition: &str) -> &'a str {
 }
 
 #[test]
-fn partition_is_revoked_before_reassignment() {
+fn shows_new_member_waiting_for_partition_to_be_revoked() {
     let model = reconciling();
     let rendered = text(&model, (80, 24));
     insta::assert_snapshot!("reconciling-80x24", rendered);
@@ -62,7 +62,7 @@ fn partition_is_revoked_before_reassignment() {
 }
 
 #[test]
-fn paused_consumer_still_owns_reassigned_partition() {
+fn shows_two_owners_if_partition_of_paused_consumer_is_reassigned() {
     let rendered = text(&two_owners(), (100, 30));
     insta::assert_snapshot!("two-owners-100x30", rendered);
     assert!(row(&rendered, "c2-1.1").contains("paused"), "{rendered}");
@@ -84,7 +84,7 @@ fn shows_offsets_and_lag_at_cursor() {
 }
 
 #[test]
-fn keys_select_partitions_and_open_logs() {
+fn keyboard_selects_partition_and_opens_its_log_view() {
     let mut model = paused();
     update(&mut model, ScreenMessage::SelectNext);
     update(&mut model, ScreenMessage::SelectNext);
@@ -104,7 +104,7 @@ fn keys_select_partitions_and_open_logs() {
 }
 
 #[test]
-fn logs_show_commits_and_deleted_records() {
+fn log_view_shows_committed_offsets_and_deleted_records() {
     let mut model = model_at(|event| matches!(event.fact, Fact::Log(LogFact::SegmentCleaned { .. })));
     model.shows = ViewKind::Logs;
     let rendered = text(&model, (100, 30));

@@ -138,7 +138,7 @@ mod tests {
     }
 
     #[test]
-    fn shows_keys_while_all_records_fit() {
+    fn cells_are_wide_enough_for_record_keys_if_all_records_fit() {
         assert_eq!(Scale::choose(input(11, 51, Zoom::Fitting)).pitch, 4);
         assert_eq!(Scale::choose(input(12, 51, Zoom::Fitting)).pitch, 2);
         assert_eq!(Scale::choose(input(0, 3, Zoom::Fitting)).pitch, 4);
@@ -166,7 +166,7 @@ mod tests {
     }
 
     #[test]
-    fn fits_whole_log_of_any_length() {
+    fn fully_zoomed_out_scale_fits_log_of_any_length() {
         for end in [0, 1, 49, 50, 51, 52, 100, 10_000, u64::MAX / 2] {
             let scale = Scale::choose(input(end, 51, Zoom::Whole));
             assert_eq!(scale.from, Offset(0), "{end}");

@@ -122,7 +122,7 @@ fn lost(events: &[Event], on_send: bool) -> (Step, Step) {
 }
 
 #[test]
-fn dropped_message_rows_depend_on_drop_time() {
+fn arrow_of_dropped_message_ends_in_row_where_it_was_dropped() {
     let events = &traces::LOST_RECORD.events;
     let arrow = |(sent, lost): (Step, Step), cursor: Step| {
         let visible = diagram(events, cursor, 20);
@@ -177,7 +177,7 @@ fn processes_that_do_not_fit_share_one_lifeline() {
 }
 
 #[test]
-fn draws_message_in_flight_across_window() {
+fn draws_message_sent_before_and_delivered_after_visible_rows() {
     let events = &traces::LATE_DUPLICATE.events;
     let [sent, duplicate_sent, end, _] = duplication_steps(events);
     let prefix = diagram(&events[..usize::try_from(end.0).expect("a short run")], duplicate_sent, 20);
@@ -203,7 +203,7 @@ fn arrow_keys_move_from_row_to_row() {
 }
 
 #[test]
-fn pauses_and_cursor_have_rows() {
+fn diagram_has_rows_for_idle_periods_and_one_row_for_cursor() {
     let model = crash();
     let mut cursor = model.clone();
     for event in model.recording.events() {

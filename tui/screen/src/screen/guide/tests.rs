@@ -36,7 +36,7 @@ fn at_question() -> Model {
 }
 
 #[test]
-fn question_hides_later_steps_and_answer_cites_them() {
+fn answering_question_shows_links_to_steps_that_explain_answer() {
     let mut model = at_question();
     insta::assert_snapshot!("question-80x24", text(&model, (80, 24)));
     let question = model.open_question().expect("it is open").clone();
@@ -54,7 +54,7 @@ fn question_hides_later_steps_and_answer_cites_them() {
 }
 
 #[test]
-fn screen_reveals_nothing_after_open_question() {
+fn events_after_unanswered_question_are_hidden_in_every_view() {
     let mut model = at_question();
     let question_step = model.cursor();
     let full = lost_ack().recording;
@@ -84,7 +84,7 @@ fn screen_reveals_nothing_after_open_question() {
 }
 
 #[test]
-fn questions_can_be_typed_selected_or_skipped() {
+fn user_can_type_answer_select_answer_or_skip_question() {
     let mut model = at_question();
     press(&mut model, &chars("19"));
     press(&mut model, &[PressedKey::Code(KeyCode::Backspace), PressedKey::Code(KeyCode::Enter)]);
@@ -112,7 +112,7 @@ fn questions_can_be_typed_selected_or_skipped() {
 }
 
 #[test]
-fn answer_cites_steps_hidden_by_next_question() {
+fn answer_lists_steps_after_next_question_but_cannot_jump_to_them() {
     let scenario = Scenario::embedded("09-slow-poll").expect("it is embedded").expect("it is well formed");
     let outcome = tribunal::run(&scenario, scenario.seed);
     let recording = Recording::from_run(outcome.trace.expect("it was kept"), scenario, None);
@@ -126,7 +126,7 @@ fn answer_cites_steps_hidden_by_next_question() {
 }
 
 #[test]
-fn open_question_blocks_fork_and_fork_has_no_guide() {
+fn unanswered_question_prevents_forking_and_forked_run_has_no_guide() {
     let mut model = at_question();
     press(&mut model, &[PressedKey::Code(KeyCode::Left)]);
     press(&mut model, &chars("f"));
@@ -166,7 +166,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 12, failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn random_keys_never_pass_open_question(
+    fn random_key_presses_never_move_cursor_past_unanswered_question(
         pressed in proptest::collection::vec((0_usize..22, 60_u16..160, 16_u16..50), 1..60),
     ) {
         let codes: Vec<PressedKey> = [PressedKey::Code(KeyCode::Left), PressedKey::Code(KeyCode::Right), PressedKey::Code(KeyCode::Up), PressedKey::Code(KeyCode::Down), PressedKey::Code(KeyCode::Enter), PressedKey::Code(KeyCode::Esc), PressedKey::Code(KeyCode::Tab)]

@@ -44,14 +44,14 @@ fn compared_runs_share_timeline() {
 }
 
 #[test]
-fn lesson_offers_its_alternatives() {
+fn url_parameter_selects_alternative_configuration_of_lesson() {
     assert!(end("picture/09-slow-poll").starts_with("Key point: "));
     assert_eq!(end("picture/09-slow-poll?rule=2"), "Result: 24 records acknowledged. Group packers processed 24.");
     assert_eq!(end("picture/09-slow-poll?rule=2&follow=1"), "Alice’s order is safe on 3 brokers.");
 }
 
 #[test]
-fn single_replica_does_not_look_safer_than_three() {
+fn single_replica_animation_loses_record_to_disk_failure() {
     for address in ["picture?copies=1", "picture?copies=1&acks=all", "picture?copies=1&follow=1"] {
         assert!(end(address).ends_with("is lost, even though it was acknowledged."), "{address}: {}", end(address));
         assert!(animation(address).left_out.contains("disk failure"));
@@ -91,13 +91,13 @@ fn flow_animation_is_clickable_and_compares_runs() {
 }
 
 #[test]
-fn thumbnail_is_frame_of_run() {
+fn thumbnail_is_static_frame_of_lesson_animation() {
     let svg = thumbnail("06-lost-ack").expect("the lesson is built in");
     assert!(svg.contains(">lost: E<") && !svg.contains("@keyframes"), "{svg}");
 }
 
 #[test]
-fn rejects_invalid_fragment_in_one_sentence() {
+fn invalid_url_fragment_is_rejected_with_short_error() {
     let invalid = ["?speed=2", "/06-found-ack", "?copies=0", "?follow=3", "/06-lost-ack?rule=9", "?topic=x", "?crash=b9@1s"];
     for rest in invalid.into_iter().chain(["?crash=b1@soon", "?cut=b1@1s", "?crash=b1\",power-off=\"b2@1s"]) {
         let error = try_animation(&format!("picture{rest}")).expect_err(rest);
