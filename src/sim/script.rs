@@ -183,7 +183,7 @@ mod tests {
     }
 
     #[test]
-    fn load_honors_tombstone_ratio_and_timestamps() {
+    fn generated_load_has_configured_tombstone_ratio_and_timestamps() {
         let load =
             Load { tombstones: 250, timestamps: Some((-7_200_000_000, -3_600_000_000)), ..simple_load(Instant(10_000_000), 0) };
         let mut script = Script::new(Arc::new(ScriptPlan::with_commands("p1".to_owned(), Vec::new(), Some(load))));
@@ -218,7 +218,7 @@ mod tests {
     }
 
     #[test]
-    fn load_keeps_rate_with_unique_values() {
+    fn generated_load_sends_unique_values_at_configured_rate() {
         let load = simple_load(Instant(1_000_000), 12);
         let mut script = Script::new(Arc::new(ScriptPlan::with_commands("p1".to_owned(), Vec::new(), Some(load))));
         let mut choices = Choices::new(1, Randomness::Seeded, &[]);

@@ -244,7 +244,7 @@ fn assign_and_format(strategy: Assignor, members: &[AssignorMember], topics: &[(
 }
 
 #[test]
-fn newest_generation_wins_and_ties_are_unowned() {
+fn contested_partition_stays_with_newest_generation_or_has_no_owner_if_tied() {
     let members = [
         new_member("a", &["t"], &[("t", 0), ("t", 1)], 4),
         new_member("b", &["t"], &[("t", 0), ("t", 2)], 5),
@@ -266,7 +266,7 @@ fn moved_partition_is_withheld_until_revoked() {
 }
 
 #[test]
-fn balances_through_chain_of_moves() {
+fn sticky_assignor_balances_members_that_share_no_topic_via_third_member() {
     // Member `a` has three partitions and `c` has none, but `c` only subscribes to the topic that `b` consumes. Member `b`
     // therefore passes one partition to `c` and receives one partition from `a`.
     let members = [

@@ -104,7 +104,7 @@ fn dead_cleaner_stops_compacting() {
 }
 
 #[test]
-fn compacted_log_keeps_segments_without_cleaner() {
+fn retention_skips_compacted_log_if_cleaner_is_disabled() {
     let deleted = |cleaner_enable: &str| {
         let mut cluster = broker("log.cleaner.enable", cleaner_enable);
         start(&mut cluster);

@@ -149,7 +149,7 @@ fn old_leader_truncates_unreplicated_records() {
 }
 
 #[test]
-fn legacy_truncation_uses_leader_log_end() {
+fn follower_truncates_to_leader_log_end_if_its_high_watermark_is_beyond_it() {
     let mut cluster = three_brokers("1", Some(tribunal::config::Truncation::HighWatermark));
     produce(&mut cluster, 1, "one", Acks::All);
     cluster.run(millis(200));

@@ -72,7 +72,7 @@ fn clean(log: &mut PartitionLog, rules: CleanerRules, cx: &mut Context<'_>) -> O
 }
 
 #[test]
-fn compaction_preserves_state_from_every_offset() {
+fn reading_from_any_offset_gives_same_latest_values_after_compaction() {
     for map_keys in [1, 2, 3, 1_000] {
         let mut harness = Harness::new();
         let mut log = dirty_log(&mut harness);
@@ -146,7 +146,7 @@ fn crash_during_compaction_loses_no_state() {
 }
 
 #[test]
-fn retention_deletes_oldest_segments_then_active() {
+fn retention_deletes_oldest_segment_first_and_active_segment_last() {
     let mut harness = Harness::new();
     let config = topic_config(&[("retention.ms", "1000"), ("segment.bytes", "100")]);
     let mut log = harness.with_context(|cx| PartitionLog::create(PARTITION, config, cx).expect("the disk is well"));

@@ -42,12 +42,12 @@ fn partition_with_long_queue_receives_fewer_records() {
 }
 
 #[test]
-fn non_adaptive_keeps_sending_to_unreachable_leader() {
+fn non_adaptive_partitioner_keeps_sending_to_unreachable_leader() {
     expect_failures(r#", "partitioner.adaptive.partitioning.enable" = false"#, 805..=1_053);
 }
 
 #[test]
-fn skips_leader_past_availability_timeout() {
+fn partitioner_avoids_unreachable_leader_after_availability_timeout() {
     expect_failures(r#", "partitioner.availability.timeout.ms" = 500"#, 29..=48);
 }
 

@@ -20,7 +20,7 @@ fn names(processes: impl IntoIterator<Item = ProcessId>) -> String {
 }
 
 #[test]
-fn voters_racks_and_spare_brokers_follow_first_id() {
+fn first_broker_id_applies_to_voters_racks_and_spare_brokers() {
     let keys = r#"first-broker-id = 0, brokers = 3, spare-brokers = 1, controllers = 3, standby-controllers = 1, combined = true, racks = ["A", "B", "C", "D"]"#;
     for servers in ["", r#"servers = [{ id = "b0", start = "1s" }]"#] {
         let scenario = read(keys, servers).expect("the scenario is valid");
@@ -49,7 +49,7 @@ fn id_outside_cluster_is_rejected() {
 }
 
 #[test]
-fn broker_0_and_spare_brokers_have_authorizer_of_cluster() {
+fn authorizer_is_enabled_on_broker_0_and_on_spare_brokers() {
     let users = r#"users = [{ name = "anna" }]"#;
     let scenario = read("first-broker-id = 0, brokers = 2, spare-brokers = 1", users).expect("the scenario is valid");
     assert!(scenario.cluster.config.has_authorizer());
@@ -57,7 +57,7 @@ fn broker_0_and_spare_brokers_have_authorizer_of_cluster() {
 }
 
 #[test]
-fn broker_0_leads_crashes_and_returns_in_cluster_with_regions() {
+fn broker_0_can_lead_crash_and_restart_in_multi_region_cluster() {
     let body = r#"
         topics = [{ name = "orders", assignment = [[0, 1, 2]] }]
         producers = [{ id = "shop", topic = "orders", load = { rate = 20 } }]
@@ -113,7 +113,7 @@ proptest! {
 }
 
 #[test]
-fn chaos_scenarios_pass_with_other_ids() {
+fn chaos_scenarios_pass_with_non_default_broker_ids() {
     let scenarios = builtin_scenarios().filter(|(name, _)| ["storm", "operators", "transactions"].contains(name));
     for ((name, text), first) in scenarios.flat_map(|scenario| [0, 62, 1_001].map(|first| (scenario, first))) {
         let text = text.replace("[cluster]\n", &format!("[cluster]\nfirst-broker-id = {first}\n"));

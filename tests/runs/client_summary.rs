@@ -50,7 +50,7 @@ fn losing_only_disk_is_reported_as_advisory_data_loss() {
 }
 
 #[test]
-fn lost_disk_loses_records_but_stopped_broker_does_not() {
+fn records_count_as_lost_after_disk_loss_but_not_after_broker_crash() {
     let disk_lost = run_scenario(&orders(1, 1, "[[faults]]\nat = \"7s\"\nreplace-disk = \"b1\"\n"));
     assert_eq!(client_summary(&disk_lost).lost_records(), disk_lost.counts.acked);
     let down = run_scenario(&orders(1, 1, "[[faults]]\nat = \"7s\"\ncrash = \"b1\"\n"));
@@ -58,7 +58,7 @@ fn lost_disk_loses_records_but_stopped_broker_does_not() {
 }
 
 #[test]
-fn healthy_run_has_one_line_summary_also_from_trace() {
+fn summary_is_one_line_for_healthy_run_and_can_be_rebuilt_from_trace() {
     let scenario = orders(3, 3, "");
     let outcome = run_scenario(&scenario);
     assert_eq!(client_summary(&outcome).lines(), Vec::<String>::new());
@@ -190,7 +190,7 @@ fn reports_hung_call_and_unsent_load() {
 }
 
 #[test]
-fn wait_of_isolated_client_counts_from_start() {
+fn reports_full_stall_of_client_that_is_isolated_from_start_of_run() {
     let isolate = |client: &str| format!("[[faults]]\nat = \"0s\"\ncut = [\"{client}\", \"b1\"]\nheal-after = \"15s\"\n");
     let head = format!("name = \"cut\"\nduration = \"20s\"\n{}", SHOP.replace("brokers = 3", "brokers = 1"));
     let consumer = "[[consumers]]\nid = \"c1\"\nassign = [\"orders-0\"]\nfrom = \"beginning\"\n";

@@ -60,7 +60,7 @@ impl Run {
 }
 
 #[test]
-fn covers_every_key_event_in_about_200_lines() {
+fn timeline_covers_every_important_event_in_about_200_lines() {
     for file in ["lessons/06-lost-ack.toml", "lessons/10-join-storm.toml", "lessons/03-commit-crash.toml", "chaos/storm.toml"] {
         let run = run(file);
         assert!(run.parts.len() <= LINES, "{file}: {} lines", run.parts.len());
@@ -106,7 +106,7 @@ fn setup_collapses_to_one_line() {
 }
 
 #[test]
-fn collapses_run_incrementally() {
+fn timeline_built_incrementally_covers_each_important_event_once() {
     let run = run("lessons/06-lost-ack.toml");
     let last = run.events.last().map(|event| event.step).expect("it has events");
     let (mut covered, mut steps) = (None, 0);

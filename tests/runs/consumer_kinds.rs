@@ -41,7 +41,7 @@ fn detects_disabled_safety_mechanism_for_every_consumer_type() {
 
 /// If a member has left the group, its commit fails immediately and the member keeps polling.
 #[test]
-fn member_keeps_polling_after_unsendable_commit() {
+fn consumer_keeps_polling_if_commit_fails_because_it_left_group() {
     let text = r#"
 name = "left-while-committing"
 duration = "30s"

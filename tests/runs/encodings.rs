@@ -13,7 +13,7 @@ fn encodings(text: &str) -> [Vec<u8>; 4] {
 }
 
 #[test]
-fn every_encoding_yields_same_text_however_it_is_read() {
+fn every_encoding_decodes_to_same_text_in_one_read_or_byte_by_byte() {
     for text in ["", "a", "café 😀\r\nline 2"] {
         for bytes in encodings(text) {
             assert_eq!(read_text(&bytes[..], 100).expect("the text is valid"), text);
@@ -69,7 +69,7 @@ fn order_of_keys_in_annotation_does_not_matter() {
 }
 
 #[test]
-fn ok_operation_must_list_every_record_that_it_sent() {
+fn history_is_rejected_if_successful_send_does_not_list_all_its_records() {
     let single_send = "[[:send 0 1]]";
     for (function, invoked, completed) in [
         ("send", single_send, ""),

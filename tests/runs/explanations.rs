@@ -39,7 +39,7 @@ fn record_is_lost_when_last_disk_that_holds_it_is_lost() {
 }
 
 #[test]
-fn loss_on_deposed_leader_has_time_of_election() {
+fn explanation_of_loss_on_old_leader_states_when_new_leader_was_elected() {
     let scenario = read(
         r#"cluster = { brokers = 2 }
         topics = [{ name = "orders", assignment = [[1, 2]] }]
@@ -55,7 +55,7 @@ fn loss_on_deposed_leader_has_time_of_election() {
 }
 
 #[test]
-fn unreachable_min_isr_is_fixed_with_kafka_setting() {
+fn suggests_lowering_min_isr_if_it_exceeds_replication_factor() {
     let scenario = read(
         r#"cluster = { brokers = 3, kafka = "3.6" }
         topics = [{ name = "orders", replication-factor = 3, config = { "min.insync.replicas" = 4 } }]

@@ -96,7 +96,7 @@ const LEADERLESS: &str = r#"profile = "kafka"
 "#;
 
 #[test]
-fn share_group_stall_without_leader_is_known_bug() {
+fn share_group_stall_on_leaderless_partition_is_reported_as_known_kafka_bug() {
     let outcome = run(&format!(
         r#"duration = "400s"
         {LEADERLESS}

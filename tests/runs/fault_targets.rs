@@ -35,7 +35,7 @@ fn gets_response(mut live: Live, name: &str) -> bool {
 }
 
 #[test]
-fn link_fault_affects_application_that_replaces_declared_client() {
+fn network_fault_on_scenario_client_applies_to_external_client_of_same_name() {
     for (clients, target, application) in [
         (r#"producers = [{ id = "shop", topic = "orders" }]"#, "shop", "shop"),
         (r#"consumers = [{ id = "shop", group = "g", topics = ["orders"] }]"#, "shop", "shop"),
@@ -56,7 +56,7 @@ fn link_fault_affects_application_that_replaces_declared_client() {
 }
 
 #[test]
-fn fault_on_application_is_accepted_or_error_names_scenario_file() {
+fn only_supported_faults_may_target_external_application() {
     let with_fault = |fault: &str| {
         serve(&format!("consumers = [{{ id = \"shop\", group = \"g\", topics = [\"orders\"] }}]\nfaults = [{{ {fault} }}]"))
     };
@@ -81,7 +81,7 @@ fn fault_on_application_is_accepted_or_error_names_scenario_file() {
 }
 
 #[test]
-fn served_cluster_accepts_roles_of_internal_topics() {
+fn fault_can_target_leader_of_internal_topic_in_served_cluster() {
     for role in ["leader(__transaction_state-3)", "leader(__consumer_offsets-3)", "transaction-coordinator(job-0)"] {
         let faults = format!(
             r#"faults = [{{ at = "5s", crash = "{role}" }}, {{ at = "5s", cut = ["shop", "{role}"], heal-after = "1s" }}]"#
@@ -91,7 +91,7 @@ fn served_cluster_accepts_roles_of_internal_topics() {
 }
 
 #[test]
-fn fault_targets_coordinator_of_used_transactional_id() {
+fn fault_on_transaction_coordinator_fires_only_if_transactional_id_is_in_use() {
     for id in ["job-0", "job-1", "job-2"] {
         let scenario = read(&format!(
             r#"producers = [{{ id = "shop", topic = "orders", config = {{ "transactional.id" = "{id}" }}, load = {{ until = "2s", rate = 5 }} }}]

@@ -49,7 +49,7 @@ fn is_replica_fetch(event: &Event) -> bool {
 }
 
 #[test]
-fn stuck_group_report_lists_loading_protocol_change_and_joins() {
+fn report_on_stuck_group_lists_state_load_protocol_change_and_member_joins() {
     let outcome = run(&Scenario::read(LOST_CONVERSION, "test.toml").expect("the scenario is valid"), 1);
     let GroupFailure { group, causes, history, .. } = failure(&outcome, "converges").expect("the group does not converge");
     assert_eq!((group.as_str(), causes), ("g", Vec::new()));
@@ -69,7 +69,7 @@ fn stuck_group_report_lists_loading_protocol_change_and_joins() {
 }
 
 #[test]
-fn group_failure_causes_omit_replica_fetches() {
+fn report_on_group_failure_omits_replica_fetches() {
     for (name, check) in [
         ("c4-zombie-commit", "no-stale-commit"),
         ("c11-coordinator-forgot", "fetched-offset"),

@@ -178,7 +178,7 @@ fn computed_quiz_answers_match_run() {
 }
 
 #[test]
-fn accepts_letter_choice_or_number_and_cites_steps() {
+fn quiz_grades_letter_text_or_numeric_answers_and_cites_supporting_events() {
     let guide_toml = "[[guide]]\nat = \"2s\"\ntext = \"x\"\nask = \"leader of orders-0\"\nby = \"4.9s\"\n\
                  [[guide]]\nat = \"2s\"\ntext = \"x\"\nask = \"log end of orders-0\"\n";
     let scenario = Scenario::read(&format!("{MEASURED}{guide_toml}"), "measured.toml").unwrap_or_else(|error| panic!("{error}"));
@@ -208,7 +208,7 @@ fn accepts_letter_choice_or_number_and_cites_steps() {
 }
 
 #[test]
-fn guide_does_not_affect_run_and_is_found_from_trace() {
+fn guide_does_not_affect_run_and_is_restored_when_trace_is_loaded() {
     let with_guide = Scenario::embedded("06-lost-ack").expect("it is embedded").expect("it is well formed");
     let (text, _) = with_guide.text.split_once("[[guide]]").expect("it has a guide");
     let without_guide = Scenario::read(text, "lost-ack.toml").expect("it is a scenario without it");
@@ -246,7 +246,7 @@ fn questions_about_rebalance_distinguish_protocols() {
 }
 
 #[test]
-fn lesson_selects_layers_and_partitions_without_changing_run() {
+fn lesson_display_options_are_parsed_and_do_not_affect_run() {
     let lesson = "[lesson]\ntitle = \"T\"\nlayers = [\"time\"]\npartitions = [\"orders\"]\nnext = \"Next.\"\n\
                   [[guide]]\nat = \"1s\"\ntext = \"One.\"\nlayers = [\"keys\"]\n[[guide]]\nat = \"2s\"\ntext = \"Two.\"\n";
     let read = |text: &str| Scenario::read(&format!("{MEASURED}{text}"), "measured.toml").unwrap_or_else(|error| panic!("{error}"));

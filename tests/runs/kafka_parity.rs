@@ -44,7 +44,7 @@ fn idle_controllers_detect_stalled_disks() {
 }
 
 #[test]
-fn assigned_topic_is_created_once_brokers_register() {
+fn topic_with_manual_assignment_is_created_once_brokers_register() {
     let text = "name = \"named\"\nduration = \"8s\"\nprofile = \"kafka\"\n[cluster]\nbrokers = 3\ncontrollers = 3\n\
                 [[topics]]\nname = \"orders\"\nassignment = [[1, 2, 3]]\n";
     let scenario = Scenario::read(text, "named.toml").unwrap_or_else(|error| panic!("{error}"));
@@ -65,7 +65,7 @@ fn controlled_shutdown_barely_pauses_clients() {
 }
 
 #[test]
-fn leader_whose_followers_are_fenced_together_acknowledges_alone() {
+fn leader_resumes_acknowledging_after_all_followers_are_fenced_at_once() {
     for_each_seed("followers-fenced-together", |stats, run| {
         assert!(stats.longest_pause < seconds(100), "{run}: {:?}", stats.longest_pause);
         assert_eq!((stats.failed, stats.unknown), (0, 0), "{run}");
@@ -137,7 +137,7 @@ fn rejected_election_is_not_retried() {
 }
 
 #[test]
-fn producer_without_acks_finds_new_leader() {
+fn acks_0_producer_finds_new_leader() {
     for_each_seed("no-acks-and-a-new-leader", |stats, run| {
         let is_append = |event: &&Event| matches!(event.fact, Fact::Log(LogFact::RecordsAppended { .. }));
         let last_appended = stats.events.iter().filter(is_append).map(|event| event.at).max();
@@ -149,7 +149,7 @@ fn producer_without_acks_finds_new_leader() {
 }
 
 #[test]
-fn follower_restarted_within_session_resumes_promptly() {
+fn writes_resume_promptly_if_follower_restarts_within_session_timeout() {
     for_each_seed("follower-back-within-its-session", |stats, run| {
         // The broker restarts after 3 s. On Apache Kafka, writes paused for 3.0 to 5.6 s, including the broker's startup time.
         assert!(stats.longest_pause < seconds(56), "{run}: {:?}", stats.longest_pause);
@@ -165,7 +165,7 @@ fn broker_halts_after_registration_timeout() {
 }
 
 #[test]
-fn rejected_follower_backs_off_twice_before_truncating() {
+fn follower_backs_off_twice_after_rejected_fetch_before_it_truncates() {
     // Apache Kafka loses 575 to 918 of the 1,000 records. Apart from the earliest records, everything written between the two
     // leader changes is lost.
     let stats = measure("follower-rests-twice", 6, &[]);
@@ -252,7 +252,7 @@ fn broker_with_stalled_disk_stays_registered() {
 /// Until the old leader reconnects, it acknowledges acks=1 writes that the new leader lacks. With Apache Kafka on a busy machine,
 /// this window lasted 341 ms.
 #[test]
-fn paused_leader_leads_until_controller_reconnect() {
+fn old_leader_keeps_leading_after_pause_until_it_reconnects_to_controller() {
     let text = "name = \"thawed\"\nduration = \"30s\"\nprofile = \"kafka\"\nedition = 2\n[cluster]\nbrokers = 3\n\
                 [[topics]]\nname = \"orders\"\nassignment = [[1, 2, 3]]\n\
                 [[faults]]\nat = \"10s\"\npause = \"b1\"\nresume-after = \"15s\"\n";

@@ -30,7 +30,7 @@ fn known_bugs_are_reported_without_failing() {
 }
 
 #[test]
-fn loss_from_late_isr_change_fails_and_names_bug() {
+fn data_loss_from_late_isr_change_fails_run_and_is_attributed_to_kafka_bug() {
     let scenario = without_expectations(KnownKafkaBug::LateIsrChange.scenario_name());
     let outcome = Trial::new(&scenario).with_client_summary().run(scenario.seed);
     let check = outcome.check("acks-all-durable").expect("the check exists");
@@ -43,7 +43,7 @@ fn loss_from_late_isr_change_fails_and_names_bug() {
 }
 
 #[test]
-fn record_that_late_share_initialization_skips_is_counted() {
+fn summary_reports_record_skipped_by_late_share_state_initialization() {
     let scenario = without_expectations(KnownKafkaBug::LateShareInitialization.scenario_name());
     let outcome = Trial::new(&scenario).keep_trace(false).with_client_summary().run(scenario.seed);
     let summary = outcome.account.as_ref().expect("the summary was kept").to_string();
@@ -53,7 +53,7 @@ fn record_that_late_share_initialization_skips_is_counted() {
 
 /// The first five sends are one second apart, so only the first one times out. The producer resends the other four in a new epoch.
 #[test]
-fn retry_after_later_batch_is_known_reordering() {
+fn retry_stored_after_later_batch_is_reported_as_known_kafka_bug() {
     let (_, text) = embedded(KnownKafkaBug::AnyFirstSequence.scenario_name()).expect("the scenario is built in");
     let text = (2..=5).fold(text.to_owned(), |text, send| text.replace(&format!("10.{send}s"), &format!("1{send}s")));
     let scenario = parse_valid(&text.lines().filter(|line| !line.starts_with("expect")).collect::<Vec<_>>().join("\n"));

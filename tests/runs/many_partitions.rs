@@ -30,7 +30,7 @@ fn partitions_of_large_scenario_have_leaders_from_start() {
 }
 
 #[test]
-fn topic_that_is_created_during_run_takes_disk_time() {
+fn creating_topic_during_run_incurs_disk_latency() {
     let outcome = run(
         "2s",
         r#"topics = [{ name = "t", partitions = 300, replication-factor = 3 }]
@@ -45,7 +45,7 @@ fn topic_that_is_created_during_run_takes_disk_time() {
 /// The leader learns the times of idle fetches only when the partition changes (see `replica::idle`). Without those times, the
 /// follower would appear to have lagged since the start of the run, and would leave the ISR right after the append.
 #[test]
-fn follower_of_idle_partition_has_full_lag_time_after_append() {
+fn follower_of_idle_partition_stays_in_isr_until_max_lag_time_elapses() {
     let outcome = run(
         "15s",
         r#"topics = [{ name = "t", assignment = [[1, 2]] }]

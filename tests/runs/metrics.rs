@@ -25,7 +25,7 @@ fn metric_at(samples: &[Sample], second: u64, metric: &str) -> u64 {
 }
 
 #[test]
-fn crashed_follower_shows_on_dashboards() {
+fn follower_crash_raises_under_replicated_and_under_min_isr_metrics() {
     let events = run();
     let samples = sample(&events, Duration::from_secs(1));
     // The count includes the four partitions of the offsets topic.

@@ -29,13 +29,13 @@ fn installed_releases(outcome: &Outcome) -> Vec<String> {
 }
 
 #[test]
-fn patch_version_selects_its_series() {
+fn patch_version_resolves_to_its_minor_release() {
     assert_eq!(Release::from_name("3.9.1"), Release::from_name("3.9"));
     assert_eq!(["3", "3.9.", "3.9.x", "3.9.1.2", "4.4.0"].map(Release::from_name), [None; 5]);
 }
 
 #[test]
-fn setting_selects_release_of_cluster_or_of_client() {
+fn kafka_version_can_be_set_for_cluster_or_for_single_client() {
     let set = |key: &str, value: &str| parse_valid(&scenario(LOAD)).with_settings(&[(key.to_owned(), value.to_owned())]);
     let newer = set("kafka", "4.1.1").expect("the release exists");
     assert!(newer.variants.elr.is_on() && newer.cluster.release == Release::from_name("4.1"));
@@ -62,7 +62,7 @@ fn server_that_is_older_than_metadata_version_does_not_start() {
 
 /// Since Kafka 3.7, the high watermark does not advance while the ISR is below `min.insync.replicas` (KAFKA-15583).
 #[test]
-fn leader_behaves_like_its_own_release() {
+fn kafka_version_of_leader_decides_if_high_watermark_advances_below_min_isr() {
     let reads = |body: &str| {
         let clients = r#"
             producers = [{ id = "p1", topic = "orders", config = { acks = "1" }, send = [{ at = "15s", value = "1" }] }]

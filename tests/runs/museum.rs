@@ -47,7 +47,7 @@ fn p4() -> Scenario {
 /// Exhibit p4 only checks how many records the busiest partition received. This test verifies that the busiest partition is on the
 /// slow broker.
 #[test]
-fn slow_broker_has_busiest_partition() {
+fn partitioner_before_kip_794_sends_most_records_to_slow_broker() {
     let scenario = p4();
     let outcome = tribunal::run(&scenario, scenario.seed);
     let is_to_slow_broker = |event: &&Event| match &event.fact {
@@ -60,7 +60,7 @@ fn slow_broker_has_busiest_partition() {
 
 /// At four times the load, batches queue up for the slow broker. Before KIP-794, the partitioner ignored queue lengths.
 #[test]
-fn long_queue_does_not_divert_from_slow_broker() {
+fn partitioner_before_kip_794_ignores_long_queue_for_slow_broker() {
     let high_load = p4().with_settings(&[("producer.p1.load.rate".to_owned(), "2000".to_owned())]).expect("a load has a rate");
     let counts = run_scenario(&high_load.with_randomness(Randomness::Seeded).expect("luck is a word"), 1).counts;
     assert!(counts.busiest_partition_sends * 10 > counts.sends * 8, "{} of {}", counts.busiest_partition_sends, counts.sends);
@@ -69,7 +69,7 @@ fn long_queue_does_not_divert_from_slow_broker() {
 /// A hanging transaction is committed or aborted together with the producer's next transaction, regardless of the outcome that the
 /// application originally chose.
 #[test]
-fn next_transaction_commits_hanging_record() {
+fn record_of_hanging_transaction_is_committed_with_next_transaction() {
     let (_, text) = MUSEUM.iter().find(|(name, _)| *name == "t1-hanging-transaction").expect("t1 is an exhibit");
     let continued = text
         .replace(
@@ -87,7 +87,7 @@ fn next_transaction_commits_hanging_record() {
 /// An exhibit about a protocol rule or a setting must fail as written, and must pass with at least one of its alternative
 /// configurations.
 #[test]
-fn every_museum_scenario_matches_its_kind_and_is_described() {
+fn every_museum_scenario_is_documented_and_its_expectations_fit_its_category() {
     for (name, scenario) in exhibits() {
         let fails = !scenario.expect.violated.is_empty();
         let has_fix = scenario.rules.iter().any(|rule| rule.expect.violated.is_empty());

@@ -130,14 +130,14 @@ fn light_packet_loss_barely_stalls_writes() {
 }
 
 #[test]
-fn broker_without_its_controller_serves_until_it_is_fenced() {
+fn broker_isolated_from_controllers_accepts_writes_until_it_is_fenced() {
     assert_stall(&[&partition_link("A, \"controllers\"", 7)], 7, 0..=7);
     assert_stall(&[&partition_link("A, \"controllers\"", 20)], 20, 115..=141);
     assert_stall(&[&partition_link("A, \"controllers\"", 40)], 40, 299..=299);
 }
 
 #[test]
-fn isolated_combined_node_stalls_writes_as_measured() {
+fn isolating_combined_node_stalls_writes_as_long_as_in_real_kafka() {
     assert_stall_with(&[&partition_link("K, [A, B]", 10)], 10, true, 111..=150);
     assert_stall_with(&[&partition_link("K, [A, B]", 30)], 30, true, 300..=300);
 }

@@ -107,7 +107,7 @@ fn keyless_records_switch_partition_per_batch_before_3_3() {
 }
 
 #[test]
-fn reassignment_ignores_retained_replicas_before_3_8() {
+fn reassignment_does_not_wait_for_retained_replica_that_is_down_before_3_8() {
     // Broker b2 remains a replica but is down. Only Kafka 3.8 and later wait for b2 before completing the reassignment.
     let body = "[[topics]]\nname = \"orders\"\nassignment = [[1, 2, 3]]\n\n[[faults]]\nat = \"3s\"\ncrash = \"b2\"\n\n\
                  [[admin]]\nat = \"20s\"\ndo = \"reassign orders-0 to 1,2\"\n";
@@ -119,7 +119,7 @@ fn reassignment_ignores_retained_replicas_before_3_8() {
 }
 
 #[test]
-fn rejected_batch_within_batch_size_is_split_since_4_2() {
+fn too_large_batch_is_split_even_if_smaller_than_batch_size_since_4_2() {
     let value = "v".repeat(300);
     let send = format!("{{ at = \"3s\", key = \"k\", value = \"{value}\" }}, ").repeat(20);
     let body = format!(

@@ -38,7 +38,7 @@ fn last_state(events: &[Event]) -> Option<TransactionState> {
 }
 
 #[test]
-fn concurrent_partition_is_added_before_produce() {
+fn partition_first_used_during_add_partitions_is_added_before_produce() {
     let events = run(r#"{ at = "4s", call = "commit" }"#, r#"{ at = "3.15s", value = "second", partition = 1 }"#);
     assert!(!events.iter().any(|event| matches!(
         event.fact,
@@ -48,6 +48,6 @@ fn concurrent_partition_is_added_before_produce() {
 }
 
 #[test]
-fn concurrent_abort_ends_transaction_at_coordinator() {
+fn abort_during_add_partitions_ends_transaction_at_coordinator() {
     assert_eq!(last_state(&run(r#"{ at = "3.15s", call = "abort" }"#, "")), Some(TransactionState::CompleteAbort));
 }

@@ -40,12 +40,12 @@ fn silently_dropped_connection_costs_one_request_timeout() {
 }
 
 #[test]
-fn acks_0_producer_misses_silently_dropped_connection() {
+fn acks_0_producer_loses_record_on_silently_dropped_connection() {
     assert_eq!(after_idling(r#"acks = "0""#, IDLE).never_stored, 1);
 }
 
 #[test]
-fn early_close_or_longer_idle_timeout_avoids_drop() {
+fn send_is_not_delayed_unless_network_drops_idle_connection_before_client() {
     let closes_first = after_idling(r#""connections.max.idle.ms" = 300000"#, IDLE);
     let is_kept = after_idling(r#"acks = "all""#, &IDLE.replace("350s", "395s"));
     assert_eq!((closes_first.slow_sends, is_kept.slow_sends), (0, 0));
@@ -87,7 +87,7 @@ fn retention_keeps_disk_from_filling_up() {
 }
 
 #[test]
-fn count_defines_several_addressable_producers() {
+fn count_key_creates_producers_that_settings_and_faults_can_target() {
     let scenario = parse_valid(
         r#"name = "many"
         edition = 2

@@ -51,7 +51,7 @@ fn random_loss_becomes_inevitable_during_run() {
 }
 
 #[test]
-fn runs_forked_from_short_scenario_have_time_to_fail() {
+fn forks_of_short_scenario_run_long_enough_to_reproduce_failure() {
     let scenario = Scenario::read(LOST_CONVERSION, "test.toml").expect("the scenario is valid");
     let analysis = point_of_no_return(&scenario, 1, "converges", 4).expect("the group does not converge");
     let stuck: Vec<_> = analysis.moments.iter().filter(|probe| probe.at.0 > 2_907_000).collect();

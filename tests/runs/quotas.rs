@@ -65,7 +65,7 @@ fn fetch_quota_slows_down_consumer() {
 }
 
 #[test]
-fn most_specific_quota_applies_and_user_shares_one_rate() {
+fn most_specific_quota_applies_and_clients_of_same_user_share_user_quota() {
     let default = "set client <default> producer_byte_rate=10000";
     assert_eq!(throttled_clients(&with_commands(&[default], "all")), ["client1", "client2"]);
     assert_eq!(throttled_clients(&with_commands(&[default, "set client p-1 producer_byte_rate=1000000"], "all")), ["client2"]);

@@ -15,7 +15,7 @@ fn texts(events: &[Event], record: tribunal::trace::record_history::RecordId) ->
 }
 
 #[test]
-fn traces_lost_record_to_last_replica() {
+fn history_of_lost_record_ends_with_truncation_of_last_replica() {
     let events = events(&Scenario::embedded("06-lost-ack").expect("a story of the program").expect("a good scenario"));
     let [lost] = with_key(&events, b"E")[..] else { panic!("one record has the key E") };
     let texts = texts(&events, lost);
@@ -29,7 +29,7 @@ fn traces_lost_record_to_last_replica() {
 }
 
 #[test]
-fn traces_consumed_record_to_commit() {
+fn history_of_consumed_record_ends_with_offset_commit() {
     let scenario = Scenario::builder("orders")
         .duration(Duration::from_secs(6))
         .topic("orders", |topic| topic.replication_factor(3))
@@ -61,7 +61,7 @@ fn traces_consumed_record_to_commit() {
 }
 
 #[test]
-fn traces_transactional_record_to_marker() {
+fn history_of_transactional_record_includes_commit_or_abort_marker() {
     let scenario = r#"
 name = "transactions"
 duration = "4s"
@@ -117,7 +117,7 @@ send = [{ at = "2.1s", key = "a" }, { at = "2.2s", key = "b" }, { at = "3.1s", k
 }
 
 #[test]
-fn record_links_to_send_of_same_incarnation() {
+fn history_has_one_send_even_if_restarted_producer_reuses_send_id() {
     // A restarted producer numbers its sends from 1 again.
     let scenario = Scenario::builder("twice")
         .duration(Duration::from_secs(5))

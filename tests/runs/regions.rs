@@ -25,7 +25,7 @@ fn read(text: &str) -> Result<Scenario, String> {
 }
 
 #[test]
-fn racks_follow_from_regions() {
+fn rack_defaults_to_region_name() {
     let scenario = read(TWO_REGIONS).expect("it has no mistake");
     assert_eq!(scenario.cluster.racks, ["west", "east"]);
     assert_eq!(scenario.cluster.rack_of(ProcessId::Controller(1)), Some("west"));
@@ -122,7 +122,7 @@ fn one_file_may_define_cluster_link_and_its_faults() {
 }
 
 #[test]
-fn file_cannot_target_other_or_third_cluster() {
+fn scenario_cannot_inject_faults_into_peer_cluster_or_link_to_unknown_one() {
     for (west, expected) in [
         (
             "faults = [{ at = \"1s\", crash = \"east/b1\" }]",

@@ -68,7 +68,7 @@ fn request_with_dropped_response_is_executed() {
 }
 
 #[test]
-fn rejected_request_is_not_executed_and_traces_to_fault() {
+fn rejected_request_is_not_executed_and_trace_shows_fault_as_cause() {
     let outcome = run("", &["answer = \"Produce=INVALID_RECORD,topic=orders,from=2\""]);
     let events = outcome.events();
     let rejected = events.iter().find_map(|event| match event.fact {

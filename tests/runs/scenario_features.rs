@@ -144,7 +144,7 @@ fn disk_error_is_reported_as_fault_effect() {
 }
 
 #[test]
-fn files_are_lost_only_while_their_server_is_down() {
+fn lose_file_fault_takes_effect_only_while_broker_is_down() {
     let lose = "lose-file = { of = \"b2\", file = \"orders-0/log\" }\n";
     let outcome = run(
         "",
@@ -261,7 +261,7 @@ fn varied_settings_are_sampled_from_seed() {
 
 /// Kafka 4.3.0 writes no record for an unchanged topic setting, so the partition keeps its eligible leader replicas.
 #[test]
-fn unchanged_min_isr_keeps_elr() {
+fn setting_min_isr_to_its_current_value_does_not_clear_elr() {
     let acknowledged = |value: u32| {
         let text = format!(
             r#"

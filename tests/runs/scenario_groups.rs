@@ -41,7 +41,7 @@ fn at_ms(ms: u64) -> Instant {
 }
 
 #[test]
-fn count_creates_consumers_with_distinct_names() {
+fn count_key_creates_consumers_with_distinct_names() {
     let scenario = read(
         "[[consumers]]\nid = \"c\"\ncount = 3\nstart = \"1s\"\nstart-every = \"200ms\"\ngroup = \"g1\"\ninstance = \"till\"\n\
          topics = [\"orders\"]\n[[consumers]]\nid = \"d\"\ngroup = \"g1\"\npattern = \"ord.*\"\n",
@@ -70,7 +70,7 @@ fn count_creates_consumers_with_distinct_names() {
 }
 
 #[test]
-fn commit_mode_sets_auto_commit_and_guarantees() {
+fn commit_mode_determines_auto_commit_setting_and_processing_guarantees() {
     let consumer = |id: &str, group: &str, rest: &str| {
         format!(
             "[[consumers]]\nid = \"{id}\"\ngroup = \"{group}\"\ntopics = [\"orders\"]\n\
@@ -199,7 +199,7 @@ fn consumer_closes_and_restarts_after_shutdown() {
 /// In the trace, the fetch response causes the poll, and the poll causes the processing of each record that it returned. These
 /// causal links are the same no matter which other events occur in between.
 #[test]
-fn processing_is_caused_by_its_poll() {
+fn trace_links_each_processed_record_to_poll_that_returned_it() {
     let outcome = run("[[consumers]]\nid = \"c1\"\ngroup = \"g1\"\ntopics = [\"orders\"]\n\
                        config = { \"auto.offset.reset\" = \"earliest\", \"max.poll.records\" = 7 }\n\
                        processing = { per-record = \"3ms\", commit = \"after\" }\n");
@@ -257,7 +257,7 @@ fn fault_targets_coordinator_and_partition_owner() {
 }
 
 #[test]
-fn fault_triggers_on_stability_generation_and_revoke() {
+fn fault_can_be_triggered_by_rebalance_events_and_offset_commits() {
     let pause =
         |after: &str, target: &str| format!("[[faults]]\nafter = \"{after}\"\npause = \"{target}\"\nresume-after = \"1ms\"\n");
     let body = [
@@ -352,7 +352,7 @@ fn admin_describes_groups_and_resets_empty_ones() {
 }
 
 #[test]
-fn fault_triggers_on_records_and_undeclared_groups() {
+fn fault_can_be_triggered_by_record_count_or_group_state() {
     let body = "[[consumers]]\nid = \"c1\"\ngroup = \"g1\"\ntopics = [\"orders\"]\n\
                 [[faults]]\nafter = \"40 records in orders\"\npause = \"b1\"\nresume-after = \"1ms\"\n\
                 [[faults]]\nafter = \"group g1 is PreparingRebalance\"\npause = \"b2\"\nresume-after = \"1ms\"\n\

@@ -103,7 +103,7 @@ fn overrides_topic_size_and_producer_load() {
 }
 
 #[test]
-fn expectations_apply_only_to_their_settings() {
+fn expected_result_applies_only_if_overrides_match_exactly() {
     let scenario = lost_ack();
     let violated = |settings: &[(&str, &str)]| scenario.expectation_for(&set(settings)).map(|expect| expect.violated.clone());
     assert_eq!(violated(&[]), Some(vec!["any-ack-durable".to_owned()]));
@@ -199,7 +199,7 @@ fn rejects_adding_fault_to_inline_list() {
 }
 
 #[test]
-fn pins_round_trip() {
+fn overrides_of_random_choices_round_trip_through_text() {
     let scenario = lost_ack();
     let broker = |id| ProcessId::Broker(BrokerId(id));
     let pin = scenario.pin("loss b2->b3 fetch-response #17 = drop").expect("a pin");

@@ -26,7 +26,7 @@ fn error_lines(text: &str) -> Vec<u32> {
 }
 
 #[test]
-fn only_keys_and_values_determine_which_names_are_valid() {
+fn name_resolution_uses_parsed_toml_instead_of_raw_text() {
     let fault = |target: &str| format!("[[faults]]\nat = \"1s\"\ncrash = \"{target}\"\n");
     let (transactions, group) = (fault("leader(__transaction_state-0)"), fault("coordinator(g)"));
     assert_eq!(read(&format!("# transactional.id\n{transactions}")), Err("unknown topic `__transaction_state`".to_owned()));
@@ -56,7 +56,7 @@ fn all_errors_of_file_are_reported() {
 }
 
 #[test]
-fn one_wrong_key_or_value_is_one_error() {
+fn one_invalid_key_or_value_causes_at_most_one_error() {
     for (name, text) in builtin_scenarios().chain(MUSEUM.iter().copied()).step_by(16) {
         for (at, _) in text.match_indices(" = ") {
             let (before, after) = text.split_at(at);
@@ -70,7 +70,7 @@ fn one_wrong_key_or_value_is_one_error() {
 }
 
 #[test]
-fn edited_fields_survive_other_changes() {
+fn fields_edited_in_code_are_kept_when_settings_faults_or_seed_change() {
     let mut edited =
         read("[[faults]]\nat = \"1s\"\ncrash = \"b1\"\n[[vary]]\nsetting = \"producer.p1.acks\"\nvalues = [1]\n").expect("valid");
     assert!(edited.matches_text());
@@ -85,7 +85,7 @@ fn edited_fields_survive_other_changes() {
 }
 
 #[test]
-fn session_keeps_strings_as_strings_and_its_errors_quote_input() {
+fn live_session_escapes_special_characters_and_rejects_invalid_faults() {
     let special_chars = "a\" }]\n[[faults]] # '''\\ \u{7f} 漢";
     let mut live = Live::start(1);
     let record = RecordOptions {

@@ -23,7 +23,7 @@ fn scenarios_meet_expectations_and_all_faults_fire() {
 
 /// Disabling the mechanism that a use case relies on must make the use case fail.
 #[test]
-fn use_case_fails_without_its_mechanism() {
+fn use_case_fails_if_feature_that_it_relies_on_is_disabled() {
     let mut switched_off = 0;
     for (name, text) in USE_CASES {
         let scenario = Scenario::read(text, name).expect("embedded scenarios are well formed");

@@ -82,7 +82,7 @@ fn each_acl_is_required_and_deny_wins() {
 }
 
 #[test]
-fn denied_writes_fail_and_denied_reads_wait() {
+fn denied_writes_fail_but_denied_reads_resume_when_acl_is_restored() {
     let writes = run(&revoke("shop write topic orders"), &[]);
     assert_eq!(acked_and_processed(&writes), (6, 6));
     assert!(rejection_is_explained_by(&writes, |fact| {
@@ -129,7 +129,7 @@ fn expired_certificate_affects_only_new_connections() {
 }
 
 #[test]
-fn lagging_clock_rejects_new_certificate() {
+fn client_rejects_new_certificate_if_its_clock_is_behind() {
     let new = "certificates = [{ of = \"b1\", from = \"-1min\" }]\n";
     assert_eq!(run(new, &[]).counts.acked, 10);
     let behind = run(&format!("{new}faults = [{{ at = \"1ms\", clock-jump = {{ process = \"p1\", by = \"-5min\" }} }}]"), &[]);
@@ -151,7 +151,7 @@ fn client_that_refreshes_its_token_is_never_rejected() {
 }
 
 #[test]
-fn expired_token_ends_open_connections_and_verdict_names_it() {
+fn token_expiry_closes_open_connections_and_is_reported_as_cause() {
     let outcome = run("expect = { counts = { acked = \">= 10\" } }", &[TOKENS, ("user.shop.token-refresh", "false")]);
     assert_eq!((outcome.counts.acked, times_of(&outcome, "TokenExpired")), (4, vec![4_000]));
     assert!(rejection_is_explained_by(&outcome, |fact| matches!(fact, Fact::World(WorldFact::TokenExpired { .. }))));

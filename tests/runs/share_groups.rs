@@ -92,7 +92,7 @@ fn rejected_record_is_not_delivered_again() {
 /// Offsets 0 to 3 are delivered as in `bad-record-in-batch` in `tests/clients/share/kafka-4.3.0.tsv`. Here, the leader reloads the
 /// share partition after each crash, so it treats offsets 4 to 7 as a separate batch and halves that batch.
 #[test]
-fn poison_record_does_not_exhaust_deliveries_of_batch() {
+fn only_poison_record_is_archived_and_rest_of_its_batch_is_accepted() {
     let outcome = run("", &[EARLIEST, r#"processing = { fails-on = "c" }"#]);
     assert_eq!(deliveries(&outcome), ["0-7:1", "0-7:2", "0-7:3", "0-3:4", "0-0:5", "1-1:5", "2-2:5", "3-3:5", "4-5:4", "6-7:4"]);
     assert_eq!((group(&outcome).accepted, group(&outcome).exhausted, group(&outcome).processed_twice), (7, 1, 2));
@@ -147,7 +147,7 @@ fn fault_can_target_coordinator_and_members_of_share_group() {
 }
 
 #[test]
-fn cluster_that_is_too_small_for_state_topic_names_setting() {
+fn error_names_setting_if_share_state_topic_has_too_few_brokers() {
     let small = r#"cluster = { brokers = 1, config = { "offsets.topic.replication.factor" = 1 } }"#;
     let outcome = run(small, &[EARLIEST]);
     let expected = "share.coordinator.state.topic.replication.factor is 3 and the cluster has 1 available broker";
@@ -207,7 +207,7 @@ fn group_settings_are_validated_as_in_kafka() {
 }
 
 #[test]
-fn new_coordinator_delays_initialization_retry() {
+fn new_coordinator_waits_before_retrying_share_state_initialization() {
     let scenario = Scenario::embedded("found/late-share-initialization").expect("the scenario is built in").expect("it is valid");
     let outcome = Trial::new(&scenario).run(scenario.seed);
     let requests = outcome.events().iter().filter(|event| matches!(event.fact, Fact::Share(ShareFact::ShareStateRequested { .. })));

@@ -13,7 +13,7 @@ fn embedded(name: &str) -> Scenario {
 }
 
 #[test]
-fn shrinks_chaos_loss_to_readable_scenario() {
+fn data_loss_under_random_faults_shrinks_to_small_reproducible_scenario() {
     let chaos =
         embedded("storm-plain").with_settings(&[("truncation".to_owned(), "high-watermark".to_owned())]).expect("an old rule");
     let batch = run_seeds(&chaos, 1..2);
@@ -98,7 +98,7 @@ const DROPPED_RESPONSE: &str = r#"faults = [{ at = "0.5s", answer = "Produce=dro
 const POWER_FAILURE: &str = r#"faults = [{ at = "1.5s", power-off = "b1", restart-after = "1s" }]"#;
 
 #[test]
-fn shrinks_violation_of_check_enabled_only_by_expectation() {
+fn violation_can_be_shrunk_if_only_expect_table_enables_its_check() {
     let scenario = parse_valid(&format!("{ONE_RECORD}{DROPPED_RESPONSE}\nexpect = {{ violated = [\"no-duplicates\"] }}"));
     let (shrunk, outcome) = shrink_and_run(&scenario, 1, &Goal::Violated("no-duplicates".to_owned()));
     assert!(is_violated(&outcome, "no-duplicates") && shrunk.size.events < shrunk.before, "{}", shrunk.scenario.text);
@@ -114,14 +114,14 @@ fn known_kafka_bug_is_still_cause_after_shrinking() {
 }
 
 #[test]
-fn shrunk_scenario_expects_advisory_violation() {
+fn shrunk_scenario_lists_violated_advisory_check_as_expected() {
     let scenario = embedded("11-clock-skew");
     let (shrunk, _) = shrink_and_run(&scenario, scenario.seed, &Goal::Violated("healthy".to_owned()));
     assert_eq!(shrunk.scenario.expect.violated, ["healthy"]);
 }
 
 #[test]
-fn largest_seed_is_written_to_result() {
+fn shrunk_scenario_reproduces_failure_with_seed_near_u64_max() {
     let scenario = parse_valid(&format!("seed = {:#x}{ONE_RECORD}{DROPPED_RESPONSE}", u64::MAX));
     let seeded = scenario.with_randomness(Randomness::Seeded).expect("the mode is valid");
     let shrunk = shrink_nothing(&seeded, u64::MAX - 1, &Goal::Twice);
@@ -179,7 +179,7 @@ fn shrinking_removes_all_faults_if_none_causes_stall() {
 }
 
 #[test]
-fn random_faults_that_remain_are_counted() {
+fn fault_count_of_shrunk_scenario_includes_random_faults() {
     let chaos = r#"chaos = { from = "1.1s", until = "4s", every = "300ms", lasts = ["200ms", "300ms"], kinds = ["pause"] }"#;
     let scenario = parse_valid(&format!("{ONE_RECORD}{DROPPED_RESPONSE}\n{chaos}").replace("\"none\"", "\"seeded\""));
     let mut first = None;
@@ -194,7 +194,7 @@ fn random_faults_that_remain_are_counted() {
 }
 
 #[test]
-fn stopped_search_still_removes_faults_that_never_fire() {
+fn interrupted_shrinking_still_removes_faults_that_never_fire() {
     let faults = r#"faults = [{ at = "5s", answer = "JoinGroup=drop" }, { at = "0.5s", answer = "Produce=drop" }]"#;
     let shrunk = shrink_nothing(&parse_valid(&format!("{ONE_RECORD}{faults}")), 1, &Goal::Twice);
     assert_eq!((shrunk.size.faults, rerun(&shrunk).warnings), (1, Vec::new()), "{}", shrunk.scenario.text);

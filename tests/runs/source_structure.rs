@@ -64,7 +64,7 @@ fn module_imports_only_from_lower_layers() {
 }
 
 #[test]
-fn only_hosts_use_threads_and_clocks() {
+fn only_runtime_modules_use_threads_and_system_clocks() {
     let uses = uses_of(&["std::thread", "std::time::", "madsim::", "SystemTime"], SOURCE, HOSTS);
     assert!(uses.is_empty(), "only hosts may use these:\n{}", uses.join("\n"));
 }

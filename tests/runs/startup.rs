@@ -52,7 +52,7 @@ fn started_at(scenario: &Scenario, events: &[Event]) -> Option<Instant> {
 }
 
 #[test]
-fn client_does_not_auto_create_topic_of_scenario() {
+fn early_send_does_not_auto_create_topic_that_scenario_declares() {
     let scenario = scenario("5s", AUTO_CREATE);
     for seed in 0..20 {
         let events = events(&scenario, seed);
@@ -76,7 +76,7 @@ fn every_broker_leads_its_share_of_new_topic() {
 }
 
 #[test]
-fn topics_do_not_wait_for_broker_that_fault_keeps_fenced() {
+fn topic_creation_does_not_wait_for_unavailable_broker() {
     for fault in ["crash = \"b3\"", "pause = \"b3\", heal = \"never\"", "cut = [\"b3\", \"k1\"], heal = \"never\""] {
         let body =
             format!("cluster = {{ brokers = 3 }}\ntopics = [{{ name = \"orders\" }}]\nfaults = [{{ at = \"1ms\", {fault} }}]");

@@ -332,24 +332,24 @@ macro_rules! recorded_tests {
 }
 
 recorded_tests! {
-    commit "commit"
-    abort "abort"
-    fenced_by_a_newer_instance "fenced-by-newer-instance"
-    time_out "transaction-times-out"
-    offsets_after_a_time_out "offsets-after-time-out"
-    coordinator_killed_before_the_decision "coordinator-killed-before-commit"
-    coordinator_killed_after_the_decision "coordinator-killed-after-commit"
-    leader_killed "leader-killed-in-transaction"
-    unknown_transactional_id "unknown-transactional-id"
-    expired_transactional_id "transactional-id-expired"
-    invalid_calls "invalid-calls"
-    offsets_without_membership "offsets-without-membership"
+    committed_transaction_becomes_visible_atomically "commit"
+    read_committed_consumer_skips_aborted_transaction "abort"
+    new_producer_fences_old_one_with_same_transactional_id "fenced-by-newer-instance"
+    coordinator_aborts_transaction_after_timeout "transaction-times-out"
+    offset_commit_is_rejected_after_transaction_timeout "offsets-after-time-out"
+    open_transaction_survives_coordinator_crash "coordinator-killed-before-commit"
+    committed_transaction_survives_coordinator_crash "coordinator-killed-after-commit"
+    open_transaction_survives_partition_leader_crash "leader-killed-in-transaction"
+    terminating_transaction_of_unknown_transactional_id_creates_the_id "unknown-transactional-id"
+    producer_cannot_continue_after_its_transactional_id_expires "transactional-id-expired"
+    out_of_order_calls_and_excessive_timeout_are_rejected "invalid-calls"
+    offset_commit_without_group_metadata_is_accepted "offsets-without-membership"
 }
 
 /// Mirrors `partition-taken-by-rebalance.script`, except that the simulated applications make their own calls. Kafka's client
 /// reports the rejected offset commit as a `CommitFailedException`.
 #[test]
-fn commit_after_rebalance() {
+fn transactional_offset_commit_is_rejected_after_rebalance_moves_partition() {
     let path = format!("{}/as-kafka/commit-after-rebalance.toml", env!("CARGO_MANIFEST_DIR"));
     let scenario = Scenario::load(std::path::Path::new(&path)).unwrap_or_else(|error| panic!("{error}"));
     for seed in 1..=3 {

@@ -22,7 +22,7 @@ fn transactional_service_bills_once() {
 }
 
 #[test]
-fn some_seed_bills_twice() {
+fn careless_service_bills_twice_with_some_seeds() {
     let batch = bill(shop_service::careless, 0..20);
     assert!((1..20).contains(&batch.failed), "{} of {}", batch.failed, batch.seeds);
 }
@@ -49,7 +49,7 @@ fn transactional_service_survives_broker_crash() {
 }
 
 #[test]
-fn propagating_recv_errors_exits_on_broker_crash() {
+fn service_that_propagates_recv_errors_exits_when_broker_crashes() {
     let batch = with_leader_crash(|servers| async move {
         let orders: StreamConsumer = ClientConfig::new().set("bootstrap.servers", servers).set("group.id", "billing").create()?;
         orders.assign(&[("orders".to_owned(), 0, Offset::Beginning)].into_iter().collect())?;

@@ -56,7 +56,7 @@ impl Accounts for WithoutOffsets {
 }
 
 #[test]
-fn credits_twice_without_stored_offset() {
+fn service_credits_points_twice_if_it_does_not_store_offsets() {
     let batch = credit(|database| WithoutOffsets(FakeDatabase(database)));
     println!("{} of {} fail: {:?}", batch.failed, batch.seeds, batch.failures.first());
     assert!(batch.failed > 0);

@@ -26,7 +26,7 @@ fn single_failure(failures: &[Failure]) -> &str {
 }
 
 #[test]
-fn reports_panics_and_errors_without_stopping_others() {
+fn service_panic_or_error_is_reported_and_other_services_keep_running() {
     let panics = async |_: Env| {
         write("orders").await.expect("it is there");
         panic!("no such customer");
@@ -56,7 +56,7 @@ fn run_that_tests_nothing_fails() {
 }
 
 #[test]
-fn unexercised_check_fails() {
+fn custom_check_fails_if_no_run_exercises_it() {
     /// A check that counts crashes. This scenario has no crashes, so the check is never exercised.
     struct Crashes(u64);
 
@@ -84,7 +84,7 @@ fn unexercised_check_fails() {
 }
 
 #[test]
-fn reports_missing_topic_to_service_and_in_check() {
+fn unknown_topic_causes_send_timeout_or_assertion_failure() {
     let batch = service("shop", async |_| write("ordres").await).run_seeds(&healthy_scenario(), 0..1);
     assert!(single_failure(&batch.failures).contains("Message timed out"), "as with librdkafka: {:?}", batch.failures);
     let batch = service("shop", async |_| write("orders").await).each("orders", "ordres").run_seeds(&healthy_scenario(), 0..1);

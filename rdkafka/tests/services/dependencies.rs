@@ -93,7 +93,7 @@ fn check_of_unused_dependency_or_unknown_topic_fails() {
 }
 
 #[test]
-fn timed_out_request_executes_unless_lost() {
+fn timed_out_request_is_still_executed_unless_network_drops_it() {
     let program = async |env: Env, log: Log<_>| {
         write_order().await;
         sleep(ms(1_500)).await;
@@ -112,7 +112,7 @@ fn timed_out_request_executes_unless_lost() {
 }
 
 #[test]
-fn generated_faults_reach_link_to_dependency() {
+fn generated_faults_can_disconnect_service_from_its_dependency() {
     let faults = tribunal::testing::faults_of(&scenario(&["a", "db"], &[]), &[tribunal::scenario::ChaosKind::Cut]);
     let mut runner = TestRunner::deterministic();
     let mut generated =

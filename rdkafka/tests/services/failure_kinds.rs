@@ -84,7 +84,7 @@ impl CustomCheck for MisleadingMessage {
 }
 
 #[test]
-fn shrinks_custom_check_regardless_of_message() {
+fn custom_check_failure_is_shrunk_regardless_of_its_message() {
     let message = || {
         let scenario = Scenario::builder("audit")
             .duration(Duration::from_secs(2))

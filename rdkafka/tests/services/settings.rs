@@ -8,7 +8,7 @@ use tribunal::service::Env;
 use crate::support::{ms, scenario, write_order};
 
 #[test]
-fn warns_of_unsimulated_setting_without_its_value() {
+fn warning_about_unsimulated_setting_omits_its_value() {
     let program = async |_: Env| {
         write_order().await;
         let mut config = ClientConfig::new();
@@ -23,7 +23,7 @@ fn warns_of_unsimulated_setting_without_its_value() {
 
 /// A producer that uses transaction version 2 never sends `AddPartitionsToTxn`, in which case the fault would not fire.
 #[test]
-fn transactional_producer_adds_its_partitions_itself() {
+fn transactional_producer_sends_add_partitions_to_txn() {
     let program = async |_: Env| {
         let producer: FutureProducer = ClientConfig::new().set("transactional.id", "t").create()?;
         producer.init_transactions(ms(10_000))?;

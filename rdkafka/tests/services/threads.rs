@@ -32,7 +32,7 @@ fn clock_jump_affects_only_its_own_service() {
 }
 
 #[test]
-fn closure_has_clock_of_its_service() {
+fn spawn_blocking_closure_uses_simulated_clock_of_its_service() {
     let program = async |_: Env, log: Log<Duration>| {
         sleep(ms(1_000)).await;
         let before = SystemTime::now();

@@ -46,7 +46,7 @@ fn kinds(batch: &Batch) -> Vec<&'static str> {
 }
 
 #[test]
-fn service_tests_apply_every_verdict_rule() {
+fn service_tests_detect_every_kind_of_run_failure() {
     for rule in rules_for(Clients::Service) {
         // The idle row's only record is due when the run ends, so that run must not continue.
         let trial = service("packer", |_| packer(rule)).settling(Duration::ZERO);
@@ -62,7 +62,7 @@ fn service_tests_apply_every_verdict_rule() {
 }
 
 #[test]
-fn testing_module_applies_every_verdict_rule() {
+fn check_seeds_detects_every_kind_of_run_failure() {
     for rule in rules_for(Clients::Simulated) {
         let result = testing::check_seeds(&build_scenario(rule, Clients::Simulated), 1..3);
         assert_eq!(result.is_ok(), rule.failure.is_none(), "{}: {result:?}", rule.name);
@@ -99,7 +99,7 @@ fn fails_if_service_ignores_write_errors() {
 }
 
 #[test]
-fn a_panic_in_a_blocking_closure_fails_with_custom_hook() {
+fn a_panic_in_a_blocking_closure_fails_the_run_even_with_a_custom_panic_hook() {
     let trial = service("packer", async |_| {
         drop(tokio::task::spawn_blocking(|| panic!("the disk is full")));
         packer(baseline_rule()).await
@@ -142,7 +142,7 @@ async fn send_one(env: Env) -> KafkaResult<()> {
 }
 
 #[test]
-fn records_of_different_incarnations_are_unordered() {
+fn records_may_be_reordered_across_service_restart() {
     // The network delays the last record of the first incarnation until the second incarnation has written its own record.
     let faults = r#"faults = [
         { at = "1.5s", delay = { from = "shop", to = "b1", by = "3s" }, heal-after = "1.5s" },
@@ -169,7 +169,7 @@ fn watch_target(batch: &Batch) -> (String, usize) {
 }
 
 #[test]
-fn each_test_and_seed_has_trace_that_opens_at_failure() {
+fn each_failed_run_writes_separate_trace_that_opens_at_failing_event() {
     let scenario = build_scenario(baseline_rule(), Clients::Service);
     let never_commits = service("packer", async |_| -> KafkaResult<()> {
         let orders: StreamConsumer = ClientConfig::new().set("group.id", "packers").set("enable.auto.commit", "false").create()?;

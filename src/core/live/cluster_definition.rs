@@ -227,7 +227,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn delays_only_event_triggered_faults() {
+    fn fault_delay_applies_only_to_faults_triggered_by_events() {
         let text = "name = \"outage\"\nduration = \"1min\"\ncluster = { brokers = 3 }\ntopics = [{ name = \"orders\" }]\n\
             faults = [{ at = \"2s\", crash = \"b1\" }, { after = \"9 records in orders\", crash = \"b2\" },\n\
             { after = \"9 records in orders\", delay-after = \"1s\", crash = \"b3\" }]";

@@ -366,7 +366,7 @@ mod tests {
     /// This test covers only the original transaction protocol, because in transaction version 2 the coordinator gives every
     /// transaction a new epoch.
     #[test]
-    fn pre_v2_epoch_bump_depends_on_when_send_failed() {
+    fn failed_send_bumps_epoch_before_v2_unless_abort_has_started() {
         let after_abort = |is_aborting_already| {
             let mut manager = ready_manager(TransactionRules::Kip98);
             manager.call(TransactionCall::Begin, None);

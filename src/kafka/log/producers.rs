@@ -335,7 +335,7 @@ mod tests {
     }
 
     #[test]
-    fn new_epoch_starts_at_zero_and_fences_old_epoch() {
+    fn new_epoch_starts_at_sequence_zero_and_fences_old_epoch() {
         let log = [batch(0, 0, 1, 0), batch(1, 0, 1, 1)];
         let producers = ProducerStates::from_batches(log.iter());
         assert_eq!(check_batch(&producers, 0, 1, 1), Err(ErrorCode::InvalidProducerEpoch));

@@ -175,7 +175,7 @@ mod tests {
     use crate::config::{Profile, Value};
 
     #[test]
-    fn keys_are_unique_across_modeled_and_ignored() {
+    fn no_config_key_is_listed_twice() {
         for owner in Owner::ALL {
             let mut seen = BTreeSet::new();
             for name in owner.names() {
@@ -186,7 +186,7 @@ mod tests {
     }
 
     #[test]
-    fn defaults_are_valid_in_both_profiles() {
+    fn defaults_are_valid_with_kafka_timing_and_fast_timing() {
         for profile in [Profile::Kafka, Profile::Fast] {
             BrokerConfig::of(profile).check().expect("the defaults of brokers agree with each other");
             let mut producer = ProducerConfig::of(profile);

@@ -151,7 +151,7 @@ mod tests {
     }
 
     #[test]
-    fn short_delivery_timeout_is_rejected_unless_default() {
+    fn too_short_delivery_timeout_is_rejected_if_explicit_and_raised_if_default() {
         let mut config = ProducerConfig::of(Profile::Kafka);
         config.set("request.timeout.ms", "200000").expect("a time");
         assert!(config.clone().resolve_delivery_timeout(true).is_err());
@@ -160,7 +160,7 @@ mod tests {
     }
 
     #[test]
-    fn conflicting_keys_disable_idempotence_or_fail() {
+    fn setting_that_conflicts_with_idempotence_disables_it_or_is_rejected() {
         let config_with = |key: &str, value: &str| {
             let mut config = ProducerConfig::of(Profile::Kafka);
             config.set(key, value).expect("a valid value");

@@ -324,7 +324,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn variant_defaults_and_levels_round_trip() {
+    fn every_variant_has_its_declared_default_and_can_be_set_by_index() {
         for variant in Variants::ALL {
             let mut variants = Variants::default();
             assert_eq!(variants.word(variant.name), Some(variant.default));

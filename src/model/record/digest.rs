@@ -23,7 +23,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn distinguishes_null_empty_and_shifted_bytes() {
+    fn digest_distinguishes_null_from_empty_and_key_bytes_from_value_bytes() {
         let digests = [
             digest(None, None),
             digest(Some(b""), None),

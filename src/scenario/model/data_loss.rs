@@ -88,7 +88,7 @@ mod tests {
     }
 
     #[test]
-    fn possible_data_loss_limits_guarantees() {
+    fn detects_when_disk_replacements_exceed_fault_tolerance() {
         let replaced = |server: &str| fault(&format!("replace-disk = \"{server}\"\nrestart-after = \"1s\""));
         assert_eq!(exceeds_tolerance(""), (false, false));
         assert_eq!(exceeds_tolerance(&replaced("b1")), (false, false), "one of two that min.insync.replicas asks for");
@@ -101,7 +101,7 @@ mod tests {
     }
 
     #[test]
-    fn counts_only_lossy_disk_faults() {
+    fn only_faults_that_destroy_synced_data_count_against_fault_tolerance() {
         let disks = |kind: &str| {
             let fault_on =
                 |server: &str| fault(&format!("disk = {{ of = \"{server}\", fault = \"{kind}\" }}\nheal-after = \"1s\""));

@@ -315,7 +315,7 @@ mod tests {
     }
 
     #[test]
-    fn failed_sync_pages_are_lost_despite_later_sync() {
+    fn later_sync_does_not_persist_pages_whose_sync_failed() {
         let mut file = file(&[("old", true), ("new", false)]);
         file.fail_sync(false);
         file.append(Bytes::from_static(b"later"));

@@ -120,7 +120,7 @@ mod tests {
         })]
 
         #[test]
-        fn matches_sorted_map_and_clones_are_independent(
+        fn paged_map_behaves_like_sorted_map_and_its_clones_are_independent(
             doings in proptest::collection::vec((0_u8..5, 0_u64..600), 0..120),
         ) {
             let (mut pages, mut model) = (PagedMap::default(), SortedMap::new());

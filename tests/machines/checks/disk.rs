@@ -23,7 +23,7 @@ fn topic_deletion_is_not_data_loss() {
 }
 
 #[test]
-fn replica_deletion_is_loss_only_while_assigned() {
+fn deleting_replica_is_data_loss_only_if_it_is_still_in_isr() {
     let mut cluster = Cluster::new();
     cluster.produce(3, Acks::All);
     let mut early = cluster.clone();
@@ -39,7 +39,7 @@ fn replica_deletion_is_loss_only_while_assigned() {
 /// A log's directory is renamed before its files are deleted, so a power failure may undo the rename and restore all of the log's
 /// records.
 #[test]
-fn deleted_log_may_reappear_until_recreated() {
+fn deleted_log_may_reappear_after_power_failure_with_only_its_old_records() {
     let mut cluster = Cluster::new();
     cluster.produce(3, Acks::All);
     cluster.isr = vec![1, 2];
@@ -66,7 +66,7 @@ fn deleted_log_may_reappear_until_recreated() {
 /// Meanwhile, b3 lost its unsynced records and left the ISR, and b1 became leader for epoch 2. When b2 resumes, it first learns
 /// about epoch 1, in which the ISR still included b3.
 #[test]
-fn stale_leader_may_count_replica_lost_later() {
+fn stale_leader_may_have_isr_member_that_has_since_lost_records() {
     let mut cluster = Cluster::new();
     cluster.produce(3, Acks::All);
     (cluster.leader, cluster.epoch) = (2, LeaderEpoch(1));
@@ -107,7 +107,7 @@ fn incomplete_recovery_is_allowed_after_disk_read_error() {
 
 /// A power failure removed a log's directory, so no recovery runs and only the broker's log end offset reveals the loss.
 #[test]
-fn silently_recreated_log_counts_as_recovered_empty() {
+fn log_that_vanishes_in_crash_is_violation_only_if_it_was_flushed() {
     let mut cluster = Cluster::new();
     cluster.produce(3, Acks::All);
     cluster.crash(3);
@@ -129,7 +129,7 @@ fn silently_recreated_log_counts_as_recovered_empty() {
 }
 
 #[test]
-fn faulty_fsync_guarantees_no_durability() {
+fn losing_flushed_records_is_allowed_after_faulty_fsync() {
     let mut cluster = Cluster::new();
     cluster.produce(3, Acks::All);
     cluster.push(b(3), LogFact::LogFlushed { partition: ORDERS, to: Offset(3) });

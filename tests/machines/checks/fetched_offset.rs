@@ -32,7 +32,7 @@ fn status_after_fetch(mut cluster: Cluster, returned_offset: u64) -> Status {
 }
 
 #[test]
-fn older_offset_is_valid_only_for_unacked_commit() {
+fn offset_fetch_may_return_earlier_commit_only_if_it_was_unacknowledged() {
     let history = |is_first_acked: bool| {
         let mut cluster = cluster_with_coordinator();
         cluster.push(CONSUMER, ClientFact::CommitInvoked { commit: commit(2) });

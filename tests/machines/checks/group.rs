@@ -41,7 +41,7 @@ fn revoked_partition_may_get_new_owner() {
 }
 
 #[test]
-fn evicted_zombie_is_not_owner_but_its_commit_is_stale() {
+fn evicted_member_causes_no_ownership_conflict_but_must_not_commit() {
     let mut cluster = cluster();
     let reason = LeaveReason::SessionExpired;
     cluster.push(b(1), GroupFact::MemberLeft { group: g1(), member: member(CONSUMER), why: reason });
@@ -58,7 +58,7 @@ fn evicted_zombie_is_not_owner_but_its_commit_is_stale() {
 }
 
 #[test]
-fn late_assignment_conflicts_only_for_current_member() {
+fn outdated_assignment_causes_ownership_conflict_unless_member_was_evicted() {
     let mut cluster = cluster();
     cluster.revoke(CONSUMER, 1);
     cluster.compute_assignment(CONSUMER, 2);
@@ -76,7 +76,7 @@ fn late_assignment_conflicts_only_for_current_member() {
 }
 
 #[test]
-fn member_past_poll_timeout_is_not_owner_until_rejoin() {
+fn member_that_exceeds_poll_timeout_owns_no_partitions_until_it_rejoins() {
     let mut cluster = cluster();
     cluster.push(CONSUMER, ClientFact::PollOverdue { group: g1() });
     let mut rejoined = cluster.clone();
@@ -91,7 +91,7 @@ fn member_past_poll_timeout_is_not_owner_until_rejoin() {
 }
 
 #[test]
-fn processing_revoked_partition_is_ownership_conflict() {
+fn consumer_must_not_process_records_of_revoked_partition() {
     let mut cluster = cluster();
     let first = cluster.committed_from(0);
     move_partition(&mut cluster, 0, PositionReason::Committed);
@@ -100,7 +100,7 @@ fn processing_revoked_partition_is_ownership_conflict() {
 }
 
 #[test]
-fn crash_skips_records_only_if_group_moves_past_them() {
+fn unprocessed_records_count_as_skipped_if_consumer_restarts_past_them() {
     let crash = WorldFact::ProcessCrashed { incarnation: Incarnation(1), kind: CrashKind::Process };
     let mut repeated = cluster();
     repeated.commit(CONSUMER, 4);
@@ -147,7 +147,7 @@ fn unprocessed_record_counts_as_skipped_after_later_commit() {
 }
 
 #[test]
-fn consumer_with_overdue_poll_may_abandon_records() {
+fn records_count_as_skipped_only_once_timed_out_consumer_abandons_them() {
     let mut cluster = cluster();
     let read = cluster.committed_from(0);
     let [first, second, ..] = &read[..] else { panic!("four were committed") };
@@ -162,7 +162,7 @@ fn consumer_with_overdue_poll_may_abandon_records() {
 }
 
 #[test]
-fn records_deleted_by_retention_are_not_skips() {
+fn consumer_may_skip_records_that_retention_deleted() {
     let mut cluster = Cluster::new();
     cluster.begin_group();
     cluster.produce(4, Acks::All);
@@ -243,7 +243,7 @@ fn partition_claimed_by_second_consumer_is_not_idle() {
 }
 
 #[test]
-fn static_member_missing_rebalance_loses_assignment() {
+fn static_member_that_misses_rebalance_loses_its_assignment() {
     let mut dynamic = cluster();
     let mut cluster = dynamic.clone();
     let instance = Some(Arc::new("till".to_owned()));
@@ -279,7 +279,7 @@ fn seek_past_records_is_not_violation() {
 }
 
 #[test]
-fn seek_abandons_only_records_of_crashed_consumer() {
+fn restarted_consumer_may_skip_only_records_that_it_seeks_past() {
     let mut cluster = cluster();
     cluster.push(CONSUMER, WorldFact::ProcessCrashed { incarnation: Incarnation(1), kind: CrashKind::Process });
     cluster.push(CONSUMER, WorldFact::ProcessStarted { incarnation: Incarnation(2) });
@@ -295,7 +295,7 @@ fn seek_abandons_only_records_of_crashed_consumer() {
 }
 
 #[test]
-fn polling_records_fetched_before_truncation_is_valid() {
+fn poll_may_return_records_that_were_fetched_before_truncation() {
     let mut cluster = Cluster::new();
     cluster.begin_group();
     cluster.produce(5, Acks::All);
@@ -388,7 +388,7 @@ fn returned_end_offset_never_decreases() {
 }
 
 #[test]
-fn old_generation_commit_is_stale_despite_reassignment() {
+fn commit_from_old_generation_is_stale_even_if_member_still_owns_partition() {
     let mut cluster = cluster();
     cluster.compute_assignment(CONSUMER, 2);
     let mut late = cluster.clone();

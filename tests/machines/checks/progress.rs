@@ -8,7 +8,7 @@ use tribunal::ids::{BrokerId, Offset};
 use tribunal::time::Duration;
 
 #[test]
-fn leader_must_not_count_fetch_of_earlier_epoch() {
+fn leader_must_ignore_follower_fetch_from_earlier_epoch() {
     let mut cluster = Cluster::new();
     let fetch = ReplicaFact::FollowerProgressed { partition: ORDERS, follower: BrokerId(2), end: Offset(0) };
     cluster.push(b(1), fetch.clone());

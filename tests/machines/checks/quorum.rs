@@ -125,7 +125,7 @@ fn installing_snapshot_is_not_truncation() {
 }
 
 #[test]
-fn new_disk_is_new_voter_only_with_directory_ids() {
+fn voter_may_vote_again_after_disk_replacement_only_with_directory_ids() {
     let mut cluster = Cluster::new();
     let epoch = LeaderEpoch(5);
     cluster.push(k(3), RaftFact::VoteCast { epoch, candidate: voter(1, 1) });
@@ -138,7 +138,7 @@ fn new_disk_is_new_voter_only_with_directory_ids() {
 }
 
 #[test]
-fn voter_may_lose_vote_after_faulty_fsync_but_not_crash_alone() {
+fn voter_may_forget_its_vote_in_crash_only_after_faulty_fsync() {
     let mut cluster = Cluster::new();
     cluster.push(k(3), RaftFact::VoteCast { epoch: LeaderEpoch(5), candidate: voter(1, 1) });
     let mut healthy_disk = cluster.clone();
@@ -168,7 +168,7 @@ fn voters_must_change_one_at_a_time() {
 }
 
 #[test]
-fn repeated_partition_epoch_must_have_same_state() {
+fn partition_state_must_not_change_within_partition_epoch() {
     let mut cluster = Cluster::new();
     cluster.produce(2, Acks::All);
     cluster.crash(3);
@@ -214,7 +214,7 @@ fn isr_proposal_with_old_broker_epoch_is_stale() {
 }
 
 #[test]
-fn fenced_last_isr_member_is_valid_only_without_elr() {
+fn fenced_broker_may_remain_last_isr_member_only_if_elr_is_disabled() {
     let mut cluster = Cluster::new();
     cluster.crash(2);
     cluster.crash(3);
@@ -243,7 +243,7 @@ fn elr_member_must_have_committed_records() {
 }
 
 #[test]
-fn ignores_elr_member_with_disk_loss_until_removed() {
+fn elr_member_that_lost_data_may_stay_in_elr_but_must_not_be_added_again() {
     let mut cluster = Cluster::new();
     cluster.produce(3, Acks::All);
     change_candidates(&mut cluster, Some(1), &[1], &[2]);
@@ -261,7 +261,7 @@ fn ignores_elr_member_with_disk_loss_until_removed() {
 /// All three brokers shut down uncleanly, and the last known leader returns with an empty disk. KIP-966 makes no guarantee in this
 /// case.
 #[test]
-fn losing_all_elr_members_permits_loss_of_earlier_records_only() {
+fn after_all_elr_members_fail_only_previously_written_records_may_be_lost() {
     let mut cluster = Cluster::new();
     cluster.produce(3, Acks::All);
     for broker in 1..=3 {
@@ -287,7 +287,7 @@ fn losing_all_elr_members_permits_loss_of_earlier_records_only() {
 }
 
 #[test]
-fn leader_is_not_checked_against_older_partition_epoch() {
+fn leader_isr_is_not_compared_with_controller_isr_of_older_partition_epoch() {
     let mut cluster = Cluster::new();
     cluster.isr = vec![1, 2];
     cluster.partition_epoch += 1;
@@ -299,7 +299,7 @@ fn leader_is_not_checked_against_older_partition_epoch() {
 }
 
 #[test]
-fn extra_isr_member_is_known_bug_only_after_rejection() {
+fn isr_mismatch_is_known_kafka_bug_only_if_rejected_proposal_took_effect() {
     let result = |proposed: u16, is_rejected: bool, is_outdated: bool| {
         let mut cluster = Cluster::new();
         cluster.isr = vec![1];
@@ -342,7 +342,7 @@ fn nothing_commits_below_min_isr() {
 }
 
 #[test]
-fn checks_remaining_guarantees_under_unbounded_disk_loss() {
+fn unlimited_disk_loss_waives_durability_checks_but_not_index_check() {
     let mut cluster = wipe_voter_and_elect_lagging();
     cluster.truncate(2, 0, TruncationReason::HighWatermark);
     let unbounded = Guarantees { copies_unbounded: true, voters_unbounded: true, ..Guarantees::default() };
@@ -355,7 +355,7 @@ fn checks_remaining_guarantees_under_unbounded_disk_loss() {
 }
 
 #[test]
-fn counts_time_with_two_leaders_or_none() {
+fn measures_how_long_quorum_has_two_leaders_or_no_leader() {
     let mut cluster = Cluster::new();
     let before = cluster.counts();
     cluster.wait(Duration::from_millis(100));

@@ -89,7 +89,7 @@ fn each_anomaly_violates_exactly_its_checks() {
 }
 
 #[test]
-fn empty_run_exercises_nothing() {
+fn empty_run_reports_every_check_as_not_exercised() {
     for result in Checks::new(Guarantees::default()).finish() {
         assert_eq!(result.status, Status::NotExercised, "{result:?}");
     }
@@ -156,7 +156,7 @@ fn record_acked_by_deposed_leader_is_lost_immediately() {
 }
 
 #[test]
-fn stale_leader_violates_only_single_leader_per_epoch() {
+fn leading_in_epoch_of_another_broker_violates_only_single_leader_check() {
     let mut cluster = valid_history();
     let (epoch, end) = (cluster.epoch, Offset(cluster.end(3)));
     cluster.crash(3);
@@ -184,7 +184,7 @@ fn truncating_to_high_watermark_violates_six_checks() {
 }
 
 #[test]
-fn lost_ack_verdict_fits_in_twelve_lines() {
+fn explanation_of_lost_acknowledged_record_fits_in_twelve_lines() {
     let mut cluster = Cluster::new();
     cluster.produce(4, Acks::Leader);
     lose_unreplicated_record(&mut cluster);
@@ -212,7 +212,7 @@ fn lost_ack_verdict_fits_in_twelve_lines() {
 /// Regression test for seed 0x2a3 of `storm`. Broker b2 replicated a record, lost its disk and was fenced. The leader, b1, cannot
 /// reach the controller, so b1 still counts b2's replica when it later commits the record.
 #[test]
-fn leader_may_count_replica_it_does_not_know_is_lost() {
+fn lost_replica_counts_toward_min_isr_until_leader_learns_of_loss() {
     let mut cluster = valid_history();
     cluster.crash(3);
     let sent = cluster.start_send(Acks::All);
@@ -238,7 +238,7 @@ fn leader_may_count_replica_it_does_not_know_is_lost() {
 /// Regression test for seed 0x1d3 of chaos/compaction. A leader is paused before it learns that its follower has replicated a
 /// record. Before the old leader resumes, a new leader takes over and retention deletes the record from that follower.
 #[test]
-fn leader_may_count_replica_after_log_start_advances() {
+fn replica_counts_toward_min_isr_after_retention_deletes_committed_record() {
     let mut cluster = valid_history();
     cluster.crash(3);
     let sent = cluster.start_send(Acks::All);
@@ -263,7 +263,7 @@ fn leader_may_count_replica_after_log_start_advances() {
 /// An idempotent producer retries a batch. The leader recognizes the duplicate even though compaction has removed the batch's
 /// records.
 #[test]
-fn ack_of_compacted_records_counts_their_replicas() {
+fn replica_counts_toward_min_isr_after_compaction_removes_retried_batch() {
     let mut cluster = valid_history();
     cluster.crash(3);
     cluster.produce(1, Acks::All);
@@ -329,7 +329,7 @@ fn consumed_records_must_not_be_truncated() {
 /// The truncation event is emitted before the log is truncated. If the broker crashes in between, the records that the event
 /// reports as truncated may still be in the log. The log must not contain any other records at those offsets.
 #[test]
-fn crash_may_undo_reported_truncation() {
+fn records_may_reappear_if_broker_crashes_during_truncation() {
     let mut cluster = valid_history();
     let lost = cluster.log_mut(3).clone();
     cluster.crash(3);
@@ -375,7 +375,7 @@ fn record_sent_once_is_read_at_one_offset() {
 }
 
 #[test]
-fn generic_verdict_describes_violation() {
+fn verdict_lists_inconsistent_offsets_if_high_watermark_exceeds_log_end() {
     let mut cluster = valid_history();
     let (old, new) = (Offset(cluster.high_watermark), Offset(99));
     cluster.push(b(2), ReplicaFact::HighWatermarkLearned { partition: ORDERS, old, new });
@@ -386,7 +386,7 @@ fn generic_verdict_describes_violation() {
 }
 
 #[test]
-fn follower_reset_to_leader_log_start_matches_leader() {
+fn follower_may_discard_its_log_and_resume_at_leader_log_start() {
     let mut cluster = valid_history();
     cluster.crash(3);
     cluster.produce(2, Acks::All);
@@ -435,7 +435,7 @@ pub(super) fn guaranteed_checks(names: &[&'static str]) -> Vec<&'static str> {
 /// If an idempotent producer retries a batch with a new producer epoch, the broker cannot detect the duplicate (KIP-360). The check
 /// allows such a duplicate only if another send expired earlier or if the original record was deleted.
 #[test]
-fn idempotent_duplicate_requires_known_cause() {
+fn idempotent_producer_may_duplicate_only_after_send_timeout_or_deletion() {
     let duplicate_status = |times_out: bool, is_deleted: bool| {
         let mut cluster = valid_history();
         let lost = cluster.start_send(Acks::All);

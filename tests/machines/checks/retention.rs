@@ -69,7 +69,7 @@ fn segment_is_deleted_only_by_age_size_or_log_start() {
 }
 
 #[test]
-fn deletes_oldest_first_and_below_high_watermark() {
+fn retention_may_delete_only_oldest_segment_and_only_below_high_watermark() {
     let week = Duration::from_secs(8 * 86_400);
     let mut middle = segments();
     middle.wait(week);
@@ -127,7 +127,7 @@ fn idle(cluster: &mut Cluster, hours: u64) {
 }
 
 #[test]
-fn expired_segment_is_deleted_within_two_checks() {
+fn expired_segment_must_be_deleted_within_two_retention_check_intervals() {
     let mut cluster = segments();
     configure(&mut cluster, "cleanup.policy", "delete");
     configure(&mut cluster, "retention.ms", "1000");
@@ -216,7 +216,7 @@ fn retention_may_wait_for_disk_or_metadata() {
 /// Regression test for seed 0xa75 of chaos/compaction. The retention check used to discard its list of segments when a log was
 /// fenced. It then assumed that the log's oldest segment started at the next record written.
 #[test]
-fn fenced_log_keeps_its_start_offset() {
+fn retention_check_still_tracks_old_segments_after_log_is_fenced() {
     let mut cluster = Cluster::new();
     configure(&mut cluster, "cleanup.policy", "delete");
     configure(&mut cluster, "retention.ms", "-1");

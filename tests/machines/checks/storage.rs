@@ -49,7 +49,7 @@ pub(super) fn rejoin_isr(cluster: &mut Cluster) {
 }
 
 #[test]
-fn replica_of_compacted_log_counts_as_complete() {
+fn rebuilt_replica_may_lack_records_that_compaction_removed() {
     let mut cluster = compacted_cluster();
     cluster.crash(3);
     cluster.push(b(3), WorldFact::DiskReplaced { bytes: 100 });
@@ -78,7 +78,7 @@ fn replica_of_compacted_log_counts_as_complete() {
 
 /// The cleaner preserves a batch's first and last offset, whichever records it removes.
 #[test]
-fn compacted_gaps_inside_batch_are_not_loss() {
+fn replicated_batch_may_lack_only_records_that_compaction_removed() {
     let mut cluster = compacted_cluster();
     cluster.crash(3);
     cluster.push(b(3), WorldFact::DiskReplaced { bytes: 100 });
@@ -102,7 +102,7 @@ fn compacted_gaps_inside_batch_are_not_loss() {
 }
 
 #[test]
-fn recovered_log_lacks_only_compacted_records() {
+fn recovered_log_may_lack_only_records_that_compaction_removed() {
     let mut cluster = compacted_cluster();
     let mut incomplete = cluster.clone();
     cluster.crash(1);
@@ -118,7 +118,7 @@ fn recovered_log_lacks_only_compacted_records() {
 /// Regression test for seed 0x1551 of chaos/compaction. The broker emitted a truncation event, but the disk operation that should
 /// have truncated the log then failed.
 #[test]
-fn compaction_before_aborted_truncation_is_not_loss() {
+fn log_recovered_after_failed_truncation_may_lack_compacted_records() {
     let mut cluster = compacted_cluster();
     let full_log = cluster.log(1).to_vec();
     cluster.truncate(1, 0, TruncationReason::BehindLogStart);
@@ -135,7 +135,7 @@ fn compaction_before_aborted_truncation_is_not_loss() {
 
 /// The broker crashes before it emits the event for a cleaner pass, and completes the segment swap at the next startup.
 #[test]
-fn checks_compaction_completed_at_restart() {
+fn compaction_that_finishes_during_restart_is_still_checked() {
     let mut cluster = uncompacted_cluster();
     cluster.crash(1);
     let unreported = cluster.clone();
@@ -235,7 +235,7 @@ fn tombstone_remains_until_delete_horizon() {
 /// Under the old tombstone rule, a batch has no delete horizon, so a tombstone's retention period starts when the cleaner first
 /// processes the tombstone.
 #[test]
-fn legacy_tombstone_expires_from_first_compaction() {
+fn tombstone_without_delete_horizon_starts_aging_at_first_compaction() {
     let mut cluster = cluster_with_tombstone();
     cluster.push(b(1), LogFact::CleaningStarted { partition: ORDERS, first_dirty: Offset(0), end: Offset(3) });
     cluster.push_cleaned(1, 3, &superseded(&[0]), Vec::new());
@@ -280,7 +280,7 @@ fn detects_resurrected_key_on_leader() {
 }
 
 #[test]
-fn follower_that_fetches_only_latest_value_is_not_stale() {
+fn follower_may_miss_intermediate_values_that_compaction_removed() {
     let mut cluster = Cluster::new();
     cluster.store(&[value(0, 1)]);
     cluster.crash(3);

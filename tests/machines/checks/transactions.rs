@@ -136,7 +136,7 @@ fn only_committed_records_are_read() {
 /// The new leader has the same producer's records at different offsets, and the transaction marker in the new leader's log decides
 /// the outcome.
 #[test]
-fn newest_leader_log_defines_transaction_contents() {
+fn transaction_is_uncommitted_if_its_marker_is_lost_in_leader_change() {
     let mut cluster = Cluster::new();
     cluster.send_in_transaction(1);
     let lost = cluster.append(&[Cluster::digest_of(1, 1, false)]);
@@ -159,7 +159,7 @@ impl Cluster {
 }
 
 #[test]
-fn reported_outcome_applies_to_every_record() {
+fn records_must_not_be_aborted_after_commit_call_succeeds() {
     let mut cluster = Cluster::new();
     cluster.send_in_transaction(2);
     cluster.call(TransactionCall::Commit);
@@ -203,7 +203,7 @@ fn prepared_transaction_eventually_completes() {
 }
 
 #[test]
-fn transaction_unknown_to_coordinator_hangs() {
+fn open_transaction_is_reported_as_hanging_if_coordinator_does_not_track_it() {
     let mut cluster = Cluster::new();
     cluster.send_in_transaction(1);
     let mut known = cluster.clone();

@@ -183,7 +183,7 @@ proptest! {
     #![proptest_config(cases(120))]
 
     #[test]
-    fn compaction_preserves_state_from_every_offset(ops in vec(op(), 1..60)) {
+    fn reading_from_any_offset_gives_same_latest_values_after_compaction(ops in vec(op(), 1..60)) {
         let mut trial = Trial::new();
         for op in &ops {
             trial.apply(op);
@@ -194,7 +194,7 @@ proptest! {
     /// A consumer is guaranteed to see a tombstone if it reads within `delete.retention.ms` after the cleaner first processes that
     /// tombstone. The cleaner removes a tombstone sooner only if a newer record has the same key.
     #[test]
-    fn tombstone_is_readable_for_delete_retention(ops in vec(op(), 1..60)) {
+    fn tombstone_stays_readable_for_delete_retention_ms(ops in vec(op(), 1..60)) {
         let mut trial = Trial::new();
         let mut since: BTreeMap<u64, i64> = BTreeMap::new();
         for op in &ops {

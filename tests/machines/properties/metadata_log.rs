@@ -322,7 +322,7 @@ fn timed_out_fetch_is_retried_with_backoff() {
 }
 
 #[test]
-fn observer_appends_are_reported_as_replicated() {
+fn observer_emits_records_replicated_event_for_fetched_batch() {
     let mut server = Server::new(ProcessId::Broker(BrokerId(1)), observer(1));
     server.with_context(Observer::start);
     let response = Response::Fetch(FetchResponse { error: None, partitions: vec![fetched_partition(vec![batch(0, 1, 1)], 1)] });

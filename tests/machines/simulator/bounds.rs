@@ -5,7 +5,7 @@ use tribunal::ids::ProcessId;
 use tribunal::scenario::{ChaosKind, FaultAction, Target};
 
 #[test]
-fn faults_keep_quorum_majority_unless_single_voter() {
+fn random_faults_leave_majority_of_voters_running_unless_there_is_only_one() {
     for (voters, tolerated) in [(1, 1), (2, 0), (3, 1), (4, 1), (5, 2), (7, 3)] {
         for unavailable in 0..=tolerated {
             let mut scenario = scenario();

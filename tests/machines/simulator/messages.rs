@@ -260,7 +260,7 @@ fn delay_blocks_later_messages_on_connection() {
 }
 
 #[test]
-fn forced_message_loss_applies_without_network_fault() {
+fn scenario_can_drop_specific_message_without_network_fault() {
     let mut scenario = scenario();
     let subject = Subject::message(P1, B1, ApiKey::Metadata as u8, false);
     scenario.pins = vec![Pin { kind: ChoiceKind::Loss, subject, nth: 1, answer: 1 }];

@@ -80,7 +80,7 @@ fn every_simulation_runtime_produces_same_trace() {
 }
 
 #[test]
-fn fork_with_extra_fault_matches_saved_scenario() {
+fn injecting_fault_during_run_gives_same_events_as_declaring_it_in_scenario() {
     let scenario = chaos_scenario();
     let mut session = Session::new(&scenario, &RunOptions::from_seed(3));
     let mut prefix = Vec::new();
@@ -139,7 +139,7 @@ fn every_fault_emits_start_and_end_events() {
 }
 
 #[test]
-fn clock_skew_emits_event_and_counts_as_fault_effect() {
+fn clock_skew_emits_event_and_skewed_clock_reads_are_counted() {
     let mut scenario = scenario();
     scenario.clocks = vec![ClockSpec { process: B2, offset_us: 7_200_000_000, drift_ppm: 0 }];
     let jump = FaultAction::ClockJump { target: Target::Process(B1), by_us: -500_000 };

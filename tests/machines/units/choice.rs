@@ -25,7 +25,7 @@ fn unrelated_choices_are_independent() {
 }
 
 #[test]
-fn disabled_randomness_uses_defaults_and_lists_unused_overrides() {
+fn choices_use_defaults_without_randomness_and_report_unused_overrides() {
     let subject = Subject { who: 1, whom: 2, what: 3 };
     let pin = |nth, value| Pin { kind: ChoiceKind::Latency, subject, nth, answer: value };
     let mut choices = Choices::new(7, Randomness::None, &[pin(1, 99_999), pin(5, 600)]);

@@ -70,7 +70,7 @@ fn timeout_fences_producer() {
 }
 
 #[test]
-fn abort_in_last_epoch_changes_producer_id() {
+fn abort_at_maximum_producer_epoch_allocates_new_producer_id() {
     let version_2 = TransactionRules::Version2;
     let mut last = open();
     last.facts.producer = identity(32766);

@@ -38,7 +38,7 @@ fn consumer_options(from: &str) -> ConsumerOptions {
 }
 
 #[test]
-fn saved_session_gives_same_events() {
+fn replaying_saved_session_produces_same_events() {
     let mut live = Live::start(11);
     let mut live_events = Vec::new();
     let created = live.run_admin_command("create-topic payments partitions=3 replication-factor=3").expect("it is a command");

@@ -100,7 +100,7 @@ fn session_file_replays_same_events() {
 }
 
 #[test]
-fn session_of_format_1_replays_with_its_own_startup_order() {
+fn version_1_session_file_still_replays_identically() {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("compatibility/format-1.session");
     let replay = SessionFile::read(&path).and_then(|session| session.replay()).expect("the file is a session");
     assert_eq!(replay.difference, None);

@@ -45,7 +45,7 @@ fn majority_offset_is_maximal() {
 }
 
 #[test]
-fn old_epoch_commits_only_with_current_epoch_record() {
+fn records_of_old_epoch_commit_only_once_record_of_current_epoch_commits() {
     assert_eq!(committed_end(offsets(&[9, 7, 7]), Offset(7)), None);
     assert_eq!(committed_end(offsets(&[9, 8, 7]), Offset(7)), Some(Offset(8)));
 }
@@ -74,7 +74,7 @@ fn leader_and_required_followers_form_majority() {
 }
 
 #[test]
-fn last_epoch_outranks_log_length() {
+fn log_with_higher_last_epoch_is_more_up_to_date_than_longer_log() {
     let log_length = |epoch: Option<u32>, end| (epoch.map(LeaderEpoch), Offset(end));
     assert!(is_up_to_date(log_length(Some(3), 5), log_length(Some(2), 9)));
     assert!(!is_up_to_date(log_length(Some(2), 9), log_length(Some(3), 5)));

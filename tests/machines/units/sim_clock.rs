@@ -6,7 +6,7 @@ use tribunal::sim::clock::*;
 use tribunal::time::{Instant, Timestamp};
 
 #[test]
-fn jump_moves_wall_clock_and_drift_moves_both_clocks() {
+fn clock_jump_affects_only_wall_time_but_drift_also_affects_monotonic_time() {
     let mut clock = Clock::new(0, 0);
     clock.jump(-2_000_000);
     assert_eq!(clock.mono(Instant(1_000_000)), Instant(1_000_000));

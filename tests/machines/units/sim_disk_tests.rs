@@ -174,7 +174,7 @@ fn deleted_log_may_reappear_unless_directory_is_synced() {
 }
 
 #[test]
-fn write_fault_leaves_prefix_and_respects_count() {
+fn one_time_write_fault_stores_partial_data_and_next_write_succeeds() {
     let mut disk = SimDisk::default();
     disk.add_rule(DiskRule { left: Some(1), luck: 99, ..rule(DiskFault::WriteFailed) });
     assert_eq!(disk.append(SEGMENT, bytes("abcdefgh")), Err(StorageError::Io(SEGMENT.to_string())));
@@ -189,7 +189,7 @@ fn write_fault_leaves_prefix_and_respects_count() {
 }
 
 #[test]
-fn every_kind_of_write_fails_and_changes_nothing() {
+fn write_fault_makes_truncate_rename_and_delete_fail_without_effect() {
     let mut disk = SimDisk::default();
     write(&mut disk, CHECKPOINT, "old");
     let before = disk.clone();
@@ -231,7 +231,7 @@ fn bit_rot_persists_until_overwritten() {
 }
 
 #[test]
-fn data_of_failed_sync_is_not_saved_by_next_sync() {
+fn later_sync_does_not_persist_data_whose_sync_failed() {
     for random_value in 1..9 {
         let mut disk = SimDisk::default();
         write(&mut disk, SEGMENT, "old");

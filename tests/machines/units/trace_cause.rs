@@ -17,7 +17,7 @@ fn causal_chains_go_backward_and_terminate() {
 }
 
 #[test]
-fn delivery_is_caused_by_send() {
+fn message_delivery_event_links_to_send_event_as_its_cause() {
     let events = &traces::LOST_RECORD.events;
     let arrival = traces::first(events, |event| matches!(event.fact, Fact::Network(NetworkFact::MessageDelivered { .. })));
     let sent = cause_of(arrival).and_then(|step| event_at(events, step)).expect("it was sent");

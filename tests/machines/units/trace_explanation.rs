@@ -19,7 +19,7 @@ fn explain_first(predicate: impl Fn(&Event) -> bool) -> EventExplanation {
 }
 
 #[test]
-fn leader_crash_lists_unreplicated_records() {
+fn explanation_of_leader_crash_lists_unreplicated_records() {
     let explanation = explain_first(|event| matches!(event.fact, Fact::World(WorldFact::ProcessCrashed { .. })));
     assert!(explanation.what.contains("The broker led orders-0"), "{}", explanation.what);
     let expected = "The record at offset 4 (E) was acknowledged to p1 but is on no other replica";
@@ -29,14 +29,14 @@ fn leader_crash_lists_unreplicated_records() {
 }
 
 #[test]
-fn truncation_lists_records_and_violated_guarantee() {
+fn explanation_of_truncation_lists_acknowledged_records_that_it_removes() {
     let explanation = explain_first(|event| matches!(event.fact, Fact::Log(LogFact::LogTruncated { .. })));
     assert!(explanation.what.contains("removes offset 4 (E)"), "{}", explanation.what);
     assert!(explanation.what.contains("was acknowledged to p1, and this was the last replica that had it"), "{}", explanation.what);
 }
 
 #[test]
-fn acknowledgment_reports_replica_count() {
+fn explanation_of_acknowledgment_names_replicas_that_have_the_record() {
     let explanation =
         explain_first(|event| matches!(&event.fact, Fact::Client(ClientFact::SendAcknowledged { send, .. }) if send.0 == 5));
     assert!(explanation.what.contains("only on b1"), "{}", explanation.what);
@@ -45,7 +45,7 @@ fn acknowledgment_reports_replica_count() {
 }
 
 #[test]
-fn quorum_election_lists_unaware_nodes() {
+fn explanation_of_quorum_election_lists_nodes_that_are_unaware_of_it() {
     let events = &traces::NETWORK_SPLIT.events;
     let elected = traces::last(events, |event| matches!(event.fact, Fact::Raft(RaftFact::QuorumLeaderElected { .. })));
     let description = explain_step(events, elected.step).what;
@@ -57,7 +57,7 @@ fn quorum_election_lists_unaware_nodes() {
 }
 
 #[test]
-fn revocation_lists_records_to_reprocess() {
+fn explanation_of_lost_assignment_shows_position_and_committed_offset() {
     let events = &traces::GROUPS.events;
     let lost = traces::first(events, |event| matches!(event.fact, Fact::Client(ClientFact::PartitionsLost { .. })));
     let description = explain_step(events, lost.step).what;

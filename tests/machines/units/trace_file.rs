@@ -80,7 +80,7 @@ fn each_kind_of_invalid_file_has_distinct_error() {
 }
 
 #[test]
-fn trace_without_end_event_is_truncated() {
+fn trace_without_end_event_is_rejected_as_unfinished() {
     let mut trace = traces::LOST_RECORD.clone();
     trace.events.pop();
     let path = std::env::temp_dir().join(format!("tribunal-unfinished-{}.trace", std::process::id()));
@@ -93,7 +93,7 @@ proptest! {
     #![proptest_config(tribunal_tests::cases(128))]
 
     #[test]
-    fn garbage_is_error_and_never_panic(bytes in proptest::collection::vec(any::<u8>(), 0..400), sealed in any::<bool>()) {
+    fn arbitrary_bytes_are_rejected_without_panic(bytes in proptest::collection::vec(any::<u8>(), 0..400), sealed in any::<bool>()) {
         let mut file = b"TRIBUNAL".to_vec();
         if sealed {
             FORMAT.put(&mut file);

@@ -52,7 +52,7 @@ fn each_replica_knows_its_own_high_watermark() {
 }
 
 #[test]
-fn old_epoch_record_is_diverged_until_truncated() {
+fn view_marks_record_of_old_leader_as_diverged_until_it_is_truncated() {
     let events = &traces::LOST_RECORD.events;
     let restarted = view_until(
         events,
@@ -73,7 +73,7 @@ fn old_epoch_record_is_diverged_until_truncated() {
 }
 
 #[test]
-fn logs_converge_and_violation_is_retained() {
+fn view_still_shows_overwritten_record_after_logs_converge() {
     let events = &traces::LOST_RECORD.events;
     let view = View::from_events(events);
     assert_eq!([keys(&view, 1), keys(&view, 2), keys(&view, 3)], ["abcdF", "abcdF", "abcdF"]);
@@ -108,7 +108,7 @@ fn old_leader_acts_as_leader_until_it_learns_of_next() {
 }
 
 #[test]
-fn detects_leader_isr_differing_from_committed() {
+fn view_shows_when_leader_and_controller_disagree_on_isr() {
     let events = &traces::NETWORK_SPLIT.events;
     let is_offline = |event: &Event| matches!(event.fact, Fact::Replica(ReplicaFact::ReplicaOffline { .. }));
     let offline = events.iter().find(|event| is_offline(event)).expect("a disk fails").step;

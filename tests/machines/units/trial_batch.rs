@@ -5,7 +5,7 @@ use tribunal::trial::batch::*;
 use tribunal::{ClientFact, Fact, Scenario, Status};
 
 #[test]
-fn seed_that_fails_two_expected_counts_is_counted_once() {
+fn seed_with_two_count_mismatches_counts_as_one_failure() {
     let failure = |seed, detail: &str| Failure { seed, check: COUNTS, detail: detail.to_owned() };
     let failures = vec![failure(1, "acked is 17"), failure(1, "reads is 0"), failure(4, "acked is 16")];
     let batch = Batch { failures, ..Batch::default() };
@@ -24,7 +24,7 @@ fn groups(batch: &Batch) -> Vec<(&'static str, u64, usize)> {
 }
 
 #[test]
-fn rewording_details_does_not_change_groups() {
+fn grouping_of_failures_does_not_depend_on_message_text() {
     let mut batch = Batch::default();
     for seed in 0..3 {
         batch.add_failure(Failure { seed, check: "converges", detail: "the ISR is small".to_owned() }, violation("incomplete-isr"));

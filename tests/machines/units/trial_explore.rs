@@ -29,7 +29,7 @@ fn every_seed_is_in_one_shard_and_runs_once() {
 }
 
 #[test]
-fn early_stop_skips_no_lower_seed() {
+fn stopping_early_leaves_no_gap_in_completed_seeds() {
     let seen = seeds(&Plan { seeds: 0..10_000, jobs: 4, shard: Shard::WHOLE }, 100);
     assert!(seen.len() < 10_000);
     let contiguous = seen.iter().zip(0..).all(|(seed, number)| *seed == number);

@@ -49,7 +49,7 @@ fn rejects_scenarios_beyond_limits() {
 }
 
 #[test]
-fn topic_with_name_of_partition_gives_warning() {
+fn warns_if_topic_is_named_like_partition_of_another_topic() {
     let scenario = read("[[topics]]\nname = \"orders-0\"\n").expect("Kafka takes both");
     assert!(scenario.notes.iter().any(|note| note.contains("`orders-0` is both a topic name and partition 0 of `orders`")));
     assert_eq!(read("[[topics]]\nname = \"orders-7\"\n").expect("it is valid").notes, Vec::<String>::new());

@@ -11,7 +11,7 @@ const GOOD: &str =
     "{:process 0, :type :invoke, :f :send, :value [[:send 0 1]]}\n{:process 0, :type :ok, :f :send, :value [[:send 0 [0 1]]]}\n";
 
 #[test]
-fn error_names_its_line_and_operations_before_it_are_kept() {
+fn parser_reports_line_of_error_and_keeps_earlier_operations() {
     let cases = [
         ("{:process 0, :type :ok, :f :poll, :value [[:poll {}]]}", "process 0 completes an operation that it never invoked"),
         (

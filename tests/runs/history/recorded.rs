@@ -55,7 +55,7 @@ fn losses_duplicates_and_dirty_reads_get_jepsen_names() {
 }
 
 #[test]
-fn clean_run_has_clean_history() {
+fn history_of_correct_run_is_reported_as_valid() {
     // These scenarios cover groups, aborted transactions, compaction, and retention with a slow consumer.
     for scenario_name in ["03-commit-crash", "13-transfers", "12-late-reader", "s15-retention-passes-reader"] {
         let analysis = analyze(scenario_name);

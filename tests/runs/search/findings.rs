@@ -22,14 +22,14 @@ fn sequence_gap_during_abort_starts_new_epoch() {
 }
 
 #[test]
-fn two_owners_after_late_join_request_are_known_pitfall() {
+fn ownership_conflict_after_late_join_request_is_reported_as_known_kafka_bug() {
     assert_eq!(known_bugs(&saved_scenario("groups"), 4_000_077), [KnownKafkaBug::LateJoin]);
 }
 
 /// Broker 2 is an eligible leader replica, and its heartbeats are waiting at the paused controller. The controller will therefore
 /// unfence and elect the broker before it learns of the unclean shutdown.
 #[test]
-fn broker_with_data_loss_waits_for_pending_heartbeat() {
+fn restart_after_data_loss_is_delayed_until_pending_heartbeat_is_processed() {
     let run = |is_bounded: bool| {
         let text = format!(
             r#"name = "old-heartbeat"
@@ -58,12 +58,12 @@ fn broker_with_data_loss_waits_for_pending_heartbeat() {
 
 /// The controller appends the record that unfences broker 1 shortly after the heartbeat, and commits it only after two elections.
 #[test]
-fn broker_with_data_loss_waits_for_unfence_commit() {
+fn restart_after_data_loss_is_delayed_until_unfence_record_is_committed() {
     assert_eq!(known_bugs(&saved_scenario("operators"), 0x6a_d168), []);
 }
 
 #[test]
-fn run_without_quiet_period_ignores_unconfirmed_data_loss() {
+fn run_that_skips_recovery_period_does_not_report_unconfirmed_data_loss() {
     let outcome = Trial::new(&saved_scenario("quorum-short-tail")).keep_trace(false).with_client_summary().run(0x6a_d12a);
     assert!(outcome.verdict.skips_tail);
     assert_eq!((outcome.lost_records, outcome.verdict.failures), (0, Vec::new()));
@@ -76,6 +76,6 @@ fn offset_reset_can_take_effect_although_its_coordinator_crashed() {
 }
 
 #[test]
-fn known_leaderless_bug_blocks_transaction_completion() {
+fn transaction_blocked_by_leaderless_partition_is_reported_as_known_kafka_bug() {
     assert_eq!(known_bugs(&saved_scenario("admin-actions"), 0x6a_d169), [KnownKafkaBug::NoEligibleLeader; 2]);
 }

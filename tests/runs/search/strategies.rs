@@ -18,7 +18,7 @@ fn runs_are_unchanged_without_search_options() {
 }
 
 #[test]
-fn each_seed_slows_up_to_six_kinds_of_message() {
+fn slow_messages_option_delays_up_to_six_message_types_per_seed() {
     let text = chaos_text("every = \"1h\"\nlasts = [\"1s\", \"1s\"]\nkinds = [\"pause\"]\nslow-messages = true");
     let scenario = parse_valid(&text.replace("20s", "45s").replace("10s", "42s"));
     let (mut all_kinds, mut longest) = (BTreeSet::new(), None);
@@ -46,7 +46,7 @@ fn each_seed_slows_up_to_six_kinds_of_message() {
 }
 
 #[test]
-fn only_one_seed_in_five_runs_quiet_period_after_faults() {
+fn short_tail_option_tests_recovery_only_for_every_fifth_seed() {
     let (full, short) = (with_chaos(CRASHES), with_chaos(&format!("{CRASHES}tail = \"short\"")));
     for seed in 0..6 {
         let [full, short] = [&full, &short].map(|scenario| Trial::new(scenario).keep_trace(false).run(seed));
@@ -66,7 +66,7 @@ fn only_one_seed_in_five_runs_quiet_period_after_faults() {
 }
 
 #[test]
-fn two_thirds_of_faults_follow_event_within_20_ms() {
+fn about_two_thirds_of_random_faults_fire_within_20_ms_of_targeted_event() {
     let scenario = embedded("replicas-aimed");
     let (mut total, mut classes) = (0, BTreeMap::<&str, usize>::new());
     for seed in 1..5 {
@@ -93,7 +93,7 @@ fn two_thirds_of_faults_follow_event_within_20_ms() {
 }
 
 #[test]
-fn speedup_divides_times_by_power_of_two() {
+fn speedup_option_divides_fault_intervals_and_durations_by_power_of_two() {
     let scenario = with_chaos("every = \"640ms\"\nlasts = [\"64ms\", \"3200ms\"]\nkinds = [\"pause\"]\nspeedup = 16");
     let times = (0..100).map(|seed| {
         let chaos = scenario.for_seed(seed).chaos.clone().expect("the scenario has random faults");
@@ -103,7 +103,7 @@ fn speedup_divides_times_by_power_of_two() {
 }
 
 #[test]
-fn condensed_search_keeps_its_counts_and_only_worst_runs() {
+fn condensed_search_counts_all_runs_but_keeps_only_the_worst() {
     let scenario = with_chaos(&format!("{CRASHES}tail = \"short\""));
     let [full, condensed] = [false, true].map(|is_condensed| Trial::new(&scenario).condensed(is_condensed).run_seeds(0..8));
     assert!(full.waits.len() > 1, "several runs had a long wait");

@@ -272,7 +272,7 @@ mod tests {
     }
 
     #[test]
-    fn compares_keys_that_differ_only_in_spaces() {
+    fn keys_are_not_trimmed_if_they_differ_only_in_whitespace() {
         let expected = contents(&[("pans", "3"), ("pans ", "4")]);
         assert_eq!(without_padding(&expected, &contents(&[("pans", "4")])), expected);
     }

@@ -65,7 +65,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn keeps_latest_offset_per_key_until_full() {
+    fn map_stores_latest_offset_of_each_key_and_rejects_puts_when_full() {
         let mut map = OffsetMap::new(2);
         let key = |name: &'static str| Bytes::from_static(name.as_bytes());
         assert!(map.put(key("a"), Offset(3)));

@@ -3,7 +3,7 @@
 use super::*;
 
 #[test]
-fn record_has_one_holder_and_each_delivery_is_counted() {
+fn record_is_locked_by_one_member_at_a_time_and_each_delivery_is_counted() {
     assert_eq!(
         violated_after(|cluster| [("a", 1), ("b", 2)].into_iter().for_each(|(member, count)| acquire(cluster, member, 0, count))),
         ["share-one-holder"]
@@ -18,7 +18,7 @@ fn record_has_one_holder_and_each_delivery_is_counted() {
 }
 
 #[test]
-fn record_state_matches_reason_and_delivery_limit() {
+fn next_record_state_depends_on_acknowledgment_type_and_delivery_limit() {
     use RecordState::{Acknowledged, Archived, Available};
     use SettleReason::{Accepted, Rejected, Released, SessionClosed};
     let cases = [
@@ -125,7 +125,7 @@ fn closed_session_releases_its_records_immediately() {
 }
 
 #[test]
-fn ack_is_invalid_only_for_records_not_held() {
+fn leader_must_not_return_invalid_record_state_to_member_that_holds_lock() {
     let is_violated = |last: u64, code: ErrorCode| {
         breaks_a_lock_rule(|cluster| {
             let (member, ranges) = (Arc::new("a".to_owned()), Arc::new(vec![(Offset(0), Offset(last))]));
@@ -138,14 +138,14 @@ fn ack_is_invalid_only_for_records_not_held() {
 }
 
 #[test]
-fn lock_release_requires_state_write_with_correct_delivery_count() {
+fn leader_must_store_correct_delivery_count_before_it_releases_lock() {
     assert!(!breaks_a_lock_rule(|cluster| release(cluster, 0, 1)));
     assert!(breaks_a_lock_rule(|cluster| release(cluster, 0, 2)));
     assert!(breaks_a_lock_rule(|cluster| settle(cluster, "a", 0)));
 }
 
 #[test]
-fn former_follower_reloads_state_in_new_epoch() {
+fn reelected_leader_must_reload_share_state_before_delivering_records() {
     for (reloaded_in, is_violated) in [(None, true), (Some(0), true), (Some(2), false)] {
         let events = |cluster: &mut Cluster| {
             cluster.elect(2);

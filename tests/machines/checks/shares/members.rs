@@ -32,7 +32,7 @@ fn poll_does_not_exceed_strict_record_limit() {
 }
 
 #[test]
-fn leader_applies_decision_of_application() {
+fn leader_must_apply_acknowledgment_type_that_application_chose() {
     use SettleReason::{Accepted, Gap, Rejected, Released};
     let states = [
         (Accepted, RecordState::Acknowledged),
@@ -81,7 +81,7 @@ fn consumer_passes_all_records_of_response_to_its_application() {
 }
 
 #[test]
-fn every_acknowledgment_has_result() {
+fn every_acknowledgment_must_be_reported_as_succeeded_or_failed() {
     let succeeded = |offset| {
         let ranges = Arc::new(vec![(Offset(offset), Offset(offset))]);
         ShareFact::ShareAcknowledgmentSucceeded { group: group(), partition: ORDERS, ranges }

@@ -212,7 +212,7 @@ fn start_offset_must_not_pass_record_in_flight() {
 }
 
 #[test]
-fn group_that_never_finishes_record_is_stalled() {
+fn share_group_must_eventually_finish_every_record() {
     let stalled = |cluster: &mut Cluster| {
         accept(cluster, 0);
         advance(cluster, 1);

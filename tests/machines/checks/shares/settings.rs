@@ -50,7 +50,7 @@ fn record_is_delivered_alone_on_its_last_delivery_attempt() {
 }
 
 #[test]
-fn first_start_offset_follows_reset_policy() {
+fn initial_start_offset_must_follow_share_auto_offset_reset() {
     for (policy, expected) in [(Some("earliest"), 0), (Some("latest"), 3), (None, 3)] {
         for start in [0, 1, 3] {
             let mut cluster = subscribed_cluster();

@@ -4,7 +4,7 @@ use super::*;
 use tribunal::check::KnownKafkaBug;
 
 #[test]
-fn failover_redelivers_only_without_stored_ack() {
+fn new_leader_may_redeliver_record_only_if_its_ack_was_not_stored() {
     let redelivered = |is_stored: bool| {
         violated_after(|cluster| {
             if is_stored {
@@ -21,7 +21,7 @@ fn failover_redelivers_only_without_stored_ack() {
 }
 
 #[test]
-fn redelivery_replaces_stored_ack_only_after_failed_write() {
+fn redelivery_may_overwrite_stored_ack_only_if_state_write_returned_error() {
     let redelivered = |is_confirmed: bool, delivery_count: u16| {
         violated_after(|cluster| {
             start_accepting(cluster, 0);
@@ -117,7 +117,7 @@ fn new_leader_loads_stored_delivery_count() {
 }
 
 #[test]
-fn new_leader_loads_only_final_states_that_were_written() {
+fn new_leader_must_not_load_acknowledgment_that_was_never_written() {
     for offset in [0, 1] {
         let violated = violated_after(|cluster| {
             start_accepting(cluster, 0);
@@ -128,7 +128,7 @@ fn new_leader_loads_only_final_states_that_were_written() {
 }
 
 #[test]
-fn stored_start_offset_does_not_pass_start_offset_of_leader() {
+fn stored_start_offset_must_not_exceed_leader_start_offset() {
     let ahead = |cluster: &mut Cluster| {
         let (start, batches) = (Offset(1), Arc::default());
         cluster.push(b(2), ShareFact::ShareStateStored { group: group(), partition: ORDERS, start, batches });
@@ -162,7 +162,7 @@ fn only_operator_may_discard_stored_acknowledgments() {
 }
 
 #[test]
-fn skipped_records_are_known_bug_only_after_late_initialization() {
+fn skipping_records_counts_as_known_kafka_bug_only_after_late_initialization() {
     let result = |is_by_operator| {
         let mut cluster = reinitialized_cluster(is_by_operator);
         load(&mut cluster, 3, Arc::default());
