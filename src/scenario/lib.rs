@@ -13,12 +13,14 @@
 //! | `model` | Contains the parsed data types, and derives the guarantees that the checks enforce. |
 //! | `changes` | Applies `--set`, `--fault`, `--choose` and the settings in `[[rules]]`. |
 //! | `value` | Contains [`Document`], in which programs build scenarios and faults without formatting TOML. |
+//! | `edit` | Reads and edits the nested values of a [`Document`]. |
 //! | `builder` | Contains the builder. |
 //!
 //! Clients always use the same Kafka release as the cluster. Mixed releases are not modeled.
 
 mod builder;
 mod changes;
+mod edit;
 mod embedded;
 #[doc(hidden)]
 pub mod encoding;

@@ -4,8 +4,6 @@
 //! therefore has the same defaults, limits and error messages as a scenario file, and its text can also be run from the command
 //! line.
 
-use toml::{Table, Value};
-
 use crate::builder::table_builders::{ConsumerBuilder, FaultBuilder, ProducerBuilder, TableKeys, TopicBuilder};
 use crate::error::ScenarioError;
 use crate::format::tables::{EDITION_MAX, SCENARIO};
@@ -71,8 +69,9 @@ impl ScenarioBuilder {
     }
 
     /// Sets a Kafka configuration key on all servers, such as `replica.lag.time.max.ms`.
+    #[allow(clippy::needless_pass_by_value, reason = "callers should be able to write `2` instead of `&2`")]
     pub fn server_config(self, key: &str, value: impl ToString) -> Self {
-        self.with(|keys| keys.set("cluster", TableKeys::default().config(key, value).table))
+        self.with(|keys| keys.set_nested("cluster", "config", Document::from_entry(key, value.to_string())))
     }
 
     /// Adds a topic that is created at the start of the run.
@@ -116,9 +115,9 @@ impl ScenarioBuilder {
 
     /// Builds the scenario, or returns the first validation error, which quotes the offending key.
     pub fn build(self) -> Result<Scenario, ScenarioError> {
-        let table = self.keys.into_table()?;
+        let document = self.keys.into_document()?;
         let file = format!("{}.toml", self.name);
-        Document::parse(&text(table), &file).map_err(ScenarioError::in_generated_text)?.read_generated(&file)
+        Document::parse(&text(&document), &file).map_err(ScenarioError::in_generated_text)?.read_generated(&file)
     }
 
     fn with(self, change: impl FnOnce(TableKeys) -> TableKeys) -> Self {
@@ -127,10 +126,10 @@ impl ScenarioBuilder {
 }
 
 /// Serializes a scenario, with its keys in the order in which the format lists them.
-fn text(table: Table) -> String {
+fn text(document: &Document) -> String {
     let index_of = |key: &str| SCENARIO.keys.iter().position(|candidate| candidate.is_named(key));
-    let serialize = |(key, value): (String, Value)| (index_of(&key), Table::from_iter([(key, value)]).to_string());
-    let mut parts: Vec<(Option<usize>, String)> = table.into_iter().map(serialize).collect();
+    let serialize = |(key, value)| (index_of(key), Document::from_entry(key, value).sorted_text());
+    let mut parts: Vec<(Option<usize>, String)> = document.entries().map(serialize).collect();
     // Plain values must precede tables, because a value that follows a table header belongs to that table.
     parts.sort_by_key(|(index, text)| (text.starts_with('['), *index));
     let mut text = String::new();

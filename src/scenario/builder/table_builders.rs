@@ -1,41 +1,39 @@
 //! The builders for the topics, clients and faults of a [`ScenarioBuilder`](crate::ScenarioBuilder).
 
-use toml::{Table, Value};
-
-use crate::error::{ScenarioError, SourceText};
-use crate::format::document::syntax_error;
-use crate::parser::units::format_time;
+use crate::error::ScenarioError;
+use crate::value::{Document, Literal};
 use tribunal_model::time::Duration;
 
 /// The keys of one scenario table, and the first syntax error in any TOML that was added to it.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct TableKeys {
-    pub(crate) table: Table,
+    /// The additions in order. They are merged once at the end, so that building a long list takes linear time.
+    parts: Vec<Document>,
     error: Option<ScenarioError>,
 }
 
 impl TableKeys {
     /// Sets a TOML key. If the key is already set, tables are merged and lists are extended.
-    pub(crate) fn set(mut self, key: &str, value: impl Into<Value>) -> Self {
-        merge(&mut self.table, key.to_owned(), value.into());
+    pub(crate) fn set(mut self, key: &str, value: impl Into<Literal>) -> Self {
+        self.parts.push(Document::from_entry(key, value));
         self
     }
 
-    pub(crate) fn set_nested(self, inner: &str, key: &str, value: impl Into<Value>) -> Self {
-        self.set(inner, Table::from_iter([(key.to_owned(), value.into())]))
+    pub(crate) fn set_nested(self, inner: &str, key: &str, value: impl Into<Literal>) -> Self {
+        self.set(inner, Document::from_entry(key, value))
     }
 
     /// Appends a table to a list.
     pub(crate) fn push(mut self, list: &str, keys: Self) -> Self {
         self.error = self.error.or(keys.error);
-        self.set(list, vec![keys.table])
+        self.set(list, vec![Document::merged(&keys.parts)])
     }
 
     /// Adds keys that are written in TOML. `name` identifies the text in error messages.
     pub(crate) fn toml(mut self, name: &str, text: &str) -> Self {
-        match text.parse::<Table>() {
-            Ok(added) => added.into_iter().for_each(|(key, value)| merge(&mut self.table, key, value)),
-            Err(error) => self.error = self.error.or_else(|| Some(syntax_error(SourceText::new(name, text), &error))),
+        match Document::parse_values(text, name) {
+            Ok(added) => self.parts.push(added),
+            Err(error) => self.error = self.error.or(Some(error)),
         }
         self
     }
@@ -46,29 +44,13 @@ impl TableKeys {
         self.set_nested("config", key, value.to_string())
     }
 
-    fn time(self, key: &str, time: Duration) -> Self {
-        self.set(key, format_time(time))
-    }
-
     fn list(self, key: &str, names: impl IntoIterator<Item = impl Into<String>>) -> Self {
-        self.set(key, names.into_iter().map(|name| Value::String(name.into())).collect::<Vec<_>>())
+        self.set(key, names.into_iter().map(Into::into).collect::<Vec<String>>())
     }
 
     /// Returns the table, or the first syntax error in the added TOML.
-    pub(crate) fn into_table(self) -> Result<Table, ScenarioError> {
-        self.error.map_or(Ok(self.table), Err)
-    }
-}
-
-fn merge(table: &mut Table, key: String, value: Value) {
-    match (table.get_mut(&key), value) {
-        (Some(Value::Table(existing)), Value::Table(added)) => {
-            added.into_iter().for_each(|(key, value)| merge(existing, key, value));
-        }
-        (Some(Value::Array(existing)), Value::Array(added)) => existing.extend(added),
-        (_, value) => {
-            table.insert(key, value);
-        }
+    pub(crate) fn into_document(self) -> Result<Document, ScenarioError> {
+        self.error.map_or_else(|| Ok(Document::merged(&self.parts)), Err)
     }
 }
 
@@ -112,8 +94,7 @@ impl ProducerBuilder {
 
     /// Sends one record at the time `at`, measured from the start of the run.
     pub fn send(self, at: Duration, key: &str, value: &str) -> Self {
-        let record = [("at", format_time(at)), ("key", key.to_owned()), ("value", value.to_owned())];
-        let record: Table = record.map(|(key, value)| (key.to_owned(), Value::String(value))).into_iter().collect();
+        let record = Document::from_entry("at", at).with("key", key).with("value", value);
         Self(self.0.set("send", vec![record]))
     }
 
@@ -172,7 +153,7 @@ pub struct FaultBuilder(pub(crate) TableKeys);
 impl FaultBuilder {
     /// Fires the fault at `time`, measured from the start of the run.
     pub fn at(self, time: Duration) -> Self {
-        Self(self.0.time("at", time))
+        Self(self.0.set("at", time))
     }
 
     /// Fires the fault immediately after an event such as `p1 ack 2`.
@@ -197,7 +178,7 @@ impl FaultBuilder {
 
     /// Sets the delay after which a crashed, powered-off or shut-down process restarts. By default, the process never restarts.
     pub fn restart_after(self, time: Duration) -> Self {
-        Self(self.0.time("restart-after", time))
+        Self(self.0.set("restart-after", time))
     }
 
     /// Pauses a process.
@@ -207,7 +188,7 @@ impl FaultBuilder {
 
     /// Resumes a paused process after `time`.
     pub fn resume_after(self, time: Duration) -> Self {
-        Self(self.0.time("resume-after", time))
+        Self(self.0.set("resume-after", time))
     }
 
     /// Drops all messages between two processes or roles, such as `leader(orders-0)` and `followers(orders-0)`.
@@ -217,7 +198,7 @@ impl FaultBuilder {
 
     /// Ends a network, clock or disk fault after the given duration.
     pub fn heal_after(self, time: Duration) -> Self {
-        Self(self.0.time("heal-after", time))
+        Self(self.0.set("heal-after", time))
     }
 
     /// Adds other `[[faults]]` keys in TOML, such as `loss = { from = "b1", to = "b2", percent = 5 }`.

@@ -33,6 +33,25 @@ impl Scenario {
         Ok(values)
     }
 
+    /// Returns the keys in the scenario's text without their layout. A seed that does not fit in an `i64` is replaced.
+    #[doc(hidden)]
+    pub fn document(&self) -> Option<Document> {
+        Document::from_values(&self.table()?).ok()
+    }
+
+    /// Like [`Scenario::to_values`], but returns a document.
+    #[doc(hidden)]
+    pub fn document_with_settings(&self) -> Result<Document, ScenarioError> {
+        Document::from_values(&self.to_values()?)
+    }
+
+    /// Like [`Scenario::from_values`], but takes a document. The scenario's text does not depend on the document's layout.
+    #[doc(hidden)]
+    pub fn from_document(document: &Document, seed: u64, name: &str) -> Result<Self, ScenarioError> {
+        let range_error = || ScenarioError::without_text(name, "an integer in the scenario is too large".to_owned());
+        Self::from_values(&document.to_table().ok_or_else(range_error)?, seed, name)
+    }
+
     /// Returns the `[[faults]]` tables in the scenario's text, each with one key per line.
     #[doc(hidden)]
     pub fn fault_documents(&self) -> Vec<Document> {
@@ -51,15 +70,22 @@ impl Scenario {
         let mut document = document(top_level)?.with("seed", Literal::number(format_args!("{seed:#x}")));
         for (key, section) in sections {
             match section {
-                Value::Table(table) => document = document.with_table(key, self::document(ordered_entries(table))?),
+                Value::Table(table) => document = document.with_table(key, Document::from_values(table)?),
                 other => {
                     for table in other.as_array().into_iter().flatten().filter_map(Value::as_table) {
-                        document.push(key, self::document(ordered_entries(table))?);
+                        document.push(key, Document::from_values(table)?);
                     }
                 }
             }
         }
         document.read_generated(name)
+    }
+}
+
+impl Document {
+    /// Converts plain TOML values to a document that has no table headers.
+    pub(crate) fn from_values(values: &Table) -> Result<Self, ScenarioError> {
+        document(ordered_entries(values))
     }
 }
 
@@ -79,7 +105,7 @@ fn document(entries: Vec<(&String, &Value)>) -> Result<Document, ScenarioError> 
 fn literal(value: &Value) -> Result<Literal, ScenarioError> {
     Ok(match value {
         Value::String(text) => text.into(),
-        Value::Table(table) => document(ordered_entries(table))?.into(),
+        Value::Table(table) => Document::from_values(table)?.into(),
         Value::Array(items) => {
             let literals = items.iter().map(literal).collect::<Result<Vec<_>, _>>()?;
             if items.len() > 1 && items.iter().all(Value::is_table) { Literal::lines(literals) } else { literals.into() }
