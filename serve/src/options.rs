@@ -1,8 +1,7 @@
 //! Options that define a served cluster without a scenario file, or that change a scenario's cluster.
 
-use toml::{Table, Value, toml};
 use tribunal::live::Live;
-use tribunal::scenario::{Scenario, ScenarioError};
+use tribunal::scenario::{Document, Scenario, ScenarioError};
 
 use crate::control::{ControlError, TopicOptions, create_internal_topics, create_topic};
 
@@ -71,27 +70,34 @@ impl ClusterOptions {
             return Ok(base.cloned());
         }
         let mut values = match base {
-            Some(scenario) => scenario.to_values()?,
-            None => toml! { name = "cluster" edition = 2 duration = "1h" profile = "kafka" cluster = { brokers = 3 } },
+            Some(scenario) => scenario.document_with_settings()?,
+            None => Document::from_entry("name", "cluster")
+                .with("edition", 2)
+                .with("duration", "1h")
+                .with("profile", "kafka")
+                .with("cluster", Document::from_entry("brokers", 3)),
         };
-        if let Some(cluster) = values.get_mut("cluster").and_then(Value::as_table_mut) {
-            let numbers = [("brokers", self.brokers), ("first-broker-id", self.first_broker_id)];
-            cluster.extend(numbers.into_iter().filter_map(|(key, number)| Some((key.to_owned(), i64::from(number?).into()))));
-            if let Value::Table(config) = cluster.entry("config").or_insert_with(|| Table::new().into()) {
-                self.configure(config);
+        values.edit_existing_table("cluster", |cluster| {
+            for (key, number) in [("brokers", self.brokers), ("first-broker-id", self.first_broker_id)] {
+                if let Some(number) = number {
+                    cluster.set(key, i64::from(number));
+                }
             }
-        }
+            cluster.edit_table("config", |config| self.configure(config));
+        });
         // The base scenario is valid, so an error concerns the options. The text that it points to was generated.
         let options_error = |error| ScenarioError { file: "invalid cluster option".to_owned(), ..error };
-        Scenario::from_values(&values, 1, base.map_or("options", |scenario| &scenario.file)).map(Some).map_err(options_error)
+        Scenario::from_document(&values, 1, base.map_or("options", |scenario| &scenario.file)).map(Some).map_err(options_error)
     }
 
-    fn configure(&self, config: &mut Table) {
-        config.extend(self.config.iter().map(|(key, value)| (key.clone(), value.as_str().into())));
-        let has_failover = FAST_FAILOVER.iter().any(|(key, _)| config.contains_key(*key));
+    fn configure(&self, config: &mut Document) {
+        for (key, value) in &self.config {
+            config.set(key, value);
+        }
+        let has_failover = FAST_FAILOVER.iter().any(|(key, _)| config.has(key));
         let defaults = FAST_FAILOVER.into_iter().filter(|_| !has_failover).chain(FAST_START);
         for (key, value) in defaults.filter(|_| self.is_fixture) {
-            config.entry(key).or_insert(value.into());
+            config.set_default(key, value);
         }
     }
 

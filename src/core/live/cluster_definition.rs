@@ -1,18 +1,16 @@
 //! The cluster definition in a session's scenario. The rest of the scenario is generated from the session's commands.
 
-use toml::{Table, Value, toml};
-
 use super::named_clients;
 use crate::ids::{BrokerId, ProcessId};
-use crate::scenario::{ClusterLink, Document, Scenario, ScenarioError, format_time, read_time};
+use crate::scenario::{ClusterLink, Document, Literal, Scenario, ScenarioError, format_time, read_time};
 use crate::time::{Duration, Timestamp};
 
 /// The cluster definition of a session.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ClusterDefinition {
     pub(super) description: String,
     /// The scenario keys that define the cluster.
-    pub(super) tables: Table,
+    pub(super) tables: Document,
     /// The names of the topics in `[[topics]]`.
     pub(super) topics: Vec<String>,
     /// The names of the cluster's regions, plus the cluster's own name from the `[line]` table. Faults refer to these names,
@@ -29,9 +27,6 @@ pub struct ClusterDefinition {
     clocks: Vec<(String, i64, i32)>,
 }
 
-// A valid scenario contains no NaN, so every cluster definition equals itself.
-impl Eq for ClusterDefinition {}
-
 /// The cluster of `tribunal shell`. The layout is part of the trace hash of every saved session.
 const SHELL_CLUSTER: &str = "profile = \"kafka\"\n\n[cluster]\nbrokers = 3\nconfig = { \"auto.create.topics.enable\" = true }\n";
 
@@ -39,11 +34,11 @@ impl ClusterDefinition {
     /// Returns the keys that define the cluster, and the cluster's faults.
     pub(super) fn documents(&self) -> Result<(Document, Document), ScenarioError> {
         let is_shell = self.tables == Self::default().tables;
-        let keys = if is_shell { Document::parse(SHELL_CLUSTER, "shell")? } else { Document::from_table(&self.tables)? };
+        let keys = if is_shell { self.tables.clone() } else { self.tables.sorted()? };
         // The layout of the faults is part of the trace hash, so they are printed like the other tables.
-        let tables: Vec<Table> = self.faults.iter().filter_map(Document::to_table).collect();
-        let faults = (!tables.is_empty()).then(|| ("faults".to_owned(), tables.into()));
-        Ok((keys, Document::from_table(&faults.into_iter().collect())?))
+        let mut faults = Document::default();
+        faults.set_list("faults", self.faults.clone());
+        Ok((keys, faults.sorted()?))
     }
 
     /// Returns the `[[clocks]]` tables for the servers and the given clients.
@@ -62,7 +57,7 @@ impl Default for ClusterDefinition {
     fn default() -> Self {
         Self {
             description: "A session of `tribunal shell`.".to_owned(),
-            tables: SHELL_CLUSTER.parse().expect("the constant is valid TOML"),
+            tables: Document::parse(SHELL_CLUSTER, "shell").expect("the constant is valid TOML"),
             topics: Vec::new(),
             locations: Vec::new(),
             expected: Vec::new(),
@@ -105,44 +100,28 @@ impl ClusterDefinition {
     /// invalid or has a fault that cannot affect an external application.
     pub fn served(scenario: Option<&Scenario>, now: Timestamp) -> Result<(Self, Vec<String>), ScenarioError> {
         scenario.map_or(Ok(()), named_clients::check)?;
-        let root = scenario.map_or_else(|| Some(toml! { profile = "kafka" cluster = { brokers = 3 } }), Scenario::table);
+        let default = || Document::from_entry("profile", "kafka").with("cluster", Document::from_entry("brokers", 3));
+        let root = scenario.map_or_else(|| Some(default()), Scenario::document);
         let mut root =
             root.ok_or_else(|| super::limits::session_error("the scenario's text is not valid TOML".to_owned(), None))?;
-        let ignored = ["producers", "consumers", "services"].into_iter().flat_map(|list| {
-            let clients = root.get(list).and_then(Value::as_array).cloned().unwrap_or_default();
-            clients.into_iter().filter_map(|client| client.get("id")?.as_str().map(str::to_owned))
-        });
-        let ignored = ignored.collect();
-        IGNORED_KEYS.iter().for_each(|key| drop(root.remove(*key)));
+        let ignored = ["producers", "consumers", "services"].into_iter().flat_map(|list| root.names(list, "id")).collect();
+        root.retain(|key| !IGNORED_KEYS.contains(&key));
         // The simulated latencies are as low as possible, because real clients and the host machine add their own latency.
-        add_missing(&mut root, toml! { network = { latency = ["1us", "1us"] } });
-        add_missing(&mut root, toml! { disk = { write = ["0us", "0us"], read = ["0us", "0us"], sync = ["0us", "0us"] } });
-        if let Some(cluster) = root.get_mut("cluster").and_then(Value::as_table_mut)
-            && let Value::Table(config) = cluster.entry("config").or_insert_with(|| Table::new().into())
-        {
-            let replicas = i64::from(scenario.map_or(3, |scenario| scenario.cluster.initial_brokers().min(3)));
-            // Kafka's default makes a new group wait three seconds for more members.
-            add_missing(config, toml! { "group.initial.rebalance.delay.ms" = 0 });
-            // An automatically created topic with a single replica would be unavailable as soon as its broker crashed.
-            add_missing(config, toml! { "auto.create.topics.enable" = true "default.replication.factor" = replicas });
-            // Lower the replication factor of the internal topics, as Kafka's sample configuration does. With the defaults, a small
-            // cluster could not support consumer groups or transactions.
-            if replicas < 3 {
-                add_missing(config, toml! { "offsets.topic.replication.factor" = replicas });
-                add_missing(config, toml! { "transaction.state.log.replication.factor" = replicas });
-                add_missing(config, toml! { "transaction.state.log.min.isr" = 1 });
-                add_missing(config, toml! { "share.coordinator.state.topic.replication.factor" = replicas });
-                add_missing(config, toml! { "share.coordinator.state.topic.min.isr" = 1 });
-            }
-        }
+        root.set_default("network", Document::from_entry("latency", vec!["1us", "1us"]));
+        let no_latency = || vec!["0us", "0us"];
+        root.set_default("disk", Document::from_entry("write", no_latency()).with("read", no_latency()).with("sync", no_latency()));
+        let replicas = i64::from(scenario.map_or(3, |scenario| scenario.cluster.initial_brokers().min(3)));
+        root.edit_existing_table("cluster", |cluster| cluster.edit_table("config", |config| add_broker_defaults(config, replicas)));
         root.remove("faults");
         let mut faults = scenario.map(Scenario::fault_documents).unwrap_or_default();
         let targeted_clients = scenario.map(|scenario| named_clients::resolve(&mut faults, scenario));
         // The expected guarantees are normally derived from the producers' settings, but the settings of external clients are
         // unknown. Assume only the guarantee that every application relies on: records acknowledged with acks=all are durable.
-        add_missing(&mut root, toml! { expect = { holds = ["acks-all-durable"] } });
+        root.set_default("expect", Document::from_entry("holds", vec!["acks-all-durable"]));
         let link = scenario.and_then(|scenario| scenario.geography.line.as_ref());
-        root.extend(link.map(|link| ("line".to_owned(), link_table(link))));
+        if let Some(link) = link {
+            root.set("line", link_table(link));
+        }
         let locations = scenario.into_iter().flat_map(|scenario| scenario.geography.locations());
         let applications = applications_in_regions(&root, scenario).into_iter().chain(targeted_clients.into_iter().flatten());
         let cluster = Self {
@@ -161,9 +140,7 @@ impl ClusterDefinition {
     /// Adds a super user to the cluster.
     #[must_use]
     pub fn with_super_user(mut self, name: &str) -> Self {
-        if let Value::Array(users) = self.tables.entry("users").or_insert_with(|| Value::Array(Vec::new())) {
-            users.push(toml! { name = name "super" = true }.into());
-        }
+        self.tables.append("users", [Document::from_entry("name", name).with("super", true)]);
         self
     }
 
@@ -180,25 +157,34 @@ impl ClusterDefinition {
 
 /// Builds the `[line]` table, which describes the link to another cluster. The table names this cluster explicitly, because a
 /// session's scenario is always named `session`.
-fn link_table(link: &ClusterLink) -> Value {
-    let distance = link.distance.map(|distance| ("distance", format_time(distance)));
-    let keys = [("from", link.from.clone()), ("to", link.to.clone())].into_iter().chain(distance);
-    keys.map(|(key, value)| (key.to_owned(), Value::String(value))).collect::<Table>().into()
+fn link_table(link: &ClusterLink) -> Document {
+    Document::from_entry("from", &link.from).with("to", &link.to).with_some("distance", link.distance)
 }
 
 /// Returns the region members that are external clients rather than part of the cluster.
-fn applications_in_regions(root: &Table, scenario: Option<&Scenario>) -> Vec<String> {
+fn applications_in_regions(root: &Document, scenario: Option<&Scenario>) -> Vec<String> {
     let servers: Vec<String> =
         scenario.into_iter().flat_map(|scenario| scenario.cluster.servers()).map(|id| id.to_string()).collect();
-    let regions = root.get("regions").and_then(Value::as_array).into_iter().flatten();
-    let members = regions.filter_map(|region| region.get("machines")?.as_array()).flatten().filter_map(Value::as_str);
+    let machines: Vec<Literal> = root.tables("regions").flat_map(|region| region.list("machines")).collect();
+    let members = machines.iter().filter_map(Literal::as_str);
     members.filter(|name| *name != "admin" && !servers.iter().any(|server| server == name)).map(str::to_owned).collect()
 }
 
-/// Adds each of the `defaults` that `table` does not already contain.
-fn add_missing(table: &mut Table, defaults: Table) {
-    for (key, value) in defaults {
-        table.entry(key).or_insert(value);
+/// Adds the broker settings of a served cluster, unless `config` already has them.
+fn add_broker_defaults(config: &mut Document, replicas: i64) {
+    // Kafka's default makes a new group wait three seconds for more members.
+    config.set_default("group.initial.rebalance.delay.ms", 0);
+    config.set_default("auto.create.topics.enable", true);
+    // An automatically created topic with a single replica would be unavailable as soon as its broker crashed.
+    config.set_default("default.replication.factor", replicas);
+    // Lower the replication factor of the internal topics, as Kafka's sample configuration does. With the defaults, a small
+    // cluster could not support consumer groups or transactions.
+    if replicas < 3 {
+        config.set_default("offsets.topic.replication.factor", replicas);
+        config.set_default("transaction.state.log.replication.factor", replicas);
+        config.set_default("transaction.state.log.min.isr", 1);
+        config.set_default("share.coordinator.state.topic.replication.factor", replicas);
+        config.set_default("share.coordinator.state.topic.min.isr", 1);
     }
 }
 

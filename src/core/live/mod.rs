@@ -429,8 +429,8 @@ impl Live {
     /// is meant for configuration keys that have no effect on the simulation itself.
     #[must_use]
     pub fn cluster_setting(&self, key: &str) -> Option<String> {
-        let value = self.script.cluster().tables.get("cluster")?.get("config")?.get(key)?;
-        Some(value.as_str().map_or_else(|| value.to_string(), str::to_owned))
+        let value = self.script.cluster().tables.table("cluster")?.table("config")?.get(key)?;
+        Some(value.as_str().map_or_else(|| value.sorted_text(), str::to_owned))
     }
 
     /// Returns whether the cluster is being served to external clients.
