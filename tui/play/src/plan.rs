@@ -7,11 +7,10 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use toml::{Table, Value};
 use tribunal::config::{GroupProtocol, Value as _};
 use tribunal::event::Acks;
 use tribunal::ids::{BrokerSet, ProcessId};
-use tribunal::scenario::{FaultAction, Load, Scenario, ScenarioError};
+use tribunal::scenario::{Document, FaultAction, Literal, Load, Scenario, ScenarioError};
 use tribunal::time::{Duration, Instant};
 
 use crate::setting::{KIP_848, Setting};
@@ -48,7 +47,7 @@ pub(crate) struct Instance {
 #[derive(Clone, Debug)]
 pub(crate) struct Plan {
     /// The scenario's keys, apart from its duration and its spare brokers.
-    pub values: Table,
+    pub values: Document,
     /// The scenario that the session runs, with its `[[vary]]` settings selected.
     pub scenario: Arc<Scenario>,
     pub seed: u64,
@@ -68,7 +67,7 @@ pub(crate) struct Plan {
 }
 
 /// Formats a time for a scenario.
-pub(crate) fn time_value(at: Instant) -> Value {
+pub(crate) fn time_value(at: Instant) -> Literal {
     let fraction = format!(".{:06}", at.0 % 1_000_000);
     format!("{}{}s", at.0 / 1_000_000, fraction.trim_end_matches('0').trim_end_matches('.')).into()
 }
@@ -85,9 +84,9 @@ impl Plan {
         let topic =
             scenario.producers.iter().map(|producer| &producer.setup.topic).chain(scenario.topics.iter().map(|it| &it.name));
         let topic = topic.into_iter().find(|name| scenario.topics.iter().any(|topic| topic.name == **name)).cloned();
-        let mut values = original.to_values().map_err(|error| error_text(&error))?;
-        values.retain(|key, _| !DROPPED_KEYS.contains(&key));
-        values.insert("name".to_owned(), "playground".into());
+        let mut values = original.document_with_settings().map_err(|error| error_text(&error))?;
+        values.retain(|key| !DROPPED_KEYS.contains(&key));
+        values.set("name", "playground");
         let cluster = &scenario.cluster;
         let used_spares = cluster.brokers - cluster.initial_brokers();
         // A spare broker would need a rack or a region, and a rolling restart would start it.
@@ -132,11 +131,11 @@ impl Plan {
 
     fn read(&self, end: Instant, spares: u16) -> Result<Scenario, String> {
         let mut values = self.values.clone();
-        values.insert("duration".to_owned(), time_value(end.max(Instant::ZERO.plus(self.duration))));
-        if let Some(cluster) = values.get_mut("cluster").and_then(Value::as_table_mut).filter(|_| spares > 0) {
-            cluster.insert("spare-brokers".to_owned(), i64::from(spares).into());
+        values.set("duration", time_value(end.max(Instant::ZERO.plus(self.duration))));
+        if spares > 0 {
+            values.edit_existing_table("cluster", |cluster| cluster.set("spare-brokers", i64::from(spares)));
         }
-        Scenario::from_values(&values, self.seed, "playground.toml").map_err(|error| error_text(&error))
+        Scenario::from_document(&values, self.seed, "playground.toml").map_err(|error| error_text(&error))
     }
 
     /// Returns the time at which a new load must end to stay within the limits of a scenario, unless the scenario ends first.
@@ -167,32 +166,18 @@ impl Plan {
         self.scenario.producers.iter().filter_map(|producer| Some((producer.setup.name.clone(), producer.load?)))
     }
 
-    pub fn tables(&self, list: &str) -> impl DoubleEndedIterator<Item = &Table> {
-        self.values.get(list).and_then(Value::as_array).into_iter().flatten().filter_map(Value::as_table)
-    }
-
-    pub fn tables_mut(&mut self, list: &str) -> impl Iterator<Item = &mut Table> {
-        self.values.get_mut(list).and_then(Value::as_array_mut).into_iter().flatten().filter_map(Value::as_table_mut)
-    }
-
-    pub fn table_mut(&mut self, list: &str, id: &str) -> Option<&mut Table> {
-        self.tables_mut(list).find(|table| table.get("id").and_then(Value::as_str) == Some(id))
+    /// Edits the table of the client with the given ID, if `list` has such a table.
+    pub fn edit_client(&mut self, list: &str, id: &str, edit: impl FnOnce(&mut Document)) {
+        let index = self.values.tables(list).position(|table| table.string("id") == Some(id));
+        if let Some(index) = index {
+            self.values.edit_table_at(list, index, edit);
+        }
     }
 
     /// Sets `from` or `until` in a producer's load.
     pub fn change_load(&mut self, id: &str, key: &str, at: Instant) {
-        let load = self.table_mut("producers", id).and_then(|table| table.get_mut("load")?.as_table_mut());
-        load.into_iter().for_each(|load| _ = load.insert(key.to_owned(), time_value(at)));
+        self.edit_client("producers", id, |producer| producer.edit_existing_table("load", |load| load.set(key, time_value(at))));
     }
-}
-
-/// Appends a table to a list such as `[[faults]]`.
-pub(crate) fn push(parent: &mut Table, list: &str, table: Table) {
-    parent.entry(list).or_insert_with(|| Value::Array(Vec::new())).as_array_mut().into_iter().zip([table]).for_each(
-        |(list, table)| {
-            list.push(table.into());
-        },
-    );
 }
 
 fn check(scenario: &Scenario) -> Result<(), String> {

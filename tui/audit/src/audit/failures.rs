@@ -8,13 +8,13 @@
 
 use std::collections::BTreeSet;
 
-use toml::{Table, Value, toml};
 use tribunal::ids::{BrokerId, ProcessId};
+use tribunal::scenario::{Document, Literal};
 use tribunal::time::Duration;
 use tribunal_console::problem::Problem;
 
 use super::Setting;
-use super::subject::{AuditedCluster, Subject, effective_config, nested_table, tables};
+use super::subject::{AuditedCluster, Subject, effective_config};
 
 /// The times of a run in seconds, for Kafka's real timeouts.
 const CLIENTS_START: u64 = 4;
@@ -82,7 +82,7 @@ impl Failure {
 
 /// The scenario of one run.
 pub(super) struct PlannedRun {
-    pub table: Table,
+    pub table: Document,
     /// Whether followers lag before the failure. The lag itself stalls writes, so the stalls of such a run are not reported.
     pub has_lag: bool,
     /// The time for which the producers send records.
@@ -115,7 +115,7 @@ impl Subject {
                 "set `broker.rack`, or add --set racks=3",
             ));
         }
-        Ok(cluster.plan(failure, seed).table.to_string())
+        Ok(cluster.plan(failure, seed).table.sorted_text())
     }
 }
 
@@ -180,19 +180,19 @@ impl AuditedCluster {
         let mut faults = self.faults(failure, seed, victim.unwrap_or_default(), lag.as_ref(), (at, outage));
         if let Some((leader, followers)) = &lag {
             let (at, from, to, lasts) = (format_duration(start), names(followers), leader.to_string(), format_duration(lag_time));
-            faults.push(toml! { at = at loss = { from = from, to = to, percent = 100, api = "fetch" } heal-after = lasts });
+            let loss = Document::from_entry("from", from).with("to", to).with("percent", 100).with("api", "fetch");
+            faults.push(Document::from_entry("at", at).with("loss", loss).with("heal-after", lasts));
         }
         let until = at.plus(outage).plus(self.seconds(LOAD_AFTER_REPAIR));
         let mut table = self.table.clone();
         self.add_load(&mut table, at, until);
-        let (name, duration, seed) = (
-            format!("audit-{}", failure.name()),
-            format_duration(until.plus(self.seconds(SETTLE_TIME))),
-            i64::try_from(seed).unwrap_or(i64::MAX),
-        );
+        table.set("name", format!("audit-{}", failure.name()));
+        table.set("duration", format_duration(until.plus(self.seconds(SETTLE_TIME))));
+        table.set("seed", i64::try_from(seed).unwrap_or(i64::MAX));
         let story =
             format!("{}{}.", failure.title(), if lag.is_some() { " after followers have fallen out of the ISR" } else { "" });
-        table.extend(toml! { name = name story = story duration = duration seed = seed faults = faults });
+        table.set("story", story);
+        table.set("faults", faults);
         PlannedRun { table, has_lag: lag.is_some(), load_time: Duration(until.0 - self.after_start(LOAD_START).0) }
     }
 
@@ -204,7 +204,7 @@ impl AuditedCluster {
         victim: BrokerId,
         lag: Option<&Lag>,
         (start, outage): (Duration, Duration),
-    ) -> Vec<Table> {
+    ) -> Vec<Document> {
         let cluster = &self.scenario.cluster;
         let is_running =
             |server: &ProcessId| !matches!(server, ProcessId::Broker(id) if cluster.initial_broker_ids().all(|other| other != *id));
@@ -212,16 +212,16 @@ impl AuditedCluster {
         let (at, lasts, leader) = (format_duration(start), format_duration(outage), victim.to_string());
         let fault = match failure {
             Failure::None => return Vec::new(),
-            Failure::BrokerCrash => toml! { at = at crash = leader restart-after = lasts },
-            Failure::DiskLoss => toml! { at = at replace-disk = leader restart-after = lasts },
+            Failure::BrokerCrash => Document::from_entry("at", at).with("crash", leader).with("restart-after", lasts),
+            Failure::DiskLoss => Document::from_entry("at", at).with("replace-disk", leader).with("restart-after", lasts),
             Failure::RollingRestart => {
                 let pause = format_duration(self.seconds(2));
-                toml! { at = at rolling-restart = true pause-between = pause }
+                Document::from_entry("at", at).with("rolling-restart", true).with("pause-between", pause)
             }
             Failure::RackLoss => {
                 let rack = pick_by_seed(&cluster.all_racks(), seed);
                 let lost = names(servers.iter().filter(|server| cluster.rack_of(**server) == rack.as_deref()));
-                toml! { at = at replace-disk = lost restart-after = lasts }
+                Document::from_entry("at", at).with("replace-disk", lost).with("restart-after", lasts)
             }
             Failure::LeaderPartition => {
                 // The clients still reach the leader, which keeps acknowledging records that need no follower.
@@ -229,8 +229,8 @@ impl AuditedCluster {
                 if others.is_empty() {
                     others = names(self.scenario.producers.iter().map(|producer| &producer.setup.name));
                 }
-                let sides = vec![Value::from(leader), others.into()];
-                toml! { at = at cut = sides heal-after = lasts }
+                let sides = vec![Literal::from(leader), others.into()];
+                Document::from_entry("at", at).with("cut", sides).with("heal-after", lasts)
             }
             Failure::PowerLoss => return self.power_loss(&servers, lag, start),
             Failure::ConsumerCrash => {
@@ -240,14 +240,14 @@ impl AuditedCluster {
                 };
                 let victims =
                     names(groups.into_iter().filter_map(|group| pick_by_seed(&members(group.clone()).collect::<Vec<_>>(), seed)));
-                toml! { at = at crash = victims restart-after = lasts }
+                Document::from_entry("at", at).with("crash", victims).with("restart-after", lasts)
             }
         };
         vec![fault]
     }
 
     /// Powers off all servers. If followers have lagged, they return before the other brokers, which invites an unclean election.
-    fn power_loss(&self, servers: &[ProcessId], lag: Option<&Lag>, start: Duration) -> Vec<Table> {
+    fn power_loss(&self, servers: &[ProcessId], lag: Option<&Lag>, start: Duration) -> Vec<Document> {
         let is_late =
             |server: &&ProcessId| matches!(server, ProcessId::Broker(id) if lag.is_some_and(|(_, lagging)| !lagging.contains(id)));
         let (late, early): (Vec<&ProcessId>, Vec<&ProcessId>) = servers.iter().partition(is_late);
@@ -255,34 +255,34 @@ impl AuditedCluster {
         let fault = |(group, seconds)| {
             let (at, group, lasts) =
                 (format_duration(start), names::<&ProcessId>(Vec::into_iter(group)), format_duration(self.seconds(seconds)));
-            toml! { at = at power-off = group restart-after = lasts }
+            Document::from_entry("at", at).with("power-off", group).with("restart-after", lasts)
         };
         groups.map(fault).collect()
     }
 
-    fn add_load(&self, table: &mut Table, failure: Duration, until: Duration) {
+    fn add_load(&self, table: &mut Document, failure: Duration, until: Duration) {
         let (from, until, rate) = (
             format_duration(self.after_start(LOAD_START)),
             format_duration(until),
             i64::try_from(1_000_000 / self.seconds(1).0).unwrap_or(1),
         );
-        let load = toml! { from = from until = until rate = rate };
+        let load = Document::from_entry("from", from).with("until", until).with("rate", rate);
         let record = |number: u64| {
             let at = format_duration(Duration(failure.0.saturating_sub((BURST_RECORDS - number) * BURST_INTERVAL.0)));
             let (key, value) = (format!("k{}", number % 16), format!("burst-{number}"));
-            toml! { at = at key = key value = value }
+            Document::from_entry("at", at).with("key", key).with("value", value)
         };
-        let burst: Vec<Table> = (0..BURST_RECORDS).map(record).collect();
-        for list in ["producers", "consumers"] {
-            tables(table, list)
-                .for_each(|client| _ = client.insert("start".to_owned(), format_duration(self.seconds(CLIENTS_START)).into()));
-        }
-        for producer in tables(table, "producers") {
-            producer.extend([("load".to_owned(), load.clone().into()), ("send".to_owned(), burst.clone().into())]);
-        }
-        // Processing takes time, so that a consumer can crash between processing a record and committing its offset.
-        for consumer in tables(table, "consumers") {
-            nested_table(consumer, "processing").entry("per-record").or_insert("3ms".into());
-        }
+        let burst = Literal::from((0..BURST_RECORDS).map(record).collect::<Vec<_>>());
+        let start = format_duration(self.seconds(CLIENTS_START));
+        table.edit_tables("producers", |producer| {
+            producer.set("start", &start);
+            producer.set("load", load.clone());
+            producer.set("send", burst.clone());
+        });
+        table.edit_tables("consumers", |consumer| {
+            consumer.set("start", &start);
+            // Processing takes time, so that a consumer can crash between processing a record and committing its offset.
+            consumer.edit_table("processing", |processing| processing.set_default("per-record", "3ms"));
+        });
     }
 }

@@ -167,19 +167,12 @@ impl Candidates<'_> {
     }
 
     fn producers(&self, key: &str, value: &str, needs: impl Fn(&ProducerConfig) -> bool) -> Vec<Setting> {
-        let ids = self
-            .cluster
-            .table
-            .get("producers")
-            .and_then(toml::Value::as_array)
-            .into_iter()
-            .flatten()
-            .filter_map(|it| it.get("id")?.as_str());
+        let ids = self.cluster.table.names("producers", "id");
         let config_of = |id: &str| {
             let find_producer = |name: &str| self.cluster.scenario.producers.iter().find(|it| it.setup.name == name);
             find_producer(id).or_else(|| find_producer(&format!("{id}-1"))).map(|it| &it.setup.config)
         };
-        settings_for_selected("producer", ids.map(|id| (id, config_of(id).is_some_and(&needs))), key, value)
+        settings_for_selected("producer", ids.iter().map(|id| (id.as_str(), config_of(id).is_some_and(&needs))), key, value)
     }
 
     fn consumers(&self, key: &str, value: &str, needs: impl Fn(&ConsumerSpec, &ConsumerConfig) -> bool) -> Vec<Setting> {

@@ -6,12 +6,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use toml::{Table, Value};
 use tribunal::config::{Profile, Release, TopicConfig};
 use tribunal::event::counted;
 use tribunal::ids::{BrokerId, ProcessId};
 use tribunal::protocol::NewTopic;
-use tribunal::scenario::Scenario;
+use tribunal::scenario::{Document, Literal, Scenario};
 use tribunal::time::Duration;
 use tribunal_console::problem::Problem;
 
@@ -33,7 +32,7 @@ const RETENTION_BYTES_THRESHOLD: i64 = 1 << 20;
 
 #[derive(Clone, Debug)]
 pub struct Subject {
-    table: Table,
+    table: Document,
     /// The number of topics in the scenario.
     topics: usize,
     assumptions: Vec<String>,
@@ -42,45 +41,14 @@ pub struct Subject {
 /// A subject with its settings applied and its replicas placed.
 #[derive(Clone, Debug)]
 pub(super) struct AuditedCluster {
-    pub table: Table,
+    pub table: Document,
     pub scenario: Scenario,
     all_topics: usize,
 }
 
-/// Returns the tables of a list such as `[[topics]]`.
-pub(super) fn tables<'t>(root: &'t mut Table, list: &str) -> impl Iterator<Item = &'t mut Table> + use<'t> {
-    root.get_mut(list).and_then(Value::as_array_mut).into_iter().flatten().filter_map(Value::as_table_mut)
-}
-
-/// Returns a nested table, which is created if it is missing.
-pub(super) fn nested_table<'t>(table: &'t mut Table, key: &str) -> &'t mut Table {
-    let value = table.entry(key).or_insert_with(|| Table::new().into());
-    if !value.is_table() {
-        *value = Table::new().into();
-    }
-    value.as_table_mut().expect("the value was just made a table")
-}
-
-pub(super) fn text<'t>(table: &'t Table, key: &str) -> &'t str {
-    table.get(key).and_then(Value::as_str).unwrap_or_default()
-}
-
-fn retain(root: &mut Table, list: &str, mut predicate: impl FnMut(&mut Table) -> bool) {
-    root.get_mut(list)
-        .and_then(Value::as_array_mut)
-        .into_iter()
-        .for_each(|all| all.retain_mut(|it| it.as_table_mut().is_some_and(&mut predicate)));
-}
-
-fn push(root: &mut Table, list: &str, table: Table) {
-    if let Some(all) = root.entry(list).or_insert_with(|| Value::Array(Vec::new())).as_array_mut() {
-        all.push(table.into());
-    }
-}
-
 /// Parses a generated scenario. An error is reported without a snippet, because the user has never seen this text.
-pub(super) fn parse_scenario(table: &Table) -> Result<Scenario, Problem> {
-    Scenario::read(&table.to_string(), "audit").map_err(|error| Problem::Other { message: error.message, help: error.help })
+pub(super) fn parse_scenario(table: &Document) -> Result<Scenario, Problem> {
+    Scenario::read(&table.sorted_text(), "audit").map_err(|error| Problem::Other { message: error.message, help: error.help })
 }
 
 pub(super) fn effective_config(scenario: &Scenario, topic: &NewTopic) -> TopicConfig {
@@ -94,44 +62,30 @@ impl Subject {
         if scenario.topics.is_empty() {
             return Err(Problem::with_help(format!("{} has no topics to audit", scenario.file), "add a [[topics]] table"));
         }
-        // The seed is the only value that can exceed the integers of `toml::Table`, and it is not needed.
-        let is_seed = |line: &&str| line.strip_prefix("seed").is_some_and(|rest| rest.trim_start().starts_with('='));
-        let without_seed: Vec<&str> = scenario.text.lines().filter(|line| !is_seed(line)).collect();
-        let mut table: Table =
-            without_seed.join("\n").parse().map_err(|error| Problem::new(format!("{}: {error}", scenario.file)))?;
+        let mut table = scenario.document().ok_or_else(|| Problem::new(format!("{} is not valid TOML", scenario.file)))?;
         let mut assumptions = Vec::new();
-        let omitted: Vec<&str> = ["faults", "chaos", "admin", "users", "clocks", "services", "vary"]
-            .into_iter()
-            .filter(|key| table.contains_key(*key))
-            .collect();
+        let omitted: Vec<&str> =
+            ["faults", "chaos", "admin", "users", "clocks", "services", "vary"].into_iter().filter(|key| table.has(key)).collect();
         if !omitted.is_empty() {
             assumptions.push(format!("The audit leaves out these parts of the scenario: {}.", omitted.join(", ")));
         }
-        table.retain(|key, _| RETAINED_KEYS.contains(&key));
-        table.extend([("name".to_owned(), "audit".into()), ("duration".to_owned(), "30d".into())]);
-        tables(&mut table, "servers").for_each(|server| _ = server.remove("start"));
-        retain(&mut table, "servers", |server| server.len() > 1);
+        table.retain(|key| RETAINED_KEYS.contains(&key));
+        table.set("name", "audit");
+        table.set("duration", "30d");
+        table.retain_tables("servers", |server| {
+            server.remove("start");
+            server.keys().count() > 1
+        });
         let audited_topics = representatives(scenario);
         keep_clients(&mut table, scenario, &audited_topics, &mut assumptions);
-        retain(&mut table, "topics", |topic| audited_topics.contains(text(topic, "name")));
-        let names: BTreeSet<String> = ["producers", "consumers"]
-            .into_iter()
-            .flat_map(|list| table.get(list)?.as_array().cloned())
-            .flatten()
-            .filter_map(|it| Some(it.get("id")?.as_str()?.to_owned()))
-            .collect();
-        for region in tables(&mut table, "regions") {
-            let is_known = |name: &str| {
-                names.contains(name)
-                    || scenario.cluster.servers().any(|server| server.to_string() == name)
-                    || name.rsplit_once('-').is_some_and(|(id, _)| names.contains(id))
-            };
-            region
-                .get_mut("machines")
-                .and_then(Value::as_array_mut)
-                .into_iter()
-                .for_each(|all| all.retain(|name| name.as_str().is_some_and(is_known)));
-        }
+        table.retain_tables("topics", |topic| topic.string("name").is_some_and(|name| audited_topics.contains(name)));
+        let names: BTreeSet<String> = ["producers", "consumers"].into_iter().flat_map(|list| table.names(list, "id")).collect();
+        let is_known = |name: &str| {
+            names.contains(name)
+                || scenario.cluster.servers().any(|server| server.to_string() == name)
+                || name.rsplit_once('-').is_some_and(|(id, _)| names.contains(id))
+        };
+        table.edit_tables("regions", |region| region.retain_items("machines", |name| name.as_str().is_some_and(is_known)));
         if audited_topics.len() < scenario.topics.len() {
             assumptions.push(format!("The audit runs {} of the scenario's {} topics, because the others differ only in settings that these failures do not involve.", audited_topics.len(), scenario.topics.len()));
         }
@@ -152,7 +106,8 @@ impl Subject {
         let rack_of = |broker: &BrokerId| cluster.rack_of(ProcessId::Broker(*broker));
         let brokers: Vec<_> = cluster.initial_broker_ids().map(|broker| (broker, rack_of(&broker))).collect();
         let mut leaders = 0..;
-        for (entry, topic) in tables(&mut table, "topics").zip(&unplaced.topics) {
+        let mut entries: Vec<Document> = table.tables("topics").collect();
+        for (entry, topic) in entries.iter_mut().zip(&unplaced.topics) {
             let mut assignment = riskiest_partitions(&topic.assignment, PARTITIONS_MAX, rack_of);
             if assignment.is_empty() {
                 let first_replicas = leaders.by_ref().take(PARTITIONS_MAX.min(topic.partitions as usize));
@@ -160,19 +115,16 @@ impl Subject {
                     first_replicas.map(|first| spread_replicas(&brokers, first, topic.replication_factor.into())).collect();
             }
             let ids = |replicas: Vec<BrokerId>| replicas.into_iter().map(|broker| i64::from(broker.0)).collect::<Vec<_>>();
-            entry.retain(|key, _| key == "name" || key == "config");
-            entry.insert("assignment".to_owned(), assignment.into_iter().map(ids).collect::<Vec<_>>().into());
+            entry.retain(|key| key == "name" || key == "config");
+            entry.set("assignment", assignment.into_iter().map(ids).collect::<Vec<_>>());
         }
+        table.set("topics", entries);
         let sizes = [
             ("offsets.topic.num.partitions", cluster.config.offsets_topic_partitions),
             ("transaction.state.log.num.partitions", cluster.config.transactions_topic_partitions),
         ];
         for (key, count) in sizes {
-            let count = Value::from(count.min(INTERNAL_PARTITIONS_MAX));
-            tables(&mut table, "servers")
-                .filter_map(|server| server.get_mut("config")?.as_table_mut())
-                .for_each(|overrides| _ = overrides.remove(key));
-            nested_table(nested_table(&mut table, "cluster"), "config").insert(key.to_owned(), count);
+            overrides::set_on_all_servers(&mut table, key, count.min(INTERNAL_PARTITIONS_MAX).into());
         }
         Ok(AuditedCluster { scenario: parse_scenario(&table)?, table, all_topics: self.topics })
     }
@@ -218,41 +170,47 @@ fn representatives(scenario: &Scenario) -> BTreeSet<&str> {
 }
 
 /// Keeps the settings of the clients of the `audited_topics` topics, and adds clients for the topics that have none.
-fn keep_clients(table: &mut Table, scenario: &Scenario, audited_topics: &BTreeSet<&str>, assumptions: &mut Vec<String>) {
+fn keep_clients(table: &mut Document, scenario: &Scenario, audited_topics: &BTreeSet<&str>, assumptions: &mut Vec<String>) {
     let mut without_producer = audited_topics.clone();
-    retain(table, "producers", |producer| {
-        producer.retain(|key, _| RETAINED_PRODUCER_KEYS.contains(&key));
+    table.retain_tables("producers", |producer| {
+        producer.retain(|key| RETAINED_PRODUCER_KEYS.contains(&key));
         // A producer that names a partition writes to the whole topic instead, because the audit selects the partitions.
-        let topic_name = text(producer, "topic");
+        let topic_name = producer.string("topic").unwrap_or_default();
         let is_topic = scenario.topics.iter().any(|topic| topic.name == topic_name);
         let topic = audited_topics
             .get(if is_topic { topic_name } else { topic_name.rsplit_once('-').map_or(topic_name, |(topic, _)| topic) })
             .copied();
-        topic.inspect(|topic| _ = (without_producer.remove(topic), producer.insert("topic".to_owned(), (*topic).into()))).is_some()
+        let Some(topic) = topic else { return false };
+        without_producer.remove(topic);
+        producer.set("topic", topic);
+        true
     });
     let mut without_consumer = audited_topics.clone();
-    retain(table, "consumers", |consumer| {
-        consumer.retain(|key, _| RETAINED_CONSUMER_KEYS.contains(&key));
-        let Some(topics) = consumer.get_mut("topics").and_then(Value::as_array_mut) else {
-            return consumer.contains_key("pattern");
+    table.retain_tables("consumers", |consumer| {
+        consumer.retain(|key| RETAINED_CONSUMER_KEYS.contains(&key));
+        let Some(mut topics) = consumer.get("topics").and_then(|topics| topics.to_list()) else {
+            return consumer.has("pattern");
         };
         topics.retain(|topic| topic.as_str().is_some_and(|topic| audited_topics.contains(topic)));
-        topics.iter().filter_map(Value::as_str).for_each(|topic| _ = without_consumer.remove(topic));
-        !topics.is_empty()
+        topics.iter().filter_map(Literal::as_str).for_each(|topic| _ = without_consumer.remove(topic));
+        consumer.set("topics", topics);
+        consumer.count("topics") > 0
     });
     if !without_producer.is_empty() {
         assumptions.push("A topic without a producer in the scenario gets an idempotent producer with `acks=all`.".to_owned());
     }
-    for (number, topic) in (1..).zip(without_producer) {
-        let id = format!("audit-producer{number}");
-        push(table, "producers", toml::toml! { id = id topic = topic config = { acks = "all", "enable.idempotence" = true } });
-    }
+    let producers = (1..).zip(without_producer).map(|(number, topic)| {
+        let config = Document::from_entry("acks", "all").with("enable.idempotence", true);
+        Document::from_entry("id", format!("audit-producer{number}")).with("topic", topic).with("config", config)
+    });
+    table.append("producers", producers);
     if !without_consumer.is_empty() {
         assumptions.push(
             "A topic without a consumer group in the scenario gets a group of two consumers with the default settings.".to_owned(),
         );
         let topics: Vec<&str> = without_consumer.into_iter().collect();
-        push(table, "consumers", toml::toml! { id = "audit-consumer" count = 2 group = "audit-consumers" topics = topics });
+        let consumers = Document::from_entry("id", "audit-consumer").with("count", 2).with("group", "audit-consumers");
+        table.append("consumers", [consumers.with("topics", topics)]);
     }
 }
 

@@ -1,15 +1,15 @@
 //! The edits that add, remove and replace producers and consumers.
 
-use toml::{Table, Value, toml};
 use tribunal::event::keys::one_line;
 use tribunal::ids::ProcessId;
+use tribunal::scenario::{Document, Literal};
 use tribunal::time::{Duration, Instant};
 use tribunal::trace::narration::join_names;
 use tribunal::trace::view::ProcessState;
 
 use super::{Editor, Outcome, check_limit};
 use crate::cluster_state::SHARE_GROUP;
-use crate::plan::{Instance, LOAD, push, time_value};
+use crate::plan::{Instance, LOAD, time_value};
 use crate::setting::{KIP_848, Setting};
 
 const PRODUCERS_MAX: usize = 3;
@@ -24,30 +24,23 @@ const CLOSING_TIME: Duration = Duration::from_millis(200);
 /// The keys that a new client does not take over from the client that it is modeled on.
 const PER_CLIENT_KEYS: [&str; 9] = ["number", "start", "start-every", "count", "stop", "do", "send", "load", "instance"];
 
-/// Returns a table within a table, and creates it if necessary.
-fn subtable<'t>(table: &'t mut Table, key: &str) -> Option<&'t mut Table> {
-    table.entry(key).or_insert_with(|| Table::new().into()).as_table_mut()
-}
-
 /// Writes a setting into a client's table.
-fn configure(table: &mut Table, setting: Setting, value: &str) {
+fn configure(table: &mut Document, setting: Setting, value: &str) {
     let is_processing = setting == Setting::ProcessingTime;
-    let Some(keys) = subtable(table, if is_processing { "processing" } else { "config" }) else { return };
-    let key = match setting {
-        Setting::ProcessingTime => "per-record",
+    table.edit_table(if is_processing { "processing" } else { "config" }, |keys| match setting {
+        Setting::ProcessingTime => keys.set("per-record", value),
         Setting::Assignor => {
-            keys.retain(|key, _| !["group.protocol", "partition.assignment.strategy", "group.remote.assignor"].contains(&key));
+            keys.retain(|key| !["group.protocol", "partition.assignment.strategy", "group.remote.assignor"].contains(&key));
             if value == KIP_848 {
                 // With the consumer protocol, the broker determines both of these times.
-                keys.retain(|key, _| !["session.timeout.ms", "heartbeat.interval.ms"].contains(&key));
-                keys.insert("group.protocol".to_owned(), "consumer".into());
-                return;
+                keys.retain(|key| !["session.timeout.ms", "heartbeat.interval.ms"].contains(&key));
+                keys.set("group.protocol", "consumer");
+            } else {
+                keys.set("partition.assignment.strategy", value);
             }
-            "partition.assignment.strategy"
         }
-        other => other.name(),
-    };
-    keys.insert(key.to_owned(), value.into());
+        other => keys.set(other.name(), value),
+    });
 }
 
 impl Editor<'_> {
@@ -57,14 +50,10 @@ impl Editor<'_> {
     }
 
     /// Returns the keys of an instance that another client can share.
-    fn shared_keys(&self, instance: &Instance) -> Table {
-        let table = self.plan.tables(instance.list).find(|table| table.get("id").and_then(Value::as_str) == Some(&instance.table));
+    fn shared_keys(&self, instance: &Instance) -> Document {
+        let mut table = self.plan.values.find_table(instance.list, "id", &instance.table).unwrap_or_default();
+        table.retain(|key| !PER_CLIENT_KEYS.contains(&key));
         table
-            .into_iter()
-            .flatten()
-            .filter(|(key, _)| !PER_CLIENT_KEYS.contains(&key.as_str()))
-            .map(|(k, v)| (k.clone(), v.clone()))
-            .collect()
     }
 
     fn is_taken(&self, id: &str) -> bool {
@@ -77,15 +66,16 @@ impl Editor<'_> {
     }
 
     /// Adds an instance with the displayed name `name`.
-    fn start(&mut self, (list, name): (&'static str, &str), mut table: Table, group: Option<String>, start: Instant) {
+    fn start(&mut self, (list, name): (&'static str, &str), mut table: Document, group: Option<String>, start: Instant) {
         let versions = (2..).map(|version: u32| format!("{name}-v{version}"));
         let id = std::iter::once(name.to_owned()).chain(versions).find(|id| !self.is_taken(id)).unwrap_or_default();
         // An explicit number leaves the IDs of the existing clients unchanged. The admin client has a number too.
         let number = u16::try_from(self.plan.instances.len() + self.plan.scenario.services.len() + 2).unwrap_or(u16::MAX);
-        let keys = [("id", id.as_str().into()), ("number", i64::from(number).into()), ("start", time_value(start))];
-        table.extend(keys.map(|(key, value)| (key.to_owned(), value)));
-        let (name, process, is_share_consumer) = (name.to_owned(), ProcessId::Client(number), table.contains_key("share-group"));
-        push(&mut self.plan.values, list, table);
+        table.set("id", &id);
+        table.set("number", i64::from(number));
+        table.set("start", time_value(start));
+        let (name, process, is_share_consumer) = (name.to_owned(), ProcessId::Client(number), table.has("share-group"));
+        self.plan.values.append(list, [table]);
         self.plan.instances.push(Instance {
             name,
             table: id.clone(),
@@ -105,20 +95,18 @@ impl Editor<'_> {
         }
         let producer = self.find(producer)?;
         let value = format!("record {}", self.plan.scenario.producers.iter().map(|it| it.sends.len()).sum::<usize>() + 1);
-        let at = time_value(self.at);
-        if let Some(table) = self.plan.table_mut("producers", &producer.id) {
-            push(table, "send", toml! { at = at key = key value = value });
-        }
+        let record = Document::from_entry("at", time_value(self.at)).with("key", key).with("value", value);
+        self.plan.edit_client("producers", &producer.id, |table| table.append("send", [record]));
         Ok(String::new())
     }
 
     /// Returns the keys for a new producer, which has the configuration of the latest producer.
-    fn new_producer(&self) -> Table {
+    fn new_producer(&self) -> Document {
         let latest = self.plan.instances.iter().rfind(|instance| instance.list == "producers");
         let mut table = latest.map(|latest| self.shared_keys(latest)).unwrap_or_default();
         table.remove("transactions");
-        subtable(&mut table, "config").into_iter().for_each(|config| _ = config.remove("transactional.id"));
-        table.insert("topic".to_owned(), self.plan.topic.as_str().into());
+        table.edit_table("config", |config| config.remove("transactional.id"));
+        table.set("topic", self.plan.topic.as_str());
         configure(&mut table, Setting::Acks, &self.cluster.setting(Setting::Acks));
         table
     }
@@ -137,9 +125,8 @@ impl Editor<'_> {
     pub(super) fn start_load(&mut self, rate: u32) {
         self.stop_loads(|instance| instance.name == LOAD);
         let (mut table, from) = (self.new_producer(), time_value(self.at));
-        let mut load = toml! { from = from rate = rate keys = LOAD_KEYS };
-        load.extend(self.plan.load_end().map(|end| ("until".to_owned(), time_value(end))));
-        table.insert("load".to_owned(), load.into());
+        let load = Document::from_entry("from", from).with("rate", rate).with("keys", LOAD_KEYS);
+        table.set("load", load.with_some("until", self.plan.load_end().map(time_value)));
         self.start(("producers", LOAD), table, None, self.at);
     }
 
@@ -153,26 +140,32 @@ impl Editor<'_> {
     }
 
     /// Ends a producer's load, and returns the part that it has yet to send.
-    fn take_load(&mut self, producer: &Instance) -> Option<Table> {
+    fn take_load(&mut self, producer: &Instance) -> Option<Document> {
         let (_, load) = self.plan.loads().find(|(id, load)| *id == producer.id && load.until > self.at)?;
-        let table = self.plan.table_mut("producers", &producer.id)?;
-        let mut rest = table.get("load")?.as_table()?.clone();
+        let mut rest = self.plan.values.find_table("producers", "id", &producer.id)?.table("load")?;
         if load.from >= self.at {
-            table.remove("load");
+            self.plan.edit_client("producers", &producer.id, |table| table.remove("load"));
         } else {
             self.plan.change_load(&producer.id, "until", self.at);
-            rest.insert("from".to_owned(), time_value(self.at));
+            rest.set("from", time_value(self.at));
         }
         Some(rest)
     }
 
     /// Removes and returns the records that a producer has yet to send.
-    fn take_sends(&mut self, producer: &Instance) -> Vec<Value> {
+    fn take_sends(&mut self, producer: &Instance) -> Vec<Literal> {
         let spec = self.plan.scenario.producers.iter().find(|it| it.setup.name == producer.id);
         let is_later: Vec<bool> = spec.iter().flat_map(|spec| &spec.sends).map(|(at, _)| *at >= self.at).collect();
-        let sends = self.plan.table_mut("producers", &producer.id).and_then(|table| table.get_mut("send")?.as_array_mut());
         let mut is_later = is_later.into_iter();
-        sends.map(|sends| sends.extract_if(.., |_| is_later.next().unwrap_or(false)).collect()).unwrap_or_default()
+        let mut later = Vec::new();
+        self.plan.edit_client("producers", &producer.id, |table| {
+            let mut sends = table.list("send");
+            later.extend(sends.extract_if(.., |_| is_later.next().unwrap_or(false)));
+            if !later.is_empty() {
+                table.set("send", sends);
+            }
+        });
+        later
     }
 
     fn retire(&mut self, instance: &Instance, at: Instant) {
@@ -192,7 +185,7 @@ impl Editor<'_> {
     pub(super) fn add_share_group(&mut self) -> Outcome {
         check_limit(self.cluster.groups().len(), GROUPS_MAX, "consumer groups")?;
         let topic = self.plan.topic.as_str();
-        let mut table = toml! { share-group = SHARE_GROUP topics = [topic] };
+        let mut table = Document::from_entry("share-group", SHARE_GROUP).with("topics", vec![topic]);
         configure(&mut table, Setting::ProcessingTime, &self.cluster.setting(Setting::ProcessingTime));
         self.start(("consumers", &self.next_name('c')), table, Some(SHARE_GROUP.to_owned()), self.at);
         Ok("A new share group starts at the end of the log, once its first member has an assignment.".to_owned())
@@ -207,18 +200,18 @@ impl Editor<'_> {
         }
         let model = members.last().or_else(|| self.plan.instances.iter().rfind(|it| it.group.is_some() && !it.is_share_consumer));
         let mut table = model.map(|model| self.shared_keys(model)).unwrap_or_default();
-        if let Some(config) = subtable(&mut table, "config") {
-            config.retain(|key, _| !["group.id", "group.instance.id"].contains(&key));
-            config.entry("auto.offset.reset").or_insert_with(|| "earliest".into());
-        }
+        table.edit_table("config", |config| {
+            config.retain(|key| !["group.id", "group.instance.id"].contains(&key));
+            config.set_default("auto.offset.reset", "earliest");
+        });
         if members.is_empty() {
-            table.retain(|key, _| ["config", "user"].contains(&key));
-            table.insert("topics".to_owned(), vec![self.plan.topic.as_str()].into());
+            table.retain(|key| ["config", "user"].contains(&key));
+            table.set("topics", vec![self.plan.topic.as_str()]);
             [Setting::Assignor, Setting::ProcessingTime]
                 .into_iter()
                 .for_each(|it| configure(&mut table, it, &self.cluster.setting(it)));
         }
-        table.insert("group".to_owned(), group.into());
+        table.set("group", group);
         self.start(("consumers", &self.next_name('c')), table, Some(group.to_owned()), self.at);
         Ok(String::new())
     }
@@ -255,14 +248,15 @@ impl Editor<'_> {
         for old in self.instances(applies) {
             // An instance that has not started has not read its settings yet.
             if old.start >= self.at {
-                let old_table = self.plan.table_mut(old.list, &old.id);
-                old_table.into_iter().for_each(|table| configure(table, setting, value));
+                self.plan.edit_client(old.list, &old.id, |table| configure(table, setting, value));
                 continue;
             }
             let mut table = self.shared_keys(&old);
             configure(&mut table, setting, value);
-            table.extend(self.take_load(&old).map(|load| ("load".to_owned(), load.into())));
-            table.extend(Some(self.take_sends(&old)).filter(|it| !it.is_empty()).map(|sends| ("send".to_owned(), sends.into())));
+            if let Some(load) = self.take_load(&old) {
+                table.set("load", load);
+            }
+            table.set_list("send", self.take_sends(&old));
             self.close(&old);
             let consumer = self.plan.scenario.consumers.iter().find(|it| it.setup.name == old.id);
             let delay = consumer.map_or(Duration::ZERO, |it| CLOSING_TIME.plus(it.setup.application.per_record));

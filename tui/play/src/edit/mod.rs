@@ -4,17 +4,17 @@
 
 mod clients;
 
-use toml::{Table, Value, toml};
 use tribunal::error::ErrorCode;
 use tribunal::event::is_internal;
 use tribunal::ids::{BrokerId, ProcessId, TopicPartition};
 use tribunal::scenario::fault_kinds::FaultKind;
+use tribunal::scenario::{Document, Literal};
 use tribunal::time::{Duration, Instant};
 use tribunal::trace::view::ProcessState;
 
 use crate::action::{Action, topic_keys};
 use crate::cluster_state::{ClusterState, Participant, target_replicas};
-use crate::plan::{BROKERS_MAX, Plan, push, time_value};
+use crate::plan::{BROKERS_MAX, Plan, time_value};
 use crate::setting::Setting;
 
 /// The number of partitions up to which the user can add partitions.
@@ -85,12 +85,12 @@ impl Editor<'_> {
             Action::Resume(name) => self.end_faults(name, true)?,
             Action::Cut { process, peers } => {
                 let peers = peers.iter().map(|peer| Ok(self.find(peer)?.id)).collect::<Result<Vec<_>, String>>()?;
-                self.open_ended_fault("cut", vec![Value::from(self.find(process)?.id), peers.into()].into());
+                self.open_ended_fault("cut", vec![Literal::from(self.find(process)?.id), peers.into()].into());
             }
             Action::Heal(name) => self.end_faults(name, false)?,
             Action::SkewClock { process, seconds } => {
                 let (process, by) = (self.find(process)?.id, format!("{seconds}s"));
-                self.fault(self.at, "clock-jump", toml! { process = process by = by });
+                self.fault(self.at, "clock-jump", Document::from_entry("process", process).with("by", by));
             }
             Action::Set(setting, value) if self.cluster.setting(*setting) == *value => {
                 return Err(format!("The value of {} is already {value}.", setting.name()));
@@ -112,27 +112,23 @@ impl Editor<'_> {
         self.cluster.find(name).ok_or_else(|| format!("There is no process named {name}."))
     }
 
-    fn fault(&mut self, at: Instant, key: &str, value: impl Into<Value>) {
-        push(
-            &mut self.plan.values,
-            "faults",
-            Table::from_iter([("at".to_owned(), time_value(at)), (key.to_owned(), value.into())]),
-        );
+    fn fault(&mut self, at: Instant, key: &str, value: impl Into<Literal>) {
+        self.plan.values.append("faults", [Document::from_entry("at", time_value(at)).with(key, value)]);
     }
 
     /// Adds a fault that lasts until [`Editor::end_faults`] gives it a duration.
-    fn open_ended_fault(&mut self, key: &str, value: Value) {
-        self.fault(self.at, key, value);
-        self.plan.tables_mut("faults").last().into_iter().for_each(|fault| _ = fault.insert("heal".to_owned(), "never".into()));
+    fn open_ended_fault(&mut self, key: &str, value: Literal) {
+        self.plan.values.append("faults", [Document::from_entry("at", time_value(self.at)).with(key, value).with("heal", "never")]);
     }
 
     fn end_faults(&mut self, name: &str, is_pause: bool) -> Result<(), String> {
         let faults = self.cluster.open_ended_faults(self.find(name)?.process, is_pause);
         for (index, started) in &faults {
-            let Some(fault) = self.plan.tables_mut("faults").nth(*index) else { continue };
-            let Some(key) = fault.keys().find_map(|key| FaultKind::from_key(key)?.ending.key()) else { continue };
-            fault.remove("heal");
-            fault.insert(key.to_owned(), time_value(Instant(self.at.since(*started).0)));
+            self.plan.values.edit_table_at("faults", *index, |fault| {
+                let Some(key) = FaultKind::from_document(fault).and_then(|kind| kind.ending.key()) else { return };
+                fault.remove("heal");
+                fault.set(key, time_value(Instant(self.at.since(*started).0)));
+            });
         }
         if faults.is_empty() {
             Err("The scenario has scripted this fault, so only the scenario can end it.".to_owned())
@@ -142,11 +138,7 @@ impl Editor<'_> {
     }
 
     fn admin(&mut self, command: String) {
-        push(
-            &mut self.plan.values,
-            "admin",
-            Table::from_iter([("at".to_owned(), time_value(self.at)), ("do".to_owned(), command.into())]),
-        );
+        self.plan.values.append("admin", [Document::from_entry("at", time_value(self.at)).with("do", command)]);
     }
 
     fn add_partition(&mut self) -> Outcome {

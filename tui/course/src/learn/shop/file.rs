@@ -4,8 +4,7 @@
 //! workload: the order rate, the processing times and the clients' start times. Faults in the student's file are ignored. Without
 //! these restrictions, a student could pass by removing all the orders.
 
-use toml::{Table, Value};
-use tribunal::scenario::{Scenario, ScenarioError};
+use tribunal::scenario::{Document, Scenario, ScenarioError};
 use tribunal::trial::Trial;
 
 use super::{Orders, ShopStage, append_section};
@@ -46,12 +45,10 @@ pub fn run_summary(exercises: &[Exercise], file: &str, text: &str) -> Result<Ord
 /// `None` if no section is missing or the file is not valid TOML.
 #[must_use]
 pub fn append_missing_sections(text: &str, stage: &ShopStage) -> Option<String> {
-    let student: Table = text.parse().ok()?;
+    let student = Document::parse_values(text, "shop.toml").ok()?;
     let is_missing = |part: &&String| {
-        let part: Table = part.parse().unwrap_or_default();
-        !LISTS
-            .iter()
-            .any(|(list, key, _)| entries(&part, list).any(|entry| find_by_name(&student, list, key, entry.get(*key)).is_some()))
+        let part = Document::parse_values(part, "shop.toml").unwrap_or_default();
+        !LISTS.iter().any(|(list, key, _)| part.names(list, key).iter().any(|name| student.names(list, key).contains(name)))
     };
     let missing: Vec<_> = stage.parts.iter().filter(is_missing).collect();
     (!missing.is_empty()).then(|| missing.into_iter().fold(text.to_owned(), |file, part| append_section(&file, part)))
@@ -63,26 +60,25 @@ fn compose(base: &str, file: &str, text: &str, require_all: bool) -> Result<Stri
     // Run the scenario parser first, because its errors include a location.
     Scenario::read(text, file)?;
     let source = AnswerSource { file, text };
-    let parsed = |text: &str| text.parse::<Table>().map_err(|error| source.error(&(0..0), error.message(), ""));
-    let (mut scenario, student) = (parsed(base)?, parsed(text)?);
+    let (mut scenario, student) = (Document::parse_values(base, file)?, Document::parse_values(text, file)?);
     for (list, key, description) in LISTS {
         let mut chosen = Vec::new();
-        for template in entries(&scenario, list) {
-            match find_by_name(&student, list, key, template.get(key)) {
+        for template in scenario.tables(list) {
+            let name = template.string(key).unwrap_or_default();
+            match student.find_table(list, key, name) {
                 // Use the student's topic definition unchanged.
-                Some(entry) if list == "topics" => chosen.push(Value::Table(entry.clone())),
-                Some(entry) => chosen.push(Value::Table(client(template, entry))),
+                Some(entry) if list == "topics" => chosen.push(entry),
+                Some(entry) => chosen.push(client(&template, &entry)),
                 None if require_all => {
-                    let name = template.get(key).and_then(Value::as_str).unwrap_or_default();
                     let help = "run `tribunal learn reset` to start over; your current file is kept as a backup";
                     return Err(source.error(&(0..0), format!("the {description} `{name}` is missing from your shop file"), help));
                 }
                 None => {}
             }
         }
-        scenario.insert(list.to_owned(), Value::Array(chosen));
+        scenario.set(list, chosen);
     }
-    let composed = scenario.to_string();
+    let composed = scenario.sorted_text();
     // The student never sees the composed text, so an error points to the same line in the student's file, if there is one.
     Scenario::read(&composed, file).map_err(|error| {
         let line = composed.lines().zip(1..).find_map(|(line, number)| (number == error.line).then_some(line));
@@ -93,33 +89,16 @@ fn compose(base: &str, file: &str, text: &str, require_all: bool) -> Result<Stri
 }
 
 /// Returns the exercise's client definition with the student's choices applied.
-fn client(template: &Table, student: &Table) -> Table {
+fn client(template: &Document, student: &Document) -> Document {
     let mut client = template.clone();
-    copy_keys(&mut client, student, &["config", "from"]);
-    if let (Some(Value::Table(processing)), Some(Value::Table(student))) = (client.get_mut("processing"), student.get("processing"))
-    {
-        copy_keys(processing, student, &["commit"]);
-        if let (Some(Value::Table(writes)), Some(Value::Table(student))) = (processing.get_mut("writes"), student.get("writes")) {
-            copy_keys(writes, student, &["config"]);
-        }
+    client.copy_keys(student, &["config", "from"]);
+    if let Some(student) = student.table("processing") {
+        client.edit_existing_table("processing", |processing| {
+            processing.copy_keys(&student, &["commit"]);
+            if let Some(student) = student.table("writes") {
+                processing.edit_existing_table("writes", |writes| writes.copy_keys(&student, &["config"]));
+            }
+        });
     }
     client
-}
-
-/// Copies `keys` from the student's table, and removes the keys that the student has deleted.
-fn copy_keys(table: &mut Table, student: &Table, keys: &[&str]) {
-    for key in keys {
-        match student.get(*key) {
-            Some(value) => drop(table.insert((*key).to_owned(), value.clone())),
-            None => drop(table.remove(*key)),
-        }
-    }
-}
-
-fn entries<'a>(scenario: &'a Table, list: &str) -> impl Iterator<Item = &'a Table> {
-    scenario.get(list).and_then(Value::as_array).into_iter().flatten().filter_map(Value::as_table)
-}
-
-fn find_by_name<'a>(scenario: &'a Table, list: &str, key: &str, name: Option<&Value>) -> Option<&'a Table> {
-    entries(scenario, list).find(|entry| name.is_some() && entry.get(key) == name)
 }
