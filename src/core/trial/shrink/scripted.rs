@@ -27,10 +27,8 @@ pub(super) fn with_scripted_faults(draft: &Draft, scenario: &Scenario) -> Option
     }
     let names: BTreeMap<ProcessId, String> = scenario.processes().into_iter().collect();
     let name = |process: ProcessId| names.get(&process).cloned().unwrap_or_else(|| process.to_string());
-    for fault in RandomEvents::collect(scenario).faults {
-        let table = scripted(&fault, &name)?.to_table()?;
-        draft.list("faults").push(table.into());
-    }
+    let faults: Option<Vec<Document>> = RandomEvents::collect(scenario).faults.iter().map(|fault| scripted(fault, &name)).collect();
+    draft.0.append("faults", faults?);
     Some(draft)
 }
 
