@@ -1,4 +1,4 @@
-//! Tests how the Logs and Groups views show a committed transaction, an aborted transaction and an open transaction.
+//! Tests how the Logs and Groups views show committed, aborted and open transactions, and how the Cluster view shows faults.
 
 use std::sync::{Arc, LazyLock};
 
@@ -66,6 +66,28 @@ fn text(model: &Model) -> String {
 /// Returns the first row that contains the given text.
 pub(super) fn row<'a>(rendered: &'a str, needle: &str) -> &'a str {
     rendered.lines().find(|line| line.contains(needle)).unwrap_or_else(|| panic!("no row of {needle}:\n{rendered}"))
+}
+
+#[test]
+fn brokers_heading_shows_active_link_faults() {
+    let faults = r#"
+        name = "links"
+        duration = "5s"
+        cluster = { brokers = 3 }
+        topics = [{ name = "orders", replication-factor = 3 }]
+        faults = [
+            { at = "1s", loss = { from = "b1", to = "b2", percent = 5 }, heal-after = "1s" },
+            { at = "3s", forget-connections = ["b1", "b2"], idle-timeout = "1s", heal = "never" },
+        ]"#;
+    let scenario = Scenario::read(faults, "links").expect("a valid scenario");
+    let trace = tribunal::run(&scenario, scenario.seed).trace.expect("a run keeps its trace");
+    let mut model = Model::new(Arc::new(Recording::from_run(trace, scenario, None)));
+    model.shows = ViewKind::Cluster;
+    for (time, fault) in [("1.5s", "lose 5%"), ("4s", "forget the connections")] {
+        assert!(model.move_to_text(time), "{time}");
+        let rendered = text(&model);
+        assert!(row(&rendered, "metadata HW").contains(fault), "{rendered}");
+    }
 }
 
 #[test]

@@ -1,8 +1,10 @@
 //! Draws the process list, with one row for each quorum member, broker and client.
 
 use ratatui_core::style::Style;
-use tribunal::event::{QuorumRole, counted};
+use tribunal::event::{FaultIndex, QuorumRole, counted};
 use tribunal::ids::{BrokerId, ProcessId};
+use tribunal::scenario::FaultAction;
+use tribunal::scenario::fault_kinds::FaultKind;
 use tribunal::trace::view::{FencingState, ProcessState, ProcessView, Role, RoleStatus};
 use tribunal::trace::{Names, View};
 
@@ -119,17 +121,39 @@ fn heading(model: &Model, section: Section, pane: &mut Pane<'_>, y: i32) {
     }
 }
 
-/// Describes the active faults that a server's state does not show, such as `cut k1+b1 | k2+k3`, `loss …` or `disk …`.
+/// Describes the active faults that a server's state does not show, such as `cut k1+b1 | k2+k3`, `lose 5% …` or `disk …`.
 fn fault_text(model: &Model) -> String {
     let names = &model.recording.names;
-    // In a trace, the text of each fault starts with the fault type, such as `cut` or `loss`.
-    let faults = model.view.faults().iter().map(|fault| names.fault_summary(*fault));
-    let mut visible =
-        faults.filter(|fault| ["cut", "loss", "delay", "duplicate", "disk"].iter().any(|kind| fault.starts_with(kind)));
+    let faults = model.view.faults().iter().filter(|fault| affects_link_or_disk(model, **fault));
+    let mut visible = faults.map(|fault| names.fault_summary(*fault));
     let Some(first) = visible.next() else { return String::new() };
     match visible.count() {
         0 => first,
         more => format!("{first} and {more} more"),
+    }
+}
+
+/// Returns whether a fault has a lasting effect on a network link or a disk.
+fn affects_link_or_disk(model: &Model, fault: FaultIndex) -> bool {
+    let scripted = model.recording.scenario.as_ref().and_then(|scenario| scenario.faults.get(usize::from(fault.0)));
+    let Some(scripted) = scripted else {
+        // A trace stores only the text of a fault. The text of a random fault starts with its kind, such as `cut-one-way`.
+        let summary = model.recording.names.fault_summary(fault);
+        let kind = summary.split([' ', '-']).next().and_then(FaultKind::from_key);
+        return kind.is_some_and(|kind| kind.is_link() || kind.key == "disk");
+    };
+    match scripted.action {
+        FaultAction::Cut { .. }
+        | FaultAction::Flap { .. }
+        | FaultAction::Loss { .. }
+        | FaultAction::Delay { .. }
+        | FaultAction::Jitter { .. }
+        | FaultAction::Duplicate { .. }
+        | FaultAction::Disk { .. }
+        | FaultAction::DiskCapacity { .. } => true,
+        // Without an idle timeout, the fault is instantaneous, and no event would ever remove it from the heading.
+        FaultAction::ForgetConnections { idle, .. } => idle.is_some(),
+        _ => false,
     }
 }
 
