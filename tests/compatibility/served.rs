@@ -123,3 +123,10 @@ fn compat_module_keeps_legacy_types_unchanged() {
     let lost: BTreeMap<String, u64> = applications.borrow().findings(live.names()).lost;
     assert_eq!(lost, BTreeMap::from([("orders-0".to_owned(), 1)]));
 }
+
+#[test]
+fn new_protection_uses_passwords_without_tls() {
+    let protection = tribunal_serve::security::Protection::new("clients");
+    assert_eq!(protection.folder, std::path::Path::new("clients"));
+    assert!(!protection.tls && !protection.client_certificates);
+}
