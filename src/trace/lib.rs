@@ -37,6 +37,8 @@ pub mod narration;
 #[doc(hidden)]
 pub mod recorder;
 #[doc(hidden)]
+pub mod revision;
+#[doc(hidden)]
 pub mod stream;
 #[allow(clippy::module_inception, reason = "the module is named after the `Trace` type that it defines")]
 #[doc(hidden)]
@@ -46,6 +48,7 @@ pub mod view;
 pub use file::TraceError;
 pub use narration::{explanation, line, record_history};
 pub use recorder::Recorder;
+pub use revision::REVISION;
 pub use trace::{Source, Trace};
 pub use tribunal_model::event::{KeyEncoding, Names, keys, names};
 pub use view::View;

@@ -105,7 +105,7 @@ impl Recorder {
             source_of: source_indexes,
             checkpoints: self.checkpoints,
             hash,
-            written_by: super::PROGRAM.to_owned(),
+            written_by: super::revision::writer(),
         }
     }
 

@@ -110,7 +110,7 @@ impl TraceStream {
         self.file.flush()?;
         let Some((first, source)) = &self.first else { return Err(io::Error::other("no events have been recorded yet")) };
         let (started, ended) = boundary_events(first, self.count, self.last, run);
-        let mut out = ContainerWriter::create(path, KIND, super::PROGRAM)?;
+        let mut out = ContainerWriter::create(path, KIND, &super::revision::writer())?;
         let mut head = Vec::new();
         self.sources.iter().map(|source| (source.file.clone(), source.line)).collect::<Vec<_>>().put(&mut head);
         (self.count + 1).put(&mut head);

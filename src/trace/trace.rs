@@ -37,11 +37,23 @@ pub struct Trace {
     pub checkpoints: Vec<u64>,
     /// The hash of all events.
     pub hash: u64,
-    /// The version of the program that recorded the trace.
+    /// The version of the program that recorded the trace, with its simulator revision as build metadata (`0.1.0+sim.2`).
     pub written_by: String,
 }
 
 impl Trace {
+    /// Returns the version of the program that recorded the trace, such as `0.1.0`.
+    #[must_use]
+    pub fn version(&self) -> &str {
+        super::revision::split(&self.written_by).0
+    }
+
+    /// Returns the [simulator revision](crate::REVISION) that recorded the trace, or `None` if the trace predates revisions.
+    #[must_use]
+    pub fn revision(&self) -> Option<u32> {
+        super::revision::split(&self.written_by).1
+    }
+
     #[must_use]
     pub fn event(&self, step: Step) -> Option<&Event> {
         event_at(&self.events, step)

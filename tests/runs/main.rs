@@ -38,6 +38,7 @@ mod record_history;
 mod regions;
 mod rejected_batch;
 mod response_faults;
+mod revision;
 mod scenario_errors;
 mod scenario_features;
 mod scenario_format;

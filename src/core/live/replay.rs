@@ -45,7 +45,7 @@ pub enum SessionError {
 /// A recorded session that can be replayed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SessionFile {
-    /// The version of Tribunal that recorded the session. Replaying the session with another version may produce different events.
+    /// The version and the simulator revision that recorded the session. Another revision may replay it with different events.
     pub written_by: String,
     kind: Kind,
     body: Bytes,

@@ -15,8 +15,8 @@ use crate::event::canonical::{Field, tagged_union};
 use crate::sim::inputs::WorldInput;
 use crate::sim::world::World;
 use crate::time::Instant;
-use crate::trace::PROGRAM;
 use crate::trace::container::{ContainerWriter, Kind};
+use crate::trace::revision;
 
 pub(super) const KIND: Kind = Kind { magic: b"TRIBSESS", format: 2 };
 /// Format 1 has the same encoding as format 2, but its sessions create their topics without waiting for the brokers.
@@ -80,7 +80,7 @@ impl SessionWriter {
     fn create(path: &Path) -> io::Result<Self> {
         Ok(Self {
             path: path.to_owned(),
-            file: ContainerWriter::create(path, KIND, PROGRAM)?,
+            file: ContainerWriter::create(path, KIND, &revision::writer())?,
             inputs: Vec::new(),
             hashes: Vec::new(),
             event: Vec::new(),

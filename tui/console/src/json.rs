@@ -19,6 +19,7 @@ pub fn run_json(scenario: &Scenario, outcome: &Outcome, wall_us: u64) -> Value {
         "scenario": scenario.name,
         "seed": outcome.seed,
         "version": env!("CARGO_PKG_VERSION"),
+        "revision": tribunal::trace::REVISION,
         "events": outcome.summary.events,
         "turns": outcome.summary.turns,
         "simulated_us": outcome.summary.simulated.0,
@@ -48,7 +49,8 @@ pub fn trace_json(trace: &Trace, evaluation: &TraceEvaluation<'_>) -> Value {
     json!({
         "scenario": scenario.name,
         "seed": trace.run().map(|run| run.seed),
-        "version": trace.written_by,
+        "version": trace.version(),
+        "revision": trace.revision(),
         "events": trace.events.len(),
         "hash": format!("{:016x}", trace.hash),
         "met": verdict.met(),

@@ -14,7 +14,7 @@ use tribunal::live::RecordingExtent;
 use tribunal::live::replay::{Replay, SessionError, SessionFile, is_session_file};
 use tribunal::scenario::{self, Scenario, ScenarioFile, ScenarioKind};
 use tribunal::trace::record_history::{self, RecordId};
-use tribunal::trace::{Names, PROGRAM, Trace, TraceError};
+use tribunal::trace::{Names, PROGRAM, REVISION, Trace, TraceError, revision};
 use tribunal::trial::{Outcome, Trial};
 
 use crate::output;
@@ -257,12 +257,13 @@ pub fn read_trace(path: &Path) -> Result<Trace, Problem> {
     }
     let trace = built_in(path).map_or_else(|| Trace::read(path), |bytes| Trace::from_file_bytes(bytes, &path.to_string_lossy()));
     let trace = trace.map_err(|error| Problem::new(error.to_string()))?;
-    if trace.written_by != PROGRAM {
+    if trace.version() != PROGRAM || trace.revision().is_some_and(|recorded| recorded != REVISION) {
         output::note(&format!(
-            "{}: the trace was written by version {}, but this is version {PROGRAM}, so its scenario may now produce a \
+            "{}: the trace was written by version {}, but this is version {}, so its scenario may now produce a \
              different run",
             path.display(),
-            trace.written_by
+            revision::describe(&trace.written_by),
+            revision::describe_current()
         ));
     }
     Ok(trace)

@@ -33,7 +33,7 @@ impl Merge {
     pub(crate) fn execute(&self) -> Result<ExitVerdict, Problem> {
         let (mut runs, mut notes) = (CombinedRuns::default(), Vec::new());
         let files = self.read_files(&mut runs, &mut notes)?;
-        let Some(ResultsInfo { head, .. }) = files.first() else {
+        let Some(ResultsInfo { head, revision, .. }) = files.first() else {
             return Err(Problem::new("none of the files contains results"));
         };
         let mut batch = runs.batch;
@@ -47,6 +47,7 @@ impl Merge {
             let extra = [
                 ("scenario", json!(head.explore)),
                 ("version", json!(head.version)),
+                ("revision", json!(revision.filter(|_| files.iter().all(|file| file.revision.is_some())))),
                 ("failures", batch.failures.iter().map(|failure| failure_json(failure, &rerun)).collect()),
                 ("missing", json!(missing.seeds)),
                 ("missing_shards", missing.shards.iter().map(|shard| json!([shard.index, shard.of])).collect()),
@@ -74,6 +75,13 @@ impl Merge {
                 let message = format!("{name} and {} contain the results of different searches", first_path.display());
                 return Err(Problem::with_help(message, "all files must use the same scenario, settings and version of Tribunal"));
             }
+            if let Some((revision, earlier)) = file.revision.zip(files.iter().find_map(|earlier| earlier.revision))
+                && revision != earlier
+            {
+                let message =
+                    format!("{name} contains results of simulator revision {revision}, but an earlier file has revision {earlier}");
+                return Err(Problem::with_help(message, "run all shards with the same build of Tribunal"));
+            }
             if file.incomplete_bytes > 0 {
                 notes.push(format!("the last line of {name} is incomplete, because the search was stopped during a write"));
             }
@@ -82,6 +90,9 @@ impl Merge {
                 notes.push(format!("{name} repeats {repeated}, and each seed is counted only once"));
             }
             files.push(file);
+        }
+        if files.iter().any(|file| file.revision.is_some()) && files.iter().any(|file| file.revision.is_none()) {
+            notes.push("some files have an unknown simulator revision, so their seeds may now produce different runs".to_owned());
         }
         if runs.without_totals > 0 {
             notes.push(format!(

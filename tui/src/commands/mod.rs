@@ -25,14 +25,17 @@ mod verify;
 mod watch;
 
 use std::process::ExitCode;
+use std::sync::LazyLock;
 
 use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 use tribunal_console::output;
 use tribunal_console::problem::{ExitVerdict, Problem};
 use tribunal_shell::test;
 
+static VERSION: LazyLock<String> = LazyLock::new(tribunal::trace::revision::describe_current);
+
 #[derive(Parser, Debug)]
-#[command(name = "tribunal", version, after_help = scenarios::getting_started())]
+#[command(name = "tribunal", version = VERSION.as_str(), after_help = scenarios::getting_started())]
 struct Arguments {
     #[command(subcommand)]
     command: Option<ProgramCommand>,

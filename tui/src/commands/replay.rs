@@ -5,8 +5,8 @@ use std::path::PathBuf;
 use clap::Args;
 use tribunal::Verdict;
 use tribunal::live::replay;
-use tribunal::trace::PROGRAM;
 use tribunal::trace::line::line;
+use tribunal::trace::revision;
 use tribunal_console::files::{CommandPaths, OutputKind};
 use tribunal_console::problem::{ExitVerdict, Problem};
 use tribunal_console::{output, source, verdict};
@@ -41,8 +41,12 @@ impl ReplaySession {
         }
         if difference.is_none() {
             verdict::print_problems(&verdict)?;
-        } else if session.written_by != PROGRAM {
-            output::line(&format!("The session was recorded by Tribunal {}, but this is version {PROGRAM}.", session.written_by))?;
+        } else if session.written_by != revision::writer() {
+            let (recorded, current) = (revision::describe(&session.written_by), revision::describe_current());
+            output::line(&format!(
+                "The session was recorded by Tribunal {}, but this is version {current}.",
+                output::escape_line(&recorded)
+            ))?;
         }
         output::line(&format!("{}.", verdict.conclusion()))?;
         Ok((&verdict).into())

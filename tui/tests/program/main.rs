@@ -20,6 +20,7 @@ mod play;
 mod process;
 mod regions;
 mod results_files;
+mod revision;
 mod run_report;
 mod secured;
 mod serve;

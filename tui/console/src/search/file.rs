@@ -6,11 +6,14 @@ use std::io::{self, BufRead as _, BufReader, Read as _, Seek as _, SeekFrom, Wri
 use std::path::{Path, PathBuf};
 
 use crate::files::replace;
+use serde::{Deserialize, Serialize};
 use tribunal::encoding::decode;
+use tribunal::trace::REVISION;
 use tribunal::trial::batch::Batch;
 
 use super::combined::{CombinedRuns, can_add};
 use super::results::{ResultsHeader, format_line, read_line};
+use crate::output;
 use crate::problem::Problem;
 use crate::stopwatch::Stopwatch;
 
@@ -19,6 +22,14 @@ const INTERVAL_US: u64 = 1_000_000;
 /// The maximum length of a line in bytes. The limit is high enough for one second of results, even if every run reports a failure
 /// message of a few hundred characters.
 const LINE_MAX: u64 = 64 << 20;
+
+/// The first line of a results file.
+#[derive(Serialize, Deserialize)]
+struct FirstLine {
+    #[serde(flatten)]
+    header: ResultsHeader,
+    revision: Option<u32>,
+}
 
 /// The file to which a search appends its results.
 pub struct ResultsFile {
@@ -60,9 +71,11 @@ impl ResultsFile {
                 let text = file.rewind().and_then(|()| io::read_to_string(decode(file)?)).map_err(io_error)?;
                 return replace(path, &text).map_err(io_error).and_then(|()| Self::open(path, header));
             }
+            check_revision(path, info.revision)?;
             end_last_line(&mut file, &info).map_err(io_error)?;
         } else {
-            let line = serde_json::to_string(header).map_err(|error| Problem::new(error.to_string()))?;
+            let first = FirstLine { header: header.clone(), revision: Some(REVISION) };
+            let line = serde_json::to_string(&first).map_err(|error| Problem::new(error.to_string()))?;
             file.write_all(format!("{line}\n").as_bytes()).map_err(io_error)?;
         }
         Ok(Self {
@@ -95,6 +108,22 @@ impl ResultsFile {
     }
 }
 
+/// Returns an error if another simulator revision began the search, because its seeds now stand for different runs.
+fn check_revision(path: &Path, revision: Option<u32>) -> Result<(), Problem> {
+    let name = path.display();
+    match revision {
+        Some(REVISION) => {}
+        Some(other) => {
+            let message = format!("{name} contains results of simulator revision {other}, but this is revision {REVISION}");
+            return Err(Problem::with_help(message, "choose a different file, or resume with the program that began the search"));
+        }
+        None => {
+            output::note(&format!("note: {name} has an unknown simulator revision, so its seeds may now produce different runs"))
+        }
+    }
+    Ok(())
+}
+
 /// Positions a UTF-8 file at the start of a new line after its last complete line.
 fn end_last_line(file: &mut File, info: &ResultsInfo) -> io::Result<()> {
     file.set_len(file.metadata()?.len().saturating_sub(info.incomplete_bytes))?;
@@ -107,6 +136,8 @@ fn end_last_line(file: &mut File, info: &ResultsInfo) -> io::Result<()> {
 /// The properties of a results file, apart from its runs.
 pub struct ResultsInfo {
     pub head: ResultsHeader,
+    /// The simulator revision that began the search, or `None` if the file predates revisions.
+    pub revision: Option<u32>,
     pub has_runs: bool,
     /// The length of the last line if the search was stopped while writing that line, and zero otherwise.
     pub incomplete_bytes: u64,
@@ -139,12 +170,12 @@ fn read_from(file: &File, path: &Path, runs: &mut CombinedRuns) -> Result<Result
             _ if length == 0 => break,
             (_, "") => {}
             (None, text) => {
-                let header: ResultsHeader = serde_json::from_str(text).map_err(|_| wrong_format())?;
+                let FirstLine { header, revision } = serde_json::from_str(text).map_err(|_| wrong_format())?;
                 let [index, shard_count] = header.shard;
                 if index >= shard_count {
                     return Err(corrupt(format!("there is no shard {index}/{shard_count}")));
                 }
-                info = Some(ResultsInfo { head: header, has_runs: false, incomplete_bytes: 0, is_utf16 });
+                info = Some(ResultsInfo { head: header, revision, has_runs: false, incomplete_bytes: 0, is_utf16 });
             }
             (Some(info), text) => match read_line(text) {
                 Ok(batch) => {

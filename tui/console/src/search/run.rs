@@ -11,6 +11,7 @@ use tribunal::Verdict;
 use tribunal::choice::Randomness;
 use tribunal::event::counted;
 use tribunal::scenario::Scenario;
+use tribunal::trace::REVISION;
 use tribunal::trial::batch::Failure;
 use tribunal::trial::explore::Plan;
 
@@ -219,7 +220,7 @@ impl JsonStream {
     }
 
     fn begin(&self, scenario: &Scenario) -> Result<(), Problem> {
-        let header = json!({ "scenario": scenario.name, "version": env!("CARGO_PKG_VERSION") }).to_string();
+        let header = json!({ "scenario": scenario.name, "version": env!("CARGO_PKG_VERSION"), "revision": REVISION }).to_string();
         self.write(&format!("{},\"failures\":[", header.trim_end_matches('}')))
     }
 

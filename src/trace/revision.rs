@@ -1,0 +1,41 @@
+//! The simulator revision, and the form in which files store it.
+//!
+//! The header of a trace or a session names its writer as in `0.1.0+sim.2`. The revision is build metadata of the version, so earlier
+//! releases can read the header. No event contains the revision, so a new revision does not change the hashes of unaffected runs.
+
+use super::PROGRAM;
+
+/// The simulator revision, which increases whenever an existing scenario and seed can produce a different run.
+pub const REVISION: u32 = 1;
+
+const SEPARATOR: &str = "+sim.";
+
+/// Returns the text that identifies this program in the header of a file.
+#[must_use]
+pub fn writer() -> String {
+    format!("{PROGRAM}{SEPARATOR}{REVISION}")
+}
+
+/// Splits the writer of a file into its version and its revision. Files from earlier releases have no revision.
+#[must_use]
+pub fn split(written_by: &str) -> (&str, Option<u32>) {
+    match written_by.split_once(SEPARATOR) {
+        Some((version, revision)) => (version, revision.parse().ok()),
+        None => (written_by, None),
+    }
+}
+
+/// Formats the writer of a file for display, as in `0.1.0 (simulator revision 2)`.
+#[must_use]
+pub fn describe(written_by: &str) -> String {
+    match split(written_by) {
+        (version, Some(revision)) => format!("{version} (simulator revision {revision})"),
+        (version, None) => format!("{version} (unknown simulator revision)"),
+    }
+}
+
+/// Like [`describe`], for this program.
+#[must_use]
+pub fn describe_current() -> String {
+    describe(&writer())
+}

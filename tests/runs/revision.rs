@@ -1,0 +1,85 @@
+//! Tests that runs change only together with the simulator revision.
+//!
+//! The scenarios in `tests/data/frozen` never change. `hashes.tsv` in that directory has one row for each revision and scenario, and
+//! rows are only ever added.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use tribunal::trace::{PROGRAM, REVISION};
+use tribunal::{Event, Trace};
+use tribunal_tests::run_text;
+use xxhash_rust::xxh64::xxh64;
+
+const DIRECTORY: &str = "data/frozen";
+const HASHES: &str = "data/frozen/hashes.tsv";
+const SEED: u64 = 7;
+const RECORD: &str = "RECORD_REVISION=1 cargo test --test runs frozen";
+
+fn frozen_scenarios() -> Vec<PathBuf> {
+    let entries = fs::read_dir(DIRECTORY).expect("the directory exists");
+    let mut files: Vec<PathBuf> = entries.map(|entry| entry.expect("the directory is readable").path()).collect();
+    files.retain(|file| file.extension().is_some_and(|extension| extension == "toml"));
+    files.sort();
+    files
+}
+
+/// Hashes all events except the first one, which contains the version of the program.
+fn hash(events: &[Event]) -> String {
+    let mut bytes = Vec::new();
+    events.iter().skip(1).for_each(|event| event.put(&mut bytes));
+    format!("{:016x}", xxh64(&bytes, 0))
+}
+
+#[test]
+fn frozen_runs_change_only_with_revision() {
+    let recorded = fs::read_to_string(HASHES).expect("the file exists");
+    let (mut changed, mut new_rows) = (Vec::new(), String::new());
+    for file in frozen_scenarios() {
+        let name = file.file_name().expect("a file has a name").display().to_string();
+        let actual = hash(run_text(&fs::read_to_string(&file).expect("the file is text"), SEED).events());
+        let key = format!("{REVISION}\t{name}\t");
+        let expected: Vec<&str> = recorded.lines().filter_map(|row| row.strip_prefix(&key)).collect();
+        if expected.is_empty() {
+            new_rows += &format!("{key}{actual}\n");
+        } else if expected != [actual] {
+            changed.push(name);
+        }
+    }
+    assert!(
+        changed.is_empty(),
+        "the runs of {changed:?} differ from simulator revision {REVISION}. If the change is intended, increase REVISION in \
+         src/trace/revision.rs and run `{RECORD}`"
+    );
+    if !new_rows.is_empty() {
+        assert!(std::env::var_os("RECORD_REVISION").is_some(), "revision {REVISION} lacks some hashes; run `{RECORD}`");
+        fs::write(HASHES, recorded + &new_rows).expect("the file is writable");
+    }
+}
+
+#[test]
+fn committed_hashes_are_never_replaced() {
+    let recorded = fs::read_to_string(HASHES).expect("the file exists");
+    for name in recorded.lines().filter_map(|row| row.split('\t').nth(1)) {
+        assert!(Path::new(DIRECTORY).join(name).is_file(), "the frozen scenario {name} was removed");
+    }
+    // A source archive has no history to compare with.
+    let Ok(log) = Command::new("git").args(["log", "--patch", "--no-color", "--format=", "--", HASHES]).output() else { return };
+    let log = String::from_utf8_lossy(&log.stdout);
+    for row in log.lines().filter_map(|line| line.strip_prefix('+')).filter(|row| !row.starts_with('+')) {
+        assert!(recorded.lines().any(|line| line == row), "restore the row `{row}` in {HASHES}, and increase REVISION instead");
+    }
+}
+
+#[test]
+fn trace_file_keeps_its_revision() {
+    let file = Path::new(env!("CARGO_TARGET_TMPDIR")).join("revision.trace");
+    let new = run_text("name = \"idle\"\nduration = \"1s\"\ncluster = { brokers = 1 }", 1).trace.expect("the trace is kept");
+    let old = Trace::read(Path::new("compatibility/lost-ack.trace.gz")).expect("an old trace opens");
+    for (trace, expected) in [(new, (PROGRAM, Some(REVISION))), (old, ("0.1.0", None))] {
+        trace.write(&file).expect("the directory is writable");
+        let saved = Trace::read(&file).expect("the trace opens");
+        assert_eq!((saved.version(), saved.revision()), expected);
+    }
+}
