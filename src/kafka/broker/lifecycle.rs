@@ -27,6 +27,10 @@ use tribunal_model::ids::{BrokerEpoch, CorrelationId, ProcessId};
 use tribunal_model::protocol::{BrokerHeartbeatRequest, BrokerHeartbeatResponse, BrokerRegistrationRequest, Request, Response};
 use tribunal_model::time::{CausalContext, Duration, Instant};
 
+/// The reason with which a broker halts if its first registration times out.
+pub const REGISTRATION_TIMED_OUT: &str =
+    "the broker could not register with the controller quorum in time (initial.broker.registration.timeout.ms)";
+
 /// The heartbeat interval while the broker is catching up. Kafka also hard-codes this value.
 const CATCH_UP_INTERVAL: Duration = Duration::from_millis(10);
 
@@ -186,10 +190,7 @@ impl Lifecycle {
         }
         if let Some((_, causal_context)) = self.registration_deadline.take_if(|(at, _)| *at <= now) {
             cx.resume(causal_context);
-            cx.halt(
-                "the broker could not register with the controller quorum in time (initial.broker.registration.timeout.ms)"
-                    .to_owned(),
-            );
+            cx.halt(REGISTRATION_TIMED_OUT.to_owned());
             return LifecycleAction::None;
         }
         match self.next {

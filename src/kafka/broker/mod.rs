@@ -353,5 +353,6 @@ impl Machine for Broker {
 }
 
 // These former names remain available for existing programs.
-#[doc(hidden)]
 pub use self::{delayed_operations as release, periodic_tasks as upkeep};
+#[doc(hidden)]
+pub use lifecycle::REGISTRATION_TIMED_OUT;

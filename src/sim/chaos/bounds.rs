@@ -17,7 +17,8 @@
 //! left only in the page cache. If those bytes and pages were not restored, a later power failure or read would lose them. If a
 //! partition's ISR is empty, the disk of its last leader is also protected from data loss. When a broker shuts down uncleanly, the
 //! controller removes it from the ELR regardless of its disk contents. With no ISR or ELR member left, the controller elects the
-//! partition's last known leader (KIP-966).
+//! partition's last known leader (KIP-966). A broker that is also the sole voter keeps its data too, because no controller can
+//! fence it while it is down.
 //!
 //! With `protect = "none"`, a partition with a single replica is not protected from data loss on its disk. At any given time, disk
 //! faults that can cause data loss may affect at most `min.insync.replicas - 1` replicas of a partition.
@@ -55,7 +56,7 @@ pub(super) enum RestartDecision {
     Now,
     /// The broker must not restart yet, because its replicas may still count as in sync.
     Later,
-    /// The broker holds the last reliable replica of a partition, so it must restart without losing any data.
+    /// The broker holds the last reliable replica of a partition or cannot be fenced, so it must restart without losing any data.
     WithoutLoss,
 }
 
@@ -271,7 +272,13 @@ impl Bounds<'_> {
             }
             must_wait |= metadata.isr.contains(broker) || (may_be_unfenced && metadata.elr.contains(broker));
         }
-        if must_wait { RestartDecision::Later } else { RestartDecision::Now }
+        if !must_wait {
+            return RestartDecision::Now;
+        }
+        // Only the quorum can fence the broker. If the quorum has no majority without this server, the wait would never end.
+        let voters = self.roles.voters();
+        let is_needed = voters.len() <= 2 && voters.iter().any(|key| key.voter == ProcessId::Broker(broker));
+        if is_needed { RestartDecision::WithoutLoss } else { RestartDecision::Later }
     }
 
     /// Returns a controller's voter key, which includes the directory ID of its current disk.

@@ -40,6 +40,8 @@ pub(super) enum FaultTask {
     Heal(FaultIndex),
     /// Restarts a server that the fault shut down.
     Restart(FaultIndex, ProcessIndex),
+    /// Restarts a broker whose registration timed out under random faults.
+    RestartHalted(Instance),
     /// Toggles a flapping link between failed and healthy.
     Flap(FaultIndex),
     /// Advances a rolling restart if its next step is due.
@@ -74,6 +76,7 @@ impl FaultTask {
                 u64::from(fault.0) * 2 + 1
             }
             Self::InjectBounded(fault) => (1 << 42) + u64::from(fault.0),
+            Self::RestartHalted(broker) => (1 << 39) + broker.index.as_usize() as u64,
             Self::Random(task) => (1 << 63) + task.sort_key(),
             Self::ExpireCertificate(number) => (1 << 40) + u64::from(number),
             Self::Token(number) => (1 << 41) + u64::from(number),
@@ -155,6 +158,11 @@ impl Faults {
         self.records
             .values()
             .any(|record| !record.has_ended && keeps_down(&record.spec.action) && record.victims.contains(&instance))
+    }
+
+    /// Returns whether a random fault, or a scripted fault with `bounded = true`, has been injected.
+    pub(super) fn has_injected_bounded(&self, env: &SimEnv) -> bool {
+        self.records.iter().any(|(fault, record)| record.injected_at.is_some() && env.is_bounded(*fault))
     }
 
     pub(super) fn scripted(&self) -> Vec<FaultSpec> {

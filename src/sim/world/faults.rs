@@ -46,6 +46,7 @@ impl World {
             FaultTask::Inject(fault) => self.fire_fault(fault),
             FaultTask::Heal(fault) => self.heal(fault),
             FaultTask::Restart(fault, index) => self.restart_after_shutdown(fault, index),
+            FaultTask::RestartHalted(broker) => self.restart_halted(broker),
             FaultTask::Flap(fault) => self.flap(fault),
             FaultTask::ContinueRolling(fault) => self.continue_rolling_restart(fault, CausalContext::NONE),
             FaultTask::InjectBounded(fault) => self.fire_if_tolerated(fault),
@@ -269,6 +270,15 @@ impl World {
         if is_down {
             self.restart(index, Some(fault), causal_context);
             self.env.add_impact(Some(fault), |impact| impact.started += 1);
+        }
+    }
+
+    /// Restarts a broker whose registration timed out, unless a fault determines when the broker restarts.
+    fn restart_halted(&mut self, broker: Instance) {
+        let slot = &self.slots[broker.index];
+        let awaits_disk = slot.disk_fault.is_some() || slot.last_crash != CrashKind::Process;
+        if self.slots.is_current(broker) && !awaits_disk && !self.faults.holds_down(broker) {
+            self.restart(broker.index, None, CausalContext::NONE);
         }
     }
 

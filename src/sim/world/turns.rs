@@ -3,12 +3,17 @@
 use std::sync::Arc;
 
 use super::{ProcessChange, Turn, World};
+use crate::faults::FaultTask;
 use crate::process::{PendingInput, ProcessIndex, more_severe};
 use crate::transport::{Admission, InFlightMessage, Inbound, Rejection};
+use tribunal_kafka::broker::REGISTRATION_TIMED_OUT;
 use tribunal_model::context::{Command, Effect, Input, StepInfo};
 use tribunal_model::event::{CloseReason, CrashKind, FaultIndex, Purpose, WorldFact};
 use tribunal_model::ids::Step;
 use tribunal_model::time::{CausalContext, Duration};
+
+/// The time until a halted broker is restarted, which is the default of systemd's `RestartSec`.
+const RESTART_DELAY: Duration = Duration::from_millis(100);
 
 impl World {
     /// Starts a process that is down.
@@ -43,6 +48,10 @@ impl World {
     /// Terminates a process that exits on its own, either with a fatal error or after a controlled shutdown.
     pub(super) fn exit(&mut self, index: ProcessIndex, error: Option<String>, causal_context: CausalContext) {
         let incarnation = self.slots[index].incarnation;
+        // Random faults must leave a cluster that can recover, so the simulated operator restarts such a broker.
+        if error.as_deref() == Some(REGISTRATION_TIMED_OUT) && self.faults.has_injected_bounded(&self.env) {
+            self.env.schedule_fault(self.env.now.plus(RESTART_DELAY), FaultTask::RestartHalted(self.slots.instance(index)));
+        }
         let fact = match error {
             Some(reason) => WorldFact::ProcessHalted { incarnation, why: Arc::new(reason) },
             None => WorldFact::ProcessStopped { incarnation },

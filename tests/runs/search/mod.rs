@@ -3,6 +3,7 @@
 mod export;
 mod findings;
 mod operators;
+mod recovery;
 mod strategies;
 
 use tribunal::{Outcome, Scenario};
