@@ -69,7 +69,8 @@ impl PartitionLog {
             self.is_directory_unsynced = false;
         }
         assert_eq!(self.end_offset(), end, "the log must end at the reported offset");
-        if !self.producers.is_empty() {
+        // Removing a marker reopens its transaction, even if the producer has expired in the meantime.
+        if !self.producers.is_empty() || self.producers.first_unstable(end).is_some() {
             let before = Arc::clone(&self.producers);
             self.rebuild_producers(&before);
         }
