@@ -356,6 +356,18 @@ impl Batch {
         kinds.into_values().map(|(_, kind)| kind).collect()
     }
 
+    /// Returns the number of runs that the conclusion reports for `group`. The conclusion names a violated check only once, so its
+    /// number covers every kind of violation of that check.
+    pub(super) fn runs_in_conclusion(&self, group: &Kind<'_>) -> usize {
+        let is_violation = |kind: Option<&FailureKind>| matches!(kind, None | Some(FailureKind::Violation(_)));
+        if !is_violation(group.kind) {
+            return group.count;
+        }
+        let violations =
+            self.failures_with_kinds().filter(|(failure, kind)| failure.check == group.shortest.check && is_violation(*kind));
+        violations.map(|(failure, _)| failure.seed).collect::<BTreeSet<_>>().len()
+    }
+
     /// Adds a [`FailureKind::NothingTested`] failure, because a check that was never exercised must not count as passed. `reason`
     /// states what did not happen.
     #[doc(hidden)]

@@ -79,3 +79,14 @@ fn offset_reset_can_take_effect_although_its_coordinator_crashed() {
 fn known_leaderless_bug_blocks_transaction_completion() {
     assert_eq!(known_bugs(&saved_scenario("admin-actions"), 0x6a_d169), [KnownKafkaBug::NoEligibleLeader; 2]);
 }
+
+#[test]
+fn conclusion_counts_every_run_that_violated_check() {
+    let mut batch = tribunal::Batch::default();
+    for (seed, kind) in [(1, "no-leader"), (2, "small-isr")] {
+        let failure = tribunal::Failure { seed, check: "converges", detail: kind.to_owned() };
+        batch.add_failure(failure, tribunal::FailureKind::Violation(kind.to_owned()));
+        batch.seeds += 1;
+    }
+    assert_eq!(tribunal::Verdict::from_batch(&batch).conclusion(), "FAILED: 2 runs violated the check converges");
+}

@@ -19,7 +19,7 @@ impl Verdict {
             ));
         }
         for group in batch.kinds() {
-            let (failure, runs) = (group.shortest, counted(group.count, "run"));
+            let (failure, runs) = (group.shortest, counted(batch.runs_in_conclusion(&group), "run"));
             let kind = group.kind.cloned().unwrap_or_else(|| FailureKind::Violation(failure.check.to_owned()));
             let summary = match &kind {
                 FailureKind::Violation(_) => format!("{runs} violated the check {}", failure.check),
