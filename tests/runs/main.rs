@@ -28,6 +28,7 @@ mod metrics;
 mod mixed_releases;
 mod museum;
 mod network_parity;
+mod new_partitions;
 mod older_releases;
 mod older_transactions;
 mod outages;

@@ -21,6 +21,8 @@ use tribunal_model::time::Instant;
 
 #[derive(Clone, Debug, Default)]
 struct PartitionProgress {
+    /// The time at which the partition was first assigned to the group.
+    assigned_at: Instant,
     received: Ranges,
     /// Each offset that raised the group's committed offset, with the step of the commit.
     commits: Vec<(Offset, Step)>,
@@ -61,7 +63,10 @@ impl ExternalGroups {
                 let Some(group) = self.groups.get_mut(group) else { return };
                 for partition in assignment.members.iter().flat_map(|(_, partitions)| partitions) {
                     group.started.get_or_insert(event.at);
-                    group.partitions.entry(*partition).or_default();
+                    group
+                        .partitions
+                        .entry(*partition)
+                        .or_insert_with(|| PartitionProgress { assigned_at: event.at, ..PartitionProgress::default() });
                 }
             }
             GroupFact::OffsetCommitted { group, partition, offset, .. } => {
@@ -153,9 +158,12 @@ impl ExternalGroup {
         // Without a commit, the records before the first received record will not be read either.
         let consumed_end = committed.max(first_received).unwrap_or_default();
         let end = consumed_end.max(ledger.highest_start).min(ledger.committed_end());
-        let is_older = |other: &TopicPartition| other.topic == partition.topic && !readable.is_created_after(*other, started);
+        let is_older = |(other, progress): (&TopicPartition, &PartitionProgress)| {
+            other.topic == partition.topic
+                && (!readable.is_created_after(*other, started) || readable.is_created_after(partition, progress.assigned_at))
+        };
         let is_new = readable.is_created_after(partition, started);
-        let late_start = skips::cause_of_late_start(partition, is_new, self.partitions.keys().any(is_older), state);
+        let late_start = skips::cause_of_late_start(partition, is_new, self.partitions.iter().any(is_older), state);
         let (start, written_before) = (first_commit.into_iter().chain(first_received).min(), readable.end_at(partition, started));
         let cause = |offset: Offset| {
             let is_before_start = start.is_none_or(|start| offset < start);

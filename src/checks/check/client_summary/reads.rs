@@ -19,6 +19,7 @@ use crate::check::shared::state::SharedState;
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{ClientFact, Event, GroupFact, GroupId, PollFacts, PositionReason, ReadRecord};
 use tribunal_model::ids::{Offset, ProcessId, TopicPartition};
+use tribunal_model::pattern::Pattern;
 use tribunal_model::sorted::{SortedMap, SortedSet};
 use tribunal_model::time::Instant;
 use tribunal_trace::Names;
@@ -44,6 +45,10 @@ struct ConsumerProgress {
     topics: BTreeSet<String>,
     /// The time at which the group or consumer first subscribed, or its scheduled start time.
     subscribed_at: Option<Instant>,
+    /// The time at which a member first subscribed to each topic name or pattern.
+    subscriptions: BTreeMap<String, Instant>,
+    /// The time at which the first member joined the group.
+    joined_at: Option<Instant>,
     /// The time at which the group or consumer first had a position in any partition.
     positioned_at: Option<Instant>,
     partitions: SortedMap<TopicPartition, ReadProgress>,
@@ -140,13 +145,18 @@ impl ReadTracker {
                     consumer.members.insert(process);
                     consumer.topics.extend(topics.iter().cloned());
                     consumer.subscribed_at.get_or_insert(event.at);
+                    for topic in topics.iter() {
+                        consumer.subscriptions.entry(topic.clone()).or_insert(event.at);
+                    }
                 }
             }
             ClientFact::GroupLeft { .. } => {
                 self.consumer_mut(process).members.remove(&process);
             }
             ClientFact::GroupJoined { .. } => {
-                self.consumer_mut(process).members.insert(process);
+                let consumer = self.consumer_mut(process);
+                consumer.members.insert(process);
+                consumer.joined_at.get_or_insert(event.at);
             }
             ClientFact::PositionSet { partition, offset, why: reason, .. } => {
                 let (consumer, readable) = self.consumer_and_readable(process);
@@ -338,6 +348,15 @@ impl ConsumerProgress {
         self.subscribed_at.or(self.positioned_at).unwrap_or_default()
     }
 
+    /// Returns whether the group was running, with a subscription that covers the partition, when the partition was created.
+    fn was_subscribed_at_creation(&self, partition: TopicPartition, readable: &ReadableTimes, names: &Names) -> bool {
+        let Some(joined_at) = self.joined_at else { return false };
+        let topic = names.topic(partition.topic);
+        let mut earlier =
+            self.subscriptions.iter().filter(|(_, since)| readable.is_created_after(partition, joined_at.max(**since)));
+        earlier.any(|(name, _)| *name == topic || Pattern::compile(name).is_ok_and(|pattern| pattern.matches(&topic)))
+    }
+
     fn set_position(
         &mut self,
         event: &Event,
@@ -355,7 +374,13 @@ impl ConsumerProgress {
             let is_older = |other: &TopicPartition| {
                 other.topic == partition.topic && self.positioned_at.is_some_and(|at| !readable.is_created_after(*other, at))
             };
-            skips::cause_of_late_start(partition, is_new, self.partitions.keys().any(is_older), state)
+            let was_subscribed = self.was_subscribed_at_creation(partition, readable, &state.names);
+            skips::cause_of_late_start(
+                partition,
+                is_new || was_subscribed,
+                was_subscribed || self.partitions.keys().any(is_older),
+                state,
+            )
         });
         let started = self.started();
         let progress = self.partitions.entry(partition).or_insert_with(|| ReadProgress {

@@ -84,7 +84,7 @@ impl Gap {
 
 /// Returns why a group did not start at the beginning of a partition. Only a partition that `is_new`, which means that it was
 /// created after the group had started, must be read from its beginning. Such a partition belongs to a topic that was recreated or
-/// that the group already knows.
+/// that the group already subscribed to, by name or with a pattern.
 pub(super) fn cause_of_late_start(partition: TopicPartition, is_new: bool, knows_topic: bool, state: &SharedState) -> SkipCause {
     match (is_new, state.recreated_topics.contains_key(&partition.topic)) {
         (true, true) => SkipCause::RecreatedTopic,
