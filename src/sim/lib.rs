@@ -55,6 +55,9 @@ mod transport;
 #[doc(hidden)]
 pub mod world;
 
+#[doc(hidden)]
+pub use setup::setup_commands;
+
 // These former names remain available for existing programs.
 #[doc(hidden)]
 pub use self::{external_clients as outside, impact as effect};

@@ -346,7 +346,8 @@ fn clients(scenario: &Scenario) -> Vec<ProcessSpec> {
     });
     let mut specs = producers.chain(consumers).collect::<Vec<_>>();
     let admin = &scenario.admin;
-    let plan = ScriptPlan::with_commands(admin.name.clone(), admin_commands(scenario), None);
+    let commands = [setup_commands(scenario), scenario.admin_commands.clone()].concat();
+    let plan = ScriptPlan::with_commands(admin.name.clone(), commands, None);
     specs.push(process(admin.process, &admin.name, ProcessSetup::Admin(Arc::new(admin.clone())), plan));
     specs.extend(scenario.services.iter().map(|service| {
         let setup = &service.setup;
@@ -362,9 +363,10 @@ fn clients(scenario: &Scenario) -> Vec<ProcessSpec> {
 /// The maximum number of partitions that Kafka creates in one request.
 const PARTITIONS_PER_REQUEST: u32 = 10_000;
 
-/// Returns the admin client's commands. The first commands create the scenario's topics as soon as the brokers are up (see
-/// `startup`), using as few requests as possible.
-fn admin_commands(scenario: &Scenario) -> Vec<(Instant, Command)> {
+/// Returns the admin commands that precede those in `[[admin]]`. They create the scenario's topics as soon as the brokers are up
+/// (see `startup`), using as few requests as possible.
+#[must_use]
+pub fn setup_commands(scenario: &Scenario) -> Vec<(Instant, Command)> {
     let timeout = scenario.admin.request_timeout.min(Duration::from_secs(86_400));
     let mut requests: Vec<CreateTopicsRequest> = Vec::new();
     let mut partitions = 0;
@@ -379,7 +381,7 @@ fn admin_commands(scenario: &Scenario) -> Vec<(Instant, Command)> {
         }
     }
     let creations = requests.into_iter().map(|request| (Instant::ZERO, Command::CreateTopics(request)));
-    share_group_settings(scenario).into_iter().chain(creations).chain(scenario.admin_commands.iter().cloned()).collect()
+    share_group_settings(scenario).into_iter().chain(creations).collect()
 }
 
 /// Returns the command that configures the scenario's share groups. The command precedes the creation of the topics, so a broker that

@@ -3,6 +3,7 @@
 //! All of these tests share one binary, because cargo links each test binary separately and runs the binaries sequentially.
 
 mod adaptive_partitioning;
+mod admin_results;
 mod broken_rules;
 mod broker_ids;
 mod client_summary;

@@ -168,6 +168,19 @@ impl Admin {
         }
     }
 
+    /// Returns the API under which the result of a command is reported, or `None` if the command is not an admin command.
+    #[must_use]
+    pub fn api_for(command: &Command) -> Option<ApiKey> {
+        Some(match command {
+            Command::CreateTopics(_) => ApiKey::CreateTopics,
+            Command::DescribeTopic(_) => ApiKey::Metadata,
+            Command::Ask(request) => request.api(),
+            Command::Group(command) => GroupOperation::new(command.clone()).api(),
+            Command::Transactions(command) => TransactionOperation::new(command.clone()).api(),
+            _ => return None,
+        })
+    }
+
     /// Creates an admin client for a service. `client` is the client's index within the service.
     pub(super) fn for_service(setup: Arc<AdminSetup>, client: u8) -> Self {
         let admin = Self::new(setup);

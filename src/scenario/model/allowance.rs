@@ -84,7 +84,7 @@ impl Allowance {
             Self::Unread => "A consumer group had not committed all records by the end of the test",
             Self::Skipped => "A consumer group never received records, because of retention, an offset reset or a recreated topic",
             Self::Open => "A transaction was neither committed nor aborted",
-            Self::Unused => "A fault never fired, matched no process or named a group that does not exist",
+            Self::Unused => "A fault never fired or had no target, or an admin command was rejected or named no client",
             Self::Idle => "An application or a service neither produced nor consumed a record",
             Self::Leaderless => "A partition had no leader at the end although its replicas were up",
         }

@@ -25,6 +25,20 @@ pub struct ClientHalt {
     pub why: String,
 }
 
+/// The result of an admin command.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct AdminResult {
+    pub client: ProcessId,
+    /// The time at which the client last started. Commands that were submitted earlier were lost with its previous incarnation.
+    pub started_at: Instant,
+    pub api: ApiKey,
+    pub error: Option<ErrorCode>,
+    pub step: Step,
+    pub at: Instant,
+}
+
 /// The faults, groups and clients that took part in a run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
@@ -56,6 +70,13 @@ pub struct Activity {
     pub halts: Vec<ClientHalt>,
     /// For each user who presented an expired token, the time of the first rejection and the number of rejections.
     pub expired_tokens: BTreeMap<String, (Instant, u64)>,
+    /// The results of all admin commands, in order.
+    #[doc(hidden)]
+    pub admin_results: Vec<AdminResult>,
+    /// The time at which each fault fired, and the time at which it ended.
+    #[doc(hidden)]
+    pub fault_periods: BTreeMap<FaultIndex, (Instant, Option<Instant>)>,
+    started_at: BTreeMap<ProcessId, Instant>,
     has_records: bool,
     /// The time at which the last topic was created, or the end of time if a topic was deleted.
     topics_changed_at: Instant,
@@ -96,6 +117,17 @@ impl Activity {
                 self.fetched_records += records.iter().map(|range| range.last.next().since(range.first)).sum::<u64>();
                 self.note_record(Some(*client));
             }
+            Fact::Client(ClientFact::AdminAnswered { api, code }) => {
+                let started_at = self.started_at.get(&process).copied().unwrap_or_default();
+                self.admin_results.push(AdminResult {
+                    client: process,
+                    started_at,
+                    api: *api,
+                    error: *code,
+                    step: event.step,
+                    at: event.at,
+                });
+            }
             Fact::Client(ClientFact::DependencyCalled { .. }) => {
                 self.active.insert(process);
                 self.connected.insert(process);
@@ -114,9 +146,15 @@ impl Activity {
                     .or_insert(*target);
                 self.before_records.remove(fault);
                 self.fired.insert(*fault);
+                self.fault_periods.insert(*fault, (event.at, None));
                 self.after_records.insert(*fault);
             }
-            Fact::Fault(FaultFact::FaultHealed { fault, .. }) if !self.has_records => _ = self.before_records.insert(*fault),
+            Fact::Fault(FaultFact::FaultHealed { fault, .. }) => {
+                self.fault_periods.entry(*fault).and_modify(|(_, end)| *end = Some(event.at));
+                if !self.has_records {
+                    self.before_records.insert(*fault);
+                }
+            }
             Fact::Controller(ControllerFact::PartitionChanged { now, .. }) => {
                 self.replica_hosts = self.replica_hosts.union(now.replica_set());
             }
@@ -137,6 +175,7 @@ impl Activity {
             Fact::Network(NetworkFact::TokenRefused { identity, off_ms: Some(0..), .. }) => {
                 self.expired_tokens.entry(identity.user().to_owned()).or_insert((event.at, 0)).1 += 1;
             }
+            Fact::World(WorldFact::ProcessStarted { .. }) => _ = self.started_at.insert(process, event.at),
             Fact::World(WorldFact::ProcessHalted { why: reason, .. }) if matches!(process, ProcessId::Client(_)) => {
                 self.halts.push(ClientHalt { process, step: event.step, at: event.at, why: reason.to_string() });
             }

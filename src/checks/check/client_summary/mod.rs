@@ -50,7 +50,7 @@ use tribunal_model::ids::{Offset, ProcessId};
 use tribunal_model::time::{Duration, Instant};
 use writes::WriteTracker;
 
-pub use activity::{Activity, ClientHalt};
+pub use activity::{Activity, AdminResult, ClientHalt};
 pub use health::{ExpiredCertificate, Health, OutOfSync};
 pub use lag::{LagEndpoint, TopicLag};
 pub use shares::ShareGroupSummary;

@@ -65,6 +65,7 @@ impl Verdict {
         let scenario_allowances = scenario.into_iter().flat_map(|scenario| &scenario.expect.allow);
         let allowed: Vec<Allowance> = scenario_allowances.chain(&requirements.allowed).copied().collect();
         verdict.add_findings(&findings);
+        verdict.add_admin_faults(scenario, evidence.faults, &client_summary.activity);
         verdict.add_unused_faults(evidence, &findings, &client_summary);
         if let Some(scenario) = scenario {
             verdict.add_scenario(scenario, applications.checks().counts(), names);

@@ -10,11 +10,13 @@
 //! |---|---|
 //! | `scenario` | the checks and counts in `[expect]`, the scenario's topics and its services |
 //! | `faults` | faults that tested nothing |
+//! | `admin` | admin commands that were rejected or that name no client |
 //! | `records` | skipped records, partitions without a leader and expired tokens |
 //! | `applications` | the records of external applications and services, and the [`Requirements`] of their tests |
 //! | `test_gaps` | signs that a run tested less than its author intended |
 //! | `others` | searches, replayed sessions and Jepsen histories |
 
+mod admin;
 mod applications;
 mod faults;
 mod others;

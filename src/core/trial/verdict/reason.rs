@@ -102,6 +102,10 @@ failure_kinds! {
     Incomplete "incomplete",
     /// A replayed session produced different events than its recording.
     ReplayDiverged "replay-diverged",
+    /// The cluster rejected an admin command of the scenario.
+    AdminRejected "admin-rejected",
+    /// A quota names a client or a user that the scenario does not have.
+    UnknownClient "unknown-client",
 }
 
 impl FailureKind {
@@ -123,6 +127,8 @@ impl FailureKind {
                 | Self::FaultNotFired
                 | Self::FaultMissed
                 | Self::UnknownGroup
+                | Self::AdminRejected
+                | Self::UnknownClient
                 | Self::ServiceWithoutFunction
                 | Self::UndeclaredService
         )

@@ -86,6 +86,7 @@ impl Verdict {
         verdict.failures.extend(
             faults::indexed(&scenario.faults).filter_map(|(index, fault)| faults::failure(index, fault, &client_summary.activity)),
         );
+        verdict.add_admin_commands(scenario, &client_summary.activity);
         verdict.add_records(client_summary);
         verdict.add_expired_tokens(client_summary);
         if checks.iter().all(|check| check.name != CONVERGES || !is_violated(check)) {
