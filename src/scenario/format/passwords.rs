@@ -12,6 +12,8 @@ use tribunal_model::config::known::{HIDDEN, is_password};
 
 /// The keys whose values are tables of configuration keys or settings.
 const SETTING_TABLES: [&str; 3] = ["config", "set", "try"];
+/// The keys whose values are admin commands, in `[[admin]]` and in `[[faults]]`.
+const COMMAND_KEYS: [&str; 2] = ["do", "admin"];
 
 /// The location of a TOML value, and the string that replaces the value.
 type Replacement = (Range<usize>, String);
@@ -64,7 +66,9 @@ fn search(key: &str, value: &Spanned<DeValue<'_>>, found: &mut Vec<Replacement>)
     match value.get_ref() {
         DeValue::Table(table) => search_table(key, table, found),
         DeValue::Array(items) => items.iter().for_each(|item| search(key, item, found)),
-        DeValue::String(command) if key == "do" => found.extend(hide_in_command(command).map(|command| (value.span(), command))),
+        DeValue::String(command) if COMMAND_KEYS.contains(&key) => {
+            found.extend(hide_in_command(command).map(|command| (value.span(), command)))
+        }
         _ => {}
     }
 }

@@ -39,7 +39,7 @@ pub struct Changes {
     #[arg(long = "set", value_name = "KEY=VALUE", value_parser = setting)]
     pub settings: Vec<(String, String)>,
     /// Add a fault in the syntax of `[[faults]]`, such as `at = "1.2s", crash = "leader(orders-0)"`.
-    #[arg(long = "fault", value_name = "FAULT")]
+    #[arg(long = "fault", value_parser = fault, value_name = "FAULT")]
     pub faults: Vec<String>,
     /// Pin the outcome of a random choice, such as `loss b2->b3 fetch-response #17 = drop`.
     #[arg(long = "choose", value_name = "CHOICE")]
@@ -316,6 +316,12 @@ pub fn setting(text: &str) -> Result<(String, String), String> {
     // Settings are repeated in reports and in results files.
     let value = if known::is_password(key.trim()) { known::HIDDEN } else { value.trim() };
     Ok((key.trim().to_owned(), value.to_owned()))
+}
+
+/// Hides the passwords in the argument of `--fault`, which is repeated in reports and in results files.
+fn fault(text: &str) -> Result<String, std::convert::Infallible> {
+    let hidden = scenario::without_passwords(format!("fault = {{{text}}}"));
+    Ok(hidden.strip_prefix("fault = {").and_then(|keys| keys.strip_suffix('}')).unwrap_or(text).to_owned())
 }
 
 /// Returns the records that match the argument of `--follow`.

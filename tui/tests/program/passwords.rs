@@ -87,6 +87,7 @@ fn no_output_contains_value_of_password_setting() {
     for request in [
         json!({ "command": format!("kafka-configs.sh --alter --broker 1 --add-config 'sasl.jaas.config=Module required {SECRET}'") }),
         json!({ "fault": format!("pause = \"b1\" # ssl.key.password={SECRET}\nresume-after = \"1ms\"") }),
+        json!({ "fault": format!("admin = 'set broker b1 ssl.key.password={SECRET}'") }),
         json!({ "command": format!("save {trace}") }),
     ] {
         let response = send_control(&control, &request.to_string());
@@ -123,4 +124,20 @@ fn session_that_contains_password_still_replays() {
     let output = run(directory.path(), "replay old.session --trace new.trace");
     assert!(output.contains("the replay produced the same"), "{output}");
     assert!(file_contains(session, SECRET) && !file_contains(directory.path().join("new.trace"), SECRET));
+}
+
+#[test]
+fn password_in_admin_fault_is_hidden() {
+    let directory = crate::files::Directory::new();
+    let fault = format!("at = '0.5s', admin = 'set broker b1 ssl.key.password={SECRET}'");
+    directory.write("fault.toml", format!("{}faults = [{{ {fault} }}]\n", crate::files::TINY));
+    for scenario in [vec!["fault.toml"], vec!["tiny.toml", "--fault", &fault]] {
+        for line in ["run --trace out", "explore --seeds 0..1 --results out", "shrink --script-only --output out"] {
+            let (_, printed) = finish(program(line.split(' ')).args(&scenario).current_dir(&directory.0));
+            let file = directory.path("out");
+            assert!(!printed.contains(SECRET) && !file_contains(&file, SECRET), "{line} {scenario:?}: {printed}");
+            assert!(file_contains(&file, "[hidden]"), "{line} {scenario:?}");
+            std::fs::remove_file(file).expect("the file was written");
+        }
+    }
 }
