@@ -85,6 +85,9 @@ impl Live {
     ///
     /// Returns an error if the file cannot be written or the session cannot be expressed as a scenario.
     pub fn save_trace(&mut self, file: &Path) -> Option<Result<bool, String>> {
+        if super::replay::is_session_file(file) {
+            return Some(Err(format!("cannot write {}: the file is a recorded session", file.display())));
+        }
         self.record_external_topics();
         let run = self.run_facts();
         let gateway = self.gateway.as_mut()?;

@@ -65,7 +65,8 @@ pub struct Replay {
 #[must_use]
 pub fn is_session_file(path: &Path) -> bool {
     let mut magic = [0; 8];
-    File::open(path).and_then(|mut file| file.read_exact(&mut magic)).is_ok() && magic == *KIND.magic
+    // Reading from a pipe or a terminal would block or consume its input.
+    path.is_file() && File::open(path).and_then(|mut file| file.read_exact(&mut magic)).is_ok() && magic == *KIND.magic
 }
 
 impl SessionFile {

@@ -11,8 +11,11 @@ pub use tribunal::escape::quoted;
 pub use paths::{CommandPaths, OutputKind, PathError};
 
 /// Replaces a file atomically by first writing to a temporary file in the same directory. If an error occurs, the old file is
-/// unchanged.
+/// unchanged. A session file is never replaced.
 pub fn replace(file: &Path, text: &str) -> io::Result<()> {
+    if tribunal::live::replay::is_session_file(file) {
+        return Err(io::Error::other("the file is a recorded session"));
+    }
     let old = fs::metadata(file).ok();
     if old.as_ref().is_some_and(|old| !old.is_file() && !old.is_dir()) {
         // A terminal, pipe or device cannot be replaced, so write to it directly.

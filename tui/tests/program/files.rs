@@ -219,3 +219,18 @@ fn password_file_may_use_bom_crlf_and_utf16() {
         assert!(directory.read("users/ann.conf").contains("sasl.password=secret\n"));
     }
 }
+
+#[test]
+fn output_cannot_replace_session_file() {
+    let directory = Directory::new();
+    let session = include_bytes!("../data/halt-53c3ee21.session");
+    directory.write("saved", session);
+    for line in WRITERS {
+        directory.rejects(&line.replace("OUT", "saved"), "is a recorded session");
+    }
+    for line in ["shell", "serve --port 0"] {
+        let (_, printed) = directory.run_with_input(line, "save saved\nquit\n");
+        assert!(printed.contains("is a recorded session"), "{printed}");
+    }
+    assert!(fs::read(directory.path("saved")).is_ok_and(|bytes| bytes == session));
+}

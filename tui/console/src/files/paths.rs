@@ -12,6 +12,7 @@ use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
 use thiserror::Error;
+use tribunal::live::replay::is_session_file;
 
 /// The maximum length of a chain of symbolic links, as on Linux.
 const LINKS_MAX: usize = 40;
@@ -109,10 +110,14 @@ impl CommandPaths {
         Ok(self)
     }
 
-    /// Returns an error if `path` refers to one of the declared files.
+    /// Returns an error if `path` refers to one of the declared files or to a session file.
     pub fn check_unused(&self, option: &'static str, path: &Path) -> Result<(), PathError> {
         match FileId::from_path(path).and_then(|file| self.owners.get(&file)) {
             Some(owner) => Err(PathError::Conflict { option, path: path.to_owned(), owner: owner.clone() }),
+            // Unlike other outputs, a session cannot be produced again from a seed.
+            None if is_session_file(path) => {
+                Err(PathError::Conflict { option, path: path.to_owned(), owner: "a recorded session".to_owned() })
+            }
             None => Ok(()),
         }
     }
