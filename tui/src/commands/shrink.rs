@@ -13,7 +13,7 @@ use tribunal::event::counted;
 use tribunal::scenario::Scenario;
 use tribunal::time::Duration;
 use tribunal::trial::explore::Plan;
-use tribunal::trial::shrink::{Goal, ShrinkError, Size, script_random_faults, shrink_with_jobs};
+use tribunal::trial::shrink::{Goal, ShrinkError, Size, script_random_faults, shrink_until};
 use tribunal::trial::{self, Trial};
 use tribunal_console::files::{CommandPaths, OutputKind, quoted, replace};
 use tribunal_console::output;
@@ -21,6 +21,7 @@ use tribunal_console::point_of_no_return::main_violation;
 use tribunal_console::problem::{ExitVerdict, Problem};
 use tribunal_console::search::run::flag_on_interrupt;
 use tribunal_console::source::{Changes, find, seed};
+use tribunal_console::stopwatch::Stopwatch;
 
 /// Shrink a failing run by removing the faults, clients and settings that do not affect the failure, and print the result as a
 /// scenario.
@@ -49,6 +50,9 @@ pub(crate) struct Shrink {
     /// Shrink nothing, and only write out the random faults as scripted faults. The resulting scenario has the same events.
     #[arg(long, group = "goal")]
     script_only: bool,
+    /// Stop after this much time, such as 2m, and keep the smallest scenario found so far.
+    #[arg(long, value_name = "TIME", value_parser = humantime::parse_duration)]
+    time: Option<std::time::Duration>,
     /// The number of runs to execute in parallel. Defaults to the number of cores.
     #[arg(long)]
     jobs: Option<usize>,
@@ -67,17 +71,25 @@ impl Shrink {
         if self.script_only {
             return self.write(&script_random_faults(&scenario, seed).map_err(|error| Problem::new(error.to_string()))?);
         }
-        let goal = self.goal(&scenario, seed)?;
         // The first Ctrl-C stops shrinking and keeps the smallest scenario found so far. A second Ctrl-C exits immediately.
         let is_interrupted = Arc::new(AtomicBool::new(false));
         flag_on_interrupt(&is_interrupted)?;
+        // These signals never force an exit, because `timeout` and a CPU time limit send them more than once.
+        #[cfg(unix)]
+        for signal in [signal_hook::consts::SIGTERM, signal_hook::consts::SIGXCPU] {
+            signal_hook::flag::register(signal, Arc::clone(&is_interrupted))?;
+        }
+        let started = Stopwatch::start();
+        let is_timed_out = || self.time.is_some_and(|limit| u128::from(started.elapsed().0) >= limit.as_micros());
+        let is_canceled = || is_interrupted.load(Ordering::SeqCst) || is_timed_out();
+        let goal = self.goal(&scenario, seed)?;
         let shows_progress = std::io::stderr().is_terminal();
         let jobs = self.jobs.unwrap_or_else(|| Plan::from_seeds(0..0).jobs);
-        let shrunk = shrink_with_jobs(&scenario, seed, &goal, jobs, &mut |size| {
+        let shrunk = shrink_until(&scenario, seed, &goal, jobs, &is_canceled, &mut |size| {
             if shows_progress {
                 let _ = write!(std::io::stderr().lock(), "\r\x1b[K{}", describe_size(size));
             }
-            if is_interrupted.load(Ordering::SeqCst) { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+            ControlFlow::Continue(())
         });
         if shows_progress {
             let _ = write!(std::io::stderr().lock(), "\r\x1b[K");

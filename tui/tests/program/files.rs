@@ -234,3 +234,30 @@ fn output_cannot_replace_session_file() {
     }
     assert!(fs::read(directory.path("saved")).is_ok_and(|bytes| bytes == session));
 }
+
+#[test]
+fn shrink_saves_result_at_time_limit() {
+    let directory = Directory::empty();
+    let (status, printed) = directory.run("shrink 06-lost-ack --time 0s -o small.toml");
+    assert!(status == 0 && printed.contains("stopped early"), "{printed}");
+    assert!(directory.read("small.toml").contains("any-ack-durable"));
+    assert_eq!(directory.run("run small.toml").0, 0);
+}
+
+#[cfg(unix)]
+#[test]
+fn shrink_saves_result_after_signal() {
+    for signal in ["-INT", "-TERM"] {
+        let directory = Directory::empty();
+        let mut command = portable_pty::CommandBuilder::new(env!("CARGO_BIN_EXE_tribunal"));
+        command.args("shrink storm --seed 0 --set truncation=high-watermark --jobs 1 -o".split(' '));
+        command.arg(directory.path("small.toml"));
+        let mut terminal = crate::process::Terminal::start(command);
+        terminal.wait_for("the progress line", |screen| screen.contains("events"));
+        let id = terminal.child.process_id().expect("the program is running").to_string();
+        assert!(Command::new("kill").args([signal, &id]).status().expect("there is kill").success());
+        terminal.wait_for("the result", |screen| screen.contains("stopped early"));
+        assert_eq!(terminal.wait_for_exit(), 0);
+        assert!(directory.read("small.toml").contains("violated"));
+    }
+}

@@ -175,6 +175,23 @@ pub fn shrink_with_jobs(
     jobs: usize,
     progress: &mut dyn FnMut(&Size) -> ControlFlow<()>,
 ) -> Result<Shrunk, ShrinkError> {
+    shrink_until(scenario, seed, goal, jobs, &|| false, progress)
+}
+
+/// Like [`shrink_with_jobs`], but calls `is_canceled` after every candidate, whether or not the candidate is smaller. Once that
+/// function returns `true`, the search takes only a few more runs and returns its best result so far.
+///
+/// # Errors
+///
+/// Returns an error if the run does not reproduce the goal or if the scenario cannot be expressed as text.
+pub fn shrink_until(
+    scenario: &Scenario,
+    seed: u64,
+    goal: &Goal,
+    jobs: usize,
+    is_canceled: &dyn Fn() -> bool,
+    progress: &mut dyn FnMut(&Size) -> ControlFlow<()>,
+) -> Result<Shrunk, ShrinkError> {
     let Some((symptom, before)) = Symptom::find(scenario, seed, goal) else {
         let checks = Trial::new(scenario).keep_trace(false).run(seed).checks;
         let violated = checks.iter().filter(|check| check.status == Status::Violated).map(|check| check.name);
@@ -196,9 +213,17 @@ pub fn shrink_with_jobs(
     };
     let measurement = draft.to_scenario().and_then(|candidate| evaluate(&candidate, u64::MAX).0).ok_or(ShrinkError::NotInText)?;
     let mut search = Search::new((draft, measurement), &evaluate, jobs, BUDGET, progress);
+    search.is_canceled = is_canceled;
     search.run();
+    let was_canceled = is_canceled();
     let size = search.size();
     let scenario = describe(search.best, goal, &symptom);
+    if was_canceled {
+        notes.push(
+            "The search was stopped early, so this is the smallest scenario so far. To continue, shrink that scenario.".to_owned(),
+        );
+        return Ok(Shrunk { scenario, before, size, notes });
+    }
     if scenario.chaos.is_some() {
         notes.push(
             "The shrunk scenario still has a [chaos] table, because the search did not reproduce the failure with scripted faults."

@@ -76,6 +76,8 @@ pub(super) struct Search<'a> {
     /// The number of alternative seeds to try for each edit.
     other_seeds: usize,
     is_stopped: bool,
+    /// Returns whether the caller needs the result now. The search calls this function after each candidate.
+    pub(super) is_canceled: &'a dyn Fn() -> bool,
     progress: &'a mut dyn FnMut(&Size) -> ControlFlow<()>,
 }
 
@@ -100,6 +102,7 @@ impl<'a> Search<'a> {
             may_grow: true,
             other_seeds: 0,
             is_stopped: false,
+            is_canceled: &|| false,
             progress,
         }
     }
@@ -159,8 +162,11 @@ impl<'a> Search<'a> {
                 None => break,
             }
         }
-        // Prefer a larger scenario in which every fault matters to a smaller one that `run` would warn about.
-        if let Some(effective) = self.effective.take().filter(|_| !self.measurement.unused_faults.is_empty()) {
+        // Prefer a larger scenario in which every fault matters to a smaller one that `run` would warn about. After a
+        // cancellation, the larger scenario may still be the original one.
+        if let Some(effective) =
+            self.effective.take().filter(|_| !self.measurement.unused_faults.is_empty() && !(self.is_canceled)())
+        {
             (self.best, self.measurement) = effective;
         }
     }
@@ -245,6 +251,10 @@ impl<'a> Search<'a> {
     /// Runs the candidate scenarios in parallel, and returns the first one that reproduces the failure within the event limit. The
     /// result also includes that candidate's index and measurements.
     fn first_reproducing(&mut self, candidates: &[Draft]) -> Option<(usize, Draft, Measurement)> {
+        if (self.is_canceled)() {
+            self.is_stopped = true;
+            return None;
+        }
         // A simpler scenario is accepted even if its run has up to 5% more events than the best run so far.
         let margin = self.measurement.events / 20;
         // An edit that only shortens the run must save at least 5%, so that the search does not proceed in tiny steps.
@@ -261,7 +271,7 @@ impl<'a> Search<'a> {
             run_candidate,
             |index, (measurement, cost)| {
                 spent = spent.saturating_add(cost);
-                let is_over = measurement.is_some() || spent > budget;
+                let is_over = measurement.is_some() || spent > budget || (self.is_canceled)();
                 results.insert(index, (measurement, cost));
                 if is_over { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
             },
@@ -305,7 +315,7 @@ impl<'a> Search<'a> {
             self.remove();
             return self.simplify();
         }
-        let Some(scenario) = self.best.to_scenario() else { return };
+        let Some(scenario) = self.best.to_scenario().filter(|_| !(self.is_canceled)()) else { return };
         add_choices(&mut without_randomness, &scenario, RandomEvents::collect(&scenario).choices.iter());
         if !self.accept_first(&[without_randomness]) {
             return;
