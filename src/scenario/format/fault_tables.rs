@@ -239,6 +239,16 @@ pub(crate) const CHAOS: TableSpec = TableSpec {
              false.",
         ),
         optional(
+            "late-requests",
+            Shape::Bool,
+            "Whether to also delay some requests of brokers by one to three request timeouts. Default: false.",
+        ),
+        optional(
+            "stale-members",
+            Shape::Bool,
+            "Whether to also make group members miss rebalances, so that they rejoin with outdated ownership. Default: false.",
+        ),
+        optional(
             "tail",
             Shape::Keywords(&["full", "short"]),
             "How a run ends. With \"short\", only seeds that are divisible by 5 run until `duration`, and the other runs end one \

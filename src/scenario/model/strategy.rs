@@ -17,6 +17,10 @@ const SEED_SALT: u64 = 0x5350_4545_4400_0000;
 pub struct SearchStrategy {
     /// Whether one kind of message at a time is delayed on all links (`slow-messages`).
     pub slows_messages: bool,
+    /// Whether some requests of brokers arrive after their senders have timed out (`late-requests`).
+    pub has_late_requests: bool,
+    /// Whether group members miss rebalances and then rejoin with outdated ownership (`stale-members`).
+    pub has_stale_members: bool,
     /// The events that two thirds of the random faults follow (`aim`). If the list is empty, no fault is aimed.
     pub aim: Vec<CriticalEvent>,
     pub tail: Tail,

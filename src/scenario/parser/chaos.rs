@@ -130,6 +130,8 @@ pub(crate) fn chaos(root: &ValidatedTable<'_>, scope: &NamesInScope) -> ParseRes
 
 fn strategy(table: &ValidatedTable<'_>, kinds: &[ChaosKind]) -> ParseResult<SearchStrategy> {
     let slows_messages = table.get_or("slow-messages", false, KeyItem::boolean)?;
+    let has_late_requests = table.get_or("late-requests", false, KeyItem::boolean)?;
+    let has_stale_members = table.get_or("stale-members", false, KeyItem::boolean)?;
     let tail = table.get_or("tail", Tail::Full, |item| Ok(if item.text()? == "short" { Tail::Short } else { Tail::Full }))?;
     let halvings = table.get_or("speedup", 0, |item| match item.number::<u32>(1, SPEEDUP_MAX)? {
         factor if factor.is_power_of_two() => Ok(factor.ilog2()),
@@ -145,14 +147,22 @@ fn strategy(table: &ValidatedTable<'_>, kinds: &[ChaosKind]) -> ParseResult<Sear
         let is_listed = |event: &&CriticalEvent| tokens.iter().any(|token| ["all", event.word()].contains(&token.raw_text()));
         Ok(CriticalEvent::ALL.iter().filter(is_listed).copied().collect())
     })?;
-    Ok(SearchStrategy { slows_messages, aim, tail, halvings, ..SearchStrategy::default() })
+    Ok(SearchStrategy { slows_messages, has_late_requests, has_stale_members, aim, tail, halvings, ..SearchStrategy::default() })
 }
 
-/// Returns an error if `[chaos]` lists an operator action for which the scenario has no topic, group or permission.
+/// Returns an error if `[chaos]` enables a fault for which the scenario lacks a topic, group, permission or broker.
 pub(crate) fn check_operator_actions(root: &ValidatedTable<'_>, scenario: &Scenario) -> ParseResult<()> {
     let Some((item, chaos)) = root.get("chaos").zip(scenario.chaos.as_ref()) else { return Ok(()) };
     let has_group =
         scenario.consumers.iter().any(|consumer| !consumer.setup.subscribe.is_empty() || consumer.setup.pattern.is_some());
+    if let Some(key) = item.table(&CHAOS)?.get("stale-members").filter(|_| scenario.strategy.has_stale_members && !has_group) {
+        return Err(key.error("`stale-members` requires a consumer that subscribes as a group member"));
+    }
+    if let Some(key) =
+        item.table(&CHAOS)?.get("late-requests").filter(|_| scenario.strategy.has_late_requests && scenario.cluster.brokers < 2)
+    {
+        return Err(key.error("`late-requests` requires at least two brokers"));
+    }
     let has_acl = scenario.security.users.iter().flat_map(|user| &user.acls).any(|acl| acl.allows);
     let missing = |kind: ChaosKind| match kind {
         ChaosKind::RecreateTopic | ChaosKind::AddPartitions | ChaosKind::ChangeSetting | ChaosKind::DeleteRecords => {

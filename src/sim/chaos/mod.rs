@@ -13,7 +13,7 @@
 //! * `bounds` decides which faults can be injected into each process without violating a guarantee.
 //! * `generator` generates one random fault within those limits.
 //! * `admin_commands` generates the operator commands for replicas and voters, and `operator` those for topics, groups and ACLs.
-//! * `slow_messages` delays one kind of message at a time.
+//! * `slow_messages` delays one kind of message at a time, and `late_messages` delays messages beyond their timeouts.
 //! * `targeting` makes faults follow critical events.
 //! * `describe` formats a random fault as one line of text.
 
@@ -21,6 +21,7 @@ mod admin_commands;
 mod bounds;
 mod describe;
 mod generator;
+mod late_messages;
 mod operator;
 mod plan;
 mod slow_messages;
@@ -77,6 +78,10 @@ pub(super) enum RandomTask {
     Next,
     /// Delays one kind of message.
     Slow,
+    /// Delays one kind of request between servers beyond its timeout.
+    LateRequest,
+    /// Makes a group member miss a rebalance.
+    StaleMember,
     /// Generates a fault shortly after a critical event.
     Targeted(TargetedFault),
     /// Takes the second step of an operator action, such as recreating a deleted topic.
@@ -90,6 +95,8 @@ impl RandomTask {
             Self::FollowUp(number) => number as u64,
             Self::Targeted(targeted) => (1 << 60) + targeted.number,
             Self::Slow => 1 << 61,
+            Self::LateRequest => (1 << 61) + 1,
+            Self::StaleMember => (1 << 61) + 2,
             Self::Next => 1 << 62,
         }
     }
@@ -111,15 +118,22 @@ pub(super) fn crash_point(is_bounded: bool, victim: ProcessId, choices: &mut Cho
 
 /// Starts the sequences of random faults.
 pub(super) fn schedule_first_faults(chaos: &Chaos, env: &mut SimEnv) {
-    schedule_next(RandomTask::Next, chaos, chaos.from, env);
-    if !env.setup.chaos_plan.message_kinds.is_empty() {
-        schedule_next(RandomTask::Slow, chaos, chaos.from, env);
+    for task in [RandomTask::Next, RandomTask::Slow, RandomTask::LateRequest, RandomTask::StaleMember] {
+        schedule_next(task, chaos, chaos.from, env);
     }
 }
 
-/// Schedules the next task of a sequence, unless it would fall after the end of the `[chaos]` period.
+/// Schedules the next task of a sequence, unless the sequence is disabled or the task would fall after the `[chaos]` period.
 fn schedule_next(task: RandomTask, chaos: &Chaos, from: Instant, env: &mut SimEnv) {
-    let (interval, sequence) = if task == RandomTask::Slow { (slow_messages::INTERVAL, 1) } else { (chaos.every, 0) };
+    let plan = &env.setup.chaos_plan;
+    let (interval, sequence) = match task {
+        RandomTask::Next => (Some(chaos.every), 0),
+        RandomTask::Slow => ((!plan.message_kinds.is_empty()).then_some(slow_messages::INTERVAL), 1),
+        RandomTask::LateRequest => (plan.late.request_interval(chaos), 2),
+        RandomTask::StaleMember => (plan.late.member_interval(chaos), 3),
+        RandomTask::Targeted(_) | RandomTask::FollowUp(_) => return,
+    };
+    let Some(interval) = interval else { return };
     let mean = interval.0.max(1);
     let distribution = Distribution::Range { low: mean / 2, high: mean + mean / 2, quiet: mean };
     let gap = env.choices.choose(ChoiceKind::FaultTime, Subject::default().with_detail(sequence), distribution);
@@ -164,9 +178,7 @@ impl RandomFaults {
         let setup = Arc::clone(&env.setup);
         let chaos = setup.chaos.as_ref().filter(|_| faults.may_add_random())?;
         // Schedule the next fault first, so that the sequence continues even if this fault has no eligible target.
-        if matches!(task, RandomTask::Next | RandomTask::Slow) {
-            schedule_next(task, chaos, env.now, env);
-        }
+        schedule_next(task, chaos, env.now, env);
         if task == RandomTask::Next && self.targeting.defers_fault(env) {
             return None;
         }
@@ -179,6 +191,8 @@ impl RandomFaults {
         let generated = match task {
             RandomTask::Next => generator.fault(chaos)?,
             RandomTask::Slow => generator.slow_messages(chaos, &self.slowed_kinds)?,
+            RandomTask::LateRequest => generator.late_request(chaos)?,
+            RandomTask::StaleMember => generator.stale_member(chaos)?,
             RandomTask::Targeted(targeted) => generator.targeted_fault(chaos, targeted),
             RandomTask::FollowUp(number) => generator.follow_up(self.follow_ups.get(number)?),
         };

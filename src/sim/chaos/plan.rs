@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use super::late_messages::LatePlan;
 use super::slow_messages::{MessageKind, message_kinds};
 use tribunal_model::context::SeekTo;
 use tribunal_model::event::{GroupId, is_internal};
@@ -17,6 +18,7 @@ pub(crate) struct ChaosPlan {
     pub(super) targeted_events: Vec<CriticalEvent>,
     /// The kinds of message that can be slowed, or an empty list if `slow-messages` is not set.
     pub(super) message_kinds: Vec<MessageKind>,
+    pub(super) late: LatePlan,
     /// The declared topics, excluding Kafka's internal topics.
     pub(super) topics: Vec<NewTopic>,
     pub(super) groups: Vec<PlannedGroup>,
@@ -43,6 +45,7 @@ impl ChaosPlan {
             watches_events: !strategy.aim.is_empty() || chaos.kinds.contains(&ChaosKind::DeleteRecords),
             targeted_events: strategy.aim.clone(),
             message_kinds: if strategy.slows_messages { message_kinds(scenario) } else { Vec::new() },
+            late: LatePlan::new(scenario),
             topics: scenario.topics.iter().filter(|topic| !is_internal(&topic.name)).cloned().collect(),
             groups: groups(scenario),
             permissions: scenario.security.users.iter().flat_map(|user| &user.acls).filter(|acl| acl.allows).cloned().collect(),

@@ -82,9 +82,9 @@ const REQUESTS: [(ApiKey, Participant, Participant); 32] = [
 
 #[derive(Debug)]
 pub(super) struct MessageKind {
-    message: MessageSpec,
-    from: Vec<Target>,
-    to: Vec<Target>,
+    pub message: MessageSpec,
+    pub from: Vec<Target>,
+    pub to: Vec<Target>,
 }
 
 /// Returns the kinds of message that the scenario's processes can exchange. The list does not depend on the variants, so a seed
@@ -182,7 +182,7 @@ impl FaultGenerator<'_> {
     }
 
     /// Chooses a duration in whole milliseconds on a logarithmic scale. Each step of the scale is 1% longer than the previous step.
-    fn log_uniform_duration(&mut self, subject_id: u64, range: &RangeInclusive<Duration>) -> Duration {
+    pub(super) fn log_uniform_duration(&mut self, subject_id: u64, range: &RangeInclusive<Duration>) -> Duration {
         let scale = || std::iter::successors(Some(range.start().0), |us| Some(us + us / 100)).take_while(|us| *us <= range.end().0);
         let high = scale().count() as u64 - 1;
         let step = self.choices.choose(

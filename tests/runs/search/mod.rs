@@ -2,6 +2,7 @@
 
 mod export;
 mod findings;
+mod late_messages;
 mod operators;
 mod recovery;
 mod strategies;
