@@ -19,7 +19,7 @@ use super::checkpoint;
 use super::epochs::{EpochCache, end_offset_for};
 use super::fence::storage_error;
 use super::location::LogLocation;
-use super::producers::{BatchMetadata, ProducerStates};
+use super::producers::{BatchMetadata, LogExtent, ProducerStates};
 use super::segment::Segment;
 use super::validator::{Origin, validate};
 use tribunal_model::config::{TimestampType, TopicConfig};
@@ -249,6 +249,16 @@ impl PartitionLog {
         let mut producers = ProducerStates::from_batches(self.segments().flat_map(Segment::producer_batches));
         producers.merge_missing(before, self.end_offset());
         self.producers = Arc::new(producers);
+    }
+
+    /// Asserts that the producer state agrees with the batches in the log. This method reads only the batch metadata in memory.
+    pub(crate) fn assert_producer_state(&self) {
+        let rebuilt = ProducerStates::from_batches(self.segments().flat_map(Segment::producer_batches));
+        let base = self.closed.first().unwrap_or(&self.active).base();
+        let extent = LogExtent { base, end: self.end_offset(), is_sparse: self.is_sparse };
+        if let Some((producer, mismatch)) = self.producers.find_mismatch(&rebuilt, extent) {
+            panic!("the state of producer {} differs from a rebuild from the log ({mismatch:?})", producer.0);
+        }
     }
 
     /// Appends fetched batches without modifying them. If a batch is rejected, the preceding batches are still appended.

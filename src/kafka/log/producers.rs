@@ -22,11 +22,14 @@
 //! snapshot. This implementation keeps the producer metadata of every batch in memory, so it still knows each producer's last five
 //! batches after a restart or a truncation.
 
+mod comparison;
+
 use std::collections::VecDeque;
 use tribunal_model::sorted::{SortedMap, StableSort};
 
 use bytes::Bytes;
 
+pub(super) use self::comparison::LogExtent;
 use tribunal_model::error::ErrorCode;
 use tribunal_model::ids::{Offset, ProducerEpoch, ProducerId, Sequence};
 use tribunal_model::record::control::ControlRecord;
@@ -139,6 +142,8 @@ pub(super) struct ProducerStates {
     states: SortedMap<ProducerId, ProducerEntry>,
     /// The completed transactions, ordered by the offset of their markers.
     completed: Vec<CompletedTransaction>,
+    /// Whether any producer has expired since this state was built.
+    has_expired: bool,
 }
 
 impl ProducerStates {
@@ -237,6 +242,7 @@ impl ProducerStates {
 
     /// Removes the producers that have not written anything since `oldest` (KIP-360), unless they have an open transaction.
     pub(super) fn expire(&mut self, oldest: Timestamp) {
+        self.has_expired = true;
         self.states.retain(|_, state| !state.is_expired(oldest));
     }
 

@@ -108,6 +108,7 @@ impl Partition {
         if let Err(fault) = self.log.start_epoch(state.epoch, cx) {
             return self.become_offline(&fault, cx);
         }
+        self.log.assert_producer_state();
         // If epochs were skipped, other brokers may have led in between, and the followers may have truncated their logs to match
         // those leaders.
         let led_before = self.epoch.is_some_and(|before| before.next() == state.epoch);
