@@ -3,6 +3,7 @@
 //! All of these tests share one binary, because cargo links each test binary separately and runs the binaries sequentially.
 
 mod adaptive_partitioning;
+mod admin_results;
 mod broken_rules;
 mod broker_ids;
 mod client_summary;
@@ -28,6 +29,7 @@ mod metrics;
 mod mixed_releases;
 mod museum;
 mod network_parity;
+mod new_partitions;
 mod older_releases;
 mod older_transactions;
 mod outages;
@@ -38,6 +40,7 @@ mod record_history;
 mod regions;
 mod rejected_batch;
 mod response_faults;
+mod revision;
 mod scenario_errors;
 mod scenario_features;
 mod scenario_format;

@@ -45,7 +45,7 @@ pub enum SessionError {
 /// A recorded session that can be replayed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SessionFile {
-    /// The version of Tribunal that recorded the session. Replaying the session with another version may produce different events.
+    /// The version and the simulator revision that recorded the session. Another revision may replay it with different events.
     pub written_by: String,
     kind: Kind,
     body: Bytes,
@@ -65,7 +65,8 @@ pub struct Replay {
 #[must_use]
 pub fn is_session_file(path: &Path) -> bool {
     let mut magic = [0; 8];
-    File::open(path).and_then(|mut file| file.read_exact(&mut magic)).is_ok() && magic == *KIND.magic
+    // Reading from a pipe or a terminal would block or consume its input.
+    path.is_file() && File::open(path).and_then(|mut file| file.read_exact(&mut magic)).is_ok() && magic == *KIND.magic
 }
 
 impl SessionFile {

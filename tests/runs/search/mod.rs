@@ -2,7 +2,9 @@
 
 mod export;
 mod findings;
+mod late_messages;
 mod operators;
+mod recovery;
 mod strategies;
 
 use tribunal::{Outcome, Scenario};
