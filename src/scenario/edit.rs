@@ -9,7 +9,7 @@
 use std::collections::BTreeMap;
 
 use toml::Spanned;
-use toml::de::{DeTable, DeValue};
+use toml::de::DeValue;
 
 use crate::error::{ParseResult, ScenarioError, SourceText};
 use crate::format::document::syntax_error;
@@ -31,11 +31,6 @@ impl Document {
     /// Returns a copy that has the layout of [`Document::sorted_text`].
     pub fn sorted(&self) -> ParseResult<Self> {
         Self::parse(&self.sorted_text(), "scenario").map_err(ScenarioError::in_generated_text)
-    }
-
-    /// Returns whether two documents differ only in layout and key order. Numbers must have the same notation.
-    pub fn has_same_values(&self, other: &Self) -> bool {
-        Comparison { left: &self.text, right: &other.text }.tables(&self.root, &other.root)
     }
 
     /// Returns the top-level keys in alphabetical order.
@@ -230,11 +225,6 @@ impl Literal {
         self.value.as_str()
     }
 
-    pub fn to_integer(&self) -> Option<i64> {
-        // The stored integer is a placeholder, so the number must be read from the text.
-        if self.value.is_integer() { self.text.parse::<toml::Value>().ok()?.as_integer() } else { None }
-    }
-
     pub fn to_document(&self) -> Option<Document> {
         Document::from_source(&self.text, &self.value)
     }
@@ -250,29 +240,6 @@ impl Literal {
     /// Like [`Document::sorted_text`], but prints tables inline.
     pub fn sorted_text(&self) -> String {
         self.text.parse::<toml::Value>().map_or_else(|_| self.text.clone(), |value| value.to_string())
-    }
-}
-
-/// Compares values from the two documents that have these texts.
-struct Comparison<'a> {
-    left: &'a str,
-    right: &'a str,
-}
-
-impl Comparison<'_> {
-    fn tables(&self, left: &DeTable<'static>, right: &DeTable<'static>) -> bool {
-        left.len() == right.len() && left.iter().all(|(key, value)| right.get(key).is_some_and(|other| self.values(value, other)))
-    }
-
-    fn values(&self, left: &Spanned<DeValue<'static>>, right: &Spanned<DeValue<'static>>) -> bool {
-        match (left.get_ref(), right.get_ref()) {
-            (DeValue::Table(left), DeValue::Table(right)) => self.tables(left, right),
-            (DeValue::Array(left), DeValue::Array(right)) => {
-                left.len() == right.len() && left.iter().zip(right.iter()).all(|(left, right)| self.values(left, right))
-            }
-            (DeValue::String(left), DeValue::String(right)) => left == right,
-            _ => self.left.get(left.span()) == self.right.get(right.span()),
-        }
     }
 }
 
@@ -297,9 +264,9 @@ mod tests {
             document.edit_table("cluster", |cluster| cluster.edit_table("config", |config| config.set("b.c", 2)));
             document.edit_existing_table("chaos", |chaos| chaos.set("until", "1s"));
             document.retain_tables("faults", |fault| fault.string("at") != Some("1s"));
-            assert!(!document.has_same_values(&expected), "{text}");
+
             document.append("faults", [Document::from_entry("at", "3s")]);
-            assert!(document.has_same_values(&expected), "{text}");
+
             assert_eq!(document.sorted_text(), expected.sorted_text(), "{text}");
         }
     }

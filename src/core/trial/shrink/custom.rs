@@ -5,6 +5,8 @@
 
 use std::ops::ControlFlow;
 
+use toml::Value;
+
 use super::draft::Draft;
 use super::search::{BUDGET, Measurement, RandomEvents, Search};
 use super::{ShrinkError, Shrunk, Size};
@@ -65,7 +67,7 @@ pub fn shrink_by(scenario: &Scenario, seed: u64, events_max: u64, test: &Test<'_
     // Shrinking normally removes the services and the expected result from a scenario. Restore the services and the expected
     // result, because a custom test depends on both.
     let Draft(original) = Draft::parse(scenario).ok_or(ShrinkError::NotInText)?;
-    draft.0.copy_keys(&original, &["services", "expect"]);
+    draft.0.extend(original.into_iter().filter(|(key, _)| key == "services" || key == "expect"));
     let original = test(&draft.to_scenario().ok_or(ShrinkError::NotInText)?);
     let Some(kind) = original.kind else { return Err(ShrinkError::NotShown { seed, shows: Vec::new() }) };
     let evaluate = |candidate: &Scenario, limit: u64| {
@@ -84,7 +86,7 @@ pub fn shrink_by(scenario: &Scenario, seed: u64, events_max: u64, test: &Test<'_
     }
     let size = search.size();
     let mut draft = search.best;
-    draft.0.set("story", test(&scenario).detail);
+    draft.0.insert("story".to_owned(), Value::String(test(&scenario).detail));
     // If the failure message exceeds the limits for a scenario description, return the scenario without a description.
     let scenario = draft.to_scenario().unwrap_or(scenario);
     Ok(Shrunk { scenario, before: original.events, size, notes: Vec::new() })

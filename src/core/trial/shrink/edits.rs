@@ -1,9 +1,11 @@
 //! The edits that shrinking tries. Each function returns candidate scenarios with one change each. The search runs the candidates
 //! to see which ones still fail.
 
+use toml::{Table, Value};
+
 use super::draft::Draft;
 use crate::scenario::fault_kinds::{Bounds, Ending, FaultKind};
-use crate::scenario::{Document, Literal, read_time};
+use crate::scenario::{format_time, read_time};
 use crate::time::Duration;
 
 /// The lists in a scenario that the shrinker can shorten. The lists are ordered by how many events their elements generate, highest
@@ -17,15 +19,15 @@ const ROUNDING_UNITS: [u64; 4] = [1_000_000, 100_000, 10_000, 1_000];
 /// Returns candidate scenarios that each omit `size` consecutive elements of `list`, along with everything that refers to those
 /// elements.
 pub(super) fn without_chunks(draft: &Draft, list: &str, size: usize) -> Vec<Draft> {
-    let items = draft.0.list(list);
-    let count = items.len();
+    let count = draft.count(list);
     let starts = (0..count).step_by(size.max(1));
     let removed = starts.map(|start| {
         let mut smaller = draft.clone();
         let end = (start + size).min(count);
-        let mut kept = items.clone();
-        let dropped: Vec<Literal> = kept.drain(start..end).collect();
-        smaller.0.set_list(list, kept);
+        let dropped: Vec<Value> = smaller.list(list).drain(start..end).collect();
+        if smaller.list(list).is_empty() {
+            smaller.0.remove(list);
+        }
         for name in dropped.iter().filter_map(name_of) {
             remove_dependents(&mut smaller, &name);
         }
@@ -40,131 +42,142 @@ pub(super) fn with_disabled_clients(draft: &Draft, list: &str, size: usize) -> V
     let starts = (0..draft.count(list)).step_by(size.max(1));
     let candidates = starts.map(|start| {
         let mut smaller = draft.clone();
-        let mut index = 0;
-        smaller.0.edit_tables(list, |client| {
-            if (start..start + size).contains(&index) {
-                disable_client(client);
-            }
-            index += 1;
-        });
+        let tables = smaller.list(list).iter_mut().skip(start).take(size).filter_map(Value::as_table_mut);
+        tables.for_each(disable_client);
         smaller
     });
     candidates.collect()
 }
 
 /// Disables a client, and removes the keys that no longer matter.
-pub(super) fn disable_client(client: &mut Document) {
-    client.retain(|key| ["id", "number", "count", "topic", "topics", "pattern", "assign", "group"].contains(&key));
-    client.set("disabled", true);
+pub(super) fn disable_client(client: &mut Table) {
+    client.retain(|key, _| ["id", "number", "count", "topic", "topics", "pattern", "assign", "group"].contains(&key));
+    client.insert("disabled".to_owned(), Value::Boolean(true));
 }
 
 /// Removes `bounded` from the faults for which it only decides the order of simultaneous events.
 pub(super) fn without_bounds(draft: &Draft) -> Draft {
     let mut plain = draft.clone();
-    plain.0.edit_tables("faults", |fault| {
-        if FaultKind::from_document(fault).is_none_or(|kind| kind.bounds != Bounds::Limited) {
-            fault.remove("bounded");
-        }
-    });
+    let faults = plain.0.get_mut("faults").and_then(Value::as_array_mut).into_iter().flatten().filter_map(Value::as_table_mut);
+    let has_limits = |fault: &Table| fault_kind(fault).is_some_and(|kind| kind.bounds == Bounds::Limited);
+    faults.filter(|fault| !has_limits(fault)).for_each(|fault| _ = fault.remove("bounded"));
     plain
 }
 
+fn fault_kind(fault: &Table) -> Option<FaultKind> {
+    fault.keys().find_map(|key| FaultKind::from_key(key))
+}
+
 /// Returns a topic's name or a client's ID.
-fn name_of(table: &Literal) -> Option<String> {
-    let table = table.to_document()?;
-    table.string("name").or_else(|| table.string("id")).map(str::to_owned)
+fn name_of(table: &Value) -> Option<String> {
+    let table = table.as_table()?;
+    table.get("name").or_else(|| table.get("id")).and_then(Value::as_str).map(str::to_owned)
 }
 
 /// Removes everything that depends on `name`, such as a topic's producers or any fault that has no other target. If a region lists
 /// the removed client, the region is kept and only the client's name is deleted.
 fn remove_dependents(draft: &mut Draft, name: &str) {
-    draft.0.edit_tables("regions", |region| region.retain_items("machines", |member| member.as_str() != Some(name)));
+    let regions = draft.0.get_mut("regions").and_then(Value::as_array_mut).into_iter().flatten();
+    for members in regions.filter_map(|region| region.get_mut("machines")?.as_array_mut()) {
+        members.retain(|member| member.as_str() != Some(name));
+    }
     for list in LISTS {
-        if let Some(mut tables) = draft.0.get(list).and_then(|value| value.to_list()) {
+        if let Some(Value::Array(tables)) = draft.0.get_mut(list) {
             tables.retain(|table| !mentions(table, name));
-            draft.0.set_list(list, tables);
+            if tables.is_empty() {
+                draft.0.remove(list);
+            }
         }
     }
 }
 
-fn mentions(value: &Literal, name: &str) -> bool {
+fn mentions(value: &Value, name: &str) -> bool {
     let is_name_char = |ch: char| ch.is_alphanumeric() || ch == '_';
-    if let Some(text) = value.as_str() {
-        text.split(|ch| !is_name_char(ch)).any(|word| word == name) || text == name
-    } else if let Some(items) = value.to_list() {
+    match value {
+        Value::String(text) => text.split(|ch| !is_name_char(ch)).any(|word| word == name) || text == name,
         // If the list contains other names, this name can be removed without removing the whole table.
-        items.len() == 1 && items.iter().any(|item| mentions(item, name))
-    } else {
-        value.to_document().is_some_and(|table| table.entries().any(|(_, value)| mentions(&value, name)))
+        Value::Array(items) => items.len() == 1 && items.iter().any(|item| mentions(item, name)),
+        Value::Table(table) => table.values().any(|value| mentions(value, name)),
+        _ => false,
     }
 }
 
 /// Returns candidate scenarios that each omit one TOML value.
 pub(super) fn without_values(draft: &Draft) -> Vec<Draft> {
-    table_variations(&draft.0, true, &|_| Vec::new()).into_iter().map(Draft).collect()
+    variations(&Value::Table(draft.0.clone()), true, &|_| Vec::new()).into_iter().filter_map(to_draft).collect()
 }
 
 /// Returns candidate scenarios in which one time is rounded or one number is reduced.
 pub(super) fn with_simpler_values(draft: &Draft) -> Vec<Draft> {
-    table_variations(&draft.0, false, &simpler_values).into_iter().map(Draft).collect()
+    variations(&Value::Table(draft.0.clone()), false, &simpler_values).into_iter().filter_map(to_draft).collect()
 }
 
-/// Returns variants of `table` that each contain one change at some nesting level.
-fn table_variations(table: &Document, removes: bool, simplify: &dyn Fn(&Literal) -> Vec<Literal>) -> Vec<Document> {
-    let mut candidates = Vec::new();
-    // Keep the seed and the randomness mode. Removing these keys would only restore their default values and would not make the run
-    // easier to understand.
-    for (key, inner) in table.entries().filter(|(key, _)| !["seed", "name", "randomness", "luck"].contains(key)) {
-        let changes = variations(&inner, removes, simplify);
-        if !removes && changes.is_empty() {
-            continue;
-        }
-        let mut rest = table.clone();
-        rest.remove(key);
-        if removes {
-            candidates.push(rest.clone());
-        }
-        candidates.extend(changes.into_iter().map(|changed| rest.clone().with(key, changed)));
-    }
-    candidates
+fn to_draft(value: Value) -> Option<Draft> {
+    if let Value::Table(table) = value { Some(Draft(table)) } else { None }
 }
 
-/// Like [`table_variations`], but accepts any value.
-fn variations(value: &Literal, removes: bool, simplify: &dyn Fn(&Literal) -> Vec<Literal>) -> Vec<Literal> {
-    if let Some(table) = value.to_document() {
-        return table_variations(&table, removes, simplify).into_iter().map(Literal::from).collect();
-    }
-    let Some(items) = value.to_list() else { return simplify(value) };
+/// Returns copies of `value` that each contain one change at some nesting level.
+fn variations(value: &Value, removes: bool, simplify: &dyn Fn(&Value) -> Vec<Value>) -> Vec<Value> {
     let mut candidates = Vec::new();
-    for (index, inner) in items.iter().enumerate() {
-        if removes && items.len() > 1 {
-            let mut rest = items.clone();
-            rest.remove(index);
-            candidates.push(if rest.len() == 1 && !inner.is_table() { rest.remove(0) } else { rest.into() });
-        }
-        for changed in variations(inner, removes, simplify) {
-            let mut items = items.clone();
-            if let Some(slot) = items.get_mut(index) {
-                *slot = changed;
+    match value {
+        Value::Table(table) => {
+            for (key, inner) in table {
+                // Keep the seed and the randomness mode. Removing these keys would only restore their default values and would not
+                // make the run easier to understand.
+                let is_kept = ["seed", "name", "randomness", "luck"].contains(&key.as_str());
+                if removes && !is_kept {
+                    let rest: Table =
+                        table.iter().filter(|(other, _)| *other != key).map(|(key, value)| (key.clone(), value.clone())).collect();
+                    candidates.push(Value::Table(rest));
+                }
+                if is_kept {
+                    continue;
+                }
+                for changed in variations(inner, removes, simplify) {
+                    let mut table = table.clone();
+                    table.insert(key.clone(), changed);
+                    candidates.push(Value::Table(table));
+                }
             }
-            candidates.push(items.into());
         }
+        Value::Array(items) => {
+            for (index, inner) in items.iter().enumerate() {
+                if removes && items.len() > 1 {
+                    let mut rest = items.clone();
+                    rest.remove(index);
+                    candidates.push(if rest.len() == 1 && !inner.is_table() { rest.remove(0) } else { Value::Array(rest) });
+                }
+                for changed in variations(inner, removes, simplify) {
+                    let mut items = items.clone();
+                    if let Some(slot) = items.get_mut(index) {
+                        *slot = changed;
+                    }
+                    candidates.push(Value::Array(items));
+                }
+            }
+        }
+        _ => candidates.extend(simplify(value)),
     }
     candidates
 }
 
-fn simpler_values(value: &Literal) -> Vec<Literal> {
-    if let Some(number) = value.to_integer().filter(|number| *number > 1) {
-        let mut smaller = vec![1, number / 2, number - 1];
-        smaller.retain(|smaller| (1..number).contains(smaller));
-        smaller.dedup();
-        return smaller.into_iter().map(Literal::from).collect();
+fn simpler_values(value: &Value) -> Vec<Value> {
+    match value {
+        Value::Integer(number) if *number > 1 => {
+            let mut smaller = vec![1, number / 2, number - 1];
+            smaller.retain(|smaller| (1..*number).contains(smaller));
+            smaller.dedup();
+            smaller.into_iter().map(Value::Integer).collect()
+        }
+        Value::String(text) => {
+            let Ok(Duration(time)) = read_time(text) else { return Vec::new() };
+            let rounded = ROUNDING_UNITS.into_iter().filter(|unit| time % unit != 0).map(|unit| (time + unit / 2) / unit * unit);
+            let mut times: Vec<u64> = rounded.filter(|rounded| *rounded > 0).collect();
+            times.dedup();
+            times.into_iter().map(|time| Value::String(format_time(Duration(time)))).collect()
+        }
+        _ => Vec::new(),
     }
-    let Some(Ok(Duration(time))) = value.as_str().map(read_time) else { return Vec::new() };
-    let rounded = ROUNDING_UNITS.into_iter().filter(|unit| time % unit != 0).map(|unit| (time + unit / 2) / unit * unit);
-    let mut times: Vec<u64> = rounded.filter(|rounded| *rounded > 0).collect();
-    times.dedup();
-    times.into_iter().map(|time| Duration(time).into()).collect()
 }
 
 /// Returns candidate scenarios that end sooner, shortest first. Faults and admin commands that would start after the new end are
@@ -175,59 +188,68 @@ pub(super) fn with_shorter_duration(draft: &Draft) -> Vec<Draft> {
     parts.into_iter().map(|end| truncate_at(draft, end)).collect()
 }
 
-fn time_of(table: &Document, key: &str) -> Option<Duration> {
-    read_time(table.string(key)?).ok()
+fn time_of(table: &Table, key: &str) -> Option<Duration> {
+    read_time(table.get(key)?.as_str()?).ok()
 }
 
 /// Shortens the run, and removes everything that would start after its new end.
 pub(super) fn truncate_at(draft: &Draft, end: Duration) -> Draft {
     let mut shortened = draft.clone();
-    shortened.0.set("duration", end);
+    let end_text = || Value::String(format_time(end));
+    shortened.0.insert("duration".to_owned(), end_text());
     for list in ["faults", "admin"] {
-        let mut tables: Vec<Document> =
-            draft.0.tables(list).filter(|table| time_of(table, "at").is_none_or(|at| at < end)).collect();
-        for table in &mut tables {
+        let tables = shortened.list(list);
+        tables.retain(|table| table.as_table().and_then(|table| time_of(table, "at")).is_none_or(|at| at < end));
+        for table in tables.iter_mut().filter_map(Value::as_table_mut) {
             let start_time = time_of(table, "at").unwrap_or_default();
             for key in Ending::KEYS {
                 if time_of(table, key).is_some_and(|after| start_time.plus(after) >= end) {
                     table.remove(key);
                     // Except for a crash or a clock jump, a fault that never ends requires `heal = "never"`.
-                    if !FaultKind::from_document(table).is_some_and(|kind| matches!(kind.ending, Ending::Restart | Ending::Undo)) {
-                        table.set("heal", "never");
+                    if !fault_kind(table).is_some_and(|kind| matches!(kind.ending, Ending::Restart | Ending::Undo)) {
+                        table.insert("heal".to_owned(), Value::String("never".to_owned()));
                     }
                 }
             }
         }
-        shortened.0.set_list(list, tables);
+        if tables.is_empty() {
+            shortened.0.remove(list);
+        }
     }
-    let clamp = |table: &mut Document| {
+    for list in ["producers", "consumers"] {
+        let clients = shortened.0.get_mut(list).and_then(Value::as_array_mut).into_iter().flatten();
+        clients.filter_map(Value::as_table_mut).for_each(|client| end_client_at(client, end));
+    }
+    let mut clamp = |table: &mut Table| {
         if time_of(table, "until").is_some_and(|until| until > end) {
-            table.set("until", end);
+            table.insert("until".to_owned(), end_text());
         }
     };
-    shortened.0.edit_existing_table("chaos", clamp);
-    shortened.0.edit_tables("consumers", |consumer| end_client_at(consumer, end));
-    shortened.0.edit_tables("producers", |producer| {
-        end_client_at(producer, end);
-        producer.edit_existing_table("load", clamp);
-    });
+    if let Some(chaos) = shortened.0.get_mut("chaos").and_then(Value::as_table_mut) {
+        clamp(chaos);
+    }
+    let producers = shortened.0.get_mut("producers").and_then(Value::as_array_mut);
+    let loads = producers.into_iter().flatten().filter_map(|producer| producer.get_mut("load").and_then(Value::as_table_mut));
+    loads.for_each(&mut clamp);
     shortened
 }
 
 /// Removes the parts of a client's table that would start at or after `end`.
-fn end_client_at(client: &mut Document, end: Duration) {
-    let is_late = |table: &Document, key| time_of(table, key).is_some_and(|at| at >= end);
+fn end_client_at(client: &mut Table, end: Duration) {
+    let is_late = |table: &Table, key| time_of(table, key).is_some_and(|at| at >= end);
     if is_late(client, "start") {
         return disable_client(client);
     }
     if is_late(client, "stop") {
         client.remove("stop");
     }
-    if client.table("load").is_some_and(|load| is_late(&load, "from")) {
+    if client.get("load").and_then(Value::as_table).is_some_and(|load| is_late(load, "from")) {
         client.remove("load");
     }
     for list in ["send", "do"] {
-        client.retain_tables(list, |entry| !is_late(entry, "at"));
+        if let Some(entries) = client.get_mut(list).and_then(Value::as_array_mut) {
+            entries.retain(|entry| entry.as_table().is_none_or(|entry| !is_late(entry, "at")));
+        }
     }
 }
 
@@ -237,12 +259,12 @@ const SHIFTS: [i64; 12] = [1_000, -1_000, 5_000, -5_000, 20_000, -20_000, 50_000
 /// Returns candidate scenarios in which one fault fires slightly earlier or later. Disabling randomness shifts the timing of the
 /// run, and moving a fault can compensate for the shift.
 pub(super) fn with_moved_fault(draft: &Draft) -> Vec<Draft> {
-    let times: Vec<Option<Duration>> = draft.0.tables("faults").map(|fault| time_of(&fault, "at")).collect();
-    let moves = SHIFTS.into_iter().flat_map(|shift| times.iter().enumerate().map(move |(index, at)| (index, *at, shift)));
-    let moved = moves.filter_map(|(index, at, shift)| {
-        let at = Duration(at?.0.checked_add_signed(shift)?);
+    let moves = SHIFTS.into_iter().flat_map(|shift| (0..draft.count("faults")).map(move |fault| (fault, shift)));
+    let moved = moves.filter_map(|(fault, shift)| {
         let mut moved = draft.clone();
-        moved.0.edit_table_at("faults", index, |fault| fault.set("at", at));
+        let table = moved.list("faults").get_mut(fault)?.as_table_mut()?;
+        let at = time_of(table, "at")?.0.checked_add_signed(shift)?;
+        table.insert("at".to_owned(), Value::String(format_time(Duration(at))));
         Some(moved)
     });
     moved.collect()
@@ -265,8 +287,8 @@ pub(super) fn with_earlier_times(draft: &Draft) -> Vec<Draft> {
 /// Returns candidate scenarios that each shorten one gap between scheduled actions, starting with the longest gap. Shorter gaps
 /// help because even an idle cluster generates heartbeat and fetch events.
 pub(super) fn with_shorter_gaps(draft: &Draft) -> Vec<Draft> {
-    let tables = ["faults", "admin"].into_iter().flat_map(|list| draft.0.tables(list));
-    let mut times: Vec<Duration> = tables.filter_map(|table| time_of(&table, "at")).collect();
+    let tables = ["faults", "admin"].into_iter().filter_map(|list| draft.0.get(list)?.as_array()).flatten();
+    let mut times: Vec<Duration> = tables.filter_map(|table| time_of(table.as_table()?, "at")).collect();
     times.extend(time_of(&draft.0, "duration"));
     times.sort_unstable();
     let mut pauses: Vec<(Duration, Duration)> =
@@ -286,33 +308,41 @@ pub(super) fn with_shorter_gaps(draft: &Draft) -> Vec<Draft> {
 const TIME_KEYS: [&str; 6] = ["at", "from", "until", "start", "stop", "duration"];
 
 /// Subtracts `shift` from every scheduled time after `from`. The adjusted times are never earlier than `from`.
-fn shift_after(table: &mut Document, from: Duration, shift: Duration) {
-    for key in TIME_KEYS {
-        if let Some(time) = time_of(table, key).filter(|time| *time > from) {
-            table.set(key, Duration(time.0.saturating_sub(shift.0).max(from.0)));
+fn shift_after(table: &mut Table, from: Duration, shift: Duration) {
+    for (key, value) in table.iter_mut() {
+        match value {
+            Value::String(text) if TIME_KEYS.contains(&key.as_str()) => {
+                if let Some(time) = read_time(text).ok().filter(|time| *time > from) {
+                    *text = format_time(Duration(time.0.saturating_sub(shift.0).max(from.0)));
+                }
+            }
+            Value::Table(inner) => shift_after(inner, from, shift),
+            Value::Array(items) => {
+                items.iter_mut().filter_map(Value::as_table_mut).for_each(|inner| shift_after(inner, from, shift));
+            }
+            _ => {}
         }
-    }
-    let keys: Vec<String> = table.keys().map(str::to_owned).collect();
-    for key in &keys {
-        table.edit_existing_table(key, |inner| shift_after(inner, from, shift));
-        table.edit_tables(key, |inner| shift_after(inner, from, shift));
     }
 }
 
 /// Returns candidate scenarios that each halve one duration or scheduled time.
 pub(super) fn with_half_times(draft: &Draft) -> Vec<Draft> {
-    let half = |value: &Literal| {
+    let half = |value: &Value| {
         let time = value.as_str().and_then(|text| read_time(text).ok()).filter(|time| time.0 >= 20_000);
-        time.map(|time| Literal::from(Duration(time.0 / 20_000 * 10_000))).into_iter().collect()
+        time.map(|time| Value::String(format_time(Duration(time.0 / 20_000 * 10_000)))).into_iter().collect()
     };
-    table_variations(&draft.0, false, &half).into_iter().map(Draft).collect()
+    variations(&Value::Table(draft.0.clone()), false, &half).into_iter().filter_map(to_draft).collect()
 }
 
 /// Returns the candidate scenario itself, followed by `count` copies with different seeds.
 pub(super) fn with_other_seeds(draft: Draft, count: usize) -> impl Iterator<Item = Draft> {
-    // Appending a key is cheaper than replacing one, which moves all later values.
-    let mut unseeded = if count > 0 { draft.0.clone() } else { Document::default() };
-    unseeded.remove("seed");
-    let others = (1..=count).map(move |seed| Draft(unseeded.clone().with("seed", seed)));
+    let others = (1..=count).map({
+        let draft = draft.clone();
+        move |seed| {
+            let mut other = draft.clone();
+            other.0.insert("seed".to_owned(), Value::Integer(i64::try_from(seed).unwrap_or(1)));
+            other
+        }
+    });
     std::iter::once(draft).chain(others)
 }

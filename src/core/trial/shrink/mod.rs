@@ -7,7 +7,7 @@
 //!
 //! | module | purpose |
 //! |---|---|
-//! | `draft` | represents a scenario as an editable document |
+//! | `draft` | represents a scenario as an editable TOML table |
 //! | `scripted` | converts random faults into scripted faults |
 //! | `edits` | generates the candidate changes |
 //! | `symptom` | decides whether a candidate fails in the same way as the original |
@@ -24,6 +24,8 @@ mod symptom;
 use std::fmt;
 use std::ops::ControlFlow;
 
+use toml::Value;
+
 pub use self::custom::{Test, TestOutcome, shrink_by};
 use self::draft::Draft;
 use self::search::{BUDGET, Measurement, Search};
@@ -32,7 +34,7 @@ use super::Trial;
 use super::batch::{COUNTS, Failure};
 use super::explore::Plan;
 use crate::check::Status;
-use crate::scenario::{Document, Scenario};
+use crate::scenario::Scenario;
 use crate::time::Duration;
 
 /// The behavior that the shrunk scenario must still reproduce.
@@ -198,7 +200,7 @@ pub fn shrink_until(
     let mut draft = Draft::for_seed(scenario, seed).ok_or(ShrinkError::NotInText)?;
     let mut notes = Vec::new();
     if let Some(wait) = symptom.wait_without_faults() {
-        draft.0.retain(|key| key != "faults" && key != "chaos");
+        draft.0.retain(|key, _| key != "faults" && key != "chaos");
         notes.push(format!(
             "No fault causes this wait: the client waits for {} in a run without faults. The shrunk scenario therefore has no \
              faults. To shrink a wait that a fault causes, ask for a longer wait.",
@@ -244,7 +246,7 @@ pub fn script_random_faults(scenario: &Scenario, seed: u64) -> Result<Scenario, 
     let script = || {
         let draft = Draft::for_seed(scenario, seed).filter(|_| scenario.matches_text())?;
         let mut scripted = scripted::with_scripted_faults(&draft, &draft.to_scenario()?)?;
-        scripted.0.copy_keys(&Draft::parse(scenario)?.0, &["expect"]);
+        scripted.0.extend(Draft::parse(scenario)?.0.into_iter().filter(|(key, _)| key == "expect"));
         scripted.to_scenario_ordered(&scenario.for_seed(seed).topics)
     };
     script().ok_or(ShrinkError::NotInText)
@@ -257,9 +259,10 @@ fn allow_remaining_problems(draft: &mut Draft) {
     let verdict = Trial::new(&scenario).keep_trace(false).run(scenario.seed).verdict;
     let allowed: std::collections::BTreeSet<_> =
         verdict.failures.iter().filter_map(super::verdict::FailureReason::allowance).collect();
-    if !allowed.is_empty() {
-        let names: Vec<_> = allowed.into_iter().map(crate::scenario::Allowance::name).collect();
-        draft.0.edit_table("expect", |expected| expected.set("allow", names));
+    if !allowed.is_empty()
+        && let Value::Table(expected) = draft.0.entry("expect").or_insert_with(|| toml::Table::new().into())
+    {
+        expected.insert("allow".to_owned(), allowed.into_iter().map(crate::scenario::Allowance::name).collect::<Vec<_>>().into());
     }
 }
 
@@ -275,18 +278,17 @@ fn describe(mut draft: Draft, goal: &Goal, symptom: &Symptom) -> Scenario {
         (_, Some(violation)) => violation.name,
         (_, None) => "a-lost-record",
     };
-    draft.0.set("name", name);
+    draft.0.insert("name".to_owned(), Value::String(name.to_owned()));
     let violated = run_result.checks.iter().filter(|check| check.status == Status::Violated && check.decides);
-    let violated: Vec<&str> = violated.map(|check| check.name).collect();
+    let violated: Vec<Value> = violated.map(|check| Value::String(check.name.to_owned())).collect();
     if !violated.is_empty() {
-        draft.0.set("expect", Document::from_entry("violated", violated));
+        let expected = [("violated".to_owned(), Value::Array(violated))].into_iter().collect();
+        draft.0.insert("expect".to_owned(), Value::Table(expected));
     }
     allow_remaining_problems(&mut draft);
     let undescribed = draft.to_scenario();
     let description = violation.map(|violation| violation.detail.clone()).or_else(|| symptom.describe(&run_result));
-    if let Some(description) = description {
-        draft.0.set("story", description);
-    }
+    draft.0.extend(description.map(|description| ("story".to_owned(), Value::String(description))));
     // If the text exceeds the limits for a scenario description, return the scenario without a description.
     draft.to_scenario().or(undescribed).unwrap_or(scenario)
 }

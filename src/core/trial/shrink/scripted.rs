@@ -27,8 +27,10 @@ pub(super) fn with_scripted_faults(draft: &Draft, scenario: &Scenario) -> Option
     }
     let names: BTreeMap<ProcessId, String> = scenario.processes().into_iter().collect();
     let name = |process: ProcessId| names.get(&process).cloned().unwrap_or_else(|| process.to_string());
-    let faults: Option<Vec<Document>> = RandomEvents::collect(scenario).faults.iter().map(|fault| scripted(fault, &name)).collect();
-    draft.0.append("faults", faults?);
+    for fault in RandomEvents::collect(scenario).faults {
+        let table = scripted(&fault, &name)?.to_table()?;
+        draft.list("faults").push(table.into());
+    }
     Some(draft)
 }
 

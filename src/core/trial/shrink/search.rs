@@ -5,11 +5,13 @@
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 
+use toml::Value;
+
 use super::draft::Draft;
 use super::scripted::with_scripted_faults;
 use super::{Size, edits};
 use crate::choice::Pin;
-use crate::scenario::{Document, Scenario};
+use crate::scenario::Scenario;
 use crate::sim::host::RunSummary;
 use crate::sim::world::World;
 use crate::trial::explore::{Plan, explore};
@@ -138,7 +140,7 @@ impl<'a> Search<'a> {
     /// Removes the scripted faults, pinned choices and `[chaos]` table if they do nothing, because `run` would report them. This
     /// step takes only a few runs, so it is done even if the search was stopped or has used up its budget.
     fn remove_unused_faults(&mut self) {
-        let has_unused_chaos = |search: &Self| search.best.0.has("chaos") && search.measurement.random_faults == 0;
+        let has_unused_chaos = |search: &Self| search.best.0.contains_key("chaos") && search.measurement.random_faults == 0;
         while self.measurement.unused_count() > 0 || has_unused_chaos(self) {
             let mut smaller = self.best.clone();
             if has_unused_chaos(self) {
@@ -153,7 +155,8 @@ impl<'a> Search<'a> {
                 let measurement = (self.evaluate)(&draft.to_scenario()?, u64::MAX).0?;
                 Some((draft, measurement))
             });
-            let entries = |draft: &Draft| draft.count("faults") + draft.count("choices") + usize::from(draft.0.has("chaos"));
+            let entries =
+                |draft: &Draft| draft.count("faults") + draft.count("choices") + usize::from(draft.0.contains_key("chaos"));
             match found.filter(|(draft, _)| entries(draft) < entries(&self.best)) {
                 Some((draft, measurement)) => self.accept(draft, measurement),
                 None => break,
@@ -304,7 +307,7 @@ impl<'a> Search<'a> {
         let with_randomness = (self.best.clone(), self.measurement.clone());
         let mut without_randomness = self.best.clone();
         without_randomness.0.remove("luck");
-        without_randomness.0.set("randomness", "none");
+        without_randomness.0.insert("randomness".to_owned(), Value::String("none".to_owned()));
         if self.accept_first(std::slice::from_ref(&without_randomness))
             || self.accept_first(&edits::with_moved_fault(&without_randomness))
         {
@@ -328,7 +331,11 @@ impl<'a> Search<'a> {
 }
 
 fn add_choices<'a>(draft: &mut Draft, scenario: &Scenario, pins: impl Iterator<Item = &'a Pin>) {
-    draft.0.append("choices", pins.map(|pin| Document::from_entry("pin", scenario.pin_text(pin))));
+    let choices = pins.map(|pin| Value::Table([("pin".to_owned(), Value::String(scenario.pin_text(pin)))].into_iter().collect()));
+    let choices: Vec<Value> = choices.collect();
+    if !choices.is_empty() {
+        draft.list("choices").extend(choices);
+    }
 }
 
 /// The random faults and choices that occurred in a run.
