@@ -9,7 +9,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
-use goldenscript::{Argument, ArgumentConsumer, Command, Context as Hints};
+use goldenscript::{Argument, ArgumentConsumer, Command, Context as ScriptContext};
 use tribunal::choice::{Choices, Randomness};
 use tribunal::controller::Controller;
 use tribunal::ids::{BrokerEpoch, BrokerId, CorrelationId, ProcessId, TopicId, TopicPartition};
@@ -82,7 +82,7 @@ fn controller_failover_golden_scripts() {
 impl goldenscript::Runner for World {
     type Command = Command;
 
-    fn run(&mut self, command: &Command, hints: &Hints) -> Outcome<String> {
+    fn run(&mut self, command: &Command, script_context: &ScriptContext) -> Outcome<String> {
         let Some(mut command) = ClusterCommand::run(command, &mut self.cluster)? else { return Ok(self.report()) };
         let label = command.args.iter().filter(|arg| matches!(arg, Argument::Positional(_))).map(|arg| format!(" {arg}"));
         let label: String = label.collect();
@@ -90,13 +90,13 @@ impl goldenscript::Runner for World {
         let mut args = command.consume_args();
         self.groups.select_group(&mut args);
         self.refresh_topics();
-        self.skips_wait = hints.tags.contains("uncommitted");
+        self.skips_wait = script_context.tags.contains("uncommitted");
         match command.name.as_str() {
             "cluster" => self.start(&mut args)?,
             "groups" => self.set_up_groups()?,
-            "patience" => self.request_wait = parse_duration(args.next_pos())?,
+            "request_wait" => self.request_wait = parse_duration(args.next_pos())?,
             "watch" => self.watched = remaining_args(&mut args).into_iter().collect(),
-            "stand_still" => {
+            "stall" => {
                 self.cluster.now = self.cluster.now.plus(parse_duration(args.next_pos())?);
                 self.cluster.run(self.request_wait);
             }

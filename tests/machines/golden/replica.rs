@@ -8,7 +8,7 @@ use std::fmt::Write as _;
 use std::sync::Arc;
 
 use crate::golden::scripts::{Outcome, parse_broker, parse_duration, parse_error_code, run_all};
-use goldenscript::{Command, Context as Hints};
+use goldenscript::{Command, Context as ScriptContext};
 use tribunal::choice::{Choices, Randomness};
 use tribunal::config::{Profile, TopicConfig, Value, Variants};
 use tribunal::context::{Context, Outbox, StepInfo};
@@ -60,7 +60,7 @@ fn replica_golden_scripts() {
 impl goldenscript::Runner for ScriptRunner {
     type Command = Command;
 
-    fn run(&mut self, command: &Command, _: &Hints) -> Outcome<String> {
+    fn run(&mut self, command: &Command, _: &ScriptContext) -> Outcome<String> {
         let mut args = command.consume_args();
         match command.name.as_str() {
             "config" => {

@@ -1,4 +1,4 @@
-//! Tests `trace::story`.
+//! Tests `trace::narration::explanation`.
 
 use tribunal::event::{Event, Fact, Names};
 use tribunal::ids::Step;

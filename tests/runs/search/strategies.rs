@@ -46,7 +46,7 @@ fn slow_messages_option_delays_up_to_six_message_types_per_seed() {
 }
 
 #[test]
-fn short_tail_option_tests_recovery_only_for_every_fifth_seed() {
+fn recovery_phase_can_be_limited_to_every_fifth_seed() {
     let (full, short) = (with_chaos(CRASHES), with_chaos(&format!("{CRASHES}tail = \"short\"")));
     for seed in 0..6 {
         let [full, short] = [&full, &short].map(|scenario| Trial::new(scenario).keep_trace(false).run(seed));

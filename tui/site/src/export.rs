@@ -19,8 +19,8 @@ pub fn animation(options: &ScenarioOptions, partition: Option<&str>, record: Opt
     let record_position = match record {
         None => None,
         Some(text) => {
-            let place = text.rsplit_once('@').and_then(|(name, offset)| Some((name, offset.parse().ok()?)));
-            let (name, offset) = place.ok_or_else(|| {
+            let position = text.rsplit_once('@').and_then(|(name, offset)| Some((name, offset.parse().ok()?)));
+            let (name, offset) = position.ok_or_else(|| {
                 Problem::new(format!("invalid record `{text}`: expected a partition and an offset, such as orders-0@1"))
             })?;
             launch::choose_partition(&mut model, Some(name))?;

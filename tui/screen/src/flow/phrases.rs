@@ -62,8 +62,8 @@ pub(super) fn some<T: AsRef<str>>(names: &[T], noun: &str) -> String {
     if names.len() <= 4 { join_names(names) } else { tribunal::event::counted(names.len(), noun) }
 }
 
-/// Returns the verb form for a subject with `count` parts.
-pub(super) fn verb(count: usize, singular: &'static str, plural: &'static str) -> &'static str {
+/// Returns the form of a verb or a noun that agrees with `count`.
+pub(super) fn inflect(count: usize, singular: &'static str, plural: &'static str) -> &'static str {
     if count == 1 { singular } else { plural }
 }
 

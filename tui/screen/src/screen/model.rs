@@ -418,8 +418,9 @@ impl Model {
         let followed = self.followed.as_ref().map(|followed| followed.record);
         let followed =
             followed.filter(|record| self.selected_partition().is_some_and(|recorded| recorded.id == Some(record.partition)));
-        let verdict = || self.violation_position().filter(|(index, _)| *index == self.partition()).map(|(_, offset)| offset);
-        followed.map(|record| record.offset).or_else(verdict)
+        let violation_offset =
+            || self.violation_position().filter(|(index, _)| *index == self.partition()).map(|(_, offset)| offset);
+        followed.map(|record| record.offset).or_else(violation_offset)
     }
 
     /// Returns the state of a partition at the cursor. The state is empty before the partition's first event.

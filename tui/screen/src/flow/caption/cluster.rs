@@ -7,7 +7,7 @@ use tribunal::trace::view::{PartitionView, ProcessView};
 use super::{CaptionWriter, distinct, group_by_key, join_sentences};
 use crate::flow::StepKind;
 use crate::flow::history::FaultScope;
-use crate::flow::phrases::{format_duration, verb};
+use crate::flow::phrases::{format_duration, inflect};
 
 impl CaptionWriter<'_> {
     pub(super) fn cluster_caption(&self) -> Option<String> {
@@ -111,7 +111,7 @@ impl CaptionWriter<'_> {
             format!(
                 "{} {}.",
                 subject.strip_prefix("the ").map_or_else(|| subject.clone(), |rest| format!("The {rest}")),
-                verb(count, singular, plural)
+                inflect(count, singular, plural)
             )
         };
         let mut text = join_sentences(
@@ -131,7 +131,7 @@ impl CaptionWriter<'_> {
                 text += &format!(
                     " Without a running leader, {} {} unavailable.",
                     self.partitions(led_partitions.clone()),
-                    verb(led_partitions.len(), "is", "are")
+                    inflect(led_partitions.len(), "is", "are")
                 );
             }
             let is_controller = |process| matches!(process, ProcessId::Controller(_));
@@ -139,8 +139,10 @@ impl CaptionWriter<'_> {
             if self.step_events.iter().any(|event| is_controller(event.process)) && !self.view.processes().iter().any(is_active) {
                 let (up, total) = (self.view.quorum().filter(|it| it.is_up()).count(), self.view.quorum().count());
                 let majority = if up * 2 > total { "a majority" } else { "too few for an election" };
-                text +=
-                    &format!(" No controller is active. {up} of {total} {} running, which is {majority}.", verb(up, "is", "are"));
+                text += &format!(
+                    " No controller is active. {up} of {total} {} running, which is {majority}.",
+                    inflect(up, "is", "are")
+                );
             }
         }
         Some(text)
@@ -185,10 +187,10 @@ impl CaptionWriter<'_> {
             match has_joined {
                 true => format!(
                     "{names} {} caught up and {} the in-sync replicas of {partitions}.",
-                    verb(count, "has", "have"),
-                    verb(count, "joins", "join")
+                    inflect(count, "has", "have"),
+                    inflect(count, "joins", "join")
                 ),
-                false => format!("{names} {} removed from the in-sync replicas of {partitions}.", verb(count, "is", "are")),
+                false => format!("{names} {} removed from the in-sync replicas of {partitions}.", inflect(count, "is", "are")),
             }
         };
         join_sentences(group_by_key(changes).into_iter().map(sentence).collect())

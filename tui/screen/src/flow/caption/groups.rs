@@ -6,7 +6,7 @@ use tribunal::ids::{Digest, Offset, ProcessId, TopicPartition};
 use super::{CaptionWriter, distinct, group_by_key, join_sentences};
 use crate::flow::StepKind;
 use crate::flow::history::Anomaly;
-use crate::flow::phrases::{offsets, some, verb};
+use crate::flow::phrases::{inflect, offsets, some};
 
 impl CaptionWriter<'_> {
     pub(super) fn group_caption(&self) -> Option<String> {
@@ -52,7 +52,7 @@ impl CaptionWriter<'_> {
             let record_names = self.records(&records.iter().map(|(_, digest)| *digest).collect::<Vec<_>>());
             format!(
                 "{names} {} {record_names} from {}{repeat_note}.",
-                verb(count, singular, plural),
+                inflect(count, singular, plural),
                 self.partitions(records.iter().map(|(id, _)| *id))
             )
         };
@@ -138,8 +138,8 @@ impl CaptionWriter<'_> {
             let members = distinct(members);
             let (names, count) = (some(&members, "consumer"), members.len());
             match reason {
-                None => format!("{names} {} group {group}.", verb(count, "joins", "join")),
-                Some(LeaveReason::Left) => format!("{names} {} group {group}.", verb(count, "leaves", "leave")),
+                None => format!("{names} {} group {group}.", inflect(count, "joins", "join")),
+                Some(LeaveReason::Left) => format!("{names} {} group {group}.", inflect(count, "leaves", "leave")),
                 Some(reason) if self.has_rejoined(group, &members) => {
                     format!("The coordinator removes the previous instance of {names} from group {group} ({}).", reason.text())
                 }
@@ -170,7 +170,7 @@ impl CaptionWriter<'_> {
             (is_new && names.0 != names.1).then_some((names, owned.partition))
         });
         let sentence = |((from, to), partitions): ((String, String), Vec<TopicPartition>)| {
-            format!("{} {} from {from} to {to}", self.partitions(partitions.clone()), verb(partitions.len(), "moves", "move"))
+            format!("{} {} from {from} to {to}", self.partitions(partitions.clone()), inflect(partitions.len(), "moves", "move"))
         };
         group_by_key(moves).into_iter().take(3).map(sentence).collect::<Vec<_>>().join("; ")
     }
@@ -196,8 +196,8 @@ impl CaptionWriter<'_> {
         if self.step_events.iter().all(|event| matches!(event.fact, Fact::Client(ClientFact::PartitionsLost { .. }))) {
             return Some(format!(
                 "{names} {} that {partitions} no longer belonged to {}.",
-                verb(count, "learns", "learn"),
-                verb(count, "it", "them")
+                inflect(count, "learns", "learn"),
+                inflect(count, "it", "them")
             ));
         }
         let is_owned = |owned: &&std::sync::Arc<tribunal::trace::view::OwnershipView>| {
@@ -213,7 +213,11 @@ impl CaptionWriter<'_> {
         } else {
             format!(" ({protocol} protocol)")
         };
-        Some(format!("In group {}{protocol}, {names} {} {partitions}. {rest}", subscriber.name, verb(count, "revokes", "revoke")))
+        Some(format!(
+            "In group {}{protocol}, {names} {} {partitions}. {rest}",
+            subscriber.name,
+            inflect(count, "revokes", "revoke")
+        ))
     }
 
     fn assign(&self) -> String {
@@ -239,7 +243,7 @@ impl CaptionWriter<'_> {
             0 => String::new(),
             idle => format!(
                 " {} idle, because each partition has only one owner.",
-                verb(idle, "One member stays", "The other members stay")
+                inflect(idle, "One member stays", "The other members stay")
             ),
         };
         match Some(self.describe_moves()).filter(|moved| self.flow.is_live && !moved.is_empty()) {

@@ -17,7 +17,7 @@ use tribunal::trace::View;
 use tribunal::trace::narration::join_names;
 
 use super::participants::{PartitionRow, format_truncated};
-use super::phrases::{some, verb};
+use super::phrases::{inflect, some};
 use super::{Flow, FlowStep, StepKind};
 
 /// The maximum number of events of a step that a caption examines.
@@ -115,7 +115,7 @@ impl CaptionWriter<'_> {
                 } else {
                     String::new()
                 };
-                format!("{} {}{topic}", verb(all.len(), "partition", "partitions"), join_names(&indexes))
+                format!("{} {}{topic}", inflect(all.len(), "partition", "partitions"), join_names(&indexes))
             }
             _ => counted(all.len(), "partition"),
         }

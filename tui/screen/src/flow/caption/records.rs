@@ -8,7 +8,7 @@ use tribunal::trace::view::PartitionView;
 use super::{CaptionWriter, distinct, group_by_key, join_sentences};
 use crate::flow::StepKind;
 use crate::flow::history::{Anomaly, SLOW_ACK};
-use crate::flow::phrases::{format_duration, format_time_of_day, offsets, skew, verb};
+use crate::flow::phrases::{format_duration, format_time_of_day, inflect, offsets, skew};
 
 /// A record's partition, `acks` setting, offset and digest.
 type AckedRecord = (TopicPartition, Acks, Option<Offset>, Digest);
@@ -118,7 +118,7 @@ impl CaptionWriter<'_> {
                     format!("{broker} does not know that it has been replaced as the leader, so it appends {record_names} at {at}.")
                 }
                 _ if count == 0 => format!("{broker} appends {record_names} to {partition} at {at}."),
-                _ => format!("{producers} {} {record_names} to {partition}, at {at}.", verb(count, "writes", "write")),
+                _ => format!("{producers} {} {record_names} to {partition}, at {at}.", inflect(count, "writes", "write")),
             })
         };
         let mut text = match appended.as_slice() {
@@ -126,7 +126,7 @@ impl CaptionWriter<'_> {
                 let digests: Vec<Digest> = appended.iter().flat_map(|(_, records)| records).map(|(_, digest)| *digest).collect();
                 let (producers, count) = producer_names(None);
                 let partitions = self.partitions(appended.iter().map(|((partition, _), _)| *partition));
-                format!("{producers} {} {} to {partitions}.", verb(count, "writes", "write"), self.records(&digests))
+                format!("{producers} {} {} to {partitions}.", inflect(count, "writes", "write"), self.records(&digests))
             }
             few => join_sentences(few.iter().map(sentence).collect::<Option<_>>()?),
         };
@@ -187,8 +187,8 @@ impl CaptionWriter<'_> {
             let (names, count) = self.names(followers, "follower");
             format!(
                 "The {} {names} {} {} from the leader.",
-                verb(count, "follower", "followers"),
-                verb(count, "fetches", "fetch"),
+                inflect(count, "follower", "followers"),
+                inflect(count, "fetches", "fetch"),
                 self.records(&digests)
             )
         };
@@ -263,7 +263,8 @@ impl CaptionWriter<'_> {
         let recent = losses.iter().skip(losses.partition_point(|(step, _)| *step < event.step));
         let digests: Vec<Digest> = recent.map(|(_, (_, digest))| *digest).collect();
         let (record_names, broker) = (self.records(&digests), self.name(event.process));
-        let lost = verb(digests.len(), "The record was acknowledged but is lost.", "The records were acknowledged but are lost.");
+        let lost =
+            inflect(digests.len(), "The record was acknowledged but is lost.", "The records were acknowledged but are lost.");
         Some(match &event.fact {
             Fact::Replica(ReplicaFact::BecameLeader { .. }) => {
                 format!("The new leader {broker} does not have {record_names}. {lost}")
@@ -310,7 +311,7 @@ impl CaptionWriter<'_> {
         });
         let start = format!(
             "{brokers} {} {} of {}",
-            verb(count, "deletes", "delete"),
+            inflect(count, "deletes", "delete"),
             offsets(old, new.previous()?),
             self.partitions([id])
         );
@@ -348,7 +349,7 @@ impl CaptionWriter<'_> {
         let (superseded, tombstones) = (count(CleaningReason::Superseded), count(CleaningReason::Tombstone));
         let mut removed = Vec::new();
         removed.extend((superseded > 0).then(|| {
-            format!("{} whose {} a newer record", counted(superseded, "record"), verb(superseded, "key has", "keys have"))
+            format!("{} whose {} a newer record", counted(superseded, "record"), inflect(superseded, "key has", "keys have"))
         }));
         removed.extend((tombstones > 0).then(|| format!("{} older than delete.retention.ms", counted(tombstones, "tombstone"))));
         (!removed.is_empty()).then(|| {

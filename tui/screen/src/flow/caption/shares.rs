@@ -5,7 +5,7 @@ use tribunal::ids::{Digest, Offset, TopicPartition};
 
 use super::{CaptionWriter, distinct, group_by_key, join_sentences};
 use crate::flow::participants::Subscriber;
-use crate::flow::phrases::{some, verb};
+use crate::flow::phrases::{inflect, some};
 
 /// The maximum number of records whose keys a caption looks up.
 const NAMED_MAX: usize = 4;
@@ -37,7 +37,7 @@ impl CaptionWriter<'_> {
             _ => None,
         });
         let sentence = |(group, members): (_, Vec<String>)| {
-            format!("{} {} share group {group}.", some(&members, "consumer"), verb(members.len(), "joins", "join"))
+            format!("{} {} share group {group}.", some(&members, "consumer"), inflect(members.len(), "joins", "join"))
         };
         group_by_key(joins).into_iter().map(sentence).collect()
     }
@@ -69,7 +69,7 @@ impl CaptionWriter<'_> {
                 let is_final = batches.iter().any(|batch| batch.state.is_terminal());
                 let matching = batches.iter().filter(|batch| batch.state.is_terminal() == is_final);
                 let (record_names, count) = self.ranges(*partition, matching.map(|batch| (batch.first, batch.last)));
-                let (member, pronoun) = (self.member(member), verb(count, "it", "them"));
+                let (member, pronoun) = (self.member(member), inflect(count, "it", "them"));
                 let cause = match reason {
                     SettleReason::Accepted => return Some(format!("{member} has accepted {record_names}.")),
                     SettleReason::Rejected => {

@@ -10,7 +10,7 @@ use super::Painter;
 use crate::flow::frame::{Shape, Tone};
 use crate::flow::layout::Layout;
 use crate::flow::participants::{Subscriber, columns, label};
-use crate::flow::phrases::{first_that_fits, verb, width};
+use crate::flow::phrases::{first_that_fits, inflect, width};
 
 /// The number of columns of a sparkline. Each column stands for two samples of the lag.
 const SPARKLINE_WIDTH: i32 = 24;
@@ -51,7 +51,7 @@ impl Painter<'_> {
             }),
             (producers > 0).then(|| (counted(producers, "more producer"), Tone::Dim)),
             (subscribers > 0).then(|| {
-                (format!("{subscribers} more {}", verb(subscribers, "group or consumer", "groups or consumers")), Tone::Dim)
+                (format!("{subscribers} more {}", inflect(subscribers, "group or consumer", "groups or consumers")), Tone::Dim)
             }),
         ];
         self.texts((layout.label_x, y), (3, layout.columns - 1), texts.into_iter().flatten());
@@ -142,7 +142,7 @@ impl Painter<'_> {
             let indexes: Vec<String> = owned.iter().take(64).map(|it| it.partition.to_string()).collect();
             let is_one_topic = owned.windows(2).all(|pair| pair.first().map(|it| it.topic) == pair.last().map(|it| it.topic));
             let listed = [
-                format!("{} {}", verb(owned.len(), "partition", "partitions"), indexes.join(", ")),
+                format!("{} {}", inflect(owned.len(), "partition", "partitions"), indexes.join(", ")),
                 indexes.join(", "),
                 indexes.join(","),
             ]
