@@ -225,7 +225,7 @@ fn output_cannot_replace_session_file() {
     let directory = Directory::new();
     let session = include_bytes!("../data/halt-53c3ee21.session");
     directory.write("saved", session);
-    for line in WRITERS {
+    for line in WRITERS.iter().filter(|line| !line.contains("--session")) {
         directory.rejects(&line.replace("OUT", "saved"), "is a recorded session");
     }
     for line in ["shell", "serve --port 0"] {
@@ -233,6 +233,8 @@ fn output_cannot_replace_session_file() {
         assert!(printed.contains("is a recorded session"), "{printed}");
     }
     assert!(fs::read(directory.path("saved")).is_ok_and(|bytes| bytes == session));
+    let (_, printed) = directory.run_with_input("serve --port 0 --session saved", "quit\n");
+    assert!(fs::read(directory.path("saved.1")).is_ok_and(|bytes| bytes == session), "{printed}");
 }
 
 #[test]
