@@ -18,7 +18,6 @@ use std::time::Instant as Wall;
 
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{Rng, SeedableRng};
-use tribunal::check::Checks;
 use tribunal::choice::Distribution;
 use tribunal::event::{Fact, ReplicaFact};
 use tribunal::ids::Step;
@@ -260,7 +259,7 @@ fn random_step(rng: &mut ChaCha8Rng, trace: &Trace) -> Step {
 fn long_storm(events: u32) -> Trace {
     let scenario = extended_storm(events);
     let mut recorder = Recorder::new(true);
-    let mut checks = Checks::new(scenario.guarantees());
+    let mut checks = scenario.checks();
     let mut session = Session::new(&scenario, &RunOptions::from_seed(LONG_SEED));
     session.run_to_step(Step(events - 1), &mut |event, source| {
         recorder.observe(event, source);

@@ -4,8 +4,10 @@
 use std::collections::BTreeMap;
 
 use serde_json::{Map, Value, json};
+use tribunal::check::Violation;
 use tribunal::check::client_summary::{ClientSummary, Health, MissingRecords, ShareGroupSummary, SkippedRecords, Span, TopicLag};
 use tribunal::error::ErrorCode;
+use tribunal::event::Names;
 use tribunal::{FailureReason, Verdict};
 
 /// Returns the `verdict` object of every command's JSON output.
@@ -30,6 +32,28 @@ pub fn of_verdict(verdict: &Verdict) -> Value {
         "doubts": verdict.doubts,
         "warnings": verdict.warnings,
         "not_tested": verdict.not_tested,
+        "violations": verdict.violations.iter().map(|violation| of_violation(violation, &verdict.names)).collect::<Value>(),
+    })
+}
+
+fn of_violation(violation: &Violation, names: &Names) -> Value {
+    let subject = &violation.subject;
+    let excuse = violation.excuse.as_ref().map(|excuse| {
+        let evidence: Vec<u32> = excuse.evidence.iter().map(|step| step.0).collect();
+        json!({ "reason": excuse.reason.name(), "evidence": evidence })
+    });
+    json!({
+        "check": violation.check,
+        "kind": violation.kind.0,
+        "detail": violation.detail,
+        "step": violation.step.map(|step| step.0),
+        "at_us": violation.at.0,
+        "partition": subject.partition.map(|partition| names.partition(partition)),
+        "offsets": subject.offsets.as_ref().map(|offsets| [offsets.start.0, offsets.end.0]),
+        "group": subject.group.as_deref(),
+        "transactional_id": subject.transactional_id.as_deref(),
+        "process": subject.process.map(|process| names.process(process)),
+        "excuse": excuse,
     })
 }
 

@@ -289,7 +289,7 @@ impl ServiceTrial {
         custom_check: Option<&mut dyn CustomCheck>,
     ) -> ServiceOutcome {
         let scenario = &self.prepare_scenario(original, seed);
-        let mut applications = Applications::with_guarantees(scenario.guarantees());
+        let mut applications = Applications::from_checks(scenario.checks());
         for service in &scenario.services {
             applications.register_client(&service.setup.name, service.setup.process);
         }

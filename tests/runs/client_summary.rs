@@ -2,7 +2,7 @@
 //! reported, and the search for a setting that would have prevented data loss.
 use tribunal::check::client_summary::ClientSummary;
 use tribunal::check::loss::Verdict;
-use tribunal::check::{CheckResult, Checks, Status};
+use tribunal::check::{CheckResult, Status};
 use tribunal::event::{ClientFact, Fact};
 use tribunal::scenario::{Scenario, embedded};
 use tribunal::time::Duration;
@@ -65,7 +65,7 @@ fn summary_is_one_line_for_healthy_run_and_can_be_rebuilt_from_trace() {
     assert_eq!(client_summary(&outcome).to_string().lines().count(), 1);
     let scenario = embedded_scenario("c13-new-partition");
     let outcome = run_scenario(&scenario);
-    let mut checks = Checks::new(scenario.guarantees());
+    let mut checks = scenario.checks();
     checks.enable_client_summary();
     outcome.trace.as_ref().expect("it was kept").events.iter().for_each(|event| checks.observe(event));
     assert_eq!(checks.client_summary().as_ref(), outcome.account.as_ref());

@@ -1,6 +1,6 @@
 //! End-to-end tests of users, ACLs, passwords, tokens and certificates. Individual authorizer decisions are tested in
 //! `machines/authorizer`, and the errors that real clients receive are tested in `clients/security`.
-use tribunal::check::{Checks, Status};
+use tribunal::check::Status;
 use tribunal::event::{ControllerFact, Event, Fact, FaultFact, NetworkFact, WorldFact};
 use tribunal::scenario::Scenario;
 use tribunal::trace::cause;
@@ -95,7 +95,7 @@ fn denied_writes_fail_but_denied_reads_resume_when_acl_is_restored() {
 #[test]
 fn detects_broker_that_skips_authorization() {
     let scenario = scenario("", &[]);
-    let mut checks = Checks::new(scenario.guarantees());
+    let mut checks = scenario.checks();
     let outcome = Trial::new(&scenario).run(1);
     let kept = outcome.events().iter().filter(|event| !matches!(event.fact, Fact::Controller(ControllerFact::AclChanged { .. })));
     kept.for_each(|event| checks.observe(event));

@@ -4,9 +4,9 @@
 //!
 //! The check fails at an `AssertionFailed` event, which ends the run. Every run exercises this check.
 
-use super::finding::{CheckContext, CheckGuarantee, Finding};
+use super::finding::{CheckContext, Finding};
 use super::list::{Check, RunEnd, Shared};
-use super::{CheckInfo, CheckResult, ViolationKind};
+use super::{CheckInfo, ViolationKind};
 use tribunal_model::event::{Fact, WorldFact};
 
 #[derive(Clone, Debug, Default)]
@@ -35,7 +35,7 @@ impl Check for AssertionsHold {
         }
     }
 
-    fn finish(self, end: &RunEnd<'_>) -> CheckResult {
-        self.0.result(&Self::INFO, CheckGuarantee::APPLIES, end)
+    fn finish(self, _end: &RunEnd<'_>) -> Finding {
+        self.0
     }
 }

@@ -5,15 +5,14 @@
 //! [`Check::on_change`](super::list::Check::on_change) on every check at each change. A check ignores the changes that are irrelevant to
 //! it.
 
-use super::KnownKafkaBug;
 use super::clients::sends::{ForeignRecord, Reordering, StoredCounts};
 use super::durability::acked::AckedRecord;
 use crate::check::shared::comparison::IsrComparison;
 use crate::check::shared::ledger::CommitAdvance;
-use crate::check::shared::quiet_period::ConvergenceFailure;
+
 use crate::check::shared::replica_log::{AppendResult, ComparedRecord};
 use tribunal_model::event::{BatchFacts, GroupId, PartitionFacts, RecoveryFacts, TruncationReason};
-use tribunal_model::ids::{LeaderEpoch, Offset, Step, TopicId, TopicPartition};
+use tribunal_model::ids::{LeaderEpoch, Offset, TopicId, TopicPartition};
 
 #[derive(Clone, Copy)]
 pub(super) enum ObservedChange<'a> {
@@ -141,14 +140,9 @@ pub(super) enum ObservedChange<'a> {
         transaction: usize,
     },
 
-    /// A period of `heal-time` has passed without disruptions. `unconverged` describes the first part of the cluster that has failed
-    /// to converge.
-    QuietPeriodEnded {
-        unconverged: Option<&'a ConvergenceFailure>,
-        /// A known bug, if any, that would prevent Apache Kafka from converging in the same situation.
-        fault: Option<KnownKafkaBug>,
-        /// If a consumer group has not converged, the step of the coordinator's latest decision about that group.
-        group_step: Option<Step>,
+    /// The liveness checks must look for stalls. `is_quiet` is true if `heal-time` has passed without a disruption anywhere in the cluster.
+    ProgressDue {
+        is_quiet: bool,
     },
     /// A stable group received a new assignment although nothing had changed.
     AssignmentChanged {

@@ -1,17 +1,16 @@
 //! Passes the events of a run to all checks.
 //!
 //! A check can see an event at three points: before the shared state applies the event (`before`), at each resulting state change
-//! (`follow`), and after the event has been applied (`observe`). Each check implements only the methods that it needs.
+//! (`on_change`), and after the event has been applied (`observe`). Each check implements only the methods that it needs.
 
-use super::CheckResult;
 use super::client_summary::losses::Losses;
 use super::client_summary::sends::SendTracker;
 use super::client_summary::{ClientSummary, SummaryBuilder};
 use super::counts::Counts;
-use super::finding::CheckContext;
 use super::group::idle_time::IdleTime;
 use super::guarantees::Guarantees;
-use super::list::{CheckList, RunEnd};
+use super::list::CheckList;
+use super::{CheckReport, CheckResult, Tolerances};
 use crate::check::shared::run_state::RunState;
 use crate::check::shared::state::{Listeners, SharedState};
 use tribunal_model::event::{ConnectionNumber, Event, Fact, NetworkFact};
@@ -41,11 +40,14 @@ impl Checks {
     }
 
     /// Switches to the guarantees and names of a scenario that extends the one with which the run started.
-    pub fn reconfigure(&mut self, mut guarantees: Guarantees, names: Names) {
-        // An admin command may have enabled unclean elections, which the scenario's topics do not show.
-        guarantees.unclean_leader_election |= self.state.guarantees.unclean_leader_election;
+    pub fn reconfigure(&mut self, guarantees: Guarantees, names: Names) {
         self.checks.reconfigure(&guarantees);
         (self.state.guarantees, self.state.names) = (guarantees, names);
+    }
+
+    /// Sets the deadlines and planned faults of the scenario.
+    pub fn set_tolerances(&mut self, tolerances: Tolerances) {
+        self.state.tolerances = tolerances;
     }
 
     /// Starts collecting the client summary.
@@ -147,23 +149,27 @@ impl Checks {
     fn evaluate(&mut self, event: &Event) {
         let Self { state, checks, .. } = self;
         state.end_disk_stall(&mut Listeners { event, checks });
-        checks.before(CheckContext { event, names: &state.names }, state);
+        checks.before(event, state);
         state.apply(&mut Listeners { event, checks });
-        checks.observe(CheckContext { event, names: &state.names }, state);
+        checks.observe(event, state);
         checks.count(&mut state.counts);
     }
 
     /// Returns the results that [`Checks::finish`] would return now. The checks can continue afterward.
     #[must_use]
     pub fn results(&self) -> Vec<CheckResult> {
-        let SharedState { guarantees, ledger, liveness: live, names, .. } = &self.state;
-        self.checks.clone().finish(&RunEnd { guarantees, ledger, liveness: live, names })
+        self.checks.clone().finish(&self.state).results
     }
 
     /// Returns the results of all checks, in the order of [`super::CLAIMS`].
     #[must_use]
     pub fn finish(self) -> Vec<CheckResult> {
-        let SharedState { guarantees, ledger, liveness: live, names, .. } = &self.state;
-        self.checks.finish(&RunEnd { guarantees, ledger, liveness: live, names })
+        self.into_report().results
+    }
+
+    /// Like [`Checks::finish`], but also returns every violation with its subject and its excuse.
+    #[must_use]
+    pub fn into_report(self) -> CheckReport {
+        self.checks.finish(&self.state)
     }
 }

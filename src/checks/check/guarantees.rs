@@ -1,10 +1,9 @@
-//! The guarantees that a scenario's configuration provides. These guarantees determine which checks affect the verdict.
+//! The guarantees that a scenario's configuration provides.
 //!
-//! A check whose guarantee does not apply is reported as `not-promised`, never as `ok`.
+//! None of these values is enough to excuse a violation. The `excuse` module also requires evidence from the events.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::finding::CheckGuarantee;
 use tribunal_model::config::{Profile, TopicConfig, Variants};
 use tribunal_model::event::Acks;
 use tribunal_model::ids::{ProcessId, Sequence};
@@ -106,19 +105,6 @@ impl Default for Guarantees {
 }
 
 impl Guarantees {
-    /// Returns whether records that reached the whole ISR are guaranteed to survive.
-    pub(super) fn isr_durability(&self) -> CheckGuarantee {
-        if self.unclean_leader_election {
-            return CheckGuarantee::when(false, "unclean.leader.election.enable=true");
-        }
-        CheckGuarantee::when(!self.copies_unbounded, "min.insync.replicas or more replicas may lose data on disk at the same time")
-    }
-
-    /// Returns whether records committed by the metadata quorum are guaranteed to survive.
-    pub(super) fn quorum_durability(&self) -> CheckGuarantee {
-        CheckGuarantee::when(!self.voters_unbounded, "at least half of the quorum voters may lose data on disk")
-    }
-
     /// Returns the processing guarantees of this consumer's application, or `None` if it provides none or has no group.
     pub(super) fn processing_of(&self, consumer: ProcessId) -> Option<&ProcessingGuarantees> {
         self.processing.get(&consumer).filter(|processing| processing.at_least_once || processing.at_most_once)

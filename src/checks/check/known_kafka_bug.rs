@@ -1,9 +1,9 @@
 //! Known bugs and pitfalls in Apache Kafka that the simulator reproduces because it follows Kafka's behavior. Each of them was
 //! observed on Apache Kafka 4.3.0 and has a scenario in `scenarios/found`. A pitfall contradicts no documentation of Kafka.
 //!
-//! A check that encounters a known bug reports the bug without failing the run. The check's status is `not-promised`, unless the
-//! scenario's expectation names the check. Before a check attributes a violation to a known bug, it must verify all preconditions
-//! of that bug, so that other bugs are not masked. If [`KnownKafkaBug::LateIsrChange`] loses a committed record, the run still fails.
+//! A violation that a known bug causes does not fail the run, unless the scenario's expectation names the check. The `excuse`
+//! module attributes a violation to a bug only if the events show the bug's preconditions for the same subject. If
+//! [`KnownKafkaBug::LateIsrChange`] loses a committed record, the run still fails.
 
 use std::fmt::{self, Display, Formatter};
 
@@ -54,6 +54,9 @@ pub enum KnownKafkaBug {
     /// The controller applied a delayed AlterPartition request after it had rejected the retry. The leader had already stopped
     /// waiting for the replica that the request adds to the ISR.
     LateIsrChange,
+    /// A group coordinator that had been replaced returned an outdated committed offset, so an application with exactly-once
+    /// processing wrote a second output for the same input.
+    StaleOffset,
 }
 
 impl KnownKafkaBug {
@@ -75,6 +78,7 @@ impl KnownKafkaBug {
         Self::StaleShareWrite,
         Self::LateShareInitialization,
         Self::LateIsrChange,
+        Self::StaleOffset,
     ];
 
     /// Returns the name of the scenario that demonstrates the bug, in the form that `tribunal run` accepts.
@@ -97,6 +101,7 @@ impl KnownKafkaBug {
             Self::StaleShareWrite => "found/stale-share-write",
             Self::LateShareInitialization => "found/late-share-initialization",
             Self::LateIsrChange => "found/late-isr-change",
+            Self::StaleOffset => "found/stale-offset",
         }
     }
 
@@ -113,6 +118,7 @@ impl KnownKafkaBug {
             Self::LateIsrChange => {
                 "a late request added a replica to the ISR after the leader had stopped waiting for that replica"
             }
+            Self::StaleOffset => "a former group coordinator returned a stale offset in its OffsetFetch response",
             Self::TwoOwners => "a topic was recreated, and two members temporarily read the same partition",
             Self::SkippedAtFirst => "a topic was recreated, and a consumer group skipped its first records",
             Self::AnyFirstSequence => "a new leader accepted a producer's later batch before the earlier batches",

@@ -8,8 +8,9 @@ use super::authorization::no_unauthorized_read::NoUnauthorizedRead;
 use super::authorization::rejected_write_not_stored::RejectedWriteNotStored;
 use super::change::ObservedChange;
 use super::converges::Converges;
+use super::coordinator_commits::CoordinatorCommits;
 use super::counts::Counts;
-use super::finding::CheckContext;
+use super::finding::{CheckContext, Finding};
 use super::group::fetched_offset::FetchedOffset;
 use super::group::no_stale_commit::NoStaleCommit;
 use super::group::one_owner_per_partition::OneOwnerPerPartition;
@@ -24,11 +25,12 @@ use super::storage::consumer_up_to_date::ConsumerUpToDate;
 use super::storage::retention_contract::RetentionContract;
 use super::storage::tombstone_horizon::TombstoneHorizon;
 use super::transactions::atomic::AtomicTransactions;
+use super::transactions::boundaries::TransactionBoundaries;
 use super::transactions::exactly_once::ExactlyOnce;
 use super::transactions::fencing::JustifiedFencing;
 use super::transactions::progress::{StableOffsetAdvances, TransactionsComplete};
 use super::transactions::read_committed::ReadCommitted;
-use super::{CheckInfo, CheckResult};
+use super::{CheckInfo, CheckReport};
 use crate::check::clients::healthy::Healthy;
 use crate::check::clients::latest_offset::LatestOffset;
 use crate::check::clients::no_duplicates::NoDuplicates;
@@ -58,11 +60,8 @@ use crate::check::replicas::log_matching::LogMatching;
 use crate::check::replicas::offset_bounds::OffsetBounds;
 use crate::check::replicas::recovery_prefix::RecoveryPrefix;
 use crate::check::replicas::single_leader_per_epoch::SingleLeaderPerEpoch;
-use crate::check::shared::ledger::Ledger;
-use crate::check::shared::liveness::Liveness;
 use crate::check::shared::state::SharedState;
-use tribunal_model::event::Fact;
-use tribunal_trace::Names;
+use tribunal_model::event::{Event, Fact};
 
 /// A check that verifies one property.
 pub(super) trait Check: Default {
@@ -101,8 +100,8 @@ pub(super) trait Check: Default {
     /// Writes the check's own counters to the run's counters.
     fn count(&self, _counts: &mut Counts) {}
 
-    /// Returns the check's result at the end of the run.
-    fn finish(self, end: &RunEnd<'_>) -> CheckResult;
+    /// Returns what the check has found by the end of the run.
+    fn finish(self, end: &RunEnd<'_>) -> Finding;
 }
 
 /// A read-only reference to the state that all checks share.
@@ -110,10 +109,9 @@ pub(super) type Shared<'a> = &'a SharedState;
 
 /// The shared state at the end of a run.
 pub(super) struct RunEnd<'a> {
-    pub(super) guarantees: &'a Guarantees,
-    pub(super) ledger: &'a Ledger,
-    pub(super) liveness: &'a Liveness,
-    pub(super) names: &'a Names,
+    /// The name of the check that is finishing.
+    pub(super) check: &'static str,
+    pub(super) state: Shared<'a>,
 }
 
 macro_rules! checks {
@@ -132,30 +130,30 @@ macro_rules! checks {
 
             /// Passes an event to every check that observes events of that kind.
             #[inline(always)]
-            pub(super) fn observe(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>) {
+            pub(super) fn observe(&mut self, event: &Event, shared: Shared<'_>) {
                 // In each match arm, the compiler knows the kind of event and removes the checks that do not observe that kind.
                 // Each arm passes a different const generic argument so that the compiler cannot merge the arms.
-                match &ctx.event.fact {
-                    Fact::Network(_) => self.observe_kind::<0>(ctx, shared),
-                    Fact::Log(_) => self.observe_kind::<1>(ctx, shared),
-                    Fact::Replica(_) => self.observe_kind::<2>(ctx, shared),
-                    Fact::Client(_) => self.observe_kind::<3>(ctx, shared),
-                    _ => self.observe_kind::<4>(ctx, shared),
+                match &event.fact {
+                    Fact::Network(_) => self.observe_kind::<0>(event, shared),
+                    Fact::Log(_) => self.observe_kind::<1>(event, shared),
+                    Fact::Replica(_) => self.observe_kind::<2>(event, shared),
+                    Fact::Client(_) => self.observe_kind::<3>(event, shared),
+                    _ => self.observe_kind::<4>(event, shared),
                 }
             }
 
             #[inline(always)]
-            fn observe_kind<const NUMBER: u8>(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>) {
-                $(if <$check>::observes(&ctx.event.fact) {
-                    self.$name.observe(ctx, shared);
+            fn observe_kind<const NUMBER: u8>(&mut self, event: &Event, shared: Shared<'_>) {
+                $(if <$check>::observes(&event.fact) {
+                    self.$name.observe(CheckContext::new(&<$check>::INFO.name, event, shared), shared);
                 })*
             }
 
             /// Passes an event to every check that needs to see the event before the shared state applies it.
             #[inline(always)]
-            pub(super) fn before(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>) {
-                $(if <$check>::observes_before(&ctx.event.fact) {
-                    self.$name.before(ctx, shared);
+            pub(super) fn before(&mut self, event: &Event, shared: Shared<'_>) {
+                $(if <$check>::observes_before(&event.fact) {
+                    self.$name.before(CheckContext::new(&<$check>::INFO.name, event, shared), shared);
                 })*
             }
 
@@ -164,8 +162,8 @@ macro_rules! checks {
             }
 
             /// Notifies every check of a change.
-            pub(super) fn on_change(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>, change: ObservedChange<'_>) {
-                $(self.$name.on_change(ctx, shared, change);)*
+            pub(super) fn on_change(&mut self, event: &Event, shared: Shared<'_>, change: ObservedChange<'_>) {
+                $(self.$name.on_change(CheckContext::new(&<$check>::INFO.name, event, shared), shared, change);)*
             }
 
             /// Collects the counters that the checks maintain.
@@ -174,8 +172,10 @@ macro_rules! checks {
             }
 
             /// Returns the results of all checks, in the order of [`CLAIMS`].
-            pub(super) fn finish(self, end: &RunEnd<'_>) -> Vec<CheckResult> {
-                vec![$(self.$name.finish(end)),*]
+            pub(super) fn finish(self, state: Shared<'_>) -> CheckReport {
+                let mut report = CheckReport::default();
+                $(report.add(&<$check>::INFO, self.$name.finish(&RunEnd { check: <$check>::INFO.name, state }), state);)*
+                report
             }
         }
     };
@@ -234,4 +234,6 @@ checks! {
     assertions_hold: AssertionsHold,
     healthy: Healthy,
     converges: Converges,
+    transaction_boundaries: TransactionBoundaries,
+    coordinator_commits: CoordinatorCommits,
 }

@@ -18,11 +18,12 @@
 //! | `authorization` | No client reads or writes without an ACL that allows it. |
 //! | `storage` | Retention and compaction delete only the records that they are allowed to delete. |
 //! | `quorum` | The metadata quorum follows the rules of its protocol. |
+//! | `excuse` | This directory decides which violations Apache Kafka shares, and contains no checks. |
 //! | `shared` | This directory holds the shared state and contains no checks. |
 //!
-//! Each check's file explains the property, the event that violates it, and when the check is not exercised or not guaranteed.
-//! `shared/state` applies the events and notifies the checks of each [`change`]. [`loss`] explains a lost record in at most twelve
-//! lines.
+//! Each check's file explains the property, the event that violates it, and when the check is not exercised. A check reports every
+//! [`Violation`] with its [`Subject`] and leaves any [`Excuse`] to the `excuse` module. `shared/state` applies the events and
+//! notifies the checks of each [`change`]. [`loss`] explains a lost record in at most twelve lines.
 
 mod assertions_hold;
 mod authorization;
@@ -31,11 +32,13 @@ mod checks;
 pub mod client_summary;
 mod clients;
 mod converges;
+mod coordinator_commits;
 mod counting;
 #[doc(hidden)]
 pub mod counts;
 mod custom;
 mod durability;
+mod excuse;
 mod finding;
 mod group;
 #[doc(hidden)]
@@ -46,10 +49,13 @@ mod list;
 pub mod loss;
 mod quorum;
 mod replicas;
+mod report;
 mod share;
 mod shared;
 mod storage;
+mod tolerances;
 mod transactions;
+mod violation;
 
 use tribunal_model::ids::{Offset, Step, TopicPartition};
 
@@ -60,11 +66,15 @@ pub use counts::Counts;
 #[doc(hidden)]
 pub use custom::CustomCheck as OwnCheck;
 pub use custom::{CustomCheck, CustomCheckRunner};
+pub use excuse::{Excuse, ExcuseReason};
 pub use group::idle_time::{IdleTime, RebalanceProtocol};
 pub use guarantees::{ClientStart, Guarantees, ProcessingGuarantees};
 pub use known_kafka_bug::KnownKafkaBug;
 pub use list::CLAIMS;
+pub use report::{CheckReport, OpenQuestion};
 pub use shared::run_state::{CommittedRecord, RunState};
+pub use tolerances::{Deadline, Tolerances};
+pub use violation::{Subject, Violation};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct CheckInfo {
@@ -98,7 +108,7 @@ pub enum Status {
     Violated,
     /// No event in the run could have violated the property.
     NotExercised,
-    /// The run's settings do not guarantee the property.
+    /// The run's settings do not guarantee the property, or every violation has an [`Excuse`].
     NotPromised,
 }
 
@@ -165,7 +175,7 @@ pub struct CheckResult {
     pub place: Option<LogPosition>,
     /// A one-line description of the finding.
     pub detail: String,
-    /// The known Apache Kafka bug that the check encountered, if any. A known bug does not fail the run.
+    /// The known Apache Kafka bug that caused the violation in `detail`, if any. A known bug does not fail the run.
     pub known: Option<KnownKafkaBug>,
     /// The kind of violation that `detail` describes, if any. For a custom check, the kind is the check's name.
     pub kind: Option<ViolationKind>,
@@ -181,6 +191,18 @@ impl CheckResult {
     pub fn new(name: &'static str, status: Status, detail: impl Into<String>) -> Self {
         let kind = (status == Status::Violated).then_some(ViolationKind(name));
         Self { name, status, decides: true, step: None, place: None, detail: detail.into(), known: None, kind, earlier_step: None }
+    }
+
+    /// Returns whether the property was violated, but every violation has an [`Excuse`].
+    #[must_use]
+    pub fn is_excused(&self) -> bool {
+        self.status != Status::Violated && self.kind.is_some()
+    }
+
+    /// Like [`Status::label`], but distinguishes an excused violation from a property that does not apply.
+    #[must_use]
+    pub fn label(&self) -> &'static str {
+        if self.is_excused() { "excused" } else { self.status.label() }
     }
 
     /// Sets the step of the first violation.

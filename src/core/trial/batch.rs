@@ -196,7 +196,7 @@ impl Batch {
             has_loss.then(|| Loss { seed, records: verdict.lost_records, detail: describe_loss(outcome) }).into_iter().collect();
         let disks = outcome.summary.faults.iter().filter(|fault| fault.effect.was_spared).count() as u64;
         let is_protected = disks > 0;
-        let known_bugs: BTreeSet<_> = outcome.checks.iter().filter_map(|check| check.known).collect();
+        let known_bugs: BTreeSet<_> = verdict.violations.iter().filter_map(crate::check::Violation::known_bug).collect();
         let Counts { failed, unknown, failed_calls, dropped_by_aborts, .. } = outcome.counts;
         let is_rejecting = failed - dropped_by_aborts + unknown + failed_calls > 0;
         let (stored, read) = (verdict.duplicate_records, outcome.account.as_ref().map_or(0, ClientSummary::reread_records));

@@ -25,6 +25,7 @@ pub mod what_if;
 
 use std::panic::Location;
 
+use crate::check::CheckReport;
 use crate::check::{CheckResult, Checks, ClientSummary, Counts, CustomCheck, CustomCheckRunner, IdleTime, Status};
 use crate::coverage::CoveragePoint;
 use crate::event::Event;
@@ -133,7 +134,7 @@ fn run_and_evaluate(
     record: &mut dyn FnMut(&Event, &'static Location<'static>),
 ) -> Outcome {
     let sampled = scenario.for_seed(run.seed);
-    let mut checks = Checks::new(sampled.guarantees());
+    let mut checks = sampled.checks();
     checks.enable_client_summary();
     let mut custom_check = custom_check.map(CustomCheckRunner::new);
     let mut observe = |event: &Event, source: &'static Location<'static>| {
@@ -160,11 +161,13 @@ impl Outcome {
     ) -> Self {
         let (counts, idle_times, names) = (*checks.counts(), checks.idle_times(), checks.names().clone());
         let (lost_records, duplicates) = (checks.lost_records(), checks.duplicate_records());
-        let mut checks = checks.finish();
+        let CheckReport { results: mut checks, violations, open_questions, .. } = checks.into_report();
         checks.extend(custom_check);
         let evidence = RunEvidence {
             scenario,
             checks: &checks,
+            violations: &violations,
+            open_questions: &open_questions,
             counts: &counts,
             account: &client_summary,
             names: &names,

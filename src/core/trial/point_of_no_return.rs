@@ -118,7 +118,7 @@ pub fn point_of_no_return_with_jobs(
     let original = scenario.for_seed(seed);
     let begin = |scenario: &Scenario| PausedRun {
         session: Session::new(scenario, &RunOptions::from_seed(seed)),
-        checks: Checks::new(original.guarantees()),
+        checks: original.checks(),
     };
     let end = failure_time(begin(&original), check)?;
     let plan = Plan { jobs, ..Plan::from_seeds(0..continuations) };

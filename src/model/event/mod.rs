@@ -53,7 +53,7 @@ pub use network::{CloseReason, ConnectionNumber, DropReason, MessageFacts, Netwo
 pub use raft::{QuorumRole, RaftFact, ResignReason, VoterSetFacts};
 pub use replica::ReplicaFact;
 pub use security::DenialFacts;
-pub use share::{FailureAction, SHARE_STATE_TOPIC, SettleReason, ShareFact};
+pub use share::{FailureAction, SHARE_STATE_TOPIC, SettleReason, ShareFact, share_coordinator_key};
 pub use text::{EventText, Symbol, counted, plural};
 pub use transaction::{TRANSACTIONS_TOPIC, TransactionFact, TransactionFacts, TransactionState, TransactionalId};
 pub use world::{CrashKind, DiskFault, RunFacts, WorldFact};

@@ -15,6 +15,13 @@ use crate::time::Duration;
 /// The internal topic in which share coordinators store the state of share partitions.
 pub const SHARE_STATE_TOPIC: &str = "__share_group_state";
 
+/// Returns the key that selects the partition of [`SHARE_STATE_TOPIC`] for a share partition.
+#[doc(hidden)]
+#[must_use]
+pub fn share_coordinator_key(group: &str, partition: TopicPartition) -> String {
+    format!("{group}:{}:{}", partition.topic.uuid_text(), partition.partition.0)
+}
+
 /// The number of offset ranges that an event's text lists.
 const RANGES_LISTED: usize = 6;
 

@@ -67,7 +67,7 @@ fn search(key: &str, value: &Spanned<DeValue<'_>>, found: &mut Vec<Replacement>)
         DeValue::Table(table) => search_table(key, table, found),
         DeValue::Array(items) => items.iter().for_each(|item| search(key, item, found)),
         DeValue::String(command) if COMMAND_KEYS.contains(&key) => {
-            found.extend(hide_in_command(command).map(|command| (value.span(), command)))
+            found.extend(hide_in_command(command).map(|command| (value.span(), command)));
         }
         _ => {}
     }

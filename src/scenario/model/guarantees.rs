@@ -4,8 +4,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::model::data_loss;
-use crate::{ConsumerSpec, Expectation, FaultAction, ProcessingGuarantee, ProducerSpec, ResponseFault, Scenario, Tail};
-use tribunal_checks::check::{ClientStart, Guarantees, ProcessingGuarantees};
+use crate::{ConsumerSpec, Expectation, FaultAction, ProducerSpec, ResponseFault, Scenario, Tail};
+use tribunal_checks::check::{ClientStart, Guarantees};
 use tribunal_kafka::client::consumer::ConsumerSetup;
 use tribunal_model::config::{IsolationLevel, ProducerConfig, TopicConfig};
 use tribunal_model::event::Acks;
@@ -90,48 +90,10 @@ impl Scenario {
     }
 
     /// Returns all producers, including the producers of consumer applications that write output records.
-    fn all_producers(&self) -> impl Iterator<Item = (ProcessId, &ProducerConfig)> {
+    pub(super) fn all_producers(&self) -> impl Iterator<Item = (ProcessId, &ProducerConfig)> {
         let producers = self.producers.iter().map(|producer| (producer.setup.process, &producer.setup.config));
         let setups = self.consumers.iter().map(|consumer| &consumer.setup);
         producers.chain(setups.filter_map(|setup| Some((setup.process, &setup.application.writes.as_ref()?.config))))
-    }
-
-    /// Returns the groups in which every member guarantees exactly-once processing of every record.
-    fn exactly_once_groups(&self) -> BTreeSet<String> {
-        let group_id = |consumer: &ConsumerSpec| consumer.setup.config.group_id.as_deref().cloned();
-        let is_partial = |consumer: &ConsumerSpec| {
-            let writes_all = consumer.setup.application.writes.as_ref().is_some_and(|writes| writes.above.is_none());
-            consumer.promise != ProcessingGuarantee::ExactlyOnce || !writes_all
-        };
-        let mut groups: BTreeSet<String> = self.consumers.iter().filter_map(group_id).collect();
-        for partial in self.consumers.iter().filter(|consumer| is_partial(consumer)).filter_map(group_id) {
-            groups.remove(&partial);
-        }
-        groups
-    }
-
-    /// Returns the processing guarantee of each application. A group provides only the guarantees that all of its members provide.
-    fn processing_guarantees(&self) -> BTreeMap<ProcessId, ProcessingGuarantees> {
-        let mut groups: Vec<(Option<&str>, ProcessingGuarantees)> = Vec::new();
-        let mut group_indexes = Vec::new();
-        for consumer in &self.consumers {
-            let name = consumer.setup.config.group_id.as_deref().map(String::as_str);
-            let existing = groups.iter().position(|(other, _)| name.is_some() && *other == name);
-            let index = existing.unwrap_or_else(|| {
-                // A consumer without a group commits no offsets, so it may skip or reprocess records after a restart.
-                let group_guarantee =
-                    ProcessingGuarantees { group: groups.len(), at_least_once: name.is_some(), at_most_once: name.is_some() };
-                groups.push((name, group_guarantee));
-                groups.len() - 1
-            });
-            if let Some((_, group)) = groups.get_mut(index) {
-                group.at_least_once &= consumer.promise == ProcessingGuarantee::AtLeastOnce;
-                group.at_most_once &= consumer.promise == ProcessingGuarantee::AtMostOnce;
-            }
-            group_indexes.push((consumer.setup.process, index));
-        }
-        let guarantee_at = |index: usize| groups.get(index).map(|(_, group)| *group);
-        group_indexes.into_iter().filter_map(|(process, index)| Some((process, guarantee_at(index)?))).collect()
     }
 
     /// Returns the expected result for the current settings, or `None` if the scenario does not define one.

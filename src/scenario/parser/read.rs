@@ -17,6 +17,7 @@ use crate::format::passwords::hide_passwords;
 use crate::format::tables::{EDITION_MAX, SCENARIO};
 use crate::model::geography::Geography;
 use crate::model::security_model::TokenSpec;
+use crate::model::tolerances::default_heal_time;
 use crate::model::types::{Expectation, Functions, Scenario, ScenarioKind};
 use crate::parser::admin::{admin, ignored_keys, max_partition_counts};
 use crate::parser::chaos::{ParsedChaos, chaos, check_operator_actions};
@@ -307,7 +308,7 @@ fn assemble(root: &ValidatedTable<'_>, settings: &Settings<'_>) -> ParseResult<S
         edition,
         profile,
         luck: root.get_or("randomness", Randomness::Seeded, randomness)?,
-        heal_time: root.get_or("heal-time", heal_time(profile), KeyItem::time)?,
+        heal_time: root.get_or("heal-time", default_heal_time(profile), KeyItem::time)?,
         variants,
         releases,
         functions: Functions::default(),
@@ -384,13 +385,6 @@ fn kind(root: &ValidatedTable<'_>, expect: &Expectation) -> ParseResult<Scenario
 
 fn randomness(item: &KeyItem<'_>) -> ParseResult<Randomness> {
     Ok(if item.text()? == "none" { Randomness::None } else { Randomness::Seeded })
-}
-
-fn heal_time(profile: Profile) -> Duration {
-    match profile {
-        Profile::Fast => Duration::from_secs(15),
-        Profile::Kafka => Duration::from_secs(150),
-    }
 }
 
 fn duration(root: &ValidatedTable<'_>) -> ParseResult<Duration> {

@@ -32,15 +32,20 @@ fn detects_gap_duplicate_and_stale_epoch() {
     assert_eq!(status_after(&[(1, 0, 1), (0, 0, 1)]), Status::Violated);
 }
 
-/// Returns the check's status after a producer's first batch, which starts at sequence number `first`.
+/// Returns the check's status after a producer's first batch on b1, which starts at sequence number `first`. If `before` is set, that
+/// event follows an earlier batch of the producer on b2.
 fn status_after_first_batch(before: Option<LogFact>, first: u32) -> Status {
     let mut cluster = Cluster::new();
+    let appended = |sequence| {
+        let producer = ProducerFacts { id: ProducerId(7), epoch: ProducerEpoch(0), base_sequence: Sequence(sequence) };
+        let batch = BatchFacts { producer: Some(producer), ..(*Cluster::batch(0, LeaderEpoch(0), &[Digest(1)])).clone() };
+        LogFact::RecordsAppended { partition: ORDERS, batch: Arc::new(batch) }
+    };
     if let Some(fact) = before {
+        cluster.push(b(2), appended(0));
         cluster.push(b(1), fact);
     }
-    let producer = ProducerFacts { id: ProducerId(7), epoch: ProducerEpoch(0), base_sequence: Sequence(first) };
-    let batch = BatchFacts { producer: Some(producer), ..(*Cluster::batch(0, LeaderEpoch(0), &[Digest(1)])).clone() };
-    cluster.push(b(1), LogFact::RecordsAppended { partition: ORDERS, batch: Arc::new(batch) });
+    cluster.push(b(1), appended(first));
     find_result(&cluster.evaluate(Guarantees::default()), "producer-sequences").status
 }
 

@@ -51,6 +51,11 @@ fn quorum_state() -> FilePath {
 /// Reproduces museum exhibit K5. Controllers k1 and k2 commit some records that k3 lacks. The records are lost when k1 restarts
 /// with an empty disk and votes for k3.
 fn wipe_voter_and_elect_lagging() -> Cluster {
+    wipe_voters_and_elect_lagging(&[])
+}
+
+/// Replaces the disks of k1 and of the `others`, and elects k3, which lacks a committed record.
+fn wipe_voters_and_elect_lagging(others: &[u16]) -> Cluster {
     let mut cluster = Cluster::new();
     let epoch = LeaderEpoch(1);
     for number in 1..=2 {
@@ -59,7 +64,9 @@ fn wipe_voter_and_elect_lagging() -> Cluster {
     }
     cluster.push(k(1), RaftFact::MetadataCommitted { end: Offset(4), epoch });
     cluster.push(k(1), WorldFact::ProcessCrashed { incarnation: Incarnation(1), kind: CrashKind::DiskReplaced });
-    cluster.push(k(1), WorldFact::DiskReplaced { bytes: 400 });
+    for voter in others.iter().chain(&[1]) {
+        cluster.push(k(*voter), WorldFact::DiskReplaced { bytes: 400 });
+    }
     cluster.push(k(1), WorldFact::ProcessStarted { incarnation: Incarnation(2) });
     let candidate = VoterKey { voter: k(3), directory: None };
     cluster.push(k(1), RaftFact::VoteCast { epoch: LeaderEpoch(2), candidate });
@@ -343,9 +350,14 @@ fn nothing_commits_below_min_isr() {
 
 #[test]
 fn unlimited_disk_loss_waives_durability_checks_but_not_index_check() {
-    let mut cluster = wipe_voter_and_elect_lagging();
+    let mut cluster = wipe_voters_and_elect_lagging(&[2]);
     cluster.truncate(2, 0, TruncationReason::HighWatermark);
     let unbounded = Guarantees { copies_unbounded: true, voters_unbounded: true, ..Guarantees::default() };
+    assert_eq!(
+        violated_under(&wipe_voter_and_elect_lagging(), unbounded.clone()),
+        ["leader-completeness"],
+        "only one voter lost data"
+    );
     assert_eq!(violated_under(&cluster, unbounded.clone()), NO_VIOLATIONS);
     let results = cluster.evaluate(unbounded.clone());
     assert_eq!(find_result(&results, "leader-completeness").status, Status::NotPromised);

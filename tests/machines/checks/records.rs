@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::anomalies::{ANOMALIES, lose_only_replica, lose_unreplicated_record};
+use super::anomalies::{ANOMALIES, lose_unreplicated_record};
 use super::testing::{Cluster, NO_VIOLATIONS, ORDERS, PRODUCER, b, find_result};
 use tribunal::check::loss::Verdict;
 use tribunal::check::{CLAIMS, Checks, Guarantees, Status};
@@ -53,6 +53,8 @@ const TESTED_ELSEWHERE: &[&str] = &[
     "no-read-without-right",
     "refused-write-not-stored",
     "healthy",
+    "transaction-boundaries",
+    "coordinator-commits",
 ];
 
 #[test]
@@ -98,8 +100,14 @@ fn empty_run_reports_every_check_as_not_exercised() {
 #[test]
 fn advisory_check_affects_verdict_only_if_requested() {
     let mut cluster = valid_history();
-    lose_only_replica(&mut cluster);
-    let unclean = Guarantees { unclean_leader_election: true, ..Guarantees::default() };
+    let stale = cluster.isr.iter().copied().find(|broker| *broker != cluster.leader).expect("the ISR has a follower");
+    cluster.crash(stale);
+    cluster.produce(1, Acks::All);
+    cluster.restart(stale);
+    cluster.isr = vec![stale];
+    cluster.elect(stale);
+    let mut unclean = Guarantees::default();
+    unclean.topic_defaults.unclean_leader_election = true;
     let results = cluster.evaluate(unclean.clone());
     let lost = find_result(&results, "acks-all-durable");
     assert_eq!((lost.status, lost.decides), (Status::NotPromised, false));

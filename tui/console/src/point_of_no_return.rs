@@ -3,8 +3,8 @@
 
 use std::ops::ControlFlow;
 
+use tribunal::check::CheckResult;
 use tribunal::check::group_failure::GroupFailure;
-use tribunal::check::{CheckResult, Checks};
 use tribunal::trace::line::line;
 use tribunal::trial::point_of_no_return::{PointOfNoReturn, point_of_no_return_with_jobs};
 use tribunal::{Scenario, Status, Step};
@@ -80,7 +80,7 @@ pub fn print(recorded: &RecordedRun, name: &str, jobs: usize) -> Result<ExitVerd
 pub fn evaluate(recorded: &RecordedRun) -> Vec<CheckResult> {
     let RecordedRun { scenario, trace, .. } = recorded;
     let seed = trace.run().map_or(scenario.seed, |run| run.seed);
-    let mut checks = Checks::new(scenario.for_seed(seed).guarantees());
+    let mut checks = scenario.for_seed(seed).checks();
     trace.events.iter().for_each(|event| checks.observe(event));
     checks.finish()
 }

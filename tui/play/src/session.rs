@@ -109,6 +109,7 @@ impl SimulationState {
             let mut names = self.checks.names().clone();
             plan.instances.iter().for_each(|instance| names.set_process(instance.process, instance.name.clone()));
             self.checks.reconfigure(plan.scenario.guarantees(), names);
+            self.checks.set_tolerances(plan.scenario.tolerances());
             self.flow.set_scenario(Arc::clone(&plan.scenario), plan.aliases());
             self.applied_actions += 1;
         }
@@ -122,7 +123,7 @@ impl Session {
     pub fn new(base: Plan) -> Self {
         let mut flow = LiveFlow::new(base.start_time());
         flow.set_scenario(Arc::clone(&base.scenario), base.aliases());
-        let (world, checks) = (World::new(&base.scenario, base.seed, &[], true), Checks::new(base.scenario.guarantees()));
+        let (world, checks) = (World::new(&base.scenario, base.seed, &[], true), base.scenario.checks());
         let head = SimulationState { at: Instant::ZERO, world, checks, flow, recorder: Recorder::new(false), applied_actions: 0 };
         Self {
             base,

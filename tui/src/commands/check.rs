@@ -55,7 +55,7 @@ impl CheckTrace {
         verdict::print_problems(&verdict)?;
         for check in &checks {
             let at = check.step.map(|step| format!(" at step {}", step.0)).unwrap_or_default();
-            output::line(&format!("{:<14} {}{at} {}", check.status.label(), check.name, output::escape_line(&check.detail)))?;
+            output::line(&format!("{:<14} {}{at} {}", check.label(), check.name, output::escape_line(&check.detail)))?;
         }
         output::line(&client_summary.to_string())?;
         verdict::print_notes(&verdict)?;

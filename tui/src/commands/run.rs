@@ -109,7 +109,7 @@ impl Run {
         let keep_trace = keep_trace || (self.json && !scenario.geography.regions.is_empty());
         let host = available(self.host);
         let started = Stopwatch::start();
-        let outcome = Trial::new(scenario).host(host).keep_trace(keep_trace).with_client_summary().run(seed);
+        let mut outcome = Trial::new(scenario).host(host).keep_trace(keep_trace).with_client_summary().run(seed);
         let wall_us = started.elapsed().0;
         // A target that matches no process is an error in the scenario, which has its own exit status.
         let is_unfired = |fault: &&FaultEffect| {
@@ -136,20 +136,23 @@ impl Run {
             }
             output::line(&run_report.to_string())?;
         } else {
-            self.print(scenario, &outcome)?;
+            self.print(scenario, &mut outcome)?;
         }
         // Write the history last, so that the verdict is printed even if the disk is full.
         if let (Some(path), Some(trace)) = (&self.history, &outcome.trace) {
             history::write(path, &trace.events, &scenario.for_seed(seed).guarantees())?;
         }
-        let strict_failure = self.strict && !(outcome.warnings.is_empty() && outcome.verdict.doubts.is_empty());
-        Ok(if strict_failure { ExitVerdict::NotMet } else { (&outcome.verdict).into() })
+        Ok((&if self.strict { outcome.verdict.strict() } else { outcome.verdict }).into())
     }
 
-    fn print(&self, scenario: &Scenario, outcome: &Outcome) -> Result<(), Problem> {
+    fn print(&self, scenario: &Scenario, outcome: &mut Outcome) -> Result<(), Problem> {
         let command = self.options.command_as_typed(&scenario.settings);
+        RunReport { scenario, outcome, command: String::new(), printer: Printer::stdout() }.print_problems()?;
+        if self.strict {
+            outcome.verdict = std::mem::take(&mut outcome.verdict).strict();
+            outcome.met = outcome.verdict.met();
+        }
         let report = RunReport { scenario, outcome, command, printer: Printer::stdout() };
-        report.print_problems()?;
         match outcome.trace.as_ref().filter(|_| !self.quiet) {
             None => report.print_result(true),
             Some(trace) if self.all => report.print_long(trace, Events::All),

@@ -56,7 +56,10 @@ fn lost_ack_scenario_loses_record_unless_acks_is_all() {
     assert_eq!(status(&output), 0, "{}", combined_output(&output));
     let text = combined_output(&output);
     assert!(text.contains("any-ack-durable"), "{text}");
-    assert!(text.contains("1 violated: any-ack-durable\nPASSED: 1 acknowledged record was lost, as lost-ack expects."), "{text}");
+    assert!(
+        text.contains("1 violated: any-ack-durable\nAS EXPECTED: 1 acknowledged record was lost, as lost-ack expects."),
+        "{text}"
+    );
     assert!(text.contains("PASSED: lost-ack (alternative `acks=all`) violated no check."), "{text}");
     assert!(text.contains("acks=all"), "{text}");
 }

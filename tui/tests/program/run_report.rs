@@ -58,8 +58,8 @@ fn report_has_timeline_cause_fix_check_counts_and_result() {
         "  Cause  With acks=1, the leader responds before any follower has the record.\n",
         "  Fix    Set producer.p1.acks=all. This run then loses nothing:\n",
         "tribunal run 06-lost-ack --set producer.p1.acks=all\n",
-        "Checks: 24 passed, 27 not applicable, 1 violated: any-ack-durable\n",
-        "PASSED: 1 acknowledged record was lost, as lost-ack expects.\n",
+        "Checks: 24 passed, 29 not applicable, 1 violated: any-ack-durable\n",
+        "AS EXPECTED: 1 acknowledged record was lost, as lost-ack expects.\n",
     ] {
         rest = rest.split_once(part).unwrap_or_else(|| panic!("{part:?} is missing or out of order:\n{report}")).1;
     }

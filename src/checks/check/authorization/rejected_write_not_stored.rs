@@ -7,9 +7,9 @@
 //! ACLs.
 
 use super::RequestPermissions;
-use crate::check::finding::{CheckContext, CheckGuarantee, Finding};
+use crate::check::finding::{CheckContext, Finding};
 use crate::check::list::{Check, RunEnd, Shared};
-use crate::check::{CheckInfo, CheckResult, LogPosition, ViolationKind};
+use crate::check::{CheckInfo, LogPosition, ViolationKind};
 use tribunal_model::event::keys::escaped;
 use tribunal_model::event::{ApiKey, Fact, LogFact, NetworkFact, is_internal};
 use tribunal_model::ids::{ProcessId, Step, TopicPartition};
@@ -78,7 +78,7 @@ impl Check for RejectedWriteNotStored {
         }
     }
 
-    fn finish(self, end: &RunEnd<'_>) -> CheckResult {
-        self.finding.result(&Self::INFO, CheckGuarantee::APPLIES, end)
+    fn finish(self, _end: &RunEnd<'_>) -> Finding {
+        self.finding
     }
 }

@@ -135,6 +135,8 @@ struct LogSnapshot {
 #[derive(Clone, Debug, Default)]
 pub(in crate::check) struct Losses {
     partitions: SortedMap<TopicPartition, AcknowledgedRecords>,
+    /// The records of deleted topics. A deletion does not undo an earlier loss or skip.
+    deleted: SortedMap<TopicPartition, AcknowledgedRecords>,
     before: Vec<LogSnapshot>,
     /// The servers that crashed, lost their disks and have not restarted yet, each with the time of the crash.
     lost_disks: SortedMap<ProcessId, Instant>,
@@ -280,7 +282,9 @@ impl Losses {
     }
 
     fn forget_topic(&mut self, topic: TopicId) {
-        self.partitions.retain(|partition, _| partition.topic != topic);
+        for partition in self.partitions.keys().filter(|partition| partition.topic == topic).copied().collect::<Vec<_>>() {
+            self.deleted.extend(self.partitions.remove(&partition).map(|records| (partition, records)));
+        }
     }
 
     /// Tracks the servers that lose their disks in a crash.
@@ -303,7 +307,8 @@ impl Losses {
 
     /// Returns the offsets of the acknowledged records in the range `from..to` that are not lost.
     pub(super) fn offsets(&self, partition: TopicPartition, from: Offset, to: Offset) -> impl Iterator<Item = Offset> {
-        let acknowledged = self.partitions.get(&partition).map_or(&[][..], |records| &records.records);
+        let acknowledged =
+            self.partitions.get(&partition).or_else(|| self.deleted.get(&partition)).map_or(&[][..], |records| &records.records);
         let in_range = acknowledged
             .iter()
             .skip(acknowledged.partition_point(|record| record.offset < from))
@@ -329,8 +334,8 @@ impl Losses {
     /// Returns all records that are currently lost.
     pub(super) fn report(&self, ledger: &Ledger) -> Vec<RecordLoss> {
         let mut lost = Vec::new();
-        for (partition, records) in &self.partitions {
-            let Some(ledger) = ledger.partition(*partition).filter(|ledger| !ledger.is_deleted) else { continue };
+        for (partition, records) in self.partitions.iter().chain(&self.deleted) {
+            let Some(ledger) = ledger.partition(*partition) else { continue };
             if records.lost == 0 && ledger.newest_leader.is_some() {
                 continue;
             }
@@ -357,7 +362,8 @@ impl Losses {
         record: &AcknowledgedRecord,
     ) -> Option<Cause> {
         let has_record = |replica: &&ReplicaLog| ledger.has_record(replica, record.offset, record.digest);
-        if ledger.newest_leader.is_some()
+        if ledger.is_deleted
+            || ledger.newest_leader.is_some()
             || ledger.replicas().iter().any(|replica| has_record(&replica) && !self.lost_disks.contains_key(&replica.process))
         {
             return None;

@@ -18,7 +18,7 @@ use crate::check::shared::ranges::Ranges;
 use crate::check::shared::state::SharedState;
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{ClientFact, Event, GroupFact, GroupId, PollFacts, PositionReason, ReadRecord};
-use tribunal_model::ids::{Offset, ProcessId, TopicPartition};
+use tribunal_model::ids::{Offset, ProcessId, TopicId, TopicPartition};
 use tribunal_model::pattern::Pattern;
 use tribunal_model::sorted::{SortedMap, SortedSet};
 use tribunal_model::time::Instant;
@@ -281,7 +281,9 @@ impl ReadTracker {
         let (mut total_unread, mut longest) = (0, consumer.longest);
         let never_started = || {
             let topics = names.topics().filter(|(_, name)| consumer.topics.contains(*name)).map(|(topic, _)| topic);
-            let topics: SortedSet<_> = topics.collect();
+            // A standalone consumer may be assigned only some partitions of a topic.
+            let is_started = |topic: &TopicId| consumer.partitions.keys().any(|partition| partition.topic == *topic);
+            let topics: SortedSet<_> = topics.filter(|topic| consumer.group.is_some() || !is_started(topic)).collect();
             let subscribed = ledger.data_partitions().filter(move |ledger| topics.contains(&ledger.partition.topic));
             let unread = subscribed.filter(|ledger| !consumer.partitions.contains_key(&ledger.partition));
             unread.map(|ledger| (ledger.partition, ledger.highest_start, consumer.subscribed_at.unwrap_or(now)))

@@ -100,7 +100,9 @@ pub(super) fn skipped_records(
     losses: &Losses,
     state: &SharedState,
 ) -> Vec<SkippedRecords> {
-    let Some(ledger) = state.ledger.partition(partition).filter(|ledger| !ledger.is_deleted) else { return Vec::new() };
+    let Some(ledger) = state.ledger.partition(partition) else { return Vec::new() };
+    // Deleting a topic does not undo an earlier skip.
+    let gaps = gaps.into_iter().filter(|gap| ledger.deleted_at.is_none_or(|deleted| gap.step.is_some_and(|step| step < deleted)));
     // Consumers do not need to read a record that compaction removed, because a newer record has the same key.
     let is_needed = |offset: Offset| !ledger.cleaned.contains(offset) && !ledger.transactions.is_hidden(offset);
     let mut by_cause: SortedMap<SkipCause, SkippedRecords> = SortedMap::new();

@@ -16,9 +16,10 @@
 
 use tribunal_model::sorted::{SortedMap, SortedSet};
 
-use crate::check::finding::{CheckContext, CheckGuarantee, Finding};
+use crate::check::finding::{CheckContext, Finding};
 use crate::check::list::{Check, RunEnd, Shared};
-use crate::check::{CheckInfo, CheckResult, LogPosition, ViolationKind};
+use crate::check::violation::Detection;
+use crate::check::{CheckInfo, LogPosition, ViolationKind};
 use tribunal_model::event::{ClientFact, Fact, FaultFact, GroupId, PollFacts, PositionReason, TransactionCall};
 use tribunal_model::ids::{Offset, ProcessId, SendId, TopicPartition};
 use tribunal_model::time::{Duration, Instant};
@@ -179,16 +180,13 @@ impl Check for Healthy {
         }
     }
 
-    fn finish(mut self, end: &RunEnd<'_>) -> CheckResult {
+    fn finish(mut self, end: &RunEnd<'_>) -> Finding {
         let at_end = self.last_event_at;
         if let Some((partition, since)) = self.pending_sends.values().find(|(_, since)| at_end.since(*since) > MAX_ACK_WAIT) {
             let location = LogPosition::new(*partition, Offset::ZERO);
-            self.finding.violate_at_end(
-                ViolationKind("unacknowledged-send"),
-                location,
-                format!("a record sent at {since} was never acknowledged, although no fault was injected"),
-            );
+            let detail = format!("a record sent at {since} was never acknowledged, although no fault was injected");
+            self.finding.report_at_end(end, Detection::new(ViolationKind("unacknowledged-send"), Some(location), detail));
         }
-        self.finding.result(&Self::INFO, CheckGuarantee::APPLIES, end)
+        self.finding
     }
 }

@@ -8,8 +8,7 @@
 //! does not know yet that it was replaced. Consumers with `read_committed` receive the last stable offset, so they are compared
 //! only with each other.
 //!
-//! The guarantee does not apply if committed records may be lost. The check is not exercised if no partition's end offset was
-//! requested twice.
+//! The check is not exercised if no partition's end offset was requested twice.
 
 use std::collections::BTreeSet;
 
@@ -17,7 +16,7 @@ use tribunal_model::sorted::SortedMap;
 
 use crate::check::finding::{CheckContext, Finding};
 use crate::check::list::{Check, RunEnd, Shared};
-use crate::check::{CheckInfo, CheckResult, Guarantees, LogPosition, ViolationKind};
+use crate::check::{CheckInfo, Guarantees, LogPosition, ViolationKind};
 use tribunal_model::event::{ApiKey, ClientFact, Fact, NetworkFact, PositionReason, ReplicaFact};
 use tribunal_model::ids::{LeaderEpoch, Offset, ProcessId, Step, TopicPartition};
 
@@ -48,7 +47,7 @@ impl LatestOffset {
             .iter()
             .filter_map(|kind| self.known_ends.get(&(partition, *kind)))
             .filter(|(_, known_since)| *known_since < requested_at);
-        if let Some(before) = known_end.map(|(before, _)| *before).max() {
+        if let Some((before, seen)) = known_end.copied().max() {
             self.finding.count_case();
             if end < before {
                 let (name, partition_name) = (ctx.names.process(consumer), ctx.names.partition(partition));
@@ -56,7 +55,11 @@ impl LatestOffset {
                     "{name} received end offset {end} for {partition_name}, although a consumer had already seen end offset \
                      {before}"
                 );
-                self.finding.violate(ctx, ViolationKind("end-offset-decreased"), Some(LogPosition::new(partition, end)), detail);
+                let detection =
+                    ctx.detection(ViolationKind("end-offset-decreased"), Some(LogPosition::new(partition, end)), detail);
+                self.finding.report(ctx, detection.up_to(before).after(seen));
+                // Later responses are compared with this one, so that the decrease is reported only once.
+                self.known_ends.retain(|(other, _), (_, step)| (*other, *step) != (partition, seen));
             }
         }
         self.note_end_offset(ctx, partition, end);
@@ -118,7 +121,7 @@ impl Check for LatestOffset {
         }
     }
 
-    fn finish(self, end: &RunEnd<'_>) -> CheckResult {
-        self.finding.result(&Self::INFO, end.guarantees.isr_durability(), end)
+    fn finish(self, _end: &RunEnd<'_>) -> Finding {
+        self.finding
     }
 }

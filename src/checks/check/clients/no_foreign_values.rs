@@ -10,9 +10,9 @@
 //! The check is not exercised if no record was read.
 
 use crate::check::change::ObservedChange;
-use crate::check::finding::{CheckContext, CheckGuarantee, Finding};
+use crate::check::finding::{CheckContext, Finding};
 use crate::check::list::{Check, RunEnd, Shared};
-use crate::check::{CheckInfo, CheckResult, LogPosition, ViolationKind};
+use crate::check::{CheckInfo, LogPosition, ViolationKind};
 use tribunal_model::event::{ClientFact, Fact, counted};
 
 #[derive(Clone, Debug, Default)]
@@ -51,7 +51,7 @@ impl Check for NoForeignValues {
         }
     }
 
-    fn finish(self, end: &RunEnd<'_>) -> CheckResult {
-        self.0.result(&Self::INFO, CheckGuarantee::APPLIES, end)
+    fn finish(self, _end: &RunEnd<'_>) -> Finding {
+        self.0
     }
 }

@@ -15,9 +15,9 @@
 use tribunal_model::sorted::SortedMap;
 
 use crate::check::change::ObservedChange;
-use crate::check::finding::{CheckContext, CheckGuarantee, Finding};
+use crate::check::finding::{CheckContext, Finding};
 use crate::check::list::{Check, RunEnd, Shared};
-use crate::check::{CheckInfo, CheckResult, LogPosition, ViolationKind};
+use crate::check::{CheckInfo, LogPosition, ViolationKind};
 use tribunal_model::event::{ClientFact, Fact, PollFacts, PositionReason};
 use tribunal_model::ids::{LeaderEpoch, Offset, ProcessId, TopicPartition};
 
@@ -85,9 +85,6 @@ impl NoPollSkip {
         to: Offset,
         is_readable: IsReadable<'_>,
     ) {
-        if self.finding.is_violated() {
-            return;
-        }
         if let Some(missed) = (from.0..to.0).map(Offset).find(|offset| is_readable(*offset)) {
             let (name, location_text) = (ctx.names.process(ctx.event.process), ctx.names.location(partition, missed));
             let detail = format!("{name} skipped {location_text} because it continued at offset {to} instead of offset {from}");
@@ -153,7 +150,7 @@ impl Check for NoPollSkip {
         }
     }
 
-    fn finish(self, end: &RunEnd<'_>) -> CheckResult {
-        self.finding.result(&Self::INFO, CheckGuarantee::APPLIES, end)
+    fn finish(self, _end: &RunEnd<'_>) -> Finding {
+        self.finding
     }
 }

@@ -11,11 +11,12 @@
 
 use tribunal_model::sorted::{SortedMap, SortedSet};
 
-use crate::check::finding::{CheckContext, CheckGuarantee, Finding};
+use crate::check::change::ObservedChange;
+use crate::check::finding::{CheckContext, Finding};
 use crate::check::list::{Check, RunEnd, Shared};
-use crate::check::{CheckInfo, CheckResult, Guarantees, KnownKafkaBug, LogPosition, ViolationKind};
-use tribunal_model::event::{Acks, ApiKey, BatchFacts, ClientFact, ControllerFact, Fact, LogFact, ReplicaFact};
-use tribunal_model::ids::{LeaderEpoch, Offset, ProcessId, ProducerEpoch, ProducerId, Sequence, TopicPartition};
+use crate::check::{CheckInfo, LogPosition, ViolationKind};
+use tribunal_model::event::{BatchFacts, ClientFact, Fact, LogFact};
+use tribunal_model::ids::{Offset, ProcessId, ProducerEpoch, ProducerId, Sequence, TopicPartition};
 
 /// The producer batches in one replica's log.
 #[derive(Clone, Debug, Default)]
@@ -29,20 +30,24 @@ struct ReplicaBatches {
 #[derive(Clone, Debug, Default)]
 pub(in crate::check) struct ProducerSequences {
     replicas: SortedMap<(ProcessId, TopicPartition), ReplicaBatches>,
-    /// The partitions in which a replica may be missing batches. In these partitions, a producer's first batch may have any
-    /// sequence number.
-    incomplete: SortedSet<TopicPartition>,
-    /// The partitions in which a leader rejected a batch. The producer's next batch is already in flight, and another leader may
-    /// accept it.
-    rejected: SortedSet<TopicPartition>,
-    /// Whether a topic was deleted. If the topic is recreated, producers continue with their existing sequence numbers.
-    is_topic_deleted: bool,
-    /// Whether a new leader may be missing acknowledged records.
-    may_lose_records: bool,
+    /// The process that uses each producer ID. No event names the process of an external application.
+    owners: SortedMap<ProducerId, ProcessId>,
+    /// The producers whose batches any leader has appended to each partition. The value is whether a replica may since have lost or
+    /// removed them, in which case the producer's first batch in a log may have any sequence number.
+    written: SortedMap<(TopicPartition, ProducerId), bool>,
+    /// The partitions for which each producer has abandoned a send. The producer continues with the next sequence number.
+    abandoned: SortedSet<(TopicPartition, ProcessId)>,
+    /// The producer IDs whose processes have terminated, possibly with requests in flight.
+    terminated: SortedSet<ProducerId>,
     finding: Finding,
 }
 
 impl ProducerSequences {
+    /// Notes that a replica may no longer have the batches that have been written to a partition so far.
+    fn note_removal(&mut self, partition: TopicPartition) {
+        self.written.iter_mut().filter(|((other, _), _)| *other == partition).for_each(|(_, was_removed)| *was_removed = true);
+    }
+
     /// Tracks a batch from a non-idempotent producer. Only the log end offset is updated, and only if the log is already tracked.
     fn note_non_idempotent(&mut self, process: ProcessId, partition: TopicPartition, batch: &BatchFacts) {
         if let Some(replica) = self.replicas.get_mut(&(process, partition)) {
@@ -50,28 +55,32 @@ impl ProducerSequences {
         }
     }
 
-    fn append(&mut self, ctx: CheckContext<'_>, guarantees: &Guarantees, partition: TopicPartition, batch: &BatchFacts) {
+    fn append(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>, partition: TopicPartition, batch: &BatchFacts) {
         let Some(new) = batch.producer else { return self.note_non_idempotent(ctx.event.process, partition, batch) };
         let replica = self.replicas.entry((ctx.event.process, partition)).or_default();
         let before = replica.batches.range((new.id, Offset::ZERO)..(new.id, batch.base)).next_back();
-        let may_begin_later = self.is_topic_deleted || self.incomplete.contains(&partition);
-        // The producer's earlier batches may still be on their way to a former leader.
-        let may_be_reordered = batch.leader_epoch > LeaderEpoch(0) || self.rejected.contains(&partition);
-        let is_first = new.base_sequence == Sequence::FIRST || guarantees.first_sequences.contains(&new.base_sequence);
-        if before.is_none() && !is_first && !may_begin_later {
+        let owner = self.owners.get(&new.id).copied();
+        let report = |finding: &mut Finding, kind, detail| {
+            finding.report(
+                ctx,
+                ctx.detection(ViolationKind(kind), Some(LogPosition::new(partition, batch.base)), detail).for_process(owner),
+            );
+        };
+        let was_removed = *self.written.entry((partition, new.id)).or_default();
+        let may_begin_later = || {
+            was_removed || self.terminated.contains(&new.id)
+|| self.abandoned.iter().any(|(other, producer)| *other == partition && owner.is_none_or(|owner| owner == *producer))
+// Producers identify topics by name, so they continue their sequences in a recreated topic.
+|| shared.deleted_namesakes(partition).next().is_some()
+        };
+        let is_first = new.base_sequence == Sequence::FIRST || shared.guarantees.first_sequences.contains(&new.base_sequence);
+        if before.is_none() && !is_first && !may_begin_later() {
             let location = ctx.names.location(partition, batch.base);
             let detail = format!(
                 "{location} has sequence number {}, but the log has no earlier batch from producer {}",
                 new.base_sequence, new.id
             );
-            let fault = may_be_reordered.then_some(KnownKafkaBug::AnyFirstSequence);
-            self.finding.violate_unless_known_bug(
-                ctx,
-                fault,
-                ViolationKind("wrong-first-sequence"),
-                Some(LogPosition::new(partition, batch.base)),
-                detail,
-            );
+            report(&mut self.finding, "wrong-first-sequence", detail);
         }
         if let Some((_, (epoch, next))) = before {
             let expected = if *epoch == new.epoch { *next } else { Sequence::FIRST };
@@ -83,7 +92,7 @@ impl ProducerSequences {
                      epoch {epoch}",
                     new.base_sequence, new.id, new.epoch,
                 );
-                self.finding.violate(ctx, ViolationKind("out-of-sequence"), Some(LogPosition::new(partition, batch.base)), detail);
+                report(&mut self.finding, "out-of-sequence", detail);
             }
         }
         note_batch(replica, batch);
@@ -107,58 +116,47 @@ impl Check for ProducerSequences {
         advisory: false,
     };
 
-    fn new(guarantees: &Guarantees) -> Self {
-        let may_lose_records = guarantees.unclean_leader_election
-            || guarantees.copies_unbounded
-            || guarantees.acks.iter().any(|acks| *acks != Acks::All);
-        Self { may_lose_records, ..Self::default() }
-    }
-
-    fn reconfigure(&mut self, guarantees: &Guarantees) {
-        self.may_lose_records |= Self::new(guarantees).may_lose_records;
-    }
-
     fn observes(fact: &Fact) -> bool {
-        let is_abandoned = matches!(fact, Fact::Client(ClientFact::SendUnknown { .. } | ClientFact::SendFailed { .. }));
-        is_abandoned
-            || matches!(fact, Fact::Controller(ControllerFact::TopicDeleted { .. }))
-            || matches!(fact, Fact::Log(_) | Fact::Replica(ReplicaFact::BecameLeader { .. } | ReplicaFact::RequestRefused { .. }))
+        match fact {
+            Fact::Client(fact) => {
+                matches!(fact, ClientFact::SendUnknown { .. } | ClientFact::SendFailed { .. } | ClientFact::ProducerIdSet { .. })
+            }
+            Fact::World(fact) => fact.is_end_of_process(),
+            _ => matches!(fact, Fact::Log(_)),
+        }
+    }
+
+    #[inline(always)]
+    fn on_change(&mut self, _ctx: CheckContext<'_>, _shared: Shared<'_>, change: ObservedChange<'_>) {
+        // The durability checks report the loss itself.
+        if let ObservedChange::CommittedLogTruncated { partition, lost: [_, ..], .. } = change {
+            self.note_removal(partition);
+        }
     }
 
     fn observe(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>) {
-        if let Fact::Replica(ReplicaFact::BecameLeader { partition, epoch, .. }) = &ctx.event.fact {
-            if self.may_lose_records && *epoch > LeaderEpoch(0) {
-                self.incomplete.insert(*partition);
-            }
-            return;
-        }
-        if let Fact::Controller(_) = &ctx.event.fact {
-            self.is_topic_deleted = true;
-            return;
-        }
-        // When a batch is rejected, the producer's next batch is already in flight. A broker that has no state for the producer
-        // accepts that batch, and the rejected batch is then permanently out of order (KAFKA-14359).
-        if let Fact::Replica(ReplicaFact::RequestRefused { api: ApiKey::Produce, partition, .. }) = &ctx.event.fact {
-            self.rejected.insert(*partition);
-            return;
-        }
-        // The producer continues with the sequence number that follows the failed records.
-        if let Fact::Client(ClientFact::SendUnknown { partition, .. } | ClientFact::SendFailed { partition, .. }) = &ctx.event.fact
-        {
-            self.incomplete.insert(*partition);
-            return;
-        }
-        let Fact::Log(fact) = &ctx.event.fact else { return };
         let process = ctx.event.process;
+        let fact = match &ctx.event.fact {
+            Fact::Log(fact) => fact,
+            Fact::Client(ClientFact::ProducerIdSet { id, .. }) => {
+                self.owners.insert(*id, process);
+                return;
+            }
+            Fact::Client(ClientFact::SendUnknown { partition, .. } | ClientFact::SendFailed { partition, .. }) => {
+                self.abandoned.insert((*partition, process));
+                return;
+            }
+            _ => return self.terminated.extend(self.owners.iter().filter(|(_, owner)| **owner == process).map(|(id, _)| *id)),
+        };
         if let LogFact::LogStartAdvanced { partition, .. }
         | LogFact::LogDeleted { partition }
         | LogFact::ProducersForgotten { partition, .. }
         | LogFact::CleaningStarted { partition, .. } = fact
         {
-            self.incomplete.insert(*partition);
+            self.note_removal(*partition);
         }
         match fact {
-            LogFact::RecordsAppended { partition, batch } => self.append(ctx, &shared.guarantees, *partition, batch),
+            LogFact::RecordsAppended { partition, batch } => self.append(ctx, shared, *partition, batch),
             LogFact::RecordsReplicated { partition, batch, .. } if batch.producer.is_none() => {
                 self.note_non_idempotent(process, *partition, batch);
             }
@@ -198,7 +196,7 @@ impl Check for ProducerSequences {
         }
     }
 
-    fn finish(self, end: &RunEnd<'_>) -> CheckResult {
-        self.finding.result(&Self::INFO, CheckGuarantee::APPLIES, end)
+    fn finish(self, _end: &RunEnd<'_>) -> Finding {
+        self.finding
     }
 }

@@ -2,11 +2,12 @@
 
 use tribunal_model::sorted::{SortedMap, SortedSet};
 
-use crate::check::shared::digests::{DigestTable, SendCounts};
+use crate::check::shared::digests::{DigestTable, ResendCause, SendCounts};
 use crate::check::shared::ledger::{CommitAdvance, Ledger, PartitionLedger};
 use crate::check::shared::replica_log::{ComparedRecord, ReplicaLog};
-use tribunal_model::event::PollFacts;
-use tribunal_model::ids::{Digest, Offset, ProcessId, SendId, TopicPartition};
+use tribunal_model::event::{Event, PollFacts};
+use tribunal_model::ids::{Digest, Offset, ProcessId, SendId, Step, TopicPartition};
+use tribunal_model::time::Instant;
 
 #[derive(Clone, Debug, Default)]
 pub(in crate::check) struct ClientSends {
@@ -18,29 +19,32 @@ pub(in crate::check) struct ClientSends {
     /// The non-idempotent producers that retried a send or had a request duplicated by the network.
     pub(in crate::check) retrying_producers: SortedSet<ProcessId>,
     /// The sends that were queued before their topic was deleted and were then redirected to the recreated topic.
-    moved: SortedSet<(ProcessId, SendId)>,
+    moved: SortedMap<(ProcessId, SendId), Step>,
     /// The producer and partition of each send that was abandoned with an unknown outcome.
     abandoned: SortedSet<(ProcessId, TopicPartition)>,
     /// The producer and partition of each idempotent batch that was rejected as out of order and then retried.
     out_of_order: SortedSet<(ProcessId, TopicPartition)>,
-    /// The producer and partition of each out-of-order batch that was abandoned or overtaken. Such a producer resends all pending
-    /// batches in a new epoch.
-    restarted: SortedSet<(ProcessId, TopicPartition)>,
-    /// The producer and partition of each batch that was rejected because the producer's first stored batch had overtaken it, and
-    /// that the producer resends in a new epoch.
-    resent_after_later: SortedSet<(ProcessId, TopicPartition)>,
-    /// The producer and partition of each transactional batch that was abandoned with an unknown outcome. The value is whether the
-    /// producer still uses the epoch of that batch.
-    renumbered: SortedMap<(ProcessId, TopicPartition), bool>,
-    pending: u64,
+    /// The producers whose first stored batch overtook earlier batches, which they then resend in a new epoch. Each value holds the
+    /// first stored send and the step at which the epoch started.
+    resent_after_later: SortedMap<(ProcessId, TopicPartition), (SendId, Step)>,
+    /// The step at which a producer abandoned a transactional batch with an unknown outcome, while it still uses that batch's epoch.
+    renumbered: SortedMap<(ProcessId, TopicPartition), Step>,
 }
 
 #[derive(Clone, Debug, Default)]
 struct PartitionSends {
-    sends: Vec<(SendId, Digest)>,
-    is_pending: Vec<bool>,
+    sends: Vec<TrackedSend>,
     first_pending: usize,
     acknowledged: Vec<AcknowledgedSend>,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(in crate::check) struct TrackedSend {
+    id: SendId,
+    digest: Digest,
+    is_pending: bool,
+    pub(in crate::check) step: Step,
+    pub(in crate::check) at: Instant,
 }
 
 /// An acknowledged send and its offset.
@@ -83,36 +87,28 @@ pub(in crate::check) struct Duplicate {
 }
 
 /// A summary of newly committed records, including any duplicates among them.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(in crate::check) struct StoredCounts {
-    /// The number of records that must be stored only once.
-    pub(in crate::check) guaranteed: u64,
-    /// The number of records that may be stored twice because they were resent.
-    pub(in crate::check) retried: u64,
-    /// The number of duplicates.
-    pub(in crate::check) duplicates: u64,
-    /// The first duplicate that violates the guarantee.
-    pub(in crate::check) first_violation: Option<Duplicate>,
-    /// The first duplicate that the configuration allows.
-    pub(in crate::check) first_allowed: Option<Duplicate>,
+    /// The number of records that a producer sent once.
+    pub(in crate::check) records: u64,
+    /// The number of records that were resent in a form that a broker cannot recognize.
+    pub(in crate::check) resent: u64,
+    pub(in crate::check) duplicates: Vec<Duplicate>,
 }
 
 impl ClientSends {
     /// Tracks a new send, or a send that moved to a recreated topic. Returns the number of sends to the partition.
-    pub(in crate::check) fn invoke(&mut self, producer: ProcessId, partition: TopicPartition, send: SendId, digest: Digest) -> u64 {
-        let queue = self.queues.entry((producer, partition)).or_default();
+    pub(in crate::check) fn invoke(&mut self, event: &Event, partition: TopicPartition, send: SendId, digest: Digest) -> u64 {
+        let queue = self.queues.entry((event.process, partition)).or_default();
         // A record that was queued for a deleted topic can reach the recreated topic after records that were sent later.
-        let index = queue.sends.partition_point(|(existing, _)| *existing < send);
+        let index = queue.sends.partition_point(|existing| existing.id < send);
         // The same send may be registered twice, because stale metadata from a lagging broker can redirect it to the deleted topic
         // again.
-        let was_tracked = queue.sends.get(index).is_some_and(|(existing, _)| *existing == send);
-        if !was_tracked {
-            queue.sends.insert(index, (send, digest));
-            queue.is_pending.insert(index, false);
+        match queue.sends.get_mut(index).filter(|existing| existing.id == send) {
+            Some(existing) => existing.is_pending = true,
+            None => queue.sends.insert(index, TrackedSend { id: send, digest, is_pending: true, step: event.step, at: event.at }),
         }
         queue.first_pending = queue.first_pending.min(index);
-        let was_pending = queue.is_pending.get_mut(index).is_some_and(|is_pending| std::mem::replace(is_pending, true));
-        self.pending += u64::from(!was_pending);
         self.digests.entry(partition, digest).sent += 1;
         let sends = self.by_partition.entry(partition).or_default();
         *sends += 1;
@@ -120,29 +116,24 @@ impl ClientSends {
     }
 
     /// Moves a record that was queued for a deleted topic to the recreated topic.
-    pub(in crate::check) fn move_to_recreated_topic(
-        &mut self,
-        producer: ProcessId,
-        to: TopicPartition,
-        send: SendId,
-        digest: Digest,
-    ) {
-        self.moved.insert((producer, send));
-        self.invoke(producer, to, send, digest);
+    pub(in crate::check) fn move_to_recreated_topic(&mut self, event: &Event, to: TopicPartition, send: SendId, digest: Digest) {
+        self.moved.insert((event.process, send), event.step);
+        self.invoke(event, to, send, digest);
     }
 
-    /// Returns whether either send was queued for a deleted topic. The recreated topic's leader has no state for the producer, so
-    /// it can accept the first batches out of order.
-    pub(in crate::check) fn has_moved(&self, producer: ProcessId, sends: Reordering) -> bool {
-        [sends.first, sends.second].iter().any(|acked| self.moved.contains(&(producer, acked.send)))
+    /// Returns the step at which either send moved from a deleted topic to the recreated topic.
+    pub(in crate::check) fn moved_at(&self, producer: ProcessId, sends: Reordering) -> Option<Step> {
+        [sends.first, sends.second].iter().find_map(|acked| self.moved.get(&(producer, acked.send))).copied()
+    }
+
+    pub(in crate::check) fn counts(&self, partition: TopicPartition, digest: Digest) -> Option<&SendCounts> {
+        self.digests.get(partition, digest)
     }
 
     /// Marks a send as completed, whether it succeeded or failed.
     pub(in crate::check) fn finish(&mut self, producer: ProcessId, partition: TopicPartition, send: SendId) {
         let Some(queue) = self.queues.get_mut(&(producer, partition)) else { return };
-        if queue.close(send) {
-            self.pending -= 1;
-        }
+        queue.close(send);
     }
 
     /// Adds an acknowledged send and compares its offset with those of the previous and the next acknowledged send. Returns the
@@ -153,6 +144,14 @@ impl ClientSends {
         ledger: &PartitionLedger,
         acked: AcknowledgedSend,
     ) -> Result<usize, Reordering> {
+        // Once every send has completed and the last one has succeeded, earlier failures no longer cause resends.
+        let key = (producer, ledger.partition);
+        if !(self.abandoned.is_empty() && self.out_of_order.is_empty())
+            && self.queues.get(&key).is_some_and(|queue| queue.pending().next().is_none())
+        {
+            self.abandoned.remove(&key);
+            self.out_of_order.remove(&key);
+        }
         loop {
             let Reordering { first, second } = match self.insert(producer, ledger.partition, acked) {
                 Err(reordering) => reordering,
@@ -175,8 +174,9 @@ impl ClientSends {
                 None => None,
                 Some(counts) => {
                     counts.note_read(record.offset);
-                    let SendCounts { sent, read, is_retried, .. } = *counts;
-                    if is_retried || read <= sent {
+                    let SendCounts { sent, read, resend, .. } = *counts;
+                    // `no-duplicates` reports the copies of a resent record.
+                    if resend.is_some() || read <= sent {
                         continue;
                     }
                     Some((sent, read))
@@ -188,33 +188,27 @@ impl ClientSends {
     }
 
     /// Counts the newly committed records and detects duplicates among them.
-    pub(in crate::check) fn store(&mut self, ledger: &PartitionLedger, commit: &CommitAdvance) -> StoredCounts {
+    pub(in crate::check) fn store(&mut self, ledger: &PartitionLedger, commit: &CommitAdvance, step: Step) -> StoredCounts {
         let mut stored = StoredCounts::default();
         for offset in (commit.from.0..commit.to.0).map(Offset) {
             let Some(entry) = ledger.committed(offset) else { break };
             let Some(counts) = self.digests.get_mut(ledger.partition, entry.digest) else { continue };
             counts.stored += 1;
-            // Without sequence numbers (KIP-98), a broker cannot recognize a retried batch. The resulting duplicate is allowed
-            // under at-least-once delivery.
-            let is_duplicate = counts.stored > counts.sent;
+            *if counts.resend.is_some() || counts.stored > counts.sent { &mut stored.resent } else { &mut stored.records } += 1;
+            if counts.stored <= counts.sent {
+                continue;
+            }
+            stored.duplicates.push(Duplicate { offset, sent: counts.sent, stored: counts.stored });
             // A replica has no state for removed batches if it reset its log to the leader's log start offset or restarted after
             // compaction. If that replica becomes the leader, it cannot recognize a retry of those batches.
-            let is_forgotten = is_duplicate && !counts.is_retried && !ledger.has_earlier_duplicate(offset, entry.digest);
-            counts.is_retried |= is_forgotten;
-            let (is_retried, duplicate) = (counts.is_retried, Duplicate { offset, sent: counts.sent, stored: counts.stored });
-            if is_forgotten {
+            let resends = counts.resend.map_or(0, |resend| u32::from(resend.times));
+            if counts.stored - counts.sent > resends && !ledger.has_earlier_duplicate(offset, entry.digest) {
+                counts.note_resend(ResendCause::FirstCopyRemoved, step);
                 // The producer starts a new epoch with this batch and resends the later in-flight batches in that epoch.
-                self.mark_partition_retried(ledger.partition);
-            }
-            let (count, found) = if is_retried {
-                (&mut stored.retried, &mut stored.first_allowed)
-            } else {
-                (&mut stored.guaranteed, &mut stored.first_violation)
-            };
-            *count += 1;
-            if is_duplicate {
-                stored.duplicates += 1;
-                found.get_or_insert(duplicate);
+                let mut queues = self.queues.iter().filter(|((_, partition), _)| *partition == ledger.partition);
+                if let Some((key, _)) = queues.find(|(_, queue)| queue.sends.iter().any(|send| send.digest == entry.digest)) {
+                    self.resend_pending(*key, ResendCause::FirstCopyRemoved, step);
+                }
             }
         }
         stored
@@ -242,141 +236,119 @@ impl ClientSends {
 
     /// Notes that a producer retried a batch. `first` is the first send in the batch, and `records` is the number of records in
     /// it.
-    pub(in crate::check) fn retry_batch(&mut self, producer: ProcessId, partition: TopicPartition, first: SendId, records: u32) {
-        self.retrying_producers.insert(producer);
-        self.mark_retried(producer, partition, first, records);
+    pub(in crate::check) fn retry_batch(&mut self, event: &Event, partition: TopicPartition, first: SendId, records: u32) {
+        self.retrying_producers.insert(event.process);
+        self.resend_batch(event, partition, (first, records), ResendCause::WithoutIdempotence);
     }
 
     /// Notes that a producer abandoned a record without knowing whether it was stored.
-    pub(in crate::check) fn abandon_send(&mut self, producer: ProcessId, partition: TopicPartition) {
-        let key = (producer, partition);
+    pub(in crate::check) fn abandon_send(&mut self, event: &Event, partition: TopicPartition) {
+        let key = (event.process, partition);
         self.abandoned.insert(key);
         if self.out_of_order.contains(&key) {
-            self.restarted.insert(key);
-            self.mark_queue_retried(key);
+            self.resend_pending(key, ResendCause::AfterOutOfOrder, event.step);
         }
     }
 
     /// Notes that a transactional producer abandoned a batch that may still be stored. The producer's pending batches can take over
     /// the sequence numbers of that batch, so the broker cannot recognize their earlier attempts.
-    pub(in crate::check) fn renumber(&mut self, producer: ProcessId, partition: TopicPartition) {
-        self.renumbered.insert((producer, partition), true);
-        self.mark_queue_retried((producer, partition));
+    pub(in crate::check) fn renumber(&mut self, event: &Event, partition: TopicPartition) {
+        self.renumbered.insert((event.process, partition), event.step);
+        self.resend_pending((event.process, partition), ResendCause::Renumbered, event.step);
     }
 
     /// Notes that a producer has a new epoch, in which its sequence numbers start at 0. If a leader stored a later batch before an
     /// earlier one, the producer resends both in the new epoch, so the later batch is stored twice.
-    pub(in crate::check) fn begin_epoch(&mut self, producer: ProcessId, ledger: &Ledger) {
-        self.renumbered.iter_mut().filter(|((owner, _), _)| *owner == producer).for_each(|(_, is_current)| *is_current = false);
-        let queues = self.queues.iter().filter(|((owner, _), _)| *owner == producer);
-        let rejected =
-            queues.clone().filter(|(key, sends)| self.out_of_order.contains(key) && sends.has_pending_before_acknowledged());
-        self.resent_after_later.extend(rejected.map(|(key, _)| *key));
-        let reordered =
-            queues.filter(|((_, partition), sends)| ledger.partition(*partition).is_some_and(|ledger| sends.is_reordered(ledger)));
-        for key in reordered.map(|(key, _)| *key).collect::<Vec<_>>() {
-            self.restarted.insert(key);
-            self.mark_queue_retried(key);
+    pub(in crate::check) fn begin_epoch(&mut self, event: &Event, ledger: &Ledger) {
+        self.renumbered.retain(|(owner, _), _| *owner != event.process);
+        for key in self.queues_of(event.process) {
+            let Some(queue) = self.queues.get(&key) else { continue };
+            if let Some(first_stored) = queue.overtaking_send().filter(|_| self.out_of_order.contains(&key)) {
+                self.resent_after_later.insert(key, (first_stored, event.step));
+            }
+            if ledger.partition(key.1).is_some_and(|ledger| queue.is_reordered(ledger)) {
+                self.resend_pending(key, ResendCause::AfterOutOfOrder, event.step);
+            }
         }
     }
 
-    /// Returns whether any producer may have renumbered its batches for this partition.
-    pub(in crate::check) fn has_renumbered(&self, partition: TopicPartition) -> bool {
-        self.renumbered.keys().any(|(_, renumbered)| *renumbered == partition)
+    fn queues_of(&self, producer: ProcessId) -> Vec<(ProcessId, TopicPartition)> {
+        self.queues.keys().filter(|(owner, _)| *owner == producer).copied().collect()
     }
 
-    /// Returns whether the producer may have renumbered its batches for this partition in its current epoch.
-    pub(in crate::check) fn is_renumbered(&self, producer: ProcessId, partition: TopicPartition) -> bool {
-        self.renumbered.get(&(producer, partition)) == Some(&true)
+    /// Returns the step at which the producer may have renumbered its batches for this partition in its current epoch.
+    pub(in crate::check) fn renumbered_at(&self, producer: ProcessId, partition: TopicPartition) -> Option<Step> {
+        self.renumbered.get(&(producer, partition)).copied()
     }
 
     /// Notes that an idempotent producer retried an out-of-order batch. If the producer abandoned an earlier batch, the retry
     /// uses a new epoch (KIP-360). The broker then cannot recognize a delayed earlier attempt as the same batch.
-    pub(in crate::check) fn retry_out_of_order(
-        &mut self,
-        producer: ProcessId,
-        partition: TopicPartition,
-        first: SendId,
-        records: u32,
-    ) {
-        self.out_of_order.insert((producer, partition));
-        if self.abandoned.contains(&(producer, partition)) {
-            self.mark_retried(producer, partition, first, records);
+    pub(in crate::check) fn retry_out_of_order(&mut self, event: &Event, partition: TopicPartition, first: SendId, records: u32) {
+        self.out_of_order.insert((event.process, partition));
+        if self.abandoned.contains(&(event.process, partition)) {
+            self.resend_batch(event, partition, (first, records), ResendCause::AfterExpiry);
         }
     }
 
-    fn mark_retried(&mut self, producer: ProcessId, partition: TopicPartition, first: SendId, records: u32) {
-        let Some(queue) = self.queues.get(&(producer, partition)) else { return };
-        let from = queue.sends.partition_point(|(send, _)| *send < first);
-        for (_, digest) in queue.sends.iter().skip(from).take(records as usize) {
-            self.digests.entry(partition, *digest).is_retried = true;
+    fn resend_batch(&mut self, event: &Event, partition: TopicPartition, (first, records): (SendId, u32), cause: ResendCause) {
+        let Some(queue) = self.queues.get(&(event.process, partition)) else { return };
+        let from = queue.sends.partition_point(|send| send.id < first);
+        for send in queue.sends.iter().skip(from).take(records as usize) {
+            self.digests.entry(partition, send.digest).note_resend(cause, event.step);
         }
     }
 
     /// Notes that the network duplicated a request from this producer. The request may have contained any pending send.
-    pub(in crate::check) fn mark_producer_retried(&mut self, producer: ProcessId) {
-        self.retrying_producers.insert(producer);
-        for ((key, partition), queue) in &self.queues {
-            if *key == producer {
-                for (_, digest) in queue.sends.iter().skip(queue.first_pending) {
-                    self.digests.entry(*partition, *digest).is_retried = true;
-                }
-            }
+    pub(in crate::check) fn mark_producer_retried(&mut self, event: &Event) {
+        self.retrying_producers.insert(event.process);
+        for key in self.queues_of(event.process) {
+            self.resend_pending(key, ResendCause::WithoutIdempotence, event.step);
         }
     }
 
-    fn mark_queue_retried(&mut self, key: (ProcessId, TopicPartition)) {
-        let Some(sends) = self.queues.get(&key) else { return };
-        for (_, digest) in sends.sends.iter().skip(sends.first_pending) {
-            self.digests.entry(key.1, *digest).is_retried = true;
+    fn resend_pending(&mut self, key: (ProcessId, TopicPartition), cause: ResendCause, step: Step) {
+        for send in self.queues.get(&key).into_iter().flat_map(PartitionSends::pending) {
+            self.digests.entry(key.1, send.digest).note_resend(cause, step);
         }
     }
 
-    /// Returns whether an idempotent producer resent its pending batches for this partition in a new epoch. In that case,
-    /// records that were already stored may be stored again after later records.
-    pub(in crate::check) fn has_restarted(&self, partition: TopicPartition) -> bool {
-        self.restarted.iter().any(|(_, restarted)| *restarted == partition)
+    /// Returns the step at which the producer started a new epoch to resend `send`, if a leader had accepted a later send as the
+    /// producer's first one.
+    pub(in crate::check) fn resent_after_later(
+        &self,
+        producer: ProcessId,
+        partition: TopicPartition,
+        send: SendId,
+    ) -> Option<Step> {
+        self.resent_after_later.get(&(producer, partition)).filter(|(first_stored, _)| send < *first_stored).map(|(_, step)| *step)
     }
 
-    /// Returns whether a leader accepted a later batch as the producer's first one, and the producer has resent the earlier batches
-    /// in a new epoch.
-    pub(in crate::check) fn has_resent_after_later(&self, producer: ProcessId, partition: TopicPartition) -> bool {
-        self.resent_after_later.contains(&(producer, partition))
-    }
-
-    /// Allows every pending send to the partition to be stored twice.
-    fn mark_partition_retried(&mut self, partition: TopicPartition) {
-        for (_, queue) in self.queues.iter().filter(|((_, queue_partition), _)| *queue_partition == partition) {
-            for (_, digest) in queue.sends.iter().skip(queue.first_pending) {
-                self.digests.entry(partition, *digest).is_retried = true;
-            }
-        }
+    /// Returns the step of the producer's oldest pending send, if that send precedes the record with this digest.
+    pub(in crate::check) fn pending_before(&self, producer: ProcessId, partition: TopicPartition, digest: Digest) -> Option<Step> {
+        let queue = self.queues.get(&(producer, partition))?;
+        let (oldest, later) = queue.sends.get(queue.first_pending..)?.split_first()?;
+        later.iter().any(|send| send.digest == digest).then_some(oldest.step)
     }
 
     /// Drops the pending sends of a producer that has terminated. After a restart, the producer numbers its sends from 1 again.
     pub(in crate::check) fn abandon(&mut self, producer: ProcessId) {
-        let mut pending = 0;
-        self.queues.retain(|(owner, _), queue| {
-            if *owner == producer {
-                pending += queue.count_pending();
-            }
-            *owner != producer
-        });
-        self.pending -= pending;
+        self.queues.retain(|(owner, _), _| *owner != producer);
+        self.moved.retain(|(owner, _), _| *owner != producer);
+        self.resent_after_later.retain(|(owner, _), _| *owner != producer);
     }
 
-    /// Returns the number of pending sends.
-    pub(in crate::check) fn pending_count(&self) -> u64 {
-        self.pending
+    /// Returns the oldest pending send of each producer and partition.
+    pub(in crate::check) fn oldest_pending(&self) -> impl Iterator<Item = (ProcessId, TopicPartition, &TrackedSend)> {
+        self.queues.iter().filter_map(|((producer, partition), queue)| Some((*producer, *partition, queue.pending().next()?)))
     }
 }
 
 impl PartitionSends {
     /// Returns whether a replica's log contains a pending send although it lacks the first pending send.
     fn is_reordered(&self, ledger: &PartitionLedger) -> bool {
-        let mut pending = self.sends.iter().zip(&self.is_pending).skip(self.first_pending).filter(|(_, is_pending)| **is_pending);
-        let Some(((_, first), _)) = pending.next() else { return false };
-        let later: SortedSet<Digest> = pending.map(|((_, digest), _)| *digest).collect();
+        let mut pending = self.pending().map(|send| &send.digest);
+        let Some(first) = pending.next() else { return false };
+        let later: SortedSet<Digest> = pending.copied().collect();
         // The pending sends can only follow the last acknowledged one.
         let from = self.acknowledged.last().map_or(Offset::ZERO, |acked| acked.offset.next());
         ledger.replicas().iter().any(|replica| {
@@ -385,23 +357,24 @@ impl PartitionSends {
         })
     }
 
-    /// Returns whether there are acknowledged sends, and a pending send precedes all of them.
-    fn has_pending_before_acknowledged(&self) -> bool {
-        let first_pending = self.sends.get(self.first_pending);
-        first_pending.zip(self.acknowledged.first()).is_some_and(|((pending, _), acked)| *pending < acked.send)
+    /// Returns the first acknowledged send, if a pending send precedes it.
+    fn overtaking_send(&self) -> Option<SendId> {
+        let first = self.acknowledged.first()?.send;
+        (self.pending().next()?.id < first).then_some(first)
     }
 
-    fn close(&mut self, send: SendId) -> bool {
-        let Ok(index) = self.sends.binary_search_by_key(&send, |(send, _)| *send) else { return false };
-        let was_pending = self.is_pending.get_mut(index).is_some_and(std::mem::take);
-        while self.is_pending.get(self.first_pending) == Some(&false) {
+    fn close(&mut self, send: SendId) {
+        let index = self.sends.binary_search_by_key(&send, |send| send.id).ok();
+        if let Some(send) = index.and_then(|index| self.sends.get_mut(index)) {
+            send.is_pending = false;
+        }
+        while self.sends.get(self.first_pending).is_some_and(|send| !send.is_pending) {
             self.first_pending += 1;
         }
-        was_pending
     }
 
-    fn count_pending(&self) -> u64 {
-        self.is_pending.iter().skip(self.first_pending).map(|is_pending| u64::from(*is_pending)).sum()
+    fn pending(&self) -> impl Iterator<Item = &TrackedSend> {
+        self.sends.iter().skip(self.first_pending).filter(|send| send.is_pending)
     }
 
     /// Inserts an acknowledged send in send order, unless it is already present.

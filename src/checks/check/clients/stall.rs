@@ -1,14 +1,16 @@
 //! Detects standalone consumers that have stopped reading although more records are available.
 //!
-//! No other check detects a stalled consumer, because a stalled consumer skips no records. `converges` runs this test after the
-//! cluster itself has converged.
+//! No other check detects a stalled consumer, because a stalled consumer skips no records. This test is part of `converges`.
 
 use tribunal_model::sorted::SortedMap;
 
-use crate::check::LogPosition;
+use crate::check::ViolationKind;
 use crate::check::finding::CheckContext;
 use crate::check::list::Shared;
+use crate::check::shared::disruptions::Dependencies;
 use crate::check::shared::ledger::PartitionLedger;
+use crate::check::shared::stalls::Stall;
+use crate::check::violation::Detection;
 use tribunal_model::event::{ClientFact, Event, Fact, WorldFact};
 use tribunal_model::ids::{Offset, ProcessId, TopicPartition};
 use tribunal_model::time::{Duration, Instant};
@@ -61,30 +63,35 @@ impl StallDetector {
         }
     }
 
-    /// Returns the first consumer that has a readable record available but has made no progress for half of `heal-time`.
-    pub(in crate::check) fn first_stalled(&self, ctx: CheckContext<'_>, shared: Shared<'_>) -> Option<(LogPosition, String)> {
+    /// Returns the consumers that have a readable record available but have made no progress for half of `heal-time`.
+    pub(in crate::check) fn stalled(&self, ctx: CheckContext<'_>, shared: Shared<'_>, is_quiet: bool) -> Vec<Stall> {
         let (now, timeout) = (ctx.event.at, Duration(shared.guarantees.heal_time.0 / 2));
-        let mut stalled = self.consumers.iter().filter(|(_, consumer)| now.since(consumer.last_progress_at) >= timeout);
-        stalled.find_map(|(process, consumer)| {
+        let mut stalls = Vec::new();
+        for (process, consumer) in self.consumers.iter().filter(|(_, consumer)| now.since(consumer.last_progress_at) >= timeout) {
             let is_read_committed = shared.guarantees.read_committed.contains(process);
-            consumer.positions.iter().find_map(|(partition, position)| {
+            stalls.extend(consumer.positions.iter().filter_map(|(partition, position)| {
                 let ledger = shared.ledger.partition(*partition)?;
-                let end = readable_end(ledger, is_read_committed, now)?;
+                let end = readable_end(ledger, is_read_committed, is_quiet.then_some(now))?;
                 let unread = (position.0..end.0).map(Offset).find(|offset| ledger.is_readable(*offset))?;
                 let (name, location_text) = (ctx.names.process(*process), ctx.names.location(*partition, unread));
                 let detail =
                     format!("{name} has read nothing since {}, although {location_text} is available", consumer.last_progress_at);
-                Some((LogPosition::new(*partition, unread), detail))
-            })
-        })
+                let detection =
+                    Detection::new(ViolationKind("stalled-consumer"), Some(ledger.position(unread)), detail).for_process(*process);
+                Some(Stall::new(shared, detection, Dependencies::new(shared, &[*partition], &[*process]), position.0))
+            }));
+        }
+        stalls
     }
 }
 
 /// Returns the offset up to which the leader lets a consumer read. Returns `None` if there is no leader, or if the log has grown
-/// recently, because a transaction marker may have just made the records visible.
-fn readable_end(ledger: &PartitionLedger, is_read_committed: bool, now: Instant) -> Option<Offset> {
+/// shortly before `now`, because a transaction marker may have just made the records visible.
+fn readable_end(ledger: &PartitionLedger, is_read_committed: bool, now: Option<Instant>) -> Option<Offset> {
     let (leader, _) = ledger.newest_leader.filter(|_| !ledger.is_deleted)?;
-    let leader = ledger.replica(leader).filter(|leader| ledger.recent_ends.delayed_end(now, leader.end()) == leader.end())?;
-    let open = ledger.transactions.open().map(|(_, first_stalled)| first_stalled).filter(|_| is_read_committed);
+    let leader = ledger
+        .replica(leader)
+        .filter(|leader| now.is_none_or(|now| ledger.recent_ends.delayed_end(now, leader.end()) == leader.end()))?;
+    let open = ledger.transactions.open().map(|(_, first)| first).filter(|_| is_read_committed);
     open.chain([leader.high_watermark]).min()
 }

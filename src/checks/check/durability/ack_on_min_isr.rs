@@ -13,15 +13,15 @@
 //! The check fails at a `ProduceCommitted` event with too few replicas, or at an acks=all `SendAcknowledged` event without a
 //! matching response.
 //!
-//! The guarantee does not apply if no producer uses acks=all. The check is not exercised if no acks=all request was acknowledged.
+//! The check is not exercised if no acks=all request was acknowledged.
 
 use tribunal_model::sorted::SortedMap;
 
-use crate::check::finding::{CheckContext, CheckGuarantee, Finding};
+use crate::check::finding::{CheckContext, Finding};
 use crate::check::list::{Check, RunEnd, Shared};
 use crate::check::shared::ledger::PartitionLedger;
 use crate::check::shared::replica_log::ReplicaLog;
-use crate::check::{CheckInfo, CheckResult, LogPosition, ViolationKind};
+use crate::check::{CheckInfo, LogPosition, ViolationKind};
 use tribunal_model::event::{Acks, ClientFact, Fact, ReplicaFact, counted};
 use tribunal_model::ids::{BrokerSet, Offset, ProcessId, TopicPartition};
 
@@ -47,7 +47,7 @@ impl AckOnMinIsr {
         let end = self.acked_offsets.entry(ledger.partition).or_default();
         *end = response.last.next().max(*end);
         // After a topic is deleted, the followers may delete their logs before the leader learns of the deletion.
-        if self.finding.is_violated() || ledger.is_deleted {
+        if ledger.is_deleted {
             return;
         }
         self.finding.count_case();
@@ -94,7 +94,7 @@ impl AckOnMinIsr {
     fn acknowledge(&mut self, ctx: CheckContext<'_>, partition: TopicPartition, acks: Acks, offset: Offset) {
         // A leader's response identifies the last record of a batch and covers all earlier offsets.
         let covered = self.acked_offsets.get(&partition).is_some_and(|end| offset < *end);
-        if acks == Acks::All && !covered && !self.finding.is_violated() {
+        if acks == Acks::All && !covered {
             let name = ctx.names.process(ctx.event.process);
             let location = ctx.names.location(partition, offset);
             let detail = format!("{location} was acknowledged to {name} with acks=all, but no leader reported it as committed");
@@ -131,8 +131,7 @@ impl Check for AckOnMinIsr {
         }
     }
 
-    fn finish(self, end: &RunEnd<'_>) -> CheckResult {
-        let guarantee = CheckGuarantee::when(end.guarantees.acks.contains(&Acks::All), "no producer uses acks=all");
-        self.finding.result(&Self::INFO, guarantee, end)
+    fn finish(self, _end: &RunEnd<'_>) -> Finding {
+        self.finding
     }
 }

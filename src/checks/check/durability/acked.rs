@@ -11,12 +11,14 @@ use tribunal_model::sorted::SortedMap;
 
 use crate::check::ViolationKind;
 use crate::check::change::ObservedChange;
-use crate::check::finding::{CheckContext, Finding, Violation};
+use crate::check::finding::{CheckContext, Finding};
+use crate::check::list::RunEnd;
 use crate::check::shared::ledger::{Ledger, PartitionLedger};
 use crate::check::shared::liveness::Liveness;
 use crate::check::shared::replica_log::ReplicaLog;
+use crate::check::violation::{Detection, Particulars};
 use tribunal_model::event::{Acks, counted};
-use tribunal_model::ids::{BrokerId, Digest, Offset, ProcessId, Step, TopicPartition};
+use tribunal_model::ids::{BrokerId, Digest, LeaderEpoch, Offset, ProcessId, Step, TopicPartition};
 use tribunal_trace::Names;
 
 #[derive(Clone, Copy, Debug)]
@@ -26,6 +28,8 @@ pub(in crate::check) struct AckedRecord {
     pub(in crate::check) producer: ProcessId,
     pub(in crate::check) acks: Acks,
     pub(in crate::check) step: Step,
+    /// The leader epoch in which the record was written, if it is known.
+    pub(in crate::check) epoch: Option<LeaderEpoch>,
 }
 
 /// The acknowledged records that one check tracks.
@@ -47,7 +51,7 @@ struct AckedPartition {
 impl AckedRecords {
     /// Adds an acknowledged record and verifies that the current leader has it.
     pub(in crate::check) fn acknowledge(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger, record: AckedRecord) {
-        if self.finding.is_violated() || ledger.is_deleted {
+        if ledger.is_deleted {
             return;
         }
         self.finding.count_case();
@@ -95,9 +99,6 @@ impl AckedRecords {
 
     /// Removes newly committed records from the pending list.
     fn remove_committed(&mut self, ledger: &PartitionLedger) {
-        if self.finding.is_violated() {
-            return;
-        }
         let Some(partition) = self.partitions.get_mut(&ledger.partition) else { return };
         let end = ledger.committed_end();
         let mut kept = 0;
@@ -115,9 +116,6 @@ impl AckedRecords {
 
     /// Verifies that a newly authoritative log contains every acknowledged record at or above its start offset.
     fn evaluate(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger, process: ProcessId, role: &str) {
-        if self.finding.is_violated() {
-            return;
-        }
         let Some(partition) = self.partitions.get(&ledger.partition) else { return };
         let Some(replica) = ledger.replica(process) else { return };
         if !partition.is_contained_in(ledger, replica) {
@@ -135,48 +133,71 @@ impl AckedRecords {
             .data_partitions()
             .filter(|candidate| candidate.facts.as_ref().is_some_and(|facts| is_only_replica(&facts.replicas)))
         {
-            self.report_disk_loss(ledger, ctx.names, |record| {
-                ledger.replicas().iter().all(|replica| !has_record(ledger, replica, record)).then_some((step, process))
-            });
+            let lost_at =
+                |record| ledger.replicas().iter().all(|replica| !has_record(ledger, replica, record)).then_some((step, process));
+            for loss in self.remove_lost_with_disk(ledger, ctx.names, &lost_at) {
+                self.finding.report(ctx, loss);
+            }
         }
     }
 
     /// Reports the records that exist only on the lost disks of brokers that have not restarted. The `Ledger` clears the logs on
     /// such a disk only at the restart.
-    fn evaluate_lost_disks(&mut self, ledger: &Ledger, live: &Liveness, names: &Names) {
+    fn evaluate_lost_disks(&mut self, end: &RunEnd<'_>) {
+        let (ledger, live) = (&end.state.ledger, &end.state.liveness);
         for ledger in ledger.data_partitions().filter(|_| !live.lost_disks.is_empty()) {
-            self.report_disk_loss(ledger, names, |record| {
+            let losses = self.remove_lost_with_disk(ledger, &end.state.names, &|record| {
                 let replicas_with_record = ledger.replicas().iter().filter(|replica| has_record(ledger, replica, record));
                 let crashes =
                     replicas_with_record.map(|replica| live.lost_disks.get(&replica.process).map(|step| (*step, replica.process)));
                 crashes.collect::<Option<Vec<_>>>()?.into_iter().max()
             });
+            for loss in losses {
+                self.finding.report_at_end(end, loss);
+            }
         }
     }
 
-    /// Reports the first record that was lost with a disk. `lost_at` returns the step and the broker of that loss, or `None` if a
-    /// replica still has the record.
-    fn report_disk_loss(
+    /// Removes and describes the records that were lost with a disk. `lost_at` returns the step and the broker of that loss, or `None`
+    /// if a replica still has the record.
+    fn remove_lost_with_disk(
         &mut self,
         ledger: &PartitionLedger,
         names: &Names,
-        lost_at: impl Fn(AckedRecord) -> Option<(Step, ProcessId)>,
-    ) {
-        let Some(partition) = self.partitions.get(&ledger.partition).filter(|_| !self.finding.is_violated()) else { return };
-        let is_retained = |record: &&AckedRecord| record.offset >= ledger.highest_start;
-        let lost = partition.records.iter().filter(is_retained).filter_map(|record| Some((*record, lost_at(*record)?)));
-        let Some((first, (step, broker))) = lost.clone().min_by_key(|(record, _)| record.offset) else { return };
-        let count = lost.count();
-        self.lost = self.lost.max(count as u64);
-        let cause = format!("{} lost its disk, and no other replica has the record", names.process(broker));
-        let detail = describe_loss(names, ledger, first, &cause, count);
-        let violation = Violation::at_step(step, ViolationKind("record-lost"), Some(ledger.position(first.offset)), detail);
-        self.finding.add_violation(violation.after(first.step));
+        lost_at: &dyn Fn(AckedRecord) -> Option<(Step, ProcessId)>,
+    ) -> Vec<Detection> {
+        let lost = self.remove_lost(ledger, &|record| record.offset >= ledger.highest_start && lost_at(record).is_some());
+        let describe = |records: &[AckedRecord]| {
+            let first = *records.first()?;
+            let (step, broker) = lost_at(first)?;
+            let cause = format!("{} lost its disk, and no other replica has the record", names.process(broker));
+            Some(Detection {
+                step: Some(step),
+                ..describe_loss(names, ledger, first, &cause, lost.len()).up_to(records.last()?.offset.next())
+            })
+        };
+        lost.chunk_by(is_continued_by).filter_map(describe).collect()
+    }
+
+    /// Returns the lost records in offset order and stops tracking them, so that each loss is reported only once.
+    fn remove_lost(&mut self, ledger: &PartitionLedger, is_lost: &dyn Fn(AckedRecord) -> bool) -> Vec<AckedRecord> {
+        let Some(partition) = self.partitions.get_mut(&ledger.partition) else { return Vec::new() };
+        let lost: SortedMap<_, _> = partition
+            .records
+            .extract_if(.., |record| is_lost(*record))
+            .map(|record| ((record.offset, record.step), record))
+            .collect();
+        partition.pending.retain(|record| !is_lost(*record));
+        if !self.finding.has_failed() {
+            self.lost = self.lost.max(lost.len() as u64);
+        }
+        lost.into_values().collect()
     }
 
     /// Reports the records on lost disks at the end of a run, and warns if a record is on fewer than two live replicas.
-    pub(in crate::check) fn evaluate_end(&mut self, ledger: &Ledger, live: &Liveness, names: &Names) {
-        self.evaluate_lost_disks(ledger, live, names);
+    pub(in crate::check) fn evaluate_end(&mut self, end: &RunEnd<'_>) {
+        self.evaluate_lost_disks(end);
+        let (ledger, live, names) = (&end.state.ledger, &end.state.liveness, &end.state.names);
         for ledger in ledger.data_partitions() {
             let Some(partition) = self.partitions.get(&ledger.partition) else { continue };
             let replicas = ledger.facts.as_ref().map_or(ledger.replicas().len(), |facts| facts.replicas.len());
@@ -208,38 +229,21 @@ impl AckedRecords {
         }
     }
 
-    /// Reports the first acknowledged record that is missing from the log.
+    /// Reports the acknowledged records that are missing from a log.
     fn report_loss(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger, replica: &ReplicaLog, role: &str) {
-        let Some(partition) = self.partitions.get(&ledger.partition) else { return };
-        let lost = partition.records.iter().filter(|record| !has_record(ledger, replica, **record));
-        let Some(first) = lost.clone().min_by_key(|record| record.offset) else { return };
-        let stored = match ledger.entry(replica, first.offset) {
-            Some(entry) => format!("its log has a different record from epoch {} at that offset", entry.epoch.0),
-            None => format!("its log ends before that offset (log end offset {})", replica.end()),
-        };
-        let lost = lost.count();
-        self.lost = self.lost.max(lost as u64);
-        let cause = format!("{} {role}, but {stored}", ctx.names.process(replica.process));
-        let detail = describe_loss(ctx.names, ledger, *first, &cause, lost);
-        let violation =
-            Violation::at(ctx.event, ViolationKind("record-lost"), Some(ledger.position(first.offset)), detail).after(first.step);
-        let was_loss_allowed = |replica: &ReplicaLog| {
-            ledger
-                .entry(replica, first.offset)
-                .is_some_and(|entry| entry.digest == first.digest && ledger.is_loss_allowed_in(entry.epoch))
-        };
-        if ledger.is_loss_allowed || ledger.replicas().iter().any(was_loss_allowed) {
-            self.finding.add_allowed(violation);
-            // The loss is reported only once. Stop tracking the lost records, so that later leaders are not required to have them.
-            let is_retained = |record: &AckedRecord| has_record(ledger, replica, *record);
-            if let Some(partition) = self.partitions.get_mut(&ledger.partition) {
-                partition.records.retain(is_retained);
-                partition.pending.retain(is_retained);
-                partition.committed_end = partition.committed_end.min(replica.matched_end());
-            }
-            return;
+        let lost = self.remove_lost(ledger, &|record| !has_record(ledger, replica, record));
+        for records in lost.chunk_by(is_continued_by) {
+            let Some((first, last)) = records.first().zip(records.last()) else { continue };
+            let stored = match ledger.entry(replica, first.offset) {
+                Some(entry) => format!("its log has a different record from epoch {} at that offset", entry.epoch.0),
+                None => format!("its log ends before that offset (log end offset {})", replica.end()),
+            };
+            let cause = format!("{} {role}, but {stored}", ctx.names.process(replica.process));
+            self.finding.report(ctx, describe_loss(ctx.names, ledger, *first, &cause, lost.len()).up_to(last.offset.next()));
         }
-        self.finding.add_violation(violation);
+        if let Some(partition) = self.partitions.get_mut(&ledger.partition) {
+            partition.committed_end = partition.committed_end.min(replica.matched_end());
+        }
     }
 }
 
@@ -252,24 +256,46 @@ impl AckedPartition {
 }
 
 /// Returns the violation for a record that was acknowledged at the offset of an aborted record.
-pub(in crate::check) fn never_stored(ctx: CheckContext<'_>, ledger: &PartitionLedger, record: AckedRecord) -> Violation {
-    let detail = describe_loss(ctx.names, ledger, record, "the leader took it for a retry of the aborted record at that offset", 1);
-    Violation::at(ctx.event, ViolationKind("record-lost"), Some(ledger.position(record.offset)), detail).after(record.step)
+pub(in crate::check) fn never_stored(ctx: CheckContext<'_>, ledger: &PartitionLedger, record: AckedRecord) -> Detection {
+    describe_loss(ctx.names, ledger, record, "the leader took it for a retry of the aborted record at that offset", 1)
+        .with(Particulars::NeverStored)
+}
+
+/// Returns whether two records are adjacent, and have the same producer and the same leader epoch.
+fn is_continued_by(record: &AckedRecord, next: &AckedRecord) -> bool {
+    (record.offset.next(), record.producer, record.epoch) == (next.offset, next.producer, next.epoch)
+}
+
+/// Returns the leader epoch of a record that the broker `by` has acknowledged.
+pub(in crate::check) fn write_epoch(
+    ledger: &PartitionLedger,
+    offset: Offset,
+    digest: Digest,
+    by: Option<BrokerId>,
+) -> Option<LeaderEpoch> {
+    if let Some(entry) = ledger.committed(offset).filter(|entry| entry.digest == digest) {
+        return Some(entry.epoch);
+    }
+    let stored = ledger.replicas().iter().filter_map(|replica| ledger.entry(replica, offset)).find(|entry| entry.digest == digest);
+    // If the acknowledgment was delayed, every log may already have lost the record.
+    stored.map(|entry| entry.epoch).or_else(|| Some(ledger.replica(ProcessId::Broker(by?))?.last_leadership?.0))
 }
 
 /// Describes the loss of `count` records. `first` is the record with the lowest offset, and `cause` explains its loss.
-fn describe_loss(names: &Names, ledger: &PartitionLedger, first: AckedRecord, cause: &str, count: usize) -> String {
+fn describe_loss(names: &Names, ledger: &PartitionLedger, first: AckedRecord, cause: &str, count: usize) -> Detection {
     let others = match count {
         1 => String::new(),
         _ => format!(" ({} were lost in total)", counted(count, "record")),
     };
-    format!(
+    let detail = format!(
         "an acknowledged record was lost: {} was acknowledged to {} (acks={}) at step {}; {cause}{others}",
         names.location(ledger.partition, first.offset),
         names.process(first.producer),
         acks_value(first.acks),
-        first.step.0,
-    )
+        first.step.0
+    );
+    let detection = Detection::new(ViolationKind("record-lost"), Some(ledger.position(first.offset)), detail);
+    detection.for_process(first.producer).written_in(first.epoch).after(first.step)
 }
 
 /// Returns whether the log contains the record or starts after it. Retention and DeleteRecords (KIP-107) do not count as data loss.

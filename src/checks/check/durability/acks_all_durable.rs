@@ -14,15 +14,13 @@
 //! The result is `at-risk` if an acknowledged record of a replicated partition is on fewer than two live replicas when the run
 //! ends.
 //!
-//! The guarantee does not apply if no producer uses acks=all, if unclean leader election is enabled, if `min.insync.replicas` or
-//! more replicas may lose data on disk, or if all eligible replicas shut down uncleanly (KIP-966). The check is not exercised if no
-//! record was acknowledged.
+//! The check is not exercised if no record was acknowledged.
 
+use crate::check::CheckInfo;
 use crate::check::change::ObservedChange;
 use crate::check::durability::acked::{AckedRecords, never_stored};
-use crate::check::finding::{CheckContext, CheckGuarantee};
+use crate::check::finding::{CheckContext, Finding};
 use crate::check::list::{Check, RunEnd, Shared};
-use crate::check::{CheckInfo, CheckResult};
 use tribunal_model::event::Acks;
 
 #[derive(Clone, Debug, Default)]
@@ -42,22 +40,26 @@ impl Check for AcksAllDurable {
         match change {
             ObservedChange::Acknowledged { partition, record, .. } if record.acks == Acks::All => {
                 let ledger = shared.ledger.expect_partition(partition);
-                match shared.reused_sequence_bug(partition, record) {
-                    None => self.0.acknowledge(ctx, ledger, record),
-                    fault => self.0.finding.add_unless_known_bug(fault, never_stored(ctx, ledger, record)),
+                let other = ledger.committed(record.offset).filter(|stored| stored.digest != record.digest);
+                let is_stored = || {
+                    ledger
+                        .replicas()
+                        .iter()
+                        .any(|replica| ledger.entry(replica, record.offset).is_some_and(|entry| entry.digest == record.digest))
+                };
+                if other.is_some_and(|other| shared.applications.is_aborted(partition, record.offset, other.digest) && !is_stored())
+                {
+                    self.0.finding.report(ctx, never_stored(ctx, ledger, record));
+                } else {
+                    self.0.acknowledge(ctx, ledger, record);
                 }
             }
             _ => self.0.on_change(ctx, &shared.ledger, change),
         }
     }
 
-    fn finish(mut self, end: &RunEnd<'_>) -> CheckResult {
-        self.0.evaluate_end(end.ledger, end.liveness, end.names);
-        let guarantee = if end.guarantees.acks.contains(&Acks::All) {
-            self.0.finding.effective_guarantee(end.guarantees.isr_durability())
-        } else {
-            CheckGuarantee::when(false, "no producer uses acks=all")
-        };
-        self.0.finding.result(&Self::INFO, guarantee, end)
+    fn finish(mut self, end: &RunEnd<'_>) -> Finding {
+        self.0.evaluate_end(end);
+        self.0.finding
     }
 }

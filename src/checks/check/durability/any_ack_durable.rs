@@ -9,11 +9,11 @@
 //!
 //! The check is not exercised if no record was acknowledged.
 
+use crate::check::CheckInfo;
 use crate::check::change::ObservedChange;
 use crate::check::durability::acked::AckedRecords;
-use crate::check::finding::{CheckContext, CheckGuarantee};
+use crate::check::finding::{CheckContext, Finding};
 use crate::check::list::{Check, RunEnd, Shared};
-use crate::check::{CheckInfo, CheckResult};
 use tribunal_model::event::Acks;
 
 #[derive(Clone, Debug, Default)]
@@ -39,9 +39,8 @@ impl Check for AnyAckDurable {
         }
     }
 
-    fn finish(mut self, end: &RunEnd<'_>) -> CheckResult {
-        self.0.evaluate_end(end.ledger, end.liveness, end.names);
-        let guarantee = self.0.finding.effective_guarantee(CheckGuarantee::APPLIES);
-        self.0.finding.result(&Self::INFO, guarantee, end)
+    fn finish(mut self, end: &RunEnd<'_>) -> Finding {
+        self.0.evaluate_end(end);
+        self.0.finding
     }
 }

@@ -16,23 +16,21 @@
 //! `strong-isr` and `leader-completeness` often fail together with this check. Only `strong-isr` reports a high watermark that is
 //! ahead of the ISR.
 //!
-//! The guarantee does not apply if unclean leader election is enabled (the metadata log has no unclean elections), if
-//! `min.insync.replicas` or more replicas may lose data on disk, or if all eligible replicas shut down uncleanly (KIP-966). The
-//! check is not exercised if none of the listed events occurred after a record was committed.
+//! The check is not exercised if none of the listed events occurred after a record was committed.
 
 use crate::check::change::ObservedChange;
 use crate::check::finding::{CheckContext, Finding};
 use crate::check::list::{Check, RunEnd, Shared};
 use crate::check::shared::ledger::PartitionLedger;
 use crate::check::shared::replica_log::ReplicaLog;
-use crate::check::{CheckInfo, CheckResult, ViolationKind};
+use crate::check::violation::Detection;
+use crate::check::{CheckInfo, ViolationKind};
 use tribunal_model::event::{PartitionFacts, TruncationReason};
-use tribunal_model::ids::{BrokerSet, LeaderEpoch, Offset, ProcessId, TopicPartition};
+use tribunal_model::ids::{BrokerSet, Offset, ProcessId, TopicPartition};
 
 #[derive(Clone, Debug, Default)]
 pub(in crate::check) struct CommittedKept {
-    data: Finding,
-    metadata: Finding,
+    finding: Finding,
 }
 
 impl CommittedKept {
@@ -46,7 +44,7 @@ impl CommittedKept {
     /// Checks a truncation of the metadata log before the truncation is applied.
     fn evaluate_metadata_truncation(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger, to: Offset) {
         let Some(replica) = ledger.replica(ctx.event.process).filter(|replica| !replica.is_suspect) else { return };
-        self.metadata.count_case();
+        self.finding.count_case();
         // A node may truncate uncommitted records and records that diverge from the committed log.
         let required_end = replica.matched_end().min(ledger.committed_end());
         if to < required_end {
@@ -56,7 +54,7 @@ impl CommittedKept {
                 "{name} truncated the committed record at {location} (the committed log ends at offset {})",
                 ledger.committed_end()
             );
-            self.metadata.violate(ctx, ViolationKind("truncated"), Some(ledger.position(to)), detail);
+            self.finding.violate(ctx, ViolationKind("truncated"), Some(ledger.position(to)), detail);
         }
     }
 
@@ -78,25 +76,24 @@ impl CommittedKept {
     }
 
     /// Reports that a leader committed a different record at an offset that was already committed.
-    fn evaluate_conflict(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger, offset: Offset, epoch: LeaderEpoch) {
+    fn evaluate_conflict(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger, offset: Offset) {
         let name = ctx.names.process(ctx.event.process);
         let detail = format!(
             "{name} committed a different record at {}, although a record was already committed at that offset",
             ctx.names.location(ledger.partition, offset)
         );
-        let kind = ViolationKind("overwritten");
-        if ledger.is_loss_allowed_in(epoch) {
-            return self.data.note_allowed(ctx, kind, ledger.position(offset), detail);
-        }
-        let finding = if ledger.is_data() { &mut self.data } else { &mut self.metadata };
-        finding.violate(ctx, kind, Some(ledger.position(offset)), detail);
+        // Of the two records, the one from the earlier epoch is lost.
+        let replacement = ledger.replica(ctx.event.process).and_then(|replica| ledger.epoch_at(replica, offset));
+        let epoch = ledger.committed_epoch(offset).into_iter().chain(replacement).min();
+        let detection = Detection::new(ViolationKind("overwritten"), Some(ledger.position(offset)), detail);
+        self.finding.report(ctx, detection.for_process(ctx.event.process).written_in(epoch));
     }
 
     fn require_committed(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger, process: ProcessId, role: &str) {
-        if self.data.is_violated() || ledger.committed_end() == Offset::ZERO {
+        if ledger.committed_end() == Offset::ZERO {
             return;
         }
-        self.data.count_case();
+        self.finding.count_case();
         let replica = ledger.replica(process);
         // The controller cannot know that a disk has lost data. The affected replica is checked again after it has left the ISR and
         // the eligible leader replicas.
@@ -113,12 +110,8 @@ impl CommittedKept {
             ctx.names.process(process),
             if offset < end { "has a different record at that offset".to_owned() } else { format!("ends at offset {end}") },
         );
-        let kind = ViolationKind("missing-from-replica");
-        // Every eligible replica shut down uncleanly. Kafka still elects one of them, even though its log may be missing records.
-        if ledger.is_loss_allowed {
-            return self.data.note_allowed(ctx, kind, ledger.position(offset), detail);
-        }
-        self.data.violate(ctx, kind, Some(ledger.position(offset)), detail);
+        let detection = Detection::new(ViolationKind("missing-from-replica"), Some(ledger.position(offset)), detail);
+        self.finding.report(ctx, detection.for_process(process).written_in(ledger.committed_epoch(offset)));
     }
 }
 
@@ -158,21 +151,20 @@ impl Check for CommittedKept {
                     && (Offset(1)..commit.to).contains(&commit.from)
                     && shared.ledger.expect_partition(partition).committed_before(epoch) == commit.from
                 {
-                    self.metadata.count_case();
+                    self.finding.count_case();
                 }
                 if let Some(offset) = commit.differs_at {
-                    self.evaluate_conflict(ctx, shared.ledger.expect_partition(partition), offset, epoch);
+                    self.evaluate_conflict(ctx, shared.ledger.expect_partition(partition), offset);
                 }
             }
             ObservedChange::DiskReadCorrupted { partition } => {
-                self.data.retract(ctx.event, partition);
-                self.metadata.retract(ctx.event, partition);
+                self.finding.retract(ctx.event, partition);
             }
             _ => {}
         }
     }
 
-    fn finish(self, end: &RunEnd<'_>) -> CheckResult {
-        self.data.result_with_metadata(self.metadata, &Self::INFO, end)
+    fn finish(self, _end: &RunEnd<'_>) -> Finding {
+        self.finding
     }
 }

@@ -8,21 +8,19 @@
 //! records that the newest leader lacks. `committed-kept` and `strong-isr` often fail at the same time. If the record was
 //! acknowledged, `acks-all-durable` and `any-ack-durable` also fail.
 //!
-//! The guarantee does not apply if unclean leader election is enabled (the metadata quorum has no unclean elections), if
-//! `min.insync.replicas` or more replicas may lose data on disk, or if all eligible replicas shut down uncleanly (KIP-966). The
-//! check is not exercised if leadership never changed.
+//! The check is not exercised if leadership never changed.
 
 use crate::check::change::ObservedChange;
 use crate::check::finding::{CheckContext, Finding};
 use crate::check::list::{Check, RunEnd, Shared};
 use crate::check::shared::ledger::PartitionLedger;
-use crate::check::{CheckInfo, CheckResult, ViolationKind};
+use crate::check::violation::Detection;
+use crate::check::{CheckInfo, ViolationKind};
 use tribunal_model::ids::{LeaderEpoch, Offset, ProcessId};
 
 #[derive(Clone, Debug, Default)]
 pub(in crate::check) struct LeaderCompleteness {
-    data: Finding,
-    metadata: Finding,
+    finding: Finding,
 }
 
 impl LeaderCompleteness {
@@ -31,34 +29,26 @@ impl LeaderCompleteness {
         if epoch == LeaderEpoch::ZERO || (!ledger.is_data() && ledger.committed_end() == Offset::ZERO) {
             return;
         }
-        self.finding(ledger).count_case();
-        self.require_committed(ctx, ledger, leader, epoch, ledger.committed_before(epoch));
+        self.finding.count_case();
+        self.require_committed(ctx, ledger, leader, ledger.committed_before(epoch));
     }
 
     /// Verifies that any newer leader has the records that the leader of `epoch` committed below `end`.
     fn evaluate_commit(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger, epoch: LeaderEpoch, end: Offset) {
         if let Some((leader, _)) = ledger.newest_leader.filter(|(_, newest)| *newest > epoch) {
-            self.require_committed(ctx, ledger, leader, epoch, end);
+            self.require_committed(ctx, ledger, leader, end);
         }
     }
 
-    fn finding(&mut self, ledger: &PartitionLedger) -> &mut Finding {
-        if ledger.is_data() { &mut self.data } else { &mut self.metadata }
-    }
-
-    fn require_committed(
-        &mut self,
-        ctx: CheckContext<'_>,
-        ledger: &PartitionLedger,
-        leader: ProcessId,
-        epoch: LeaderEpoch,
-        end: Offset,
-    ) {
+    fn require_committed(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger, leader: ProcessId, end: Offset) {
         let Some(replica) = ledger.replica(leader) else { return };
-        if replica.matched_end() >= end || self.finding(ledger).is_violated() {
+        if replica.matched_end() >= end {
             return;
         }
         let offset = replica.matched_end();
+        // If the committed log has not adopted the record, only the earlier leader that is committing it has it.
+        let earlier = ledger.replica(ctx.event.process).filter(|earlier| earlier.process != leader);
+        let epoch = earlier.and_then(|earlier| ledger.epoch_at(earlier, offset)).or(ledger.committed_epoch(offset));
         let detail = format!(
             "a new leader lacks the committed record at {}: an earlier leader committed up to offset {end}, but the log \
              of {} {}",
@@ -66,11 +56,8 @@ impl LeaderCompleteness {
             ctx.names.process(leader),
             if offset < replica.end() { "has a different record there".to_owned() } else { format!("ends at offset {offset}") },
         );
-        let kind = ViolationKind("missing-from-leader");
-        if ledger.is_loss_allowed_in(epoch) {
-            return self.data.note_allowed(ctx, kind, ledger.position(offset), detail);
-        }
-        self.finding(ledger).violate(ctx, kind, Some(ledger.position(offset)), detail);
+        let detection = Detection::new(ViolationKind("missing-from-leader"), Some(ledger.position(offset)), detail);
+        self.finding.report(ctx, detection.for_process(leader).written_in(epoch));
     }
 }
 
@@ -96,7 +83,7 @@ impl Check for LeaderCompleteness {
         }
     }
 
-    fn finish(self, end: &RunEnd<'_>) -> CheckResult {
-        self.data.result_with_metadata(self.metadata, &Self::INFO, end)
+    fn finish(self, _end: &RunEnd<'_>) -> Finding {
+        self.finding
     }
 }

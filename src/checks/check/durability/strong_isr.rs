@@ -9,15 +9,15 @@
 //! `committed-kept` also fails if a member loses the record or joins the ISR without it. No other check detects a high watermark
 //! that has advanced past the log of an ISR member.
 //!
-//! The guarantee does not apply if unclean leader election is enabled. The check is not exercised if no leader had a high watermark
-//! above 0.
+//! The check is not exercised if no leader had a high watermark above 0.
 
 use crate::check::change::ObservedChange;
 use crate::check::finding::{CheckContext, Finding};
 use crate::check::list::{Check, RunEnd, Shared};
 use crate::check::shared::ledger::PartitionLedger;
 use crate::check::shared::replica_log::ReplicaLog;
-use crate::check::{CheckInfo, CheckResult, ViolationKind};
+use crate::check::violation::Detection;
+use crate::check::{CheckInfo, ViolationKind};
 use tribunal_model::ids::Offset;
 
 #[derive(Clone, Debug, Default)]
@@ -31,15 +31,17 @@ pub(in crate::check) fn describe(
     member: &ReplicaLog,
     offset: Offset,
     set: &str,
-) -> String {
-    format!(
+) -> Detection {
+    let detail = format!(
         "{} is below the high watermark ({}) of leader {}, but {}, a member of {set}, has {}",
         ctx.names.location(ledger.partition, offset),
         leader.high_watermark,
         ctx.names.process(leader.process),
         ctx.names.process(member.process),
-        if ledger.entry(member, offset).is_some() { "a different record at that offset" } else { "no record at that offset" },
-    )
+        if ledger.entry(member, offset).is_some() { "a different record at that offset" } else { "no record at that offset" }
+    );
+    let detection = Detection::new(ViolationKind("logs-differ"), Some(ledger.position(offset)), detail);
+    detection.for_process(member.process).written_in(ledger.epoch_at(leader, offset))
 }
 
 impl Check for StrongIsr {
@@ -54,15 +56,13 @@ impl Check for StrongIsr {
     #[inline(always)]
     fn on_change(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>, change: ObservedChange<'_>) {
         match change {
-            ObservedChange::IsrCompared { partition, comparison } if !self.0.is_violated() => {
+            ObservedChange::IsrCompared { partition, comparison } if !self.0.has_failed_in(partition) => {
                 self.0.count_cases(comparison.pairs);
                 let ledger = shared.ledger.expect_partition(partition);
-                let replicas =
-                    comparison.first.map(|found| (ledger.replica(found.leader), ledger.replica(found.member), found.offset));
-                if let Some((Some(leader), Some(member), offset)) = replicas {
-                    let detail =
-                        describe(ctx, ledger, leader, member, offset, &format!("the {}", describe_membership(ledger, member)));
-                    self.0.violate(ctx, ViolationKind("logs-differ"), Some(ledger.position(offset)), detail);
+                for found in &comparison.differences {
+                    let Some((leader, member)) = ledger.replica(found.leader).zip(ledger.replica(found.member)) else { continue };
+                    let set = format!("the {}", describe_membership(ledger, member));
+                    self.0.report(ctx, describe(ctx, ledger, leader, member, found.offset, &set));
                 }
             }
             ObservedChange::DiskReadCorrupted { partition } => self.0.retract(ctx.event, partition),
@@ -70,8 +70,8 @@ impl Check for StrongIsr {
         }
     }
 
-    fn finish(self, end: &RunEnd<'_>) -> CheckResult {
-        self.0.result(&Self::INFO, end.guarantees.isr_durability(), end)
+    fn finish(self, _end: &RunEnd<'_>) -> Finding {
+        self.0
     }
 }
 

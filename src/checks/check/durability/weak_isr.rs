@@ -9,18 +9,17 @@
 //! The logs are compared at the same events as for `strong-isr`, and also at `IsrAdopted`. If the member is in the committed ISR
 //! too, `strong-isr` also fails.
 //!
-//! The guarantee does not apply if unclean leader election is enabled. The check is not exercised if no leader had a high watermark
-//! above 0.
+//! The check is not exercised if no leader had a high watermark above 0.
 //!
 //! This check implements the WeakIsr property from the TLA+ specification of KIP-101, KIP-279 and KIP-320.
 
+use crate::check::CheckInfo;
 use crate::check::change::ObservedChange;
 use crate::check::durability::strong_isr::describe;
 use crate::check::finding::{CheckContext, Finding};
 use crate::check::list::{Check, RunEnd, Shared};
 use crate::check::shared::ledger::PartitionLedger;
 use crate::check::shared::replica_log::ReplicaLog;
-use crate::check::{CheckInfo, CheckResult, ViolationKind};
 use tribunal_model::event::{Fact, ReplicaFact};
 use tribunal_model::ids::ProcessId;
 
@@ -31,7 +30,7 @@ impl WeakIsr {
     /// Compares each leader's log with the logs of the replicas in its local ISR. If `is_compared` is true, the members of the
     /// committed ISR have already passed this comparison and are skipped.
     fn evaluate(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger, is_compared: bool) {
-        if self.0.is_violated() || !ledger.is_data() {
+        if self.0.has_failed_in(ledger.partition) || !ledger.is_data() {
             return;
         }
         for leader in ledger.intact_leaders() {
@@ -53,8 +52,9 @@ impl WeakIsr {
 
     fn compare(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger, leader: &ReplicaLog, member: &ReplicaLog) {
         if let Some(offset) = ledger.first_difference(leader, member, leader.high_watermark) {
-            let detail = describe(ctx, ledger, leader, member, offset, &format!("the leader's local ISR {}", leader.isr_state.isr));
-            self.0.violate(ctx, ViolationKind("logs-differ"), Some(ledger.position(offset)), detail);
+            let detection =
+                describe(ctx, ledger, leader, member, offset, &format!("the leader's local ISR {}", leader.isr_state.isr));
+            self.0.report(ctx, detection);
         }
     }
 }
@@ -82,14 +82,14 @@ impl Check for WeakIsr {
     fn on_change(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>, change: ObservedChange<'_>) {
         match change {
             ObservedChange::IsrCompared { partition, comparison } => {
-                self.evaluate(ctx, shared.ledger.expect_partition(partition), comparison.first.is_none());
+                self.evaluate(ctx, shared.ledger.expect_partition(partition), comparison.differences.is_empty());
             }
             ObservedChange::DiskReadCorrupted { partition } => self.0.retract(ctx.event, partition),
             _ => {}
         }
     }
 
-    fn finish(self, end: &RunEnd<'_>) -> CheckResult {
-        self.0.result(&Self::INFO, end.guarantees.isr_durability(), end)
+    fn finish(self, _end: &RunEnd<'_>) -> Finding {
+        self.0
     }
 }

@@ -48,9 +48,14 @@ impl AssignmentStability {
     }
 
     /// Returns the group ID if the event `fact` gives the group a new assignment for no valid reason. Call this method before the
-    /// event is applied.
-    pub(in super::super) fn evaluate<'a>(&mut self, groups: &ObservedGroups, fact: &'a GroupFact) -> Option<&'a GroupId> {
-        if !self.is_enforced {
+    /// event is applied. `is_settled` is true if this group must be stable even while other parts of the cluster are disrupted.
+    pub(in super::super) fn evaluate<'a>(
+        &mut self,
+        groups: &ObservedGroups,
+        fact: &'a GroupFact,
+        is_settled: bool,
+    ) -> Option<&'a GroupId> {
+        if !(self.is_enforced || is_settled) {
             return None;
         }
         match fact {

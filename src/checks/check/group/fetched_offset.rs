@@ -12,15 +12,14 @@
 //! The check fails at the `PositionSet` event at which a consumer uses the stale offset. Responses from a former coordinator are
 //! ignored, because Kafka lets a coordinator respond until it learns that it was replaced.
 //!
-//! `__consumer_offsets` can lose data like any other topic. The guarantee therefore does not apply if that topic has only one
-//! replica, or if `min.insync.replicas` or more replicas may lose data on disk. The check is not exercised if no consumer fetched a
-//! committed offset.
+//! The check also fails if a response has an offset above every committed offset, such as that of an open transaction. The check is
+//! not exercised if no consumer fetched a committed offset.
 
 use tribunal_model::sorted::{SortedMap, SortedSet};
 
-use super::super::finding::{CheckContext, CheckGuarantee, Finding};
+use super::super::finding::{CheckContext, Finding};
 use super::super::list::{Check, RunEnd, Shared};
-use super::super::{CheckInfo, CheckResult, LogPosition, ViolationKind};
+use super::super::{CheckInfo, LogPosition, ViolationKind};
 use tribunal_model::event::{
     ApiKey, ClientFact, CommitFacts, ControllerFact, Event, Fact, GroupFact, GroupId, LogFact, NetworkFact, OFFSETS_TOPIC,
     PositionReason, offsets_partition,
@@ -51,8 +50,10 @@ pub(in super::super) struct FetchedOffset {
     pending_resets: SortedSet<PartitionIndex>,
     /// The number of partitions of `__consumer_offsets`.
     partitions: u32,
-    /// Whether `__consumer_offsets` has a replication factor of 1.
-    is_unreplicated: bool,
+    /// The step of the latest commit of each group and partition, and the highest offset that the group has ever committed there.
+    commits: SortedMap<(GroupId, TopicPartition), (Step, Offset)>,
+    /// The step at which a coordinator last replaced another one, for each `__consumer_offsets` partition.
+    failovers: SortedMap<PartitionIndex, Step>,
     /// The latest leader epoch and leader of each `__consumer_offsets` partition.
     coordinators: SortedMap<PartitionIndex, (LeaderEpoch, ProcessId)>,
     finding: Finding,
@@ -62,6 +63,9 @@ impl FetchedOffset {
     fn observe_group(&mut self, event: &Event, fact: &GroupFact) {
         match fact {
             GroupFact::CoordinatorLoading { partition, epoch } => {
+                if self.coordinators.contains_key(&partition.partition) {
+                    self.failovers.insert(partition.partition, event.step);
+                }
                 // Keep the newest epoch, because a former leader with delayed metadata may load the partition after the current
                 // leader does.
                 let newest = self.coordinators.entry(partition.partition).or_insert((*epoch, event.process));
@@ -78,6 +82,8 @@ impl FetchedOffset {
                 if *epoch < 0 {
                     self.pending_resets.remove(&offsets_partition(group, self.partitions));
                 }
+                let (step, highest) = self.commits.entry((group.clone(), *partition)).or_insert((event.step, *offset));
+                (*step, *highest) = (event.step, *offset.max(highest));
                 self.store(group, *partition, Some(*offset));
             }
             GroupFact::OffsetExpired { group, partition, .. } | GroupFact::OffsetDeleted { group, partition } => {
@@ -137,7 +143,13 @@ impl FetchedOffset {
         }
     }
 
-    fn evaluate_response(&mut self, ctx: CheckContext<'_>, partition: TopicPartition, response: Option<Offset>) {
+    fn evaluate_response(
+        &mut self,
+        ctx: CheckContext<'_>,
+        shared: Shared<'_>,
+        partition: TopicPartition,
+        response: Option<Offset>,
+    ) {
         let consumer = ctx.event.process;
         let Some(group) = self.group_by_consumer.get(&consumer) else { return };
         let Some(request) = self.requests.get(&consumer) else { return };
@@ -149,6 +161,17 @@ impl FetchedOffset {
         self.finding.count_case();
         let newest = self.stored.get(group).and_then(|stored| stored.get(&partition)).copied();
         let lowest = request.lowest.get(&partition).copied().unwrap_or(newest);
+        // Offsets are stored by topic name, so the response may refer to a deleted topic.
+        let is_recreated = shared.deleted_namesakes(partition).next().is_some();
+        let commit = self.commits.get(&(group.clone(), partition)).copied();
+        // No event reports a commit that completes during a failover, so the stored offset is unknown until the next commit.
+        let failover = self.failovers.get(&offsets_partition(group, self.partitions)).copied();
+        let is_known = failover.is_none() || (commit.map(|(step, _)| step) > failover && !request.lowest.contains_key(&partition));
+        if let Some(offset) = response.filter(|_| is_known && !is_recreated && response > commit.map(|(_, highest)| highest)) {
+            let (name, partition_name) = (ctx.names.process(consumer), ctx.names.partition(partition));
+            let detail = format!("{name} received offset {offset} for {partition_name}, which group {group} had not committed");
+            self.finding.violate(ctx, ViolationKind("uncommitted-offset"), Some(LogPosition { partition, offset }), detail);
+        }
         let is_pending = |offset| self.pending.contains_key(&(group.clone(), partition, offset));
         if response < lowest && !response.is_some_and(is_pending) {
             let response = response.map_or_else(|| "no offset".to_owned(), |offset| format!("offset {offset}"));
@@ -158,12 +181,9 @@ impl FetchedOffset {
                 ctx.names.partition(partition),
                 lowest.unwrap_or_default(),
             );
-            self.finding.violate(
-                ctx,
-                ViolationKind("stale-offset"),
-                lowest.map(|offset| LogPosition { partition, offset }),
-                detail,
-            );
+            let detection =
+                ctx.detection(ViolationKind("stale-offset"), lowest.map(|offset| LogPosition { partition, offset }), detail);
+            self.finding.report(ctx, detection.after(commit.map(|(step, _)| step)));
         }
     }
 }
@@ -183,7 +203,7 @@ impl Check for FetchedOffset {
         is_topic || is_append || matches!(fact, Fact::Group(_) | Fact::Client(_) | Fact::Network(NetworkFact::MessageSent { .. }))
     }
 
-    fn observe(&mut self, ctx: CheckContext<'_>, _shared: Shared<'_>) {
+    fn observe(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>) {
         match &ctx.event.fact {
             Fact::Group(fact) => self.observe_group(ctx.event, fact),
             Fact::Network(fact) => self.observe_message(ctx.event, fact),
@@ -191,7 +211,7 @@ impl Check for FetchedOffset {
                 self.pending_resets.insert(partition.partition);
             }
             Fact::Controller(ControllerFact::TopicCreated { topic }) if topic.name == OFFSETS_TOPIC => {
-                (self.partitions, self.is_unreplicated) = (topic.partitions, topic.replication_factor == 1);
+                self.partitions = topic.partitions;
             }
             Fact::Client(ClientFact::CommitInvoked { commit }) => {
                 self.committers.insert(ctx.event.process);
@@ -202,21 +222,16 @@ impl Check for FetchedOffset {
                 self.group_by_consumer.insert(ctx.event.process, group.clone());
             }
             Fact::Client(ClientFact::PositionSet { partition, offset, why: PositionReason::Committed, .. }) => {
-                self.evaluate_response(ctx, *partition, Some(*offset));
+                self.evaluate_response(ctx, shared, *partition, Some(*offset));
             }
             Fact::Client(ClientFact::PositionSet { partition, why: PositionReason::NoCommit, .. }) => {
-                self.evaluate_response(ctx, *partition, None);
+                self.evaluate_response(ctx, shared, *partition, None);
             }
             _ => {}
         }
     }
 
-    fn finish(self, end: &RunEnd<'_>) -> CheckResult {
-        let guarantee = if self.is_unreplicated {
-            CheckGuarantee::when(false, "offsets.topic.replication.factor=1, so committed offsets are stored on only one disk")
-        } else {
-            end.guarantees.isr_durability()
-        };
-        self.finding.result(&Self::INFO, guarantee, end)
+    fn finish(self, _end: &RunEnd<'_>) -> Finding {
+        self.finding
     }
 }

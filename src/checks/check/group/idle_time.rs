@@ -75,6 +75,10 @@ impl IdleTimes {
         }
     }
 
+    pub(in super::super) fn is_cooperative(&self, group: &GroupId) -> bool {
+        self.cooperative.contains(group)
+    }
+
     /// Starts an idle period for each partition that lost its owner, unless another consumer still owns the partition.
     pub(in super::super) fn begin(&mut self, at: Instant, groups: &ObservedGroups, group: &GroupId, partitions: &[TopicPartition]) {
         for partition in partitions {

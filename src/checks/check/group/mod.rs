@@ -19,12 +19,12 @@ pub(super) mod fetched_offset;
 pub(super) mod idle_time;
 pub(super) mod no_stale_commit;
 pub(super) mod one_owner_per_partition;
+pub(super) mod ownership;
 pub(super) mod processed;
 
 use std::sync::Arc;
 use tribunal_model::sorted::{SortedMap, SortedSet};
 
-use super::KnownKafkaBug;
 use tribunal_model::event::{Event, GroupFact, GroupId, GroupKind, GroupState, MemberId, offsets_partition};
 use tribunal_model::ids::{LeaderEpoch, PartitionIndex, ProcessId, Step, TopicPartition};
 use tribunal_trace::Names;
@@ -40,9 +40,6 @@ pub(super) struct ObservedGroups {
     coordinators: SortedMap<PartitionIndex, (LeaderEpoch, ProcessId)>,
     /// The members that have ever had a `group.instance.id`.
     static_members: SortedSet<MemberId>,
-    /// The groups that have had no new assignment since their downgrade to the classic protocol. The value is whether a coordinator
-    /// has loaded the group since then.
-    downgraded: SortedMap<GroupId, bool>,
     /// The number of partitions in `__consumer_offsets`.
     offsets_partitions: u32,
 }
@@ -59,10 +56,14 @@ pub(super) struct ObservedGroup {
     reconciled_owners: SortedMap<TopicPartition, MemberId>,
     /// Whether `target_owners` comes from loading a KIP-848 group, which reports the current assignments instead of the target assignment.
     is_assignment_loaded: bool,
-    /// Whether a static member has rejoined since the latest assignment while the group remained Stable.
-    has_static_rejoined: bool,
     /// The step at which the group's membership or assignment last changed.
     pub(super) changed_at: Step,
+    /// The step at which the owner of each partition last changed.
+    owner_changes: SortedMap<TopicPartition, Step>,
+    /// The step at which each former member was removed.
+    departures: SortedMap<MemberId, Step>,
+    /// The step at which a coordinator loaded the group or changed its protocol.
+    rebuilt_at: Step,
     /// The step of the coordinator's latest decision about the group, including changes of state.
     pub(super) decided_at: Step,
 }
@@ -81,8 +82,6 @@ pub(super) struct ObservedConsumer {
     pub(super) topics: Arc<Vec<String>>,
     /// The partitions that the consumer was assigned and has not revoked.
     pub(super) owned: SortedSet<TopicPartition>,
-    /// The step at which the consumer last revoked or lost partitions.
-    revoked_at: Option<Step>,
 }
 
 impl ObservedGroup {
@@ -94,8 +93,11 @@ impl ObservedGroup {
             target_owners,
             reconciled_owners,
             is_assignment_loaded: false,
-            has_static_rejoined: false,
+
             changed_at: Step(0),
+            owner_changes: SortedMap::new(),
+            departures: SortedMap::new(),
+            rebuilt_at: Step(0),
             decided_at: Step(0),
         }
     }
@@ -129,12 +131,6 @@ impl ObservedGroup {
         self.target_owners.contains_key(&partition)
     }
 
-    /// Returns whether the first cooperative rebalance revoked the partition and the second rebalance never happened. This occurs
-    /// when a static member rejoins a Stable group, because the member receives its previous assignment without a rebalance.
-    fn awaits_second_rebalance(&self, partition: TopicPartition) -> bool {
-        self.kind() == GroupKind::Classic && self.has_static_rejoined && !self.is_assigned(partition)
-    }
-
     /// Returns the partition's owner in the coordinator's view. Classic groups use the latest assignment, and KIP-848 groups use
     /// the reconciled assignments.
     pub(super) fn owner(&self, partition: TopicPartition) -> Option<&MemberId> {
@@ -147,18 +143,48 @@ impl ObservedGroup {
         }
     }
 
+    /// Returns whether a partition still has the same owner as at `step`, and `member` has not been removed since.
+    pub(super) fn is_unchanged_since(&self, step: Step, partition: TopicPartition, member: &MemberId) -> bool {
+        [self.owner_changes.get(&partition), self.departures.get(member), Some(&self.rebuilt_at)]
+            .into_iter()
+            .flatten()
+            .all(|changed| *changed <= step)
+    }
+
     fn apply(&mut self, event: &Event, fact: &GroupFact) {
+        // A partition can get a new owner only in these events. A partition without an owner accepts any member's commit.
+        let candidates: Vec<TopicPartition> = match fact {
+            GroupFact::AssignmentDecided { assignment, .. } => {
+                assignment.members.iter().flat_map(|(_, owned)| owned).copied().collect()
+            }
+            GroupFact::MemberReconciled { owned, .. } => owned.to_vec(),
+            _ => Vec::new(),
+        };
+        let before: Vec<_> = candidates.into_iter().map(|partition| (partition, self.owner(partition).cloned())).collect();
+        self.update(event, fact);
+        for (partition, owner) in before {
+            if self.owner(partition) != owner.as_ref() {
+                self.owner_changes.insert(partition, event.step);
+            }
+        }
+        match fact {
+            GroupFact::MemberLeft { member, .. } => _ = self.departures.insert(member.clone(), event.step),
+            GroupFact::GroupLoaded { .. } | GroupFact::GroupProtocolChanged { .. } => self.rebuilt_at = event.step,
+            _ => {}
+        }
+    }
+
+    fn update(&mut self, event: &Event, fact: &GroupFact) {
         self.view.apply(event.process, event.at, fact);
         self.decided_at = event.step;
         match fact {
             // A new target assignment does not move any partition yet, so the reconciled owners stay the same.
             GroupFact::AssignmentDecided { assignment, .. } => {
-                (self.assignment_epoch, self.has_static_rejoined, self.is_assignment_loaded) = (assignment.epoch, false, false);
+                (self.assignment_epoch, self.is_assignment_loaded) = (assignment.epoch, false);
                 self.index_target_owners(|_| true);
             }
             GroupFact::GroupLoaded { members: assignment, kind, .. } => {
-                (self.assignment_epoch, self.has_static_rejoined, self.is_assignment_loaded) =
-                    (assignment.epoch, false, *kind == GroupKind::Consumer);
+                (self.assignment_epoch, self.is_assignment_loaded) = (assignment.epoch, *kind == GroupKind::Consumer);
                 self.index_target_owners(|_| true);
                 self.index_reconciled_owners(|_| true);
             }
@@ -174,10 +200,7 @@ impl ObservedGroup {
                 }
                 self.index_reconciled_owners(|_| true);
             }
-            GroupFact::MemberJoined { member, .. } => {
-                self.has_static_rejoined |= member.instance.is_some() && self.state() == GroupState::Stable;
-                return;
-            }
+
             _ => return,
         }
         self.changed_at = event.step;
@@ -210,6 +233,11 @@ impl ObservedGroups {
         self.groups.iter()
     }
 
+    /// Returns the groups that have a live consumer with a subscription.
+    pub(super) fn subscribed_groups(&self) -> SortedSet<&GroupId> {
+        self.consumers.values().filter(|consumer| !consumer.topics.is_empty()).map(|consumer| &consumer.group).collect()
+    }
+
     /// Returns the consumer, or `None` if it never belonged to a group.
     pub(super) fn consumer(&self, process: ProcessId) -> Option<&ObservedConsumer> {
         self.consumers.get(&process)
@@ -232,17 +260,6 @@ impl ObservedGroups {
         }
     }
 
-    /// Returns the known bug that leaves a partition without an owner in a Stable group, if one applies.
-    pub(super) fn unassigned_bug(&self, partition: TopicPartition) -> Option<KnownKafkaBug> {
-        self.groups.iter().find_map(|(id, group)| match () {
-            () if group.awaits_second_rebalance(partition) => Some(KnownKafkaBug::HalfAssigned),
-            () if self.downgraded.get(id) == Some(&true) && !group.is_assigned(partition) => {
-                Some(KnownKafkaBug::LostDowngradeRebalance)
-            }
-            () => None,
-        })
-    }
-
     /// Returns whether this broker is the group's latest coordinator.
     pub(super) fn is_coordinator(&self, process: ProcessId, group: &GroupId) -> bool {
         let newest = self.coordinators.get(&offsets_partition(group, self.offsets_partitions));
@@ -252,12 +269,7 @@ impl ObservedGroups {
     /// Applies a coordinator event. `fact` is the payload of `event`.
     pub(super) fn apply(&mut self, event: &Event, fact: &GroupFact) {
         let Some(group) = fact.group().filter(|group| self.is_coordinator(event.process, group)) else { return };
-        match fact {
-            GroupFact::GroupProtocolChanged { to: GroupKind::Classic, .. } => _ = self.downgraded.insert(group.clone(), false),
-            GroupFact::GroupLoaded { .. } => self.downgraded.get_mut(group).into_iter().for_each(|is_loaded| *is_loaded = true),
-            GroupFact::AssignmentDecided { .. } | GroupFact::GroupDeleted { .. } => _ = self.downgraded.remove(group),
-            _ => {}
-        }
+
         match fact {
             GroupFact::GroupDeleted { .. } => {
                 self.groups.remove(group);
@@ -305,7 +317,6 @@ impl ObservedGroups {
             left.partition == right.partition && (left.topic == right.topic || names.topic(left.topic) == names.topic(right.topic))
         };
         if let Some(consumer) = self.consumers.get_mut(&event.process) {
-            consumer.revoked_at = Some(event.step);
             consumer.owned.retain(|owned| !partitions.iter().any(|revoked| is_same(owned, revoked)));
         }
     }
@@ -337,24 +348,9 @@ impl ObservedGroups {
         consumer.zip(self.groups.get(group)).is_some_and(|(consumer, observed)| observed.has_member(&consumer.member))
     }
 
-    /// Returns whether a member has revoked partitions or terminated since `step`.
-    pub(super) fn has_revoked_since(&self, group: &GroupId, member: &MemberId, step: Step) -> bool {
-        let consumer = self.consumers_of(group).find(|(_, consumer)| consumer.member == *member);
-        consumer.is_none_or(|(_, consumer)| consumer.revoked_at.is_some_and(|revoked| revoked > step))
-    }
-
     /// Returns whether a live consumer has this member ID.
     pub(super) fn is_live(&self, group: &GroupId, member: &MemberId) -> bool {
         self.consumers_of(group).any(|(_, consumer)| consumer.member == *member)
-    }
-
-    /// Returns a subscribed consumer that is polling but is missing from the coordinator's member list.
-    pub(super) fn missing_member(&self, group: &GroupId) -> Option<ProcessId> {
-        let observed = self.groups.get(group)?;
-        let is_missing = |consumer: &ObservedConsumer| {
-            !consumer.topics.is_empty() && !consumer.has_stopped_polling && !observed.has_member(&consumer.member)
-        };
-        self.consumers_of(group).find(|(_, consumer)| is_missing(consumer)).map(|(process, _)| process)
     }
 
     /// Returns whether a consumer is a static member whose latest assignment is older than that of its group.

@@ -7,15 +7,11 @@
 //! The `OffsetCommitted` event is emitted after the commit has been replicated. However, the check uses the group's state at the
 //! time that the commit was accepted.
 //!
-//! Under KIP-848, a member keeps its epoch while it has partitions to revoke. A commit that the member sent before it revoked a
-//! partition is therefore still valid after the handover. The check reports such a commit as a known pitfall
-//! ([`KnownKafkaBug::CommitAfterHandover`]).
-//!
 //! The check fails at an `OffsetCommitted` event that breaks these rules. The check is not exercised if no offset was committed.
 
-use super::super::finding::{CheckContext, CheckGuarantee, Finding};
+use super::super::finding::{CheckContext, Finding};
 use super::super::list::{Check, RunEnd, Shared};
-use super::super::{CheckInfo, CheckResult, KnownKafkaBug, LogPosition, ViolationKind};
+use super::super::{CheckInfo, LogPosition, ViolationKind};
 use tribunal_model::event::{Fact, GroupFact};
 use tribunal_model::ids::Step;
 
@@ -33,8 +29,12 @@ impl NoStaleCommit {
         }
         self.finding.count_case();
         // The coordinator validates the member when it accepts the commit, but this event is emitted after replication. If the
-        // group has changed since then, skip the commit, because it cannot be checked against the current assignment.
-        let Some(observed) = shared.groups.group(group).filter(|observed| observed.changed_at <= *decided) else { return };
+        // partition's owner or the member has changed since then, the commit cannot be checked against the current assignment.
+        let Some(observed) =
+            shared.groups.group(group).filter(|observed| observed.is_unchanged_since(*decided, *partition, member))
+        else {
+            return;
+        };
         let partition_name = ctx.names.partition(*partition);
         let (kind, detail) = match observed.owner(*partition) {
             Some(owner) if owner != member => {
@@ -51,7 +51,7 @@ impl NoStaleCommit {
                 format!("{member} committed offset {offset} of {partition_name} for group {group}, although it is not a member"),
             ),
             // Another member may have owned the partition in the meantime and committed a higher offset.
-            Some(_) | None if !member.is_empty() && observed.is_stale_generation(*epoch) => (
+            Some(_) | None if !member.is_empty() && observed.changed_at <= *decided && observed.is_stale_generation(*epoch) => (
                 ViolationKind("stale-generation"),
                 format!("{member} committed offset {offset} of {partition_name} for group {group} with stale generation {epoch}"),
             ),
@@ -59,11 +59,7 @@ impl NoStaleCommit {
             // while no member owns the partition.
             Some(_) | None => return,
         };
-        let is_late =
-            observed.is_member_epoch(member, *epoch) && shared.groups.has_revoked_since(group, member, ctx.event.trail.origin);
-        let fault =
-            shared.recreated_topic_bug(ctx.event.at, group, *partition).or(is_late.then_some(KnownKafkaBug::CommitAfterHandover));
-        self.finding.violate_unless_known_bug(ctx, fault, kind, Some(LogPosition::new(*partition, *offset)), detail);
+        self.finding.violate(ctx, kind, Some(LogPosition::new(*partition, *offset)), detail);
     }
 }
 
@@ -87,7 +83,7 @@ impl Check for NoStaleCommit {
         }
     }
 
-    fn finish(self, end: &RunEnd<'_>) -> CheckResult {
-        self.finding.result(&Self::INFO, CheckGuarantee::APPLIES, end)
+    fn finish(self, _end: &RunEnd<'_>) -> Finding {
+        self.finding
     }
 }

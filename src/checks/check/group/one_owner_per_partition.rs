@@ -16,24 +16,17 @@
 //!   The group leader still assigns partitions to the member, but its old partitions may have new owners. The member's commits are
 //!   rejected until its next heartbeat reveals the rebalance.
 //!
-//! A JoinGroup request contains no generation, so the coordinator cannot recognize a request from an earlier rebalance. An overlap
-//! that such a request causes is reported as a known pitfall ([`KnownKafkaBug::LateJoin`]).
-//!
 //! The check is not exercised if no partition was assigned.
 
-use super::super::finding::{CheckContext, CheckGuarantee, Finding};
+use super::super::finding::{CheckContext, Finding};
 use super::super::list::{Check, RunEnd, Shared};
-use super::super::{CheckInfo, CheckResult, KnownKafkaBug, LogPosition, ViolationKind};
-use tribunal_model::event::{ApiKey, ClientFact, Fact, GroupId, NetworkFact};
-use tribunal_model::ids::{Offset, ProcessId, Step, TopicPartition};
-use tribunal_model::sorted::{SortedMap, SortedSet};
+use super::super::{CheckInfo, LogPosition, ViolationKind};
+use crate::check::violation::Particulars;
+use tribunal_model::event::{ClientFact, Fact, GroupId};
+use tribunal_model::ids::TopicPartition;
 
 #[derive(Clone, Debug, Default)]
 pub(in super::super) struct OneOwnerPerPartition {
-    /// The step at which each consumer last completed a rebalance.
-    joined_at: SortedMap<ProcessId, Step>,
-    /// The consumers for which the coordinator has since accepted a JoinGroup request that was sent before that step.
-    joined_late: SortedSet<ProcessId>,
     finding: Finding,
 }
 
@@ -52,15 +45,8 @@ impl OneOwnerPerPartition {
                 let detail = format!(
                     "{name} was assigned {partition_name} in group {group} while member {other} still owned that partition"
                 );
-                let late_join = self.joined_late.contains(&other_owner).then_some(KnownKafkaBug::LateJoin);
-                let fault = shared.recreated_topic_bug(ctx.event.at, group, *partition).or(late_join);
-                self.finding.violate_unless_known_bug(
-                    ctx,
-                    fault,
-                    ViolationKind("two-owners"),
-                    Some(LogPosition::new(*partition, Offset::ZERO)),
-                    detail,
-                );
+                let detection = ctx.detection(ViolationKind("two-owners"), None, detail).in_partition(*partition);
+                self.finding.report(ctx, detection.with(Particulars::OtherOwner(other_owner)));
             }
         }
     }
@@ -76,8 +62,8 @@ impl OneOwnerPerPartition {
             let (name, other) = (ctx.names.process(ctx.event.process), ctx.names.process(other_owner));
             let location_text = ctx.names.location(partition, offset);
             let detail = format!("{name} processed {location_text} after giving up the partition, which {other} now owns");
-            let fault = shared.recreated_topic_bug(ctx.event.at, &consumer.group, partition);
-            self.finding.violate_unless_known_bug(ctx, fault, ViolationKind("processed-after-revocation"), Some(location), detail);
+            let detection = ctx.detection(ViolationKind("processed-after-revocation"), Some(location), detail);
+            self.finding.report(ctx, detection.with(Particulars::OtherOwner(other_owner)));
         }
     }
 }
@@ -92,16 +78,7 @@ impl Check for OneOwnerPerPartition {
     };
 
     fn observes_before(fact: &Fact) -> bool {
-        match fact {
-            Fact::Client(fact) => matches!(
-                fact,
-                ClientFact::PartitionsAssigned { .. } | ClientFact::RecordProcessed { .. } | ClientFact::GroupJoined { .. }
-            ),
-            Fact::Network(NetworkFact::MessageSent { message, .. }) => {
-                message.api == ApiKey::JoinGroup && message.is_response && message.error.is_none()
-            }
-            _ => false,
-        }
+        matches!(fact, Fact::Client(ClientFact::PartitionsAssigned { .. } | ClientFact::RecordProcessed { .. }))
     }
 
     /// Evaluates a new assignment before it is applied, while each partition's previous owner is still known.
@@ -113,21 +90,12 @@ impl Check for OneOwnerPerPartition {
             Fact::Client(ClientFact::RecordProcessed { partition, offset, .. }) => {
                 self.evaluate_processed(ctx, shared, LogPosition::new(*partition, *offset));
             }
-            Fact::Client(ClientFact::GroupJoined { .. }) => {
-                self.joined_at.insert(ctx.event.process, ctx.event.step);
-                self.joined_late.remove(&ctx.event.process);
-            }
-            // The origin of a response is the step at which its request was sent.
-            Fact::Network(NetworkFact::MessageSent { to, .. })
-                if self.joined_at.get(to).is_some_and(|joined| ctx.event.trail.origin < *joined) =>
-            {
-                self.joined_late.insert(*to);
-            }
+
             _ => {}
         }
     }
 
-    fn finish(self, end: &RunEnd<'_>) -> CheckResult {
-        self.finding.result(&Self::INFO, CheckGuarantee::APPLIES, end)
+    fn finish(self, _end: &RunEnd<'_>) -> Finding {
+        self.finding
     }
 }

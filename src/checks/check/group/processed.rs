@@ -21,14 +21,15 @@
 
 use tribunal_model::sorted::SortedMap;
 
-use super::super::finding::{CheckContext, CheckGuarantee, Finding};
+use super::super::finding::{CheckContext, Finding};
 use super::super::guarantees::ProcessingGuarantees;
 use super::super::list::{Check, RunEnd, Shared};
-use super::super::{CheckInfo, CheckResult, KnownKafkaBug, LogPosition, ViolationKind};
+use super::super::{CheckInfo, LogPosition, ViolationKind};
 use crate::check::change::ObservedChange;
 use crate::check::shared::ranges::Ranges;
-use tribunal_model::event::{ClientFact, Fact, GroupFact, GroupId, NetworkFact, PollFacts, PositionReason};
-use tribunal_model::ids::{Offset, ProcessId, TopicPartition};
+use crate::check::violation::Particulars;
+use tribunal_model::event::{ClientFact, Fact, PollFacts, PositionReason};
+use tribunal_model::ids::{LeaderEpoch, Offset, ProcessId, TopicPartition};
 
 /// A group's progress in a partition. A standalone consumer is treated as a group with one member.
 #[derive(Clone, Debug, Default)]
@@ -40,6 +41,8 @@ struct GroupProgress {
     abandoned: SortedMap<Offset, ProcessId>,
     /// The committed offset.
     committed: Option<Offset>,
+    /// The highest offset that any member has tried to commit. A position passes transaction markers without an event.
+    max_commit: Option<Offset>,
     /// The highest position that any member has reached. Every offset between the group's first position and this position was
     /// polled or skipped.
     max_position: Option<Offset>,
@@ -57,10 +60,7 @@ pub(in super::super) struct ProcessedAtLeastOnce {
 pub(in super::super) struct ProcessedAtMostOnce {
     /// The offsets that each at-most-once group has processed.
     processed: SortedMap<(usize, TopicPartition), Ranges>,
-    /// The latest offset that each group has committed.
-    committed: SortedMap<(GroupId, TopicPartition), Offset>,
-    /// Whether a client's message was delayed by a retransmission, in which case a commit may arrive after later commits.
-    may_be_late: bool,
+
     finding: Finding,
 }
 
@@ -83,7 +83,7 @@ impl ProcessedAtLeastOnce {
     }
 
     /// Checks that a consumer skips no record when its position moves to `location` for any reason other than a seek. If
-    /// the position may be left over from a deleted topic, `old_end` is the end offset of the deleted topic's partition.
+    /// the position may be left over from a deleted topic, `old_end` is the group's highest position in the deleted topic.
     fn advance_position(
         &mut self,
         ctx: CheckContext<'_>,
@@ -105,7 +105,7 @@ impl ProcessedAtLeastOnce {
         // A group may normally start at any offset. In a recreated topic, however, the starting offset is left over from the
         // deleted topic, so the check starts at offset 0.
         let Some(max_position) = previous_max.or(old_end.map(|_| Offset::ZERO)) else { return };
-        if !processing.at_least_once || self.finding.is_violated() {
+        if !processing.at_least_once {
             return;
         }
         let skipped = (max_position.0..position.0).map(Offset).find(|offset| is_readable(*offset));
@@ -119,19 +119,13 @@ impl ProcessedAtLeastOnce {
         if let Some(offset) = skipped.or(dropped.map(|(offset, _)| *offset)).or(abandoned.map(|(offset, _)| *offset)) {
             let (name, location_text) = (ctx.names.process(ctx.event.process), ctx.names.location(partition, offset));
             let detail = format!("{name} read past {location_text}, which its group never processed");
-            let fault = old_end.filter(|end| position <= *end).map(|_| KnownKafkaBug::SkippedAtFirst);
-            self.finding.violate_unless_known_bug(
-                ctx,
-                fault,
-                ViolationKind("read-past"),
-                Some(LogPosition { partition, offset }),
-                detail,
-            );
-            if fault.is_some() {
-                // The known bug explains these records, so the member's next poll must not report them again.
-                progress.unprocessed.retain(|offset, holder| *offset >= position || holder.is_some());
-                progress.abandoned.retain(|offset, _| *offset >= position);
-            }
+            let particulars =
+                if old_end.is_some_and(|end| position <= end) { Particulars::InheritedPosition } else { Particulars::None };
+            let detection = ctx.detection(ViolationKind("read-past"), Some(LogPosition { partition, offset }), detail);
+            self.finding.report(ctx, detection.up_to(position).with(particulars));
+            // The member's next poll must not report these records again.
+            progress.unprocessed.retain(|offset, holder| *offset >= position || holder.is_some());
+            progress.abandoned.retain(|offset, _| *offset >= position);
         }
     }
 
@@ -196,7 +190,7 @@ impl ProcessedAtLeastOnce {
         is_readable: IsReadable<'_>,
     ) {
         let Some(progress) = self.progress.get(&(processing.group, partition)) else { return };
-        let Some(committed) = progress.committed.filter(|_| processing.at_least_once && !self.finding.is_violated()) else {
+        let Some(committed) = progress.committed.filter(|_| processing.at_least_once) else {
             return;
         };
         if let Some((offset, holder)) = progress.abandoned.range(..committed).find(|(offset, _)| is_readable(**offset)) {
@@ -254,9 +248,11 @@ impl Check for ProcessedAtLeastOnce {
         };
         let Some(processing) = shared.guarantees.processing_of(process) else { return };
         match fact {
-            ClientFact::PositionSet { partition, offset, why: reason, .. } => {
+            ClientFact::PositionSet { partition, offset, why: reason, epoch } => {
                 let location = LogPosition::new(*partition, *offset);
                 match reason {
+                    // The consumer validates this position before it fetches, and then moves back to the truncation (KIP-320).
+                    PositionReason::Committed if is_truncated(shared, location, *epoch) => {}
                     // The application requested this position, so any records are skipped intentionally.
                     PositionReason::Seek | PositionReason::Beginning | PositionReason::End | PositionReason::Timestamp => {
                         self.seek(process, processing, location);
@@ -265,7 +261,9 @@ impl Check for ProcessedAtLeastOnce {
                         let is_readable = |offset| shared.ledger.is_readable(*partition, offset);
                         // A position from the deleted topic that is past the end of the new log looks like a truncation.
                         let is_inherited = matches!(reason, PositionReason::Committed | PositionReason::Truncation);
-                        let old_end = is_inherited.then(|| shared.end_before_recreation(*partition)).flatten();
+                        let deleted = shared.deleted_namesakes(*partition).filter(|old| is_inherited && old != partition);
+                        let earlier = deleted.filter_map(|old| self.progress.get(&(processing.group, old)));
+                        let old_end = earlier.filter_map(|progress| progress.max_position.max(progress.max_commit)).max();
                         self.advance_position(ctx, processing, location, &is_readable, old_end);
                     }
                 }
@@ -279,6 +277,12 @@ impl Check for ProcessedAtLeastOnce {
             ClientFact::RecordGivenUp { partition, offset, .. } => {
                 let is_readable = |offset| shared.ledger.is_readable(*partition, offset);
                 self.abandon(ctx, processing, LogPosition::new(*partition, *offset), &is_readable);
+            }
+            ClientFact::CommitInvoked { commit } => {
+                for (partition, next) in &commit.offsets {
+                    let progress = self.progress.entry((processing.group, *partition)).or_default();
+                    progress.max_commit = progress.max_commit.max(Some(*next));
+                }
             }
             ClientFact::CommitAnswered { commit, code: None } => {
                 for (partition, next) in &commit.offsets {
@@ -297,8 +301,8 @@ impl Check for ProcessedAtLeastOnce {
         }
     }
 
-    fn finish(self, end: &RunEnd<'_>) -> CheckResult {
-        self.finding.result(&Self::INFO, guarantee(end, |processing| processing.at_least_once), end)
+    fn finish(self, _end: &RunEnd<'_>) -> Finding {
+        self.finding
     }
 }
 
@@ -320,27 +324,10 @@ impl Check for ProcessedAtMostOnce {
     };
 
     fn observes(fact: &Fact) -> bool {
-        matches!(
-            fact,
-            Fact::Client(ClientFact::RecordProcessed { .. })
-                | Fact::Group(GroupFact::OffsetCommitted { .. })
-                | Fact::Network(NetworkFact::MessageHeld { .. })
-        )
+        matches!(fact, Fact::Client(ClientFact::RecordProcessed { .. }))
     }
 
     fn observe(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>) {
-        match &ctx.event.fact {
-            Fact::Network(_) => self.may_be_late |= matches!(ctx.event.process, ProcessId::Client(_)),
-            Fact::Group(GroupFact::OffsetCommitted { group, partition, offset, .. }) => {
-                let before = self.committed.insert((group.clone(), *partition), *offset);
-                // As in Kafka, a commit request that has timed out on the consumer still takes effect when it reaches the
-                // coordinator. The late commit moves the group's offset backward.
-                if self.may_be_late && before.is_some_and(|before| *offset < before) {
-                    self.forget(*partition, *offset);
-                }
-            }
-            _ => {}
-        }
         let Fact::Client(ClientFact::RecordProcessed { partition, offset, .. }) = &ctx.event.fact else { return };
         let processing = shared.guarantees.processing_of(ctx.event.process);
         let Some(processing) = processing.filter(|processing| processing.at_most_once) else { return };
@@ -362,16 +349,14 @@ impl Check for ProcessedAtMostOnce {
         }
     }
 
-    fn finish(self, end: &RunEnd<'_>) -> CheckResult {
-        self.finding.result(&Self::INFO, guarantee(end, |processing| processing.at_most_once), end)
+    fn finish(self, _end: &RunEnd<'_>) -> Finding {
+        self.finding
     }
 }
 
-/// Returns whether any application provides the guarantee. In a run without groups, both guarantees apply trivially.
-fn guarantee(end: &RunEnd<'_>, is_guaranteed: fn(&ProcessingGuarantees) -> bool) -> CheckGuarantee {
-    let applications = &end.guarantees.processing;
-    CheckGuarantee::when(
-        applications.is_empty() || applications.values().any(is_guaranteed),
-        "no application's commit strategy provides this guarantee",
-    )
+/// Returns whether the record from `epoch` that preceded a position has been replaced by a record from a later epoch.
+fn is_truncated(shared: Shared<'_>, position: LogPosition, epoch: Option<LeaderEpoch>) -> bool {
+    let Some(ledger) = shared.ledger.partition(position.partition) else { return false };
+    let current = position.offset.min(ledger.committed_end()).previous().and_then(|last| ledger.committed_epoch(last));
+    epoch.is_some() && current > epoch && !shared.recreated_topics.contains_key(&position.partition.topic)
 }

@@ -251,7 +251,7 @@ impl<'a> VerdictWriter<'a> {
 
     fn headline(&self, result: &CheckResult, problem: &str) -> String {
         let step_text = result.step.map_or_else(String::new, |step| format!(" {}", self.step_text(step)));
-        format!("{} {}{step_text}: {problem}", result.name, result.status.label())
+        format!("{} {}{step_text}: {problem}", result.name, result.label())
     }
 
     fn violation(&self, result: &CheckResult) -> Explanation {

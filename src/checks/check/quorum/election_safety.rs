@@ -12,7 +12,7 @@ use tribunal_model::sorted::SortedMap;
 
 use crate::check::finding::{CheckContext, Finding};
 use crate::check::list::{Check, RunEnd, Shared};
-use crate::check::{CheckInfo, CheckResult, ViolationKind};
+use crate::check::{CheckInfo, ViolationKind};
 use tribunal_model::event::{Fact, QuorumRole, RaftFact};
 use tribunal_model::ids::{LeaderEpoch, ProcessId};
 
@@ -63,7 +63,7 @@ impl Check for ElectionSafety {
         }
     }
 
-    fn finish(self, end: &RunEnd<'_>) -> CheckResult {
-        self.finding.result(&Self::INFO, end.guarantees.quorum_durability(), end)
+    fn finish(self, _end: &RunEnd<'_>) -> Finding {
+        self.finding
     }
 }

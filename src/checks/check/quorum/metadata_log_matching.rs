@@ -9,11 +9,11 @@
 //!
 //! The check is not exercised if no two nodes wrote the same offset.
 
+use crate::check::CheckInfo;
 use crate::check::change::ObservedChange;
-use crate::check::finding::CheckContext;
+use crate::check::finding::{CheckContext, Finding};
 use crate::check::list::{Check, RunEnd, Shared};
 use crate::check::replicas::log_matching::LogMatching;
-use crate::check::{CheckInfo, CheckResult};
 
 #[derive(Clone, Debug, Default)]
 pub(in crate::check) struct MetadataLogMatching(LogMatching);
@@ -34,7 +34,7 @@ impl Check for MetadataLogMatching {
         }
     }
 
-    fn finish(self, end: &RunEnd<'_>) -> CheckResult {
-        self.0.into_finding().result(&Self::INFO, end.guarantees.quorum_durability(), end)
+    fn finish(self, _end: &RunEnd<'_>) -> Finding {
+        self.0.into_finding()
     }
 }

@@ -23,7 +23,7 @@ pub(super) fn is_quorum_state_unreliable(fact: &WorldFact) -> bool {
 }
 
 /// Returns whether this file stores a voter's epoch and vote. The temporary file that is written before the rename also counts.
-fn is_quorum_state(file: FilePath) -> bool {
+pub(super) fn is_quorum_state(file: FilePath) -> bool {
     let state = FilePath { name: FileName::QuorumState, ..file };
     matches!(file.folder, DirectoryPath::Root(_)) && (file == state || file == state.temporary())
 }

@@ -13,9 +13,9 @@
 use std::sync::Arc;
 use tribunal_model::sorted::SortedMap;
 
-use crate::check::finding::{CheckContext, CheckGuarantee, Finding};
+use crate::check::finding::{CheckContext, Finding};
 use crate::check::list::{Check, RunEnd, Shared};
-use crate::check::{CheckInfo, CheckResult, ViolationKind};
+use crate::check::{CheckInfo, ViolationKind};
 use tribunal_model::event::{Fact, RaftFact, VoterSetFacts};
 use tribunal_model::ids::{LeaderEpoch, Offset, ProcessId, VoterKey};
 
@@ -107,8 +107,8 @@ impl Check for OneVoterChange {
         }
     }
 
-    fn finish(self, end: &RunEnd<'_>) -> CheckResult {
-        self.finding.result(&Self::INFO, CheckGuarantee::APPLIES, end)
+    fn finish(self, _end: &RunEnd<'_>) -> Finding {
+        self.finding
     }
 }
 

@@ -12,11 +12,11 @@
 
 use tribunal_model::sorted::SortedMap;
 
-use crate::check::finding::{CheckContext, CheckGuarantee, Finding};
+use crate::check::finding::{CheckContext, Finding};
 use crate::check::guarantees::Guarantees;
 use crate::check::list::{Check, RunEnd, Shared};
 use crate::check::quorum::is_quorum_state_unreliable;
-use crate::check::{CheckInfo, CheckResult, ViolationKind};
+use crate::check::{CheckInfo, ViolationKind};
 use tribunal_model::event::{Fact, RaftFact, WorldFact};
 use tribunal_model::ids::{LeaderEpoch, ProcessId, VoterKey};
 
@@ -84,7 +84,7 @@ impl Check for SingleVotePerEpoch {
         }
     }
 
-    fn finish(self, end: &RunEnd<'_>) -> CheckResult {
-        self.finding.result(&Self::INFO, CheckGuarantee::APPLIES, end)
+    fn finish(self, _end: &RunEnd<'_>) -> Finding {
+        self.finding
     }
 }

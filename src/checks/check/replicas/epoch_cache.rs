@@ -13,11 +13,11 @@
 //! No other check detects these errors. The check is not exercised if no epoch started.
 
 use crate::check::change::ObservedChange;
-use crate::check::finding::{CheckContext, CheckGuarantee, Finding};
+use crate::check::finding::{CheckContext, Finding};
 use crate::check::list::{Check, RunEnd, Shared};
 use crate::check::shared::ledger::PartitionLedger;
 use crate::check::shared::replica_log::ReplicaLog;
-use crate::check::{CheckInfo, CheckResult, ViolationKind};
+use crate::check::{CheckInfo, ViolationKind};
 use tribunal_model::event::RecoveryFacts;
 use tribunal_model::ids::{LeaderEpoch, Offset};
 
@@ -26,7 +26,7 @@ pub(in crate::check) struct EpochCache(Finding);
 
 impl EpochCache {
     fn evaluate_start(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger, epoch: LeaderEpoch, start: Offset) {
-        let Some(replica) = ledger.replica(ctx.event.process).filter(|_| !self.0.is_violated()) else { return };
+        let Some(replica) = ledger.replica(ctx.event.process).filter(|_| !self.0.has_failed_in(ledger.partition)) else { return };
         self.0.count_case();
         let epoch_at = |offset: Offset| ledger.entry(replica, offset).map(|entry| entry.epoch);
         let mismatch_at_start = epoch_at(start).filter(|actual| *actual != epoch).map(|actual| (start, actual));
@@ -51,7 +51,7 @@ impl EpochCache {
 
     /// Verifies that the cache has the correct epoch for the log's last record. This method runs before each append or truncation.
     fn evaluate_end(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger) {
-        let Some(replica) = ledger.replica(ctx.event.process).filter(|_| !self.0.is_violated()) else { return };
+        let Some(replica) = ledger.replica(ctx.event.process).filter(|_| !self.0.has_failed_in(ledger.partition)) else { return };
         let Some(last) = replica.end().previous() else { return };
         let (Some(entry), Some(cached)) = (ledger.entry(replica, last), replica.epoch_cache.epoch_at(last)) else { return };
         if cached != Some(entry.epoch) {
@@ -61,7 +61,7 @@ impl EpochCache {
     }
 
     fn evaluate_recovery(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger, recovery: &RecoveryFacts) {
-        let Some(replica) = ledger.replica(ctx.event.process).filter(|_| !self.0.is_violated()) else { return };
+        let Some(replica) = ledger.replica(ctx.event.process).filter(|_| !self.0.has_failed_in(ledger.partition)) else { return };
         self.0.count_case();
         let cached = |replica: &ReplicaLog, offset| replica.epoch_cache.epoch_at(offset).flatten();
         // A segment may begin below the log start offset (DeleteRecords, KIP-107), and the cache has no epochs for those offsets.
@@ -122,7 +122,7 @@ impl Check for EpochCache {
         }
     }
 
-    fn finish(self, end: &RunEnd<'_>) -> CheckResult {
-        self.0.result(&Self::INFO, CheckGuarantee::APPLIES, end)
+    fn finish(self, _end: &RunEnd<'_>) -> Finding {
+        self.0
     }
 }

@@ -19,10 +19,10 @@
 use std::sync::Arc;
 use tribunal_model::sorted::{SortedMap, SortedSet};
 
-use crate::check::finding::{CheckContext, CheckGuarantee, Finding};
+use crate::check::finding::{CheckContext, Finding};
 use crate::check::list::{Check, RunEnd, Shared};
 use crate::check::quorum::is_quorum_state_unreliable;
-use crate::check::{CheckInfo, CheckResult, LogPosition, ViolationKind};
+use crate::check::{CheckInfo, LogPosition, ViolationKind};
 use tribunal_model::config::EpochFencing;
 use tribunal_model::event::{ControllerFact, Fact, PartitionFacts, RaftFact, ReplicaFact, WorldFact};
 use tribunal_model::ids::{LeaderEpoch, Offset, ProcessId, TopicPartition};
@@ -188,7 +188,7 @@ impl Check for EpochsMonotone {
         }
     }
 
-    fn finish(self, end: &RunEnd<'_>) -> CheckResult {
-        self.finding.result(&Self::INFO, CheckGuarantee::APPLIES, end)
+    fn finish(self, _end: &RunEnd<'_>) -> Finding {
+        self.finding
     }
 }

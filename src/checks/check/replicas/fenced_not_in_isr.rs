@@ -14,11 +14,11 @@
 use tribunal_model::sorted::SortedMap;
 
 use crate::check::change::ObservedChange;
-use crate::check::finding::{CheckContext, CheckGuarantee, Finding};
+use crate::check::finding::{CheckContext, Finding};
 use crate::check::guarantees::Guarantees;
 use crate::check::list::{Check, RunEnd, Shared};
 use crate::check::shared::ledger::{Ledger, PartitionLedger};
-use crate::check::{CheckInfo, CheckResult, ViolationKind};
+use crate::check::{CheckInfo, ViolationKind};
 use tribunal_model::event::{ControllerFact, Event, Fact, PartitionFacts};
 use tribunal_model::ids::{BrokerEpoch, BrokerId, BrokerSet, Offset, Step};
 use tribunal_model::time::Instant;
@@ -65,9 +65,7 @@ impl FencedNotInIsr {
     /// Verifies that no ISR contains a broker that was fenced at an earlier instant.
     fn evaluate_fenced(&mut self, ctx: CheckContext<'_>, ledger: &Ledger) {
         let Some((_, brokers)) = self.just_fenced.take() else { return };
-        if self.finding.is_violated() {
-            return;
-        }
+
         // The broker may have been unfenced at the same instant.
         let fenced: BrokerSet = brokers.iter().filter(|broker| self.fenced.contains(*broker)).collect();
         self.finding.count_case();
@@ -79,7 +77,7 @@ impl FencedNotInIsr {
     }
 
     fn evaluate_change(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger, before: Option<&PartitionFacts>) {
-        let Some(now) = ledger.facts.clone().filter(|_| !self.finding.is_violated()) else { return };
+        let Some(now) = ledger.facts.clone().filter(|_| !self.finding.has_failed_in(ledger.partition)) else { return };
         self.finding.count_case();
         self.require_unfenced(ctx, ledger, &now, self.fenced);
         // Within a leader epoch, the ISR grows only through the leader's proposals (KIP-497). The initial ISR of a new epoch is
@@ -195,7 +193,7 @@ impl Check for FencedNotInIsr {
         }
     }
 
-    fn finish(self, end: &RunEnd<'_>) -> CheckResult {
-        self.finding.result(&Self::INFO, CheckGuarantee::APPLIES, end)
+    fn finish(self, _end: &RunEnd<'_>) -> Finding {
+        self.finding
     }
 }

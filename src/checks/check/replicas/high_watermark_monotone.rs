@@ -8,10 +8,10 @@
 //!
 //! The check is not exercised if no high watermark advanced.
 
-use crate::check::finding::{CheckContext, CheckGuarantee, Finding};
+use crate::check::finding::{CheckContext, Finding};
 use crate::check::list::{Check, RunEnd, Shared};
 use crate::check::shared::ledger::PartitionLedger;
-use crate::check::{CheckInfo, CheckResult, ViolationKind};
+use crate::check::{CheckInfo, ViolationKind};
 use tribunal_model::event::{Fact, ReplicaFact};
 use tribunal_model::ids::{LeaderEpoch, Offset};
 
@@ -61,7 +61,7 @@ impl Check for HighWatermarkMonotone {
         }
     }
 
-    fn finish(self, end: &RunEnd<'_>) -> CheckResult {
-        self.0.result(&Self::INFO, CheckGuarantee::APPLIES, end)
+    fn finish(self, _end: &RunEnd<'_>) -> Finding {
+        self.0
     }
 }

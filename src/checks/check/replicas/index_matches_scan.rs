@@ -7,9 +7,9 @@
 //!
 //! The check is not exercised if no lookup was compared.
 
-use crate::check::finding::{CheckContext, CheckGuarantee, Finding};
+use crate::check::finding::{CheckContext, Finding};
 use crate::check::list::{Check, RunEnd, Shared};
-use crate::check::{CheckInfo, CheckResult, LogPosition, ViolationKind};
+use crate::check::{CheckInfo, LogPosition, ViolationKind};
 use tribunal_model::event::{Fact, IndexProbe, LogFact};
 use tribunal_model::ids::Offset;
 
@@ -59,7 +59,7 @@ impl Check for IndexMatchesScan {
         }
     }
 
-    fn finish(self, end: &RunEnd<'_>) -> CheckResult {
-        self.0.result(&Self::INFO, CheckGuarantee::APPLIES, end)
+    fn finish(self, _end: &RunEnd<'_>) -> Finding {
+        self.0
     }
 }

@@ -10,11 +10,11 @@
 //! The check is not exercised if no two replicas wrote the same offset.
 
 use crate::check::change::ObservedChange;
-use crate::check::finding::{CheckContext, CheckGuarantee, Finding};
+use crate::check::finding::{CheckContext, Finding};
 use crate::check::list::{Check, RunEnd, Shared};
 use crate::check::shared::ledger::{Ledger, PartitionLedger};
 use crate::check::shared::replica_log::{Discontinuity, ReplicaLog};
-use crate::check::{CheckInfo, CheckResult, ViolationKind};
+use crate::check::{CheckInfo, ViolationKind};
 use tribunal_model::ids::{Offset, ProcessId};
 
 #[derive(Clone, Debug, Default)]
@@ -41,7 +41,7 @@ impl LogMatching {
 
     /// Compares a replica with the other replicas after it wrote the offsets from `base` to its log end offset.
     fn evaluate(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger, process: ProcessId, base: Offset) {
-        if self.0.is_violated() {
+        if self.0.has_failed_in(ledger.partition) {
             return;
         }
         let Some(replica) = ledger.replica(process) else { return };
@@ -120,7 +120,7 @@ impl Check for LogMatching {
         }
     }
 
-    fn finish(self, end: &RunEnd<'_>) -> CheckResult {
-        self.0.result(&Self::INFO, CheckGuarantee::APPLIES, end)
+    fn finish(self, _end: &RunEnd<'_>) -> Finding {
+        self.0
     }
 }

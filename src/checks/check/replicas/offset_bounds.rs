@@ -13,10 +13,10 @@
 //! The check is not exercised if no replica has a high watermark.
 
 use crate::check::change::ObservedChange;
-use crate::check::finding::{CheckContext, CheckGuarantee, Finding};
+use crate::check::finding::{CheckContext, Finding};
 use crate::check::list::{Check, RunEnd, Shared};
 use crate::check::shared::ledger::PartitionLedger;
-use crate::check::{CheckInfo, CheckResult, ViolationKind};
+use crate::check::{CheckInfo, ViolationKind};
 use tribunal_model::event::{Fact, LogFact, ReplicaFact};
 use tribunal_model::ids::Offset;
 
@@ -26,7 +26,7 @@ pub(in crate::check) struct OffsetBounds(Finding);
 impl OffsetBounds {
     /// Checks the bounds after an event that moves a replica's log start offset or high watermark.
     fn evaluate(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger) {
-        if self.0.is_violated() || !ledger.is_data() {
+        if self.0.has_failed_in(ledger.partition) || !ledger.is_data() {
             return;
         }
         let Some(replica) = ledger.replica(ctx.event.process) else { return };
@@ -99,7 +99,7 @@ impl Check for OffsetBounds {
         }
     }
 
-    fn finish(self, end: &RunEnd<'_>) -> CheckResult {
-        self.0.result(&Self::INFO, CheckGuarantee::APPLIES, end)
+    fn finish(self, _end: &RunEnd<'_>) -> Finding {
+        self.0
     }
 }

@@ -25,11 +25,11 @@
 //! The check is not exercised if no log was recovered.
 
 use crate::check::change::ObservedChange;
-use crate::check::finding::{CheckContext, CheckGuarantee, Finding};
+use crate::check::finding::{CheckContext, Finding};
 use crate::check::list::{Check, RunEnd, Shared};
 use crate::check::shared::ledger::PartitionLedger;
 use crate::check::shared::replica_log::{DiskState, ReplicaLog};
-use crate::check::{CheckInfo, CheckResult, ViolationKind};
+use crate::check::{CheckInfo, ViolationKind};
 use tribunal_model::event::RecoveryFacts;
 use tribunal_model::ids::Offset;
 
@@ -38,7 +38,7 @@ pub(in crate::check) struct RecoveryPrefix(Finding);
 
 impl RecoveryPrefix {
     fn evaluate(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger, recovery: &RecoveryFacts) {
-        if self.0.is_violated() {
+        if self.0.has_failed_in(ledger.partition) {
             return;
         }
         self.0.count_case();
@@ -129,7 +129,7 @@ impl Check for RecoveryPrefix {
         }
     }
 
-    fn finish(self, end: &RunEnd<'_>) -> CheckResult {
-        self.0.result(&Self::INFO, CheckGuarantee::APPLIES, end)
+    fn finish(self, _end: &RunEnd<'_>) -> Finding {
+        self.0
     }
 }

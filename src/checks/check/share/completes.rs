@@ -4,33 +4,35 @@
 //! record has been acquired, no state has changed and no application of the group has worked. A group that is only slow is not
 //! stalled, and neither is a group that is waiting for a lock to expire.
 //!
-//! The check fails if a share partition is stalled at the end of a quiet period in which the cluster converged (see `converges`).
-//! If a known Kafka bug has left the partition or a coordinator without a leader, the check reports that bug.
-//! The check also fails as soon as a consumer withholds an acquired record from its application, or drops an acknowledgment without
-//! reporting an error. The record's lock would then expire, which uses up a delivery and hides the stall.
+//! The check fails if a share partition is still stalled at its deadline (see `shared::stalls`). The check also fails as soon as a
+//! consumer withholds an acquired record from its application, or drops an acknowledgment without reporting an error. The record's
+//! lock would then expire, which uses up a delivery and hides the stall.
 //!
 //! The check is not exercised unless a share partition had finished all of its records by the end of the run. Only the
 //! share consumers of a scenario count, because the state of an external application is unknown.
 
 use super::super::change::ObservedChange;
-use super::super::finding::{CheckContext, CheckGuarantee, Finding};
+use super::super::finding::{CheckContext, Finding};
 use super::super::list::{Check, RunEnd, Shared};
-use super::super::shared::convergence::leaderless_bug;
+use super::super::shared::convergence::awaits_server;
 use super::super::shared::ledger::PartitionLedger;
-use super::super::{CheckInfo, CheckResult, LogPosition, ViolationKind};
+use super::super::{CheckInfo, LogPosition, ViolationKind};
 use super::members::handled_delivery;
 use super::{ObservedSharePartition, Subscriber};
-use tribunal_model::event::{Fact, NetworkFact, OFFSETS_TOPIC, SHARE_STATE_TOPIC, ShareFact, WorldFact};
+use crate::check::shared::disruptions::Dependencies;
+use crate::check::shared::stalls::{Stall, StallTracker};
+use crate::check::violation::Detection;
+use tribunal_model::event::{Fact, GroupId, OFFSETS_TOPIC, SHARE_STATE_TOPIC, ShareFact, WorldFact};
 use tribunal_model::ids::{Offset, ProcessId};
+use tribunal_model::sorted::SortedMap;
 use tribunal_model::time::{Duration, Instant};
 
 #[derive(Clone, Debug, Default)]
 pub(in super::super) struct ShareCompletes {
     finding: Finding,
-    /// The time at which the last lock expires.
-    locked_until: Instant,
-    /// Whether an ACL denied a request, which can stop a consumer for good.
-    has_denials: bool,
+    /// The time at which the last lock of each group expires.
+    locked_until: SortedMap<GroupId, Instant>,
+    tracker: StallTracker,
 }
 
 /// Returns the first readable record that is neither acknowledged nor archived.
@@ -55,23 +57,14 @@ fn subscribed_partitions<'a>(
 }
 
 impl ShareCompletes {
-    fn find_stall(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>) {
+    fn find_stalls(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>, is_quiet: bool) {
         let is_recent = |at: Instant| ctx.event.at.since(at) < Duration(shared.guarantees.heal_time.0 / 2);
-        let is_down = |ledger: &PartitionLedger| {
-            ledger.facts.iter().flat_map(|facts| &facts.replicas).any(|broker| !shared.liveness.is_live(ProcessId::Broker(*broker)))
-        };
-        // While a broker is down, a partition or a coordinator may have no leader or too few in-sync replicas.
-        if is_recent(self.locked_until) || shared.ledger.data_partitions().any(is_down) {
-            return;
-        }
-        let is_internal =
-            |ledger: &&PartitionLedger| [OFFSETS_TOPIC, SHARE_STATE_TOPIC].contains(&&*shared.names.topic(ledger.partition.topic));
-        let no_coordinator =
-            shared.ledger.data_partitions().filter(is_internal).find_map(|ledger| leaderless_bug(ledger, &shared.liveness));
-        let running = || shared.shares.subscribers.values();
-        for subscriber in running() {
-            if running()
-                .any(|other| other.group == subscriber.group && (other.unprocessed > 0 || is_recent(other.last_processed_at)))
+        let mut stalls = Vec::new();
+        for subscriber in shared.shares.subscribers.values() {
+            let group = &subscriber.group;
+            let members = || shared.shares.subscribers.iter().filter(|(_, other)| other.group == *group);
+            if self.locked_until.get(group).is_some_and(|until| is_recent(*until))
+                || members().any(|(_, other)| other.unprocessed > 0 || is_recent(other.last_processed_at))
             {
                 continue;
             }
@@ -79,18 +72,31 @@ impl ShareCompletes {
                 .filter(|(_, share_partition)| share_partition.is_none_or(|state| !is_recent(state.changed_at)))
             {
                 let Some(offset) = first_unfinished(share_partition, ledger) else { continue };
+                let logs = [
+                    Some(ledger.partition),
+                    shared.coordinator_log(OFFSETS_TOPIC, group),
+                    shared.share_state_log(group, ledger.partition),
+                ];
+                let logs: Vec<_> = logs.into_iter().flatten().collect();
+                // A `read_committed` group cannot pass an open transaction, for which there are other checks.
+                if logs.iter().any(|log| awaits_server(shared, *log))
+                    || ledger.transactions.open().any(|(_, first)| first <= offset)
+                {
+                    continue;
+                }
                 let cause = shared.shares.insufficient_brokers.map(|(factor, _)| {
                     format!(
                         ", because {SHARE_STATE_TOPIC} needs {factor} brokers (share.coordinator.state.topic.replication.factor)"
                     )
                 });
                 let (record, cause) = (ctx.names.location(ledger.partition, offset), cause.unwrap_or_default());
-                let detail = format!("share group {} stopped making progress at {record}{cause}", subscriber.group);
-                let fault = leaderless_bug(ledger, &shared.liveness).or(no_coordinator);
-                let location = LogPosition::new(ledger.partition, offset);
-                self.finding.violate_unless_known_bug(ctx, fault, ViolationKind("stalled"), Some(location), detail);
+                let detail = format!("share group {group} stopped making progress at {record}{cause}");
+                let detection = Detection::new(ViolationKind("stalled"), Some(ledger.position(offset)), detail).in_group(group);
+                let consumers: Vec<ProcessId> = members().map(|(consumer, _)| *consumer).collect();
+                stalls.push(Stall::new(shared, detection, Dependencies::new(shared, &logs, &consumers), offset.0));
             }
         }
+        self.tracker.evaluate(ctx, shared, stalls, is_quiet, &mut self.finding);
     }
 
     fn count_finished(&mut self, shared: Shared<'_>) {
@@ -117,17 +123,17 @@ impl Check for ShareCompletes {
         matches!(
             fact,
             Fact::Share(ShareFact::RecordsAcquired { .. } | ShareFact::LocksRenewed { .. })
-                | Fact::Network(NetworkFact::AccessDenied { .. })
                 | Fact::World(WorldFact::RunEnded { .. })
         )
     }
 
     fn observe(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>) {
         match &ctx.event.fact {
-            Fact::Share(ShareFact::RecordsAcquired { lock, .. } | ShareFact::LocksRenewed { lock, .. }) => {
-                self.locked_until = self.locked_until.max(ctx.event.at.plus(*lock));
+            Fact::Share(ShareFact::RecordsAcquired { group, lock, .. } | ShareFact::LocksRenewed { group, lock, .. }) => {
+                let until = self.locked_until.entry(group.clone()).or_default();
+                *until = ctx.event.at.plus(*lock).max(*until);
             }
-            Fact::Network(_) => self.has_denials = true,
+
             _ => self.count_finished(shared),
         }
     }
@@ -161,18 +167,12 @@ impl Check for ShareCompletes {
 
     #[inline(always)]
     fn on_change(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>, change: ObservedChange<'_>) {
-        if matches!(change, ObservedChange::QuietPeriodEnded { unconverged: None, .. }) && !shared.shares.subscribers.is_empty() {
-            self.find_stall(ctx, shared);
+        if let ObservedChange::ProgressDue { is_quiet } = change {
+            self.find_stalls(ctx, shared, is_quiet);
         }
     }
 
-    fn finish(self, end: &RunEnd<'_>) -> CheckResult {
-        let reason = if end.guarantees.never_healed { "a fault never ends" } else { "authorization failed" };
-        let applies = !(end.guarantees.never_healed || self.has_denials) || !self.finding.is_violated();
-        self.finding.result(
-            &Self::INFO,
-            if applies { super::state_durability(end) } else { CheckGuarantee::when(false, reason) },
-            end,
-        )
+    fn finish(self, _end: &RunEnd<'_>) -> Finding {
+        self.finding
     }
 }

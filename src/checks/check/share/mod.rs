@@ -16,11 +16,10 @@ mod settings;
 pub(super) mod start_offset;
 
 use super::counts::Counts;
-use super::finding::CheckGuarantee;
-use super::list::{RunEnd, Shared};
+use super::list::Shared;
 use partition::ObservedSharePartition;
 use settings::{AppliedSettings, GroupSettings};
-use tribunal_model::event::{Event, FailureAction, GroupId, SHARE_STATE_TOPIC, ShareFact};
+use tribunal_model::event::{Event, FailureAction, GroupId, ShareFact};
 use tribunal_model::ids::{LeaderEpoch, Offset, ProcessId, TopicPartition};
 use tribunal_model::protocol::StateBatch;
 use tribunal_model::sorted::SortedMap;
@@ -40,13 +39,6 @@ fn each_offset(batches: &[StateBatch]) -> impl Iterator<Item = (Offset, &StateBa
 
 fn terminal_offsets(batches: &[StateBatch]) -> impl Iterator<Item = Offset> {
     batches.iter().filter(|batch| batch.state.is_terminal()).flat_map(|batch| offsets(batch.first, batch.last))
-}
-
-/// Returns whether the stored state of share partitions is guaranteed to survive. A run without share groups does not depend on that
-/// state.
-fn state_durability(end: &RunEnd<'_>) -> CheckGuarantee {
-    let is_used = end.names.topics().any(|(_, name)| name == SHARE_STATE_TOPIC);
-    if is_used { end.guarantees.isr_durability() } else { CheckGuarantee::APPLIES }
 }
 
 /// Returns the settings of a group that a broker must be using.
@@ -78,7 +70,7 @@ pub(in crate::check) struct ObservedShares {
 }
 
 impl ObservedShares {
-    fn partition(&self, group: &GroupId, partition: TopicPartition) -> Option<&ObservedSharePartition> {
+    pub(in crate::check) fn partition(&self, group: &GroupId, partition: TopicPartition) -> Option<&ObservedSharePartition> {
         self.partitions.get(&(group.clone(), partition))
     }
 

@@ -10,17 +10,14 @@
 //! A write can be stored although the leader reports it as failed, for example after a timeout. The member then receives an error, and
 //! the check allows that leader to deliver the record again.
 //!
-//! If a write moved the stored start offset backward over a record, or a late initialization discarded the record's state, the check
-//! reports that record's redelivery by the next leader as a known bug ([`crate::check::KnownKafkaBug`]).
-//!
-//! The check fails at the event that breaks one of these rules. The check is not exercised unless
-//! records were acquired after an acknowledgment had been stored. The guarantee depends on the durability of
-//! `__share_group_state`, and it does not apply to a former leader that has not learned of its replacement yet.
+//! The check fails at the event that breaks one of these rules. The check is not exercised unless records were acquired after an
+//! acknowledgment had been stored. The rule does not apply to a former leader that has not learned of its replacement yet.
 
 use super::super::finding::{CheckContext, Finding};
 use super::super::list::{Check, RunEnd, Shared};
-use super::super::{CheckInfo, CheckResult, LogPosition, ViolationKind};
+use super::super::{CheckInfo, LogPosition, ViolationKind};
 use super::{ObservedSharePartition, each_offset, offsets, terminal_offsets};
+use crate::check::violation::Particulars;
 use tribunal_model::event::{Fact, SettleReason, ShareFact};
 use tribunal_model::ids::Offset;
 use tribunal_model::protocol::StateBatch;
@@ -57,7 +54,13 @@ impl Check for ShareNoRedelivery {
         let Fact::Share(fact) = &ctx.event.fact else { return };
         let Some((group, partition)) = fact.share_partition() else { return };
         let Some(share_partition) = shared.shares.partition(group, partition) else { return };
-        let mut fault = None;
+        let report = |finding: &mut Finding, (offset, kind, description), particulars| {
+            let detail = format!("in share group {group}, {} {description}", ctx.names.location(partition, offset));
+            finding.report(
+                ctx,
+                ctx.detection(ViolationKind(kind), Some(LogPosition::new(partition, offset)), detail).with(particulars),
+            );
+        };
         let found = match (fact, share_partition.leaders.get(&ctx.event.process)) {
             // A leader ignores an acknowledgment below its start offset.
             (ShareFact::ShareAcknowledgmentSucceeded { ranges, .. }, _) => {
@@ -72,15 +75,15 @@ impl Check for ShareNoRedelivery {
             }
             (ShareFact::RecordsAcquired { records, .. }, Some(leader)) => {
                 self.finding.count_cases(u64::from(share_partition.stored.terminal.first().is_some()));
-                let acquired = records.iter().flat_map(|range| offsets(range.first, range.last));
-                let known_bug =
-                    |offset: Offset| share_partition.state_loss_bug(offset).filter(|_| !leader.terminal.contains(offset));
-                let redelivered =
-                    acquired.filter(|offset| leader.terminal.contains(*offset) || leader.stored_at_load.contains(*offset));
-                // Prefer a redelivery that no known bug explains.
-                let redelivered = redelivered.min_by_key(|offset| known_bug(*offset));
-                fault = redelivered.and_then(known_bug);
-                redelivered.map(|offset| (offset, "redelivered", "was delivered again after it had been acknowledged or archived"))
+                for offset in records.iter().flat_map(|range| offsets(range.first, range.last)) {
+                    let found = (offset, "redelivered", "was delivered again after it had been acknowledged or archived");
+                    if leader.terminal.contains(offset) {
+                        report(&mut self.finding, found, Particulars::None);
+                    } else if leader.stored_at_load.contains(offset) {
+                        report(&mut self.finding, found, Particulars::LoadedState);
+                    }
+                }
+                None
             }
             // A reset discards the stored state, possibly while the response to a write is still in flight.
             (ShareFact::RecordsSettled { member, why: reason, batches, .. }, Some(leader))
@@ -110,38 +113,32 @@ impl Check for ShareNoRedelivery {
                 let never_written = never_written
                     .map(|(at, _)| (at, "delivery-count", "was loaded with a delivery count that no leader had written"));
                 // Only a read in a new leader epoch is ordered after all earlier writes.
-                let lost =
-                    (*epoch > share_partition.epoch).then(|| lost_delivery_count(share_partition, *start, batches)).flatten();
+                for offset in
+                    lost_delivery_counts(share_partition, *start, batches).into_iter().filter(|_| *epoch > share_partition.epoch)
+                {
+                    let found = (offset, "delivery-count", "was loaded with a lower delivery count than the stored one");
+                    report(&mut self.finding, found, Particulars::LoadedState);
+                }
                 never_written
-                    .or(lost.map(|offset| (offset, "delivery-count", "was loaded with a lower delivery count than the stored one")))
             }
             _ => None,
         };
-        if let Some((offset, kind, description)) = found {
-            let detail = format!("in share group {group}, {} {description}", ctx.names.location(partition, offset));
-            self.finding.violate_unless_known_bug(
-                ctx,
-                fault,
-                ViolationKind(kind),
-                Some(LogPosition::new(partition, offset)),
-                detail,
-            );
+        if let Some(found) = found {
+            report(&mut self.finding, found, Particulars::None);
         }
     }
 
-    fn finish(self, end: &RunEnd<'_>) -> CheckResult {
-        self.finding.result(&Self::INFO, super::state_durability(end), end)
+    fn finish(self, _end: &RunEnd<'_>) -> Finding {
+        self.finding
     }
 }
 
-/// Returns an offset whose stored delivery count is missing from the state that a leader has loaded.
-fn lost_delivery_count(share_partition: &ObservedSharePartition, start: Offset, loaded: &[StateBatch]) -> Option<Offset> {
+/// Returns the offsets whose stored delivery counts are missing from the state that a leader has loaded.
+fn lost_delivery_counts(share_partition: &ObservedSharePartition, start: Offset, loaded: &[StateBatch]) -> Vec<Offset> {
     let is_preserved = |offset: Offset, count: u16| {
         let batch = loaded.get(loaded.partition_point(|batch| batch.last < offset)).filter(|batch| batch.first <= offset);
         batch.is_some_and(|batch| batch.state.is_terminal() || batch.delivery_count >= count)
     };
-    let mut stored = share_partition.stored.released.range(start..).map(|(offset, count)| (*offset, *count));
-    stored
-        .find(|(offset, count)| share_partition.state_loss_bug(*offset).is_none() && !is_preserved(*offset, *count))
-        .map(|(offset, _)| offset)
+    let stored = share_partition.stored.released.range(start..).map(|(offset, count)| (*offset, *count));
+    stored.filter(|(offset, count)| !is_preserved(*offset, *count)).map(|(offset, _)| offset).collect()
 }

@@ -15,9 +15,9 @@
 //! The check fails at the event that breaks one of these rules. The check is not exercised if no record was acquired.
 
 use super::super::change::ObservedChange;
-use super::super::finding::{CheckContext, CheckGuarantee, Finding};
+use super::super::finding::{CheckContext, Finding};
 use super::super::list::{Check, RunEnd, Shared};
-use super::super::{CheckInfo, CheckResult, LogPosition, ViolationKind};
+use super::super::{CheckInfo, LogPosition, ViolationKind};
 use super::leader::{LeaderView, ObservedLock};
 use super::lock_time::LockTime;
 use super::members::handled_delivery;
@@ -73,8 +73,8 @@ impl Check for ShareOneHolder {
         }
     }
 
-    fn finish(self, end: &RunEnd<'_>) -> CheckResult {
-        self.finding.result(&Self::INFO, CheckGuarantee::APPLIES, end)
+    fn finish(self, _end: &RunEnd<'_>) -> Finding {
+        self.finding
     }
 }
 

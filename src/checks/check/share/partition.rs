@@ -4,13 +4,12 @@ use super::leader::LeaderView;
 use super::members::MemberProgress;
 use super::outcomes::Outcomes;
 use super::{each_offset, offsets, terminal_offsets};
-use crate::check::KnownKafkaBug;
 use crate::check::counts::Counts;
 use crate::check::shared::ledger::PartitionLedger;
 use crate::check::shared::ranges::Ranges;
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{Event, SettleReason, ShareFact};
-use tribunal_model::ids::{LeaderEpoch, Offset, ProcessId};
+use tribunal_model::ids::{LeaderEpoch, Offset, ProcessId, Step};
 use tribunal_model::protocol::{RecordState, StateBatch};
 use tribunal_model::sorted::SortedMap;
 use tribunal_model::time::Instant;
@@ -74,12 +73,14 @@ pub(in crate::check) struct ObservedSharePartition {
     unconfirmed: SortedMap<Offset, u16>,
     /// The start offset that the share coordinator committed last.
     pub(super) stored_start: Option<Offset>,
-    /// The offsets over which a write has moved the stored start offset backward.
-    rewound: Ranges,
-    /// The offsets whose stored state a late initialization has discarded.
-    discarded: Ranges,
-    /// Whether a late initialization has discarded a stored start offset.
-    pub(super) has_lost_start: bool,
+    /// The offsets over which a write has moved the stored start offset backward, each with the step of that write.
+    pub(in crate::check) rewound: SortedMap<Offset, Step>,
+    /// The offsets whose stored state a late initialization has discarded, each with the step of that initialization.
+    pub(in crate::check) discarded: SortedMap<Offset, Step>,
+    /// The step at which a late initialization discarded a stored start offset.
+    pub(in crate::check) lost_start: Option<Step>,
+    /// The step at which a leader first loaded the share partition.
+    pub(in crate::check) first_load: Option<Step>,
     reinitialization: Reinitialization,
     /// The highest start offset that any broker has had, or `None` until a broker loads the share partition.
     pub(in crate::check) start: Option<Offset>,
@@ -99,7 +100,7 @@ impl ObservedSharePartition {
                 self.reinitialization = self.reinitialization.max(Reinitialization::Unjustified);
             }
             ShareFact::ShareStateInitialized { start: None, .. } => match self.reinitialization {
-                Reinitialization::Late => self.discard(),
+                Reinitialization::Late => self.discard(event.step),
                 Reinitialization::Unjustified => {}
                 Reinitialization::ByOperator => self.reset(None),
             },
@@ -115,7 +116,7 @@ impl ObservedSharePartition {
                 self.store(batches, counts);
             }
             ShareFact::ShareStartOffsetMovedBack { from, to, .. } => {
-                (to.0..from.0).for_each(|offset| _ = self.rewound.insert(Offset(offset)));
+                (to.0..from.0).for_each(|offset| _ = self.rewound.insert(Offset(offset), event.step));
             }
             ShareFact::SharePartitionLoaded { epoch, start, batches, .. } => {
                 self.load(event, *epoch, *start, batches);
@@ -138,17 +139,11 @@ impl ObservedSharePartition {
         *self = Self { leaders, followers, members, written, stored_start, ..Self::default() };
     }
 
-    /// Notes which state a late initialization has discarded. The checks still require that state, but they name the known bug.
-    fn discard(&mut self) {
-        self.has_lost_start |= self.stored_start.take().is_some();
+    /// Notes which state a late initialization has discarded. The checks still require that state.
+    fn discard(&mut self, step: Step) {
+        self.lost_start = self.stored_start.take().map(|_| step).or(self.lost_start);
         let written = self.written.terminal.iter().chain(self.written.released.keys().copied());
-        written.for_each(|offset| _ = self.discarded.insert(offset));
-    }
-
-    /// Returns the known Kafka bug, if any, that has removed the stored state of a record.
-    pub(super) fn state_loss_bug(&self, offset: Offset) -> Option<KnownKafkaBug> {
-        let discarded = self.discarded.contains(offset).then_some(KnownKafkaBug::LateShareInitialization);
-        discarded.or(self.rewound.contains(offset).then_some(KnownKafkaBug::StaleShareWrite))
+        written.for_each(|offset| _ = self.discarded.insert(offset, step));
     }
 
     /// Notes that a broker has become a follower in `epoch`, so it must not serve any state that it has loaded as an earlier leader.
@@ -174,6 +169,7 @@ impl ObservedSharePartition {
     }
 
     fn load(&mut self, event: &Event, epoch: LeaderEpoch, start: Offset, batches: &[StateBatch]) {
+        self.first_load.get_or_insert(event.step);
         let mut terminal = Ranges::default();
         terminal_offsets(batches).for_each(|offset| _ = terminal.insert(offset));
         let available = batches.iter().filter(|batch| batch.state == RecordState::Available);

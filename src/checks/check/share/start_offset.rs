@@ -11,17 +11,16 @@
 //! The first start offset of a simulated group must match `share.auto.offset.reset`, if that is `earliest` or `latest`.
 //!
 //! The result of `share.auto.offset.reset` is not stored until the first acknowledgment. If the leader fails before then, its
-//! successor applies the policy again, and `latest` skips the records in between. Kafka does not prevent this, so the check reports
-//! it as a violation that the configuration does not rule out. If a late initialization has discarded the stored start offset, the
-//! check reports a known bug instead ([`KnownKafkaBug::LateShareInitialization`]).
+//! successor applies the policy again, and `latest` skips the records in between. That violation has the kind `reset-again`.
 //!
 //! The check fails at the event that skips the record. The check is not exercised if no start offset advanced.
 
-use super::super::finding::{CheckContext, CheckGuarantee, Finding};
+use super::super::finding::{CheckContext, Finding};
 use super::super::list::{Check, RunEnd, Shared};
-use super::super::{CheckInfo, CheckResult, KnownKafkaBug, LogPosition, ViolationKind};
+use super::super::{CheckInfo, LogPosition, ViolationKind};
 use super::{ObservedSharePartition, ObservedShares, settings_of, terminal_offsets};
 use crate::check::shared::ledger::PartitionLedger;
+use crate::check::violation::Particulars;
 use tribunal_model::event::{Fact, SettleReason, ShareFact};
 use tribunal_model::ids::{Offset, ProcessId};
 
@@ -30,8 +29,6 @@ const RESET_KEY: &str = "share.auto.offset.reset";
 #[derive(Clone, Debug, Default)]
 pub(in super::super) struct ShareStartOffset {
     finding: Finding,
-    /// Whether a leader applied `share.auto.offset.reset` a second time and skipped records.
-    has_reset_again: bool,
 }
 
 impl Check for ShareStartOffset {
@@ -97,22 +94,13 @@ impl Check for ShareStartOffset {
         let detail =
             format!("the start offset of share group {group} moved to {start}, but {record} was neither acknowledged nor archived");
         let location = LogPosition::new(partition, offset);
-        if is_reset && !share_partition.has_lost_start {
-            self.has_reset_again = true;
-            self.finding.note_allowed(ctx, ViolationKind("reset-again"), location, detail);
-        } else {
-            let fault = is_reset.then_some(KnownKafkaBug::LateShareInitialization);
-            self.finding.violate_unless_known_bug(ctx, fault, ViolationKind("skipped-record"), Some(location), detail);
-        }
+        let kind = ViolationKind(if is_reset && share_partition.lost_start.is_none() { "reset-again" } else { "skipped-record" });
+        let particulars = if is_reset { Particulars::LoadedState } else { Particulars::None };
+        self.finding.report(ctx, ctx.detection(kind, Some(location), detail).up_to(*start).with(particulars));
     }
 
-    fn finish(self, end: &RunEnd<'_>) -> CheckResult {
-        let guarantee = if self.has_reset_again && !self.finding.is_violated() {
-            CheckGuarantee::when(false, "share.auto.offset.reset applies again until the group has acknowledged a record")
-        } else {
-            super::state_durability(end)
-        };
-        self.finding.result(&Self::INFO, guarantee, end)
+    fn finish(self, _end: &RunEnd<'_>) -> Finding {
+        self.finding
     }
 }
 

@@ -4,11 +4,11 @@
 use crate::check::shared::ledger::PartitionLedger;
 use tribunal_model::ids::{Offset, ProcessId};
 
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(in crate::check) struct IsrComparison {
     /// The number of comparisons between a leader and a replica.
     pub(in crate::check) pairs: u64,
-    pub(in crate::check) first: Option<LogDifference>,
+    pub(in crate::check) differences: Vec<LogDifference>,
 }
 
 /// An offset below the leader's high watermark at which the logs of `leader` and `member` differ.
@@ -28,10 +28,8 @@ impl IsrComparison {
                     continue;
                 }
                 comparison.pairs += 1;
-                if comparison.first.is_none() {
-                    let offset = ledger.first_difference(leader, member, leader.high_watermark);
-                    comparison.first =
-                        offset.map(|offset| LogDifference { leader: leader.process, member: member.process, offset });
+                if let Some(offset) = ledger.first_difference(leader, member, leader.high_watermark) {
+                    comparison.differences.push(LogDifference { leader: leader.process, member: member.process, offset });
                 }
             }
         }

@@ -1,97 +1,108 @@
 //! Finds the parts of a cluster that have not converged.
 
-use super::quiet_period::ConvergenceFailure;
-use crate::check::group::convergence;
-use crate::check::shared::ledger::{Ledger, PartitionLedger};
+use super::disruptions::Dependencies;
+use super::stalls::Stall;
+use crate::check::ViolationKind;
+use crate::check::shared::ledger::PartitionLedger;
 use crate::check::shared::liveness::Liveness;
 use crate::check::shared::replica_log::ReplicaLog;
 use crate::check::shared::state::SharedState;
-use crate::check::{KnownKafkaBug, ViolationKind};
-use tribunal_model::event::{GroupId, OFFSETS_TOPIC, counted, is_internal, offsets_partition};
-use tribunal_model::ids::{BrokerSet, Offset, ProcessId, Step};
-use tribunal_model::sorted::SortedSet;
+use crate::check::violation::Detection;
+use tribunal_model::event::is_internal;
+use tribunal_model::ids::{BrokerSet, Offset, ProcessId, TopicPartition};
 use tribunal_model::time::Instant;
-use tribunal_trace::Names;
 
-pub(super) const NO_QUORUM_LEADER: ViolationKind = ViolationKind("no-quorum-leader");
+pub(in crate::check) const NO_QUORUM_LEADER: ViolationKind = ViolationKind("no-quorum-leader");
 
-/// Returns the first convergence failure in the cluster, ignoring consumer groups.
-pub(super) fn first_unconverged(state: &SharedState, now: Instant) -> Option<ConvergenceFailure> {
-    if state.sends.pending_count() > 0 {
-        return Some((
-            ViolationKind("unanswered-send"),
-            None,
-            format!("a producer is still waiting: no response arrived for {}", counted(state.sends.pending_count(), "send")),
-        ));
-    }
+/// Returns the stalls of the producers, the metadata quorum, the brokers and the partitions.
+pub(in crate::check) fn cluster_stalls(state: &SharedState, now: Instant) -> Vec<Stall> {
+    let mut stalls = Vec::new();
+    let mut add = |detection: Detection, progress: u64| {
+        let dependencies = Dependencies::new(state, detection.subject.partition.as_slice(), detection.subject.process.as_slice());
+        stalls.push(Stall::new(state, detection, dependencies, progress));
+    };
     if !state.quorum_time.has_leader() && state.liveness.has_voter_majority() {
-        return Some((
-            NO_QUORUM_LEADER,
-            None,
-            "the metadata quorum has no leader, although a majority of the voters is running".to_owned(),
-        ));
+        let detail = "the metadata quorum has no leader, although a majority of the voters is running";
+        add(Detection::new(NO_QUORUM_LEADER, None, detail.to_owned()), 0);
     }
-    if let Some((broker, end)) = state.liveness.lagging_broker(now) {
-        let detail = format!(
-            "{broker} has applied the metadata log only up to offset {end}, but the committed log ends at offset {}",
-            state.liveness.metadata_end
-        );
-        return Some((ViolationKind("stale-metadata"), None, detail));
-    }
-    state.ledger.data_partitions().find_map(|partition| {
-        let (kind, offset, description) = partition_convergence_failure(state, partition, now)?;
-        Some((kind, Some(partition.position(offset)), format!("{}: {description}", state.names.partition(partition.partition))))
-    })
-}
-
-/// Returns the first consumer group that has not converged, and the step of the latest decision about that group.
-pub(super) fn first_unconverged_group(state: &SharedState) -> Option<(ConvergenceFailure, Step)> {
-    let has_leader = |partition: &&PartitionLedger| {
-        partition
-            .facts
-            .as_ref()
-            .is_some_and(|facts| facts.leader.is_some_and(|leader| state.liveness.registered_brokers().contains(leader)))
-    };
-    let with_leader: SortedSet<_> =
-        state.ledger.data_partitions().filter(has_leader).map(|partition| partition.partition).collect();
-    let is_offsets_topic =
-        |partition: &&PartitionLedger| partition.facts.is_some() && state.names.topic(partition.partition.topic) == OFFSETS_TOPIC;
-    let offsets: Vec<_> = state.ledger.data_partitions().filter(is_offsets_topic).map(|partition| partition.partition).collect();
-    // A group cannot converge while it has no coordinator. No other leaderless partition prevents a rebalance.
-    let has_coordinator = |group: &GroupId| {
-        let group_partition = offsets_partition(group, u32::try_from(offsets.len()).unwrap_or(u32::MAX));
-        offsets.iter().filter(|partition| partition.partition == group_partition).all(|partition| with_leader.contains(partition))
-    };
-    convergence::first_unconverged(&state.groups, has_coordinator, &with_leader, &state.names)
-}
-
-/// Returns the first partition that has a live replica but will never get a leader without an unclean election. Also returns the
-/// known Kafka bug that caused this state, if any. Partitions that no known bug explains come first.
-pub(in crate::check) fn first_unelectable(
-    ledger: &Ledger,
-    live: &Liveness,
-    names: &Names,
-) -> Option<(ConvergenceFailure, Option<KnownKafkaBug>)> {
-    let unelectable = ledger.data_partitions().filter_map(|partition| {
-        let (facts, running) = (partition.facts.as_ref()?, live_replicas(live, partition));
-        if facts.leader.is_some() || running.is_empty() || !partition.electable().is_empty() {
-            return None;
+    // Without an active controller, brokers can neither fetch metadata nor change a leader or an ISR.
+    if state.quorum_time.has_leader() {
+        for (broker, end) in state.liveness.lagging_brokers(now) {
+            let detail = format!(
+                "{broker} has applied the metadata log only up to offset {end}, but the committed log ends at offset {}",
+                state.liveness.metadata_end
+            );
+            add(Detection::new(ViolationKind("stale-metadata"), None, detail).for_process(ProcessId::Broker(broker)), end.0);
         }
+        for ledger in state.ledger.data_partitions() {
+            let Some((kind, offset, description)) = partition_convergence_failure(state, ledger, now) else { continue };
+            let detail = format!("{}: {description}", state.names.partition(ledger.partition));
+            let progress = if kind.0 == "logs-differ" { offset.0 } else { replication_progress(ledger, offset) };
+            add(Detection::new(kind, Some(ledger.position(offset)), detail), progress);
+        }
+    }
+    for (producer, partition, oldest) in state.sends.oldest_pending() {
+        let (name, partition_name) = (state.names.process(producer), state.names.partition(partition));
         let detail = format!(
-            "{}: the partition has no leader and no replica is eligible for election, although it has live replicas ({})",
-            names.partition(partition.partition),
-            names.brokers(running)
+            "a producer is still waiting: {name} has no response for the record that it sent to {partition_name} at {}",
+            oldest.at
         );
-        let fault = leaderless_bug(partition, live);
-        Some(((ViolationKind("no-partition-leader"), Some(partition.position(Offset::ZERO)), detail), fault))
-    });
-    unelectable.min_by_key(|(_, fault)| fault.is_some())
+        let detection =
+            Detection::new(ViolationKind("unanswered-send"), None, detail).in_partition(partition).for_process(producer);
+        // A send must complete within `delivery.timeout.ms`, whatever happens to the brokers. A fixed deadline may be shorter.
+        let dependencies = if state.tolerances.recovery.contains_key(&producer) {
+            Dependencies::without_controller(state, &[], &[producer])
+        } else if awaits_server(state, partition) {
+            continue;
+        } else {
+            Dependencies::new(state, &[partition], &[producer])
+        };
+        let mut stall = Stall::new(state, detection, dependencies, oldest.step.0.into());
+        stall.not_before = oldest.at;
+        stalls.push(stall);
+    }
+    stalls
 }
 
-/// Returns the known Kafka bug that has left a partition without any replica to elect, if there is one.
-pub(in crate::check) fn leaderless_bug(partition: &PartitionLedger, live: &Liveness) -> Option<KnownKafkaBug> {
-    let is_unelectable = partition.facts.as_ref()?.leader.is_none() && partition.electable().is_empty();
-    (is_unelectable && partition.has_cleared_candidates && live.has_min_isr_changed).then_some(KnownKafkaBug::NoEligibleLeader)
+/// Returns a value that changes with the partition's metadata, with the stalled `offset`, and whenever a replica outside the ISR
+/// fetches records.
+fn replication_progress(ledger: &PartitionLedger, offset: Offset) -> u64 {
+    let out_of_sync = ledger.replicas().iter().filter(|replica| !ledger.is_in_sync(replica.process));
+    let partition_epoch = ledger.facts.as_ref().map_or(0, |facts| u64::from(facts.partition_epoch.0));
+    out_of_sync.fold(partition_epoch.wrapping_add(offset.0), |sum, replica| sum.wrapping_add(replica.end().0))
+}
+
+/// Returns whether a partition has enough live replicas to commit a record. A coordinator cannot work otherwise.
+pub(in crate::check) fn is_writable(state: &SharedState, partition: TopicPartition) -> bool {
+    let Some((ledger, facts)) = state.ledger.partition(partition).and_then(|ledger| Some((ledger, ledger.facts.as_ref()?))) else {
+        return true;
+    };
+    let min_isr = state.retention_state.min_insync_replicas(partition.topic).unwrap_or(1);
+    let min_isr = if state.guarantees.variants.min_isr_hw.is_on() { min_isr.min(facts.replicas.len()) } else { min_isr };
+    let has_leader = facts.leader.is_some() && (ledger.newest_leader.is_some() || state.quorum_time.has_leader());
+    has_leader && live_replicas(&state.liveness, ledger).is_superset(facts.isr) && facts.isr.len() >= min_isr
+}
+
+/// Returns whether a partition cannot commit records until a server that is down returns.
+pub(in crate::check) fn awaits_server(state: &SharedState, partition: TopicPartition) -> bool {
+    let is_complete = |ledger: &PartitionLedger| {
+        ledger.facts.as_ref().is_none_or(|facts| live_replicas(&state.liveness, ledger) == facts.replica_set())
+    };
+    !(is_writable(state, partition) || state.quorum_time.has_leader() && state.ledger.partition(partition).is_none_or(is_complete))
+}
+
+/// Describes a partition that has a live replica but will never get a leader without an unclean election.
+pub(in crate::check) fn unelectable(state: &SharedState, partition: &PartitionLedger) -> Option<Detection> {
+    let (facts, running) = (partition.facts.as_ref()?, live_replicas(&state.liveness, partition));
+    if facts.leader.is_some() || running.is_empty() || !partition.electable().is_empty() {
+        return None;
+    }
+    let detail = format!(
+        "{}: the partition has no leader and no replica is eligible for election, although it has live replicas ({})",
+        state.names.partition(partition.partition),
+        state.names.brokers(running)
+    );
+    Some(Detection::new(ViolationKind("no-partition-leader"), None, detail).in_partition(partition.partition))
 }
 
 /// Returns the replicas whose brokers are running and whose logs are readable.
@@ -108,7 +119,7 @@ fn partition_convergence_failure(
 ) -> Option<(ViolationKind, Offset, String)> {
     let facts = partition.facts.as_ref()?;
     let live = live_replicas(&state.liveness, partition);
-    // If no electable replica is live, the partition stays leaderless until one of those replicas returns. `first_unelectable`
+    // If no electable replica is live, the partition stays leaderless until one of those replicas returns. `unelectable`
     // covers a partition that has no electable replica at all.
     if partition.electable().iter().all(|broker| !live.contains(broker)) {
         return None;

@@ -3,7 +3,7 @@
 //! Invariant: the table uses open addressing, the number of slots is a power of two, and at most half of the slots are occupied. A
 //! digest is already a hash, so the slot index is derived directly from the digest.
 
-use tribunal_model::ids::{Digest, Offset, TopicPartition};
+use tribunal_model::ids::{Digest, Offset, Step, TopicPartition};
 
 /// The number of times that one record was sent, stored and read.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -17,11 +17,40 @@ pub(in crate::check) struct SendCounts {
     pub(in crate::check) read: u32,
     /// The offset after the last counted read.
     pub(in crate::check) read_end: Offset,
-    /// Whether a client or the network resent the record, in which case it may be stored twice.
-    pub(in crate::check) is_retried: bool,
+    /// Whether and why the record was resent in a form that a broker cannot recognize as a retry.
+    pub(in crate::check) resend: Option<Resend>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(in crate::check) struct Resend {
+    pub(in crate::check) cause: ResendCause,
+    pub(in crate::check) step: Step,
+    /// The number of times that the record was resent for any of the causes.
+    pub(in crate::check) times: u16,
+}
+
+/// The reason why a broker cannot recognize a resent record. If several causes apply, the last one in this list is kept.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(in crate::check) enum ResendCause {
+    /// The broker's log no longer has the first copy, so the broker has no state for the producer.
+    FirstCopyRemoved,
+    /// The producer started a new epoch after an earlier batch had expired (KIP-360).
+    AfterExpiry,
+    /// A transactional producer gave the record the sequence number of a batch that had expired.
+    Renumbered,
+    /// The producer started a new epoch after a broker had rejected a batch as out of order.
+    AfterOutOfOrder,
+    /// The record has no sequence number.
+    WithoutIdempotence,
 }
 
 impl SendCounts {
+    pub(in crate::check) fn note_resend(&mut self, cause: ResendCause, step: Step) {
+        let resend = self.resend.get_or_insert(Resend { cause, step, times: 0 });
+        (resend.cause, resend.step) = (cause, step).max((resend.cause, resend.step));
+        resend.times = resend.times.saturating_add(1);
+    }
+
     pub(in crate::check) fn note_read(&mut self, offset: Offset) {
         if offset >= self.read_end {
             self.read += 1;
@@ -38,6 +67,10 @@ pub(in crate::check) struct DigestTable {
 }
 
 impl DigestTable {
+    pub(in crate::check) fn get(&self, partition: TopicPartition, digest: Digest) -> Option<&SendCounts> {
+        self.slots.get(self.find(partition, digest)?)?.as_ref().map(|(_, _, counts)| counts)
+    }
+
     /// Returns the counts for a record, or `None` if the record was never sent.
     pub(in crate::check) fn get_mut(&mut self, partition: TopicPartition, digest: Digest) -> Option<&mut SendCounts> {
         let index = self.find(partition, digest)?;

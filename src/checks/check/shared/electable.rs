@@ -38,28 +38,8 @@ impl PartitionLedger {
         replicas.filter_map(|replica| if let ProcessId::Broker(broker) = replica.process { Some(broker) } else { None }).collect()
     }
 
-    /// Notes that all eligible replicas shut down uncleanly.
-    pub(in crate::check) fn allow_loss(&mut self) {
-        self.is_loss_allowed = true;
-    }
-
-    /// Makes the durability guarantees apply again from the new leader's epoch onward, regardless of what that leader's log
-    /// contains.
-    pub(in crate::check) fn restore_guarantees(&mut self, epoch: LeaderEpoch) {
-        if std::mem::take(&mut self.is_loss_allowed) {
-            self.loss_allowed_before = epoch;
-        }
-    }
-
-    /// Returns whether records committed in `epoch` may be lost because all eligible replicas shut down uncleanly.
-    pub(in crate::check) fn is_loss_allowed_in(&self, epoch: LeaderEpoch) -> bool {
-        self.is_loss_allowed || epoch < self.loss_allowed_before
-    }
-
-    /// Returns the leaders whose disks are intact and whose epoch is covered by the durability guarantees.
+    /// Returns the leaders whose disks are intact.
     pub(in crate::check) fn intact_leaders(&self) -> impl Iterator<Item = &ReplicaLog> {
-        self.replicas()
-            .iter()
-            .filter(|replica| !replica.is_suspect && replica.leader_epoch.is_some_and(|epoch| !self.is_loss_allowed_in(epoch)))
+        self.replicas().iter().filter(|replica| !replica.is_suspect && replica.leader_epoch.is_some())
     }
 }

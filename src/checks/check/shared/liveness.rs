@@ -27,8 +27,8 @@ pub(in crate::check) struct Liveness {
     voters: Vec<VoterKey>,
     /// The voter keys that are no longer in use because the node's disk was replaced.
     replaced_voters: Vec<VoterKey>,
-    /// The latest quorum leader that removed itself from the voters, and the offset of that change.
-    self_removed: Option<(ProcessId, Offset)>,
+    /// The latest quorum leader that removed itself from the voters, and the offset and step of that change.
+    self_removed: Option<(ProcessId, Offset, Step)>,
     /// The end offset of the committed metadata.
     pub(in crate::check) metadata_end: Offset,
     /// The latest quorum epoch in which metadata was committed.
@@ -40,8 +40,6 @@ pub(in crate::check) struct Liveness {
     /// The time of the controller's latest decision. Decisions are tracked separately from commits because the controller also
     /// commits no-op records.
     pub(in crate::check) metadata_changed_at: Instant,
-    /// Whether an operator has changed `min.insync.replicas` during the run.
-    pub(in crate::check) has_min_isr_changed: bool,
     /// The servers that lost their disks in a crash and have not restarted, each with the step of the crash.
     pub(in crate::check) lost_disks: SortedMap<ProcessId, Step>,
 }
@@ -119,17 +117,36 @@ impl Liveness {
         }
     }
 
-    /// Returns whether a running server has removed itself from the voters with a record that was never committed.
-    pub(in crate::check) fn has_uncommitted_self_removal(&self) -> bool {
-        self.self_removed.is_some_and(|(server, offset)| self.alive.contains(&server) && offset >= self.metadata_end)
+    /// Returns the step at which a running server removed itself from the voters with a record that was never committed.
+    pub(in crate::check) fn uncommitted_self_removal(&self) -> Option<Step> {
+        let (server, offset, step) = self.self_removed?;
+        (self.alive.contains(&server) && offset >= self.metadata_end).then_some(step)
+    }
+
+    pub(in crate::check) fn voters(&self) -> impl Iterator<Item = ProcessId> {
+        self.voters.iter().map(|key| key.voter)
+    }
+
+    /// Returns whether a process is paused, or has been stalled on disk I/O since before `since`.
+    pub(in crate::check) fn is_suspended(&self, process: ProcessId, since: Instant) -> bool {
+        self.paused.contains(&process) || self.stalled.get(&process).is_some_and(|stalled| *stalled < since)
+    }
+
+    pub(in crate::check) fn is_running(&self, process: ProcessId) -> bool {
+        self.alive.contains(&process)
+    }
+
+    /// Returns whether the quorum has recently committed a record. An idle quorum commits no-op records (KIP-835).
+    pub(in crate::check) fn is_quorum_working(&self, now: Instant) -> bool {
+        self.commits.back().is_some_and(|(at, _)| now.since(*at) <= METADATA_APPLY_TIME)
     }
 
     /// Stores the latest voter set of the metadata quorum, which `server` found at `offset` of its log.
-    pub(in crate::check) fn change_voters(&mut self, server: ProcessId, voters: &[VoterKey], offset: Offset) {
+    pub(in crate::check) fn change_voters(&mut self, server: ProcessId, voters: &[VoterKey], offset: Offset, step: Step) {
         // The leader reports a change before any other server does.
         let has_server = |voters: &[VoterKey]| voters.iter().any(|key| key.voter == server);
         if has_server(&self.voters) && !has_server(voters) && offset >= self.metadata_end {
-            self.self_removed = Some((server, offset));
+            self.self_removed = Some((server, offset, step));
         }
         voters.clone_into(&mut self.voters);
     }
@@ -189,12 +206,12 @@ impl Liveness {
         self.brokers.iter().any(|broker| self.applied.get(&broker).copied().unwrap_or_default() < self.metadata_end)
     }
 
-    /// Returns a live broker that is overdue in applying committed metadata, together with the offset that it has reached.
-    pub(in crate::check) fn lagging_broker(&self, now: Instant) -> Option<(BrokerId, Offset)> {
+    /// Returns the live brokers that are overdue in applying committed metadata, each with the offset that it has reached.
+    pub(in crate::check) fn lagging_brokers(&self, now: Instant) -> Vec<(BrokerId, Offset)> {
         let is_old = |(at, _): &&(Instant, Offset)| at.plus(METADATA_APPLY_TIME) <= now;
         let required = self.commits.iter().take_while(is_old).last().map_or(Offset::ZERO, |(_, end)| *end);
         let applied = |broker| self.applied.get(&broker).copied().unwrap_or_default();
-        self.brokers.iter().map(|broker| (broker, applied(broker))).find(|(_, end)| *end < required)
+        self.brokers.iter().map(|broker| (broker, applied(broker))).filter(|(_, end)| *end < required).collect()
     }
 }
 

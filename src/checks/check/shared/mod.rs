@@ -10,6 +10,7 @@
 pub(super) mod comparison;
 pub(super) mod convergence;
 pub(super) mod digests;
+pub(super) mod disruptions;
 pub(super) mod electable;
 pub(super) mod elections;
 pub(super) mod ledger;
@@ -18,4 +19,5 @@ pub(super) mod quiet_period;
 pub(super) mod ranges;
 pub(super) mod replica_log;
 pub(super) mod run_state;
+pub(super) mod stalls;
 pub(super) mod state;

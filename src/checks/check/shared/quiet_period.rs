@@ -1,18 +1,17 @@
-//! Decides when the cluster should have converged, which is `heal-time` after the last disruption.
+//! Decides when the whole cluster is quiet, which is `heal-time` after the last disruption.
 //!
 //! The controller can also change the cluster on its own initiative. For example, it moves leadership back to the preferred
 //! replicas every `leader.imbalance.check.interval.seconds`. If the convergence check is due within one second of a change by the
 //! controller, the check is repeated one second later, at most three times. If a group coordinator moved, consumer groups have an
 //! additional `heal-time` to converge, because their members may still be waiting on dead connections.
 
-use super::convergence::{NO_QUORUM_LEADER, first_unconverged, first_unconverged_group};
+use super::convergence::cluster_stalls;
 use crate::check::group::ObservedGroups;
 use crate::check::group::assignment_stability::AssignmentStability;
+use crate::check::group::convergence::group_stalls;
 use crate::check::guarantees::Guarantees;
 use crate::check::shared::state::SharedState;
-use crate::check::{KnownKafkaBug, LogPosition, ViolationKind};
 use tribunal_model::event::{GroupFact, GroupId};
-use tribunal_model::ids::Step;
 use tribunal_model::time::{Duration, Instant};
 
 /// The time that brokers may take to apply a metadata change.
@@ -20,8 +19,8 @@ const METADATA_APPLY_TIME: Duration = Duration::from_secs(1);
 /// The maximum number of consecutive postponements. A cluster that never stops changing has not converged.
 const POSTPONEMENTS_MAX: u32 = 3;
 
-/// The kind, location and description of a convergence failure.
-pub(in crate::check) type ConvergenceFailure = (ViolationKind, Option<LogPosition>, String);
+/// The shortest interval at which the checks look for stalls.
+const SAMPLE_INTERVAL_MIN: Duration = Duration::from_millis(100);
 
 #[derive(Clone, Debug, Default)]
 pub(in crate::check) struct QuietPeriod {
@@ -36,17 +35,8 @@ pub(in crate::check) struct QuietPeriod {
     /// The last time that a broker became a group coordinator.
     coordinator_since: Instant,
     failed_links: u32,
-    /// Whether the cluster has failed to converge. After the first failure is reported, convergence is not evaluated again.
-    has_failed: bool,
-}
-
-/// The result of evaluating whether the cluster has converged.
-pub(in crate::check) struct ConvergenceResult {
-    pub(in crate::check) unconverged: Option<ConvergenceFailure>,
-    /// A known bug, if any, that would prevent Apache Kafka from converging in the same situation.
-    pub(in crate::check) fault: Option<KnownKafkaBug>,
-    /// If a consumer group has not converged, the step of the coordinator's latest decision about that group.
-    pub(in crate::check) group_step: Option<Step>,
+    /// The time at which the checks next look for stalls, even if the cluster is not quiet.
+    next_sample: Instant,
 }
 
 impl QuietPeriod {
@@ -87,10 +77,9 @@ impl QuietPeriod {
         &mut self,
         groups: &ObservedGroups,
         fact: &'a GroupFact,
+        is_settled: bool,
     ) -> Option<&'a GroupId> {
-        let group = self.assignment_stability.evaluate(groups, fact);
-        self.has_failed |= group.is_some();
-        group
+        self.assignment_stability.evaluate(groups, fact, is_settled)
     }
 
     /// Notes that a network link failed (`is_down` is true) or was restored.
@@ -100,58 +89,41 @@ impl QuietPeriod {
 
     /// Returns whether it is time to evaluate convergence.
     pub(in crate::check) fn is_due(&self, at: Instant) -> bool {
-        self.due.is_some_and(|due| due <= at)
+        self.next_sample <= at || self.due.is_some_and(|due| due <= at)
     }
 
-    /// Evaluates convergence at the end of a quiet period, before the next event is applied. Returns `None` if the convergence
-    /// check is postponed or progress is not guaranteed.
-    pub(in crate::check) fn evaluate(&mut self, state: &SharedState, now: Instant) -> Option<ConvergenceResult> {
-        self.due = None;
-        // Progress is not guaranteed while a link is down or a broker is paused. A new quiet period starts when the link is
-        // restored or the broker resumes.
-        if self.failed_links > 0 || state.liveness.has_paused_process() || self.has_failed {
-            return None;
+    /// Schedules the next search for stalls. Returns whether a quiet period has just ended.
+    pub(in crate::check) fn advance(&mut self, state: &SharedState, now: Instant) -> bool {
+        self.next_sample = now.plus(Duration(self.heal_time.0 / 10).max(SAMPLE_INTERVAL_MIN));
+        // A new quiet period starts when a failed link is restored or a paused process resumes.
+        if self.due.take_if(|due| *due <= now).is_none() || self.failed_links > 0 || state.liveness.has_paused_process() {
+            return false;
         }
         // A metadata record was just committed and has not reached all brokers. Wait briefly, and then treat any broker that still
         // has not applied the record as lagging.
-        if state.liveness.is_any_lagging() && state.liveness.lagging_broker(now).is_none() {
+        if state.liveness.is_any_lagging() && state.liveness.lagging_brokers(now).is_empty() {
             self.due = Some(now.plus(METADATA_APPLY_TIME));
-            return None;
+            return false;
         }
-        let mut unconverged = first_unconverged(state, now);
-        let checks_groups = unconverged.is_none();
-        let (group_failure, group_step) = checks_groups.then(|| first_unconverged_group(state)).flatten().unzip();
-        unconverged = unconverged.or(group_failure);
-        let groups_due = self.coordinator_since.plus(self.heal_time);
+        let has_converged = cluster_stalls(state, now).is_empty() && group_stalls(state).is_empty();
+        let is_changing = now.since(state.liveness.metadata_changed_at) < METADATA_APPLY_TIME;
+        if !has_converged && is_changing && self.postpone(now.plus(METADATA_APPLY_TIME)) {
+            return false;
+        }
         // Members find a new coordinator only after their requests to the old coordinator have timed out.
-        if checks_groups && unconverged.is_some() && self.postponements < POSTPONEMENTS_MAX && groups_due > now {
-            self.postponements += 1;
-            self.due = Some(groups_due);
-            return None;
-        }
-        if unconverged.is_some()
-            && self.postponements < POSTPONEMENTS_MAX
-            && now.since(state.liveness.metadata_changed_at) < METADATA_APPLY_TIME
-        {
-            self.postponements += 1;
-            self.due = Some(now.plus(METADATA_APPLY_TIME));
-            return None;
-        }
-        let location = unconverged.as_ref().and_then(|(_, location, _)| *location).filter(|_| checks_groups);
-        let is_leaderless = unconverged.as_ref().is_some_and(|(kind, ..)| *kind == NO_QUORUM_LEADER);
-        let removed_leader =
-            (is_leaderless && state.liveness.has_uncommitted_self_removal()).then_some(KnownKafkaBug::RemovedLeader);
-        let fault = location.and_then(|location| state.groups.unassigned_bug(location.partition)).or(removed_leader);
-        if unconverged.is_some() {
-            self.has_failed = fault.is_none();
-        } else if groups_due <= now {
-            // Start requiring stable group assignments only now, because members may have needed this long to rejoin at a new
-            // coordinator.
+        let groups_due = self.coordinator_since.plus(self.heal_time);
+        if groups_due > now {
+            self.postpone(groups_due);
+        } else if has_converged {
             self.assignment_stability.begin();
-        } else if self.postponements < POSTPONEMENTS_MAX {
-            self.postponements += 1;
-            self.due = Some(groups_due);
         }
-        Some(ConvergenceResult { unconverged, fault, group_step })
+        true
+    }
+
+    /// Schedules another evaluation. Returns false if the evaluation has been postponed too often.
+    fn postpone(&mut self, until: Instant) -> bool {
+        self.postponements += 1;
+        self.due = Some(until).filter(|_| self.postponements <= POSTPONEMENTS_MAX);
+        self.due.is_some()
     }
 }

@@ -2,7 +2,9 @@
 //!
 //! On each replica of a compacted topic, the log cleaner may remove only these records:
 //!
-//! * A record may be removed if the same log has a newer committed record with the same key.
+//! * A record may be removed if the same log has a newer committed record with the same key. A record of an open or
+//!   aborted transaction does not count as newer.
+//! * A record of an aborted transaction may always be removed.
 //! * A tombstone may be removed if no older record with its key remains and `delete.retention.ms` has passed on the broker's clock
 //!   since the tombstone was first cleaned.
 //! * A transaction marker may be removed after the same delay if no record of the transaction remains.
@@ -25,13 +27,14 @@
 use tribunal_model::sorted::SortedMap;
 
 use super::super::change::ObservedChange;
-use super::super::finding::{CheckContext, CheckGuarantee, Finding};
+use super::super::finding::{CheckContext, Finding};
 use super::super::list::{Check, RunEnd, Shared};
-use super::super::{CheckInfo, CheckResult, LogPosition, ViolationKind};
+use super::super::{CheckInfo, LogPosition, ViolationKind};
 use super::stale_keys::StaleKeys;
 use crate::check::shared::ledger::PartitionLedger;
 use crate::check::shared::replica_log::{AppendResult, ComparedRecord, ReplicaLog};
-use tribunal_model::event::{BatchFacts, CleanedFacts, CleaningReason, Fact, LogFact, WorldFact};
+use crate::check::transactions::log::TransactionStatus;
+use tribunal_model::event::{BatchFacts, CleanedFacts, CleaningReason, Fact, LogFact, OFFSETS_TOPIC, WorldFact};
 use tribunal_model::ids::{Offset, ProcessId, TopicPartition};
 use tribunal_model::time::{Duration, Timestamp};
 
@@ -68,7 +71,7 @@ impl CleaningContext {
         let process = ctx.event.process;
         // Until the broker has applied a configuration change, it may use either the old or the new configuration. The check
         // therefore uses the smallest `delete.retention.ms` that the broker may be using.
-        let configs = shared.retention_state.configs.possible_versions(partition.topic, shared.liveness.applied(process));
+        let configs = shared.retention_state.configs.possible_versions(process, partition.topic, shared.liveness.applied(process));
         let delete_retention = configs.map(|config| config.delete_retention).min()?;
         Some(Self { process, wall: shared.retention_state.clocks.wall_time(process, ctx.event.at), delete_retention })
     }
@@ -82,10 +85,22 @@ fn committed_record(ledger: &PartitionLedger, process: ProcessId, offset: Offset
 
 /// Returns whether a replica's log has a newer committed record with the same key.
 fn is_superseded(shared: Shared<'_>, process: ProcessId, location: LogPosition) -> bool {
-    let after = shared.retention_state.chains(location.partition).and_then(|chains| chains.after(location.offset));
-    after.is_some_and(|after| {
-        shared.ledger.expect_partition(location.partition).replica(process).is_some_and(|replica| after < replica.matched_end())
-    })
+    let ledger = shared.ledger.expect_partition(location.partition);
+    let (Some(chains), Some(replica)) = (shared.retention_state.chains(location.partition), ledger.replica(process)) else {
+        return false;
+    };
+    let newer = std::iter::successors(chains.after(location.offset), |offset| chains.after(*offset));
+    newer
+        .take_while(|offset| *offset < replica.matched_end())
+        .any(|offset| ledger.transactions.status(offset).is_none_or(|status| status == TransactionStatus::Committed))
+}
+
+fn is_aborted(shared: Shared<'_>, ledger: &PartitionLedger, offset: Offset) -> bool {
+    match ledger.transactions.status(offset) {
+        Some(status) => status == TransactionStatus::Aborted,
+        // Transactional offset commits have no sequence numbers, so the events name the producer of only the first one.
+        None => shared.names.topic(ledger.partition.topic) == OFFSETS_TOPIC && ledger.transactions.is_within_aborted(offset),
+    }
 }
 
 impl CompactionContract {
@@ -135,15 +150,13 @@ impl CompactionContract {
 
     /// Checks a `SegmentCleaned` event.
     fn clean(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>, cleaned: &CleanedFacts) {
-        let Some(cleaning) = CleaningContext::new(ctx, shared, cleaned.partition).filter(|_| !self.finding.is_violated()) else {
+        let Some(cleaning) = CleaningContext::new(ctx, shared, cleaned.partition) else {
             return;
         };
         self.finding.count_case();
         self.evaluate_pass(ctx, shared, cleaning, cleaned);
         for (offset, reason) in &cleaned.dropped {
-            if !self.finding.is_violated() {
-                self.evaluate_drop(ctx, shared, cleaning, LogPosition::new(cleaned.partition, *offset), *reason);
-            }
+            self.evaluate_drop(ctx, shared, cleaning, LogPosition::new(cleaned.partition, *offset), *reason);
         }
     }
 
@@ -153,12 +166,10 @@ impl CompactionContract {
         self.truncate(ctx.event.process, partition, ledger.replica(ctx.event.process).map_or(Offset::ZERO, ReplicaLog::end));
         let Some(cleaning) = CleaningContext::new(ctx, shared, partition) else { return };
         for offset in removed {
-            if self.finding.is_violated() {
-                return;
-            }
             let is_superseded = is_superseded(shared, ctx.event.process, ledger.position(*offset));
             let entry = ledger.committed(*offset);
             let reason = match entry {
+                Some(_) if is_aborted(shared, ledger, *offset) => CleaningReason::Aborted,
                 Some(entry) if entry.key.is_none() => CleaningReason::Keyless,
                 Some(entry) if entry.is_tombstone && !is_superseded => CleaningReason::Tombstone,
                 Some(_) if ledger.transactions.is_marker(*offset) => CleaningReason::Tombstone,
@@ -240,11 +251,11 @@ impl CompactionContract {
                 .key
                 .is_some()
                 .then_some((ViolationKind("removed-as-keyless"), "the cleaner treated the record as keyless, but it has a key")),
-            (CleaningReason::Superseded, Some(_)) => (!is_superseded(shared, cleaning.process, location))
-                .then_some((ViolationKind("removed-latest-value"), "the log has no newer record with that key")),
-            // The log cleaner may always remove aborted records. The transaction checks verify that `read_committed` consumers
-            // never read aborted records.
-            (CleaningReason::Aborted, Some(_)) => None,
+            (CleaningReason::Superseded, Some(_)) => (!is_superseded(shared, cleaning.process, location)
+                && !is_aborted(shared, ledger, location.offset))
+            .then_some((ViolationKind("removed-latest-value"), "the log has no newer record with that key")),
+            (CleaningReason::Aborted, Some(_)) => (!is_aborted(shared, ledger, location.offset))
+                .then_some((ViolationKind("removed-as-aborted"), "the record is not part of an aborted transaction")),
             (CleaningReason::Tombstone, Some(entry)) => self.tombstone_violation(shared, cleaning, location, entry),
         };
         if let Some((kind, description)) = violation {
@@ -360,7 +371,7 @@ impl Check for CompactionContract {
         }
     }
 
-    fn finish(self, end: &RunEnd<'_>) -> CheckResult {
-        self.finding.result(&Self::INFO, CheckGuarantee::APPLIES, end)
+    fn finish(self, _end: &RunEnd<'_>) -> Finding {
+        self.finding
     }
 }

@@ -7,13 +7,13 @@
 //! Invariant: old versions are never discarded, because a broker may be disconnected forever. Callers pass the metadata offset that
 //! the broker has applied.
 //!
-//! Per-broker defaults are not modeled. If a run sets a per-broker default, the storage checks skip all topics from then on.
+//! A broker with its own dynamic defaults has a separate copy of the histories.
 
 use tribunal_model::sorted::SortedMap;
 
 use tribunal_model::config::{Lookup, Owner, TopicConfig};
 use tribunal_model::event::{ConfigFacts, TopicFacts};
-use tribunal_model::ids::{Offset, TopicId};
+use tribunal_model::ids::{Offset, ProcessId, TopicId};
 
 /// The resource name for cluster-wide broker settings.
 const CLUSTER: &str = "cluster";
@@ -37,8 +37,12 @@ struct ConfigHistory {
 /// The configuration histories of all topics, keyed by name. A recreated topic replaces the deleted topic.
 #[derive(Clone, Debug, Default)]
 pub(super) struct ConfigHistories {
-    /// The defaults from the brokers' static configuration, or `None` if a per-broker default has been set, which is not modeled.
+    /// The defaults from the brokers' static configuration.
     file: Option<TopicConfig>,
+    /// The histories of the brokers that have their own dynamic defaults, keyed by resource name.
+    brokers: SortedMap<String, Self>,
+    /// In the copy for one broker, the dynamic settings of that broker.
+    broker: SortedMap<String, String>,
     /// The cluster-wide dynamic settings, keyed by broker configuration name.
     cluster: SortedMap<String, String>,
     names: SortedMap<TopicId, String>,
@@ -56,6 +60,7 @@ impl ConfigHistories {
         if self.names.contains_key(&facts.id) {
             return;
         }
+        self.brokers.values_mut().for_each(|broker| broker.create(facts));
         let mut topic = ConfigHistory { id: facts.id, overrides: facts.config.iter().cloned().collect(), versions: Vec::new() };
         let Some(defaults) = self.defaults() else { return };
         topic.change(&defaults, Offset::ZERO);
@@ -66,30 +71,38 @@ impl ConfigHistories {
     /// Applies a configuration change that was reported when the committed metadata ended at `committed`. Returns the affected
     /// topics.
     pub(super) fn change(&mut self, change: &ConfigFacts, committed: Offset) -> Vec<TopicId> {
+        let is_default = matches!(Owner::Broker.lookup(&change.key), Lookup::TopicDefault(_));
+        if is_default && change.resource != CLUSTER && !self.topics.contains_key(&change.resource) {
+            let mut histories =
+                self.brokers.remove(&change.resource).unwrap_or_else(|| Self { brokers: SortedMap::new(), ..self.clone() });
+            set(&mut histories.broker, change);
+            let topics = histories.apply_defaults(committed);
+            self.brokers.insert(change.resource.clone(), histories);
+            return topics;
+        }
+        self.brokers.values_mut().for_each(|broker| _ = broker.change(change, committed));
         let Some(defaults) = self.defaults() else { return Vec::new() };
         if let Some(topic) = self.topics.get_mut(&change.resource) {
             set(&mut topic.overrides, change);
             topic.change(&defaults, committed);
             return vec![topic.id];
         }
-        if let Lookup::TopicDefault(_) = Owner::Broker.lookup(&change.key) {
-            if change.resource == CLUSTER {
-                set(&mut self.cluster, change);
-            } else {
-                self.file = None;
-            }
+        if is_default {
+            set(&mut self.cluster, change);
         }
-        let Some(defaults) = self.defaults() else {
-            self.topics.clear();
-            return Vec::new();
-        };
+        self.apply_defaults(committed)
+    }
+
+    /// Recomputes the configuration of every topic, and returns the topics.
+    fn apply_defaults(&mut self, committed: Offset) -> Vec<TopicId> {
+        let Some(defaults) = self.defaults() else { return Vec::new() };
         self.topics.values_mut().for_each(|topic| topic.change(&defaults, committed));
         self.topics.values().map(|topic| topic.id).collect()
     }
 
     fn defaults(&self) -> Option<TopicConfig> {
         let mut config = self.file.clone()?;
-        for (key, value) in &self.cluster {
+        for (key, value) in self.cluster.iter().chain(&self.broker) {
             if let Lookup::TopicDefault(synonym) = Owner::Broker.lookup(key) {
                 let units = value.parse::<u64>().ok().filter(|_| synonym.factor > 1);
                 let scaled = units.map(|units| units.saturating_mul(synonym.factor).to_string());
@@ -101,11 +114,26 @@ impl ConfigHistories {
     }
 
     /// Returns the versions that a broker may be using if it has applied the metadata up to `applied`, oldest first.
-    pub(super) fn possible_versions(&self, topic: TopicId, applied: Offset) -> impl Iterator<Item = &TopicConfig> {
-        let topic = self.names.get(&topic).and_then(|name| self.topics.get(name)).filter(|history| history.id == topic);
+    pub(super) fn possible_versions(
+        &self,
+        broker: ProcessId,
+        topic: TopicId,
+        applied: Offset,
+    ) -> impl Iterator<Item = &TopicConfig> {
+        let histories = if self.brokers.is_empty() { self } else { self.brokers.get(&broker.to_string()).unwrap_or(self) };
+        let topic = self.names.get(&topic).and_then(|name| histories.topics.get(name)).filter(|history| history.id == topic);
         let versions = topic.map_or(&[][..], |topic| topic.versions.as_slice());
         let last_applied = versions.iter().rposition(|version| applied > version.effective_after);
         versions.iter().skip(last_applied.unwrap_or_default()).map(|version| &version.config)
+    }
+
+    /// Returns whether any broker compacts the topic.
+    pub(super) fn is_compacted_anywhere(&self, topic: TopicId) -> bool {
+        self.brokers
+            .values()
+            .chain([self])
+            .filter_map(|histories| histories.current(topic))
+            .any(|config| config.cleanup_policy.compact)
     }
 
     /// Returns the controller's current version of the topic's configuration.
@@ -152,7 +180,10 @@ mod tests {
         let config = vec![("retention.ms".to_owned(), "1000".to_owned())];
         histories.create(&TopicFacts { id, name: "orders".to_owned(), partitions: 1, replication_factor: 1, config });
         let visible = |histories: &ConfigHistories, applied| {
-            histories.possible_versions(id, Offset(applied)).map(|config| config.retention_ms.as_millis()).collect::<Vec<_>>()
+            histories
+                .possible_versions(ProcessId::Broker(tribunal_model::ids::BrokerId(1)), id, Offset(applied))
+                .map(|config| config.retention_ms.as_millis())
+                .collect::<Vec<_>>()
         };
         assert_eq!(visible(&histories, 0), [1_000]);
         assert_eq!(histories.change(&change("orders", "retention.ms", Some("500")), Offset(7)), [id]);
@@ -163,6 +194,11 @@ mod tests {
         histories.change(&change("cluster", "log.retention.hours", None), Offset(11));
         assert_eq!(visible(&histories, 12), [7 * 24 * 3_600_000]);
         histories.change(&change("b1", "log.retention.ms", Some("1")), Offset(12));
-        assert_eq!(visible(&histories, 20), Vec::<u64>::new(), "the configuration of b2 is unknown");
+        assert_eq!(visible(&histories, 20), [1]);
+        assert_eq!(
+            histories.current(id).map(|config| config.retention_ms.as_millis()),
+            Some(7 * 24 * 3_600_000),
+            "only b1 has changed"
+        );
     }
 }

@@ -20,9 +20,9 @@
 use std::num::NonZeroU64;
 use tribunal_model::sorted::SortedMap;
 
-use super::super::finding::{CheckContext, CheckGuarantee, Finding};
+use super::super::finding::{CheckContext, Finding};
 use super::super::list::{Check, RunEnd, Shared};
-use super::super::{CheckInfo, CheckResult, ViolationKind};
+use super::super::{CheckInfo, ViolationKind};
 use super::key_chains::KeyChains;
 use crate::check::change::ObservedChange;
 use crate::check::shared::ledger::PartitionLedger;
@@ -65,7 +65,7 @@ impl ConsumerUpToDate {
         }
         consumer.skip_to(ledger, chains, poll.position);
         // Until the consumer reaches the end, it may still receive the latest value of a key.
-        if poll.position < poll.high_watermark || self.finding.is_violated() {
+        if poll.position < poll.high_watermark || self.finding.has_failed_in(poll.partition) {
             return;
         }
         self.finding.count_case();
@@ -126,8 +126,8 @@ impl Check for ConsumerUpToDate {
         }
     }
 
-    fn finish(self, end: &RunEnd<'_>) -> CheckResult {
-        self.finding.result(&Self::INFO, CheckGuarantee::APPLIES, end)
+    fn finish(self, _end: &RunEnd<'_>) -> Finding {
+        self.finding
     }
 }
 

@@ -54,7 +54,7 @@ impl RetentionState {
     }
 
     fn note_cleanup_policy(&mut self, topic: TopicId) {
-        if self.configs.current(topic).is_some_and(|config| config.cleanup_policy.compact) {
+        if self.configs.is_compacted_anywhere(topic) {
             self.compacted.insert(topic);
         }
     }
@@ -62,6 +62,10 @@ impl RetentionState {
     /// Returns the topic's `min.insync.replicas`, or `None` if its configuration is unknown.
     pub(super) fn min_insync_replicas(&self, topic: TopicId) -> Option<usize> {
         usize::try_from(self.configs.current(topic)?.min_insync_replicas).ok()
+    }
+
+    pub(super) fn allows_unclean_election(&self, topic: TopicId) -> bool {
+        self.configs.current(topic).is_some_and(|config| config.unclean_leader_election)
     }
 
     /// Returns whether a topic has ever had compaction enabled.

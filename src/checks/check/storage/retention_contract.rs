@@ -26,10 +26,10 @@ use tribunal_model::sorted::SortedMap;
 
 use super::super::change::ObservedChange;
 use super::super::counts::Counts;
-use super::super::finding::{CheckContext, CheckGuarantee, Finding};
+use super::super::finding::{CheckContext, Finding};
 use super::super::guarantees::Guarantees;
 use super::super::list::{Check, RunEnd, Shared};
-use super::super::{CheckInfo, CheckResult, LogPosition, ViolationKind};
+use super::super::{CheckInfo, LogPosition, ViolationKind};
 use super::RetentionState;
 use super::overdue::OverdueSegments;
 use super::segments::{SegmentStats, Segments};
@@ -60,11 +60,11 @@ impl RetentionContract {
         let (segment, size, first) = (segments.segment(facts.base, facts.end), segments.size(), segments.first());
         segments.delete(facts.end);
         self.overdue.forget(ctx.event.process, facts.partition);
-        let mut configs =
-            retention_state.configs.possible_versions(facts.partition.topic, shared.liveness.applied(ctx.event.process)).peekable();
-        if self.finding.is_violated() || configs.peek().is_none() {
-            return None;
-        }
+        let mut configs = retention_state
+            .configs
+            .possible_versions(ctx.event.process, facts.partition.topic, shared.liveness.applied(ctx.event.process))
+            .peekable();
+        configs.peek()?;
         self.finding.count_case();
         let wall = retention_state.clocks.wall_time(ctx.event.process, ctx.event.at);
         let replica = shared.ledger.partition(facts.partition).and_then(|ledger| ledger.replica(ctx.event.process));
@@ -105,7 +105,7 @@ impl RetentionContract {
                 continue;
             };
             let wall = retention_state.clocks.wall_time(*process, ctx.event.at);
-            let mut configs = retention_state.configs.possible_versions(partition.topic, applied).peekable();
+            let mut configs = retention_state.configs.possible_versions(*process, partition.topic, applied).peekable();
             let is_evaluated = configs.peek().is_some();
             if !is_evaluated || !configs.all(|config| is_due(config, &segment, segments.size(), wall)) {
                 self.overdue.forget(*process, *partition);
@@ -223,12 +223,9 @@ impl Check for RetentionContract {
         (counts.segments_deleted_early, counts.segments_deleted_late) = (self.early_deletions, self.late_deletions);
     }
 
-    fn finish(self, end: &RunEnd<'_>) -> CheckResult {
-        let mut result = self.finding.result(&Self::INFO, CheckGuarantee::APPLIES, end);
-        if let Some(timing_warning) = self.timing_warning {
-            result.detail = format!("{}; {timing_warning}", result.detail);
-        }
-        result
+    fn finish(mut self, _end: &RunEnd<'_>) -> Finding {
+        self.finding.remark = self.timing_warning;
+        self.finding
     }
 }
 
@@ -364,7 +361,10 @@ fn describe_late_deletion(
     segment: &SegmentStats,
     applied: Offset,
 ) -> Option<String> {
-    let configs = retention_state.configs.possible_versions(partition.topic, applied).filter(|config| config.cleanup_policy.delete);
+    let configs = retention_state
+        .configs
+        .possible_versions(ctx.event.process, partition.topic, applied)
+        .filter(|config| config.cleanup_policy.delete);
     let retention = configs.map(|config| config.retention_ms).max()?;
     let age = ctx.event.at.since(segment.written_at);
     (age.0 > retention.0.saturating_mul(2)).then(|| {

@@ -4,7 +4,7 @@ use tribunal_model::sorted::SortedMap;
 
 use super::log::TransactionStatus;
 use tribunal_model::event::{ClientFact, TransactionCall, TransactionalId};
-use tribunal_model::ids::{Digest, ProcessId, TopicPartition};
+use tribunal_model::ids::{Digest, Offset, ProcessId, SendId, TopicPartition};
 
 /// The outcome of a transaction as reported to the application.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -32,7 +32,15 @@ pub(in super::super) struct ApplicationTransactions {
     transactions: Vec<ApplicationTransaction>,
     current: SortedMap<ProcessId, usize>,
     counts: SortedMap<ProcessId, u32>,
-    by_record: SortedMap<(TopicPartition, Digest), Vec<usize>>,
+    by_record: SortedMap<(TopicPartition, Digest), Vec<TransactionalSend>>,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct TransactionalSend {
+    transaction: usize,
+    id: (ProcessId, SendId),
+    /// The offset at which the record was acknowledged.
+    offset: Option<Offset>,
 }
 
 impl ApplicationTransactions {
@@ -57,9 +65,18 @@ impl ApplicationTransactions {
                 self.transactions.get_mut(index)?.outcome = outcome;
                 Some(index)
             }
-            ClientFact::SendInvoked { partition, record, .. } => {
+            ClientFact::SendInvoked { partition, send, record, .. } => {
                 let index = *self.current.get(&process)?;
-                self.by_record.entry((*partition, record.digest)).or_default().push(index);
+                self.by_record.entry((*partition, record.digest)).or_default().push(TransactionalSend {
+                    transaction: index,
+                    id: (process, *send),
+                    offset: None,
+                });
+                None
+            }
+            ClientFact::SendAcknowledged { partition, send, offset, digest, .. } => {
+                self.by_record.get_mut(&(*partition, *digest))?.iter_mut().rfind(|sent| sent.id == (process, *send))?.offset =
+                    *offset;
                 None
             }
             // A record that was moved to a recreated topic still belongs to the same transaction. The moved record must not be
@@ -78,8 +95,8 @@ impl ApplicationTransactions {
     }
 
     /// Returns whether a record was sent in a transaction that its application aborted.
-    pub(in super::super) fn is_aborted(&self, partition: TopicPartition, digest: Digest) -> bool {
-        self.find_by_record(partition, digest)
+    pub(in super::super) fn is_aborted(&self, partition: TopicPartition, offset: Offset, digest: Digest) -> bool {
+        self.find_by_record(partition, offset, digest)
             .and_then(|index| self.get(index))
             .is_some_and(|transaction| transaction.outcome == KnownOutcome::Aborted)
     }
@@ -90,11 +107,13 @@ impl ApplicationTransactions {
 
     /// Returns the transaction in which a record was sent. Returns `None` if the transaction is unknown or if identical records
     /// make it ambiguous.
-    pub(in super::super) fn find_by_record(&self, partition: TopicPartition, digest: Digest) -> Option<usize> {
-        match self.by_record.get(&(partition, digest)).map(Vec::as_slice) {
-            Some([index]) => Some(*index),
-            _ => None,
-        }
+    pub(in super::super) fn find_by_record(&self, partition: TopicPartition, offset: Offset, digest: Digest) -> Option<usize> {
+        let sends = self.by_record.get(&(partition, digest))?;
+        // Identical records differ in the offsets at which they were acknowledged.
+        let is_acknowledged = sends.iter().any(|send| send.offset == Some(offset));
+        let mut candidates = sends.iter().filter(|send| sends.len() == 1 || send.offset == is_acknowledged.then_some(offset));
+        let transaction = candidates.next()?.transaction;
+        candidates.all(|send| send.transaction == transaction).then_some(transaction)
     }
 
     /// Notes that one of the transaction's records was committed or aborted in a log.

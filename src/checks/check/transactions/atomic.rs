@@ -9,9 +9,9 @@
 //! The check is not exercised if no transaction ended.
 
 use super::super::change::ObservedChange;
-use super::super::finding::{CheckContext, CheckGuarantee, Finding};
+use super::super::finding::{CheckContext, Finding};
 use super::super::list::{Check, RunEnd, Shared};
-use super::super::{CheckInfo, CheckResult, LogPosition, ViolationKind};
+use super::super::{CheckInfo, LogPosition, ViolationKind};
 use super::applications::{ApplicationTransactions, KnownOutcome};
 
 #[derive(Clone, Debug, Default)]
@@ -41,7 +41,7 @@ impl AtomicTransactions {
             _ => return,
         };
         let detail = format!("transaction {} of {} {problem}", transaction.number, transaction.id);
-        self.finding.violate(ctx, kind, record, detail);
+        self.finding.report(ctx, ctx.detection(kind, record, detail).in_transaction(&transaction.id));
     }
 }
 
@@ -69,7 +69,7 @@ impl Check for AtomicTransactions {
         }
     }
 
-    fn finish(self, end: &RunEnd<'_>) -> CheckResult {
-        self.finding.result(&Self::INFO, CheckGuarantee::APPLIES, end)
+    fn finish(self, _end: &RunEnd<'_>) -> Finding {
+        self.finding
     }
 }

@@ -4,8 +4,8 @@
 //! (`commit = "transaction"`). Every input record below the group's committed offset must have exactly one committed output record,
 //! despite crashes, pauses and rebalances.
 //!
-//! The check fails at the marker that commits a second output record for the same input. The check also fails at the end of a run
-//! with a tail if an input record below the committed offset has no output.
+//! The check fails at the marker that commits a second output record for the same input. The check also fails when a transaction
+//! completes and leaves an input record below the committed offset without an output.
 //!
 //! Output records in a deleted topic are deleted with the topic and count as committed.
 //!
@@ -14,12 +14,15 @@
 use tribunal_model::sorted::SortedMap;
 
 use super::super::change::ObservedChange;
-use super::super::finding::{CheckContext, CheckGuarantee, Finding};
+use super::super::finding::{CheckContext, Finding};
 use super::super::list::{Check, RunEnd, Shared};
-use super::super::{CheckInfo, CheckResult, LogPosition, ViolationKind};
+use super::super::{CheckInfo, LogPosition, ViolationKind};
+use super::log::TransactionStatus;
 use crate::check::shared::ledger::PartitionLedger;
+use crate::check::violation::{Detection, Particulars};
 use tribunal_model::event::{ClientFact, Fact, GroupFact, GroupId};
-use tribunal_model::ids::{Offset, ProcessId, SendId, TopicPartition};
+use tribunal_model::ids::{Offset, ProcessId, SendId, Step, TopicPartition};
+use tribunal_model::sorted::SortedSet;
 
 /// An input record, identified by the consuming group, the partition and the offset.
 type InputRecord = (GroupId, TopicPartition, Offset);
@@ -32,8 +35,12 @@ pub(in super::super) struct ExactlyOnce {
     stored: SortedMap<(TopicPartition, Offset), InputRecord>,
     /// Maps each input record to its committed output records.
     outputs: SortedMap<InputRecord, Vec<LogPosition>>,
-    /// The offset that each group has committed for each partition.
-    committed: SortedMap<(GroupId, TopicPartition), Offset>,
+    /// Maps each input record to its stored output records, each with the step of its acknowledgment.
+    attempts: SortedMap<InputRecord, Vec<(LogPosition, Step)>>,
+    /// The offset up to which each group's commits have been evaluated.
+    evaluated: SortedMap<(GroupId, TopicPartition), Offset>,
+    /// The input records below a committed offset whose output is still waiting for its transaction marker.
+    awaited: SortedSet<InputRecord>,
     finding: Finding,
 }
 
@@ -43,6 +50,49 @@ impl ExactlyOnce {
         let range = (partition, Offset::ZERO)..=(partition, Offset(u64::MAX));
         for (_, source) in self.stored.range(range) {
             self.outputs.entry(source.clone()).or_default();
+        }
+    }
+
+    /// Returns whether an input record has an output record that is committed or can still be committed.
+    fn has_output(&self, shared: Shared<'_>, input: &InputRecord) -> bool {
+        let is_alive = |(output, _): &(LogPosition, Step)| {
+            let status = shared.ledger.partition(output.partition).and_then(|ledger| ledger.transactions.status(output.offset));
+            status.is_some_and(|status| status != TransactionStatus::Aborted)
+                && self.stored.get(&(output.partition, output.offset)) == Some(input)
+        };
+        self.outputs.contains_key(input) || self.attempts.get(input).is_some_and(|attempts| attempts.iter().any(is_alive))
+    }
+
+    /// Requires an output for each input record that a commit has passed.
+    fn commit_input(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>, group: &GroupId, next: LogPosition) {
+        let (key, input) = ((group.clone(), next.partition), |offset| (group.clone(), next.partition, offset));
+        // The consumer group may have started reading in the middle of the log.
+        let first =
+            || self.attempts.range(input(Offset::ZERO)..input(next.offset)).find(|(input, _)| self.has_output(shared, input));
+        let Some(from) = self.evaluated.get(&key).copied().or_else(|| first().map(|((_, _, offset), _)| *offset)) else { return };
+        self.evaluated.insert(key, from.max(next.offset));
+        let end = shared.ledger.partition(next.partition).map_or(from, PartitionLedger::committed_end).min(next.offset);
+        self.awaited.extend((from.0..end.0).map(Offset).map(input));
+        self.evaluate_awaited(ctx, shared);
+    }
+
+    fn evaluate_awaited(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>) {
+        for input in std::mem::take(&mut self.awaited) {
+            let (group, partition, offset) = &input;
+            let is_readable =
+                shared.ledger.partition(*partition).is_some_and(|ledger| !ledger.is_deleted && ledger.is_readable(*offset));
+            if !is_readable || self.outputs.contains_key(&input) {
+                continue;
+            }
+            if self.has_output(shared, &input) {
+                self.awaited.insert(input);
+                continue;
+            }
+            let (location, committed) =
+                (ctx.names.location(*partition, *offset), self.evaluated.get(&(group.clone(), *partition)).unwrap_or(offset));
+            let detail = format!("{location} has no committed output record, although group {group} committed offset {committed}");
+            let detection = Detection::new(ViolationKind("missing-output"), Some(LogPosition::new(*partition, *offset)), detail);
+            self.finding.report(ctx, detection.in_group(group));
         }
     }
 
@@ -59,11 +109,18 @@ impl ExactlyOnce {
             }
             outputs.push(ledger.position(offset));
             if let [first, .., second] = outputs.as_slice() {
+                let input = LogPosition::new(*partition, *input_offset);
+                let acknowledged = self
+                    .attempts
+                    .get(source)
+                    .and_then(|attempts| attempts.iter().find(|(output, _)| output == first))
+                    .map(|(_, step)| *step);
                 let input_offset = ctx.names.location(*partition, *input_offset);
                 let (first, last) =
                     (ctx.names.location(first.partition, first.offset), ctx.names.location(second.partition, second.offset));
                 let detail = format!("group {group} committed two output records for {input_offset}, at {first} and {last}");
-                self.finding.violate(ctx, ViolationKind("duplicate-output"), Some(*second), detail);
+                let detection = Detection::new(ViolationKind("duplicate-output"), Some(*second), detail).in_group(group);
+                self.finding.report(ctx, detection.after(acknowledged).with(Particulars::Input(input)));
             }
         }
     }
@@ -90,14 +147,17 @@ impl Check for ExactlyOnce {
             }
             Fact::Client(ClientFact::SendAcknowledged { partition, send, offset: Some(offset), .. }) => {
                 if let Some(source) = self.sent.remove(&(process, *send)) {
+                    self.attempts.entry(source.clone()).or_default().push((LogPosition::new(*partition, *offset), ctx.event.step));
                     self.stored.insert((*partition, *offset), source);
                     if shared.ledger.partition(*partition).is_some_and(|ledger| ledger.is_deleted) {
                         self.exempt_partition(*partition);
                     }
                 }
             }
-            Fact::Group(GroupFact::OffsetCommitted { group, partition, offset, .. }) => {
-                self.committed.insert((GroupId::clone(group), *partition), *offset);
+            Fact::Group(GroupFact::OffsetCommitted { group, partition, offset, .. })
+                if shared.guarantees.exactly_once.contains(group.as_str()) =>
+            {
+                self.commit_input(ctx, shared, group, LogPosition::new(*partition, *offset));
             }
             _ => {}
         }
@@ -106,33 +166,18 @@ impl Check for ExactlyOnce {
     #[inline(always)]
     fn on_change(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>, change: ObservedChange<'_>) {
         match change {
-            ObservedChange::TransactionEnded { partition, is_committed: true, batches, .. } => {
-                self.commit(ctx, shared.ledger.expect_partition(partition), batches);
+            ObservedChange::TransactionEnded { partition, is_committed, batches, .. } => {
+                if is_committed {
+                    self.commit(ctx, shared.ledger.expect_partition(partition), batches);
+                }
+                self.evaluate_awaited(ctx, shared);
             }
             ObservedChange::PartitionDeleted { partition } => self.exempt_partition(partition),
             _ => {}
         }
     }
 
-    fn finish(mut self, end: &RunEnd<'_>) -> CheckResult {
-        for ((group, partition), committed) in &self.committed {
-            let Some(ledger) = end.ledger.partition(*partition).filter(|ledger| !ledger.is_deleted) else { continue };
-            // Without the tail, the run can end after the marker for the offsets but before the markers for the output.
-            if end.guarantees.skips_tail || !end.guarantees.exactly_once.contains(group.as_str()) {
-                continue;
-            }
-            // The consumer group may have started reading in the middle of the log.
-            let source = |offset| (GroupId::clone(group), *partition, offset);
-            let mut in_partition = self.outputs.range(source(Offset::ZERO)..source(*committed));
-            let first = in_partition.next().map_or(*committed, |((_, _, offset), _)| *offset);
-            let is_missing = |offset: &Offset| ledger.is_readable(*offset) && !self.outputs.contains_key(&source(*offset));
-            if let Some(missing) = (first.0..committed.0).map(Offset).find(is_missing) {
-                let location = end.names.location(*partition, missing);
-                let detail =
-                    format!("{location} has no committed output record, although group {group} committed offset {committed}");
-                self.finding.violate_at_end(ViolationKind("missing-output"), ledger.position(missing), detail);
-            }
-        }
-        self.finding.result(&Self::INFO, CheckGuarantee::APPLIES, end)
+    fn finish(self, _end: &RunEnd<'_>) -> Finding {
+        self.finding
     }
 }

@@ -4,18 +4,19 @@
 //! producer that sends InitProducerId more than once is exempt, because its own delayed request can fence it. A request that a
 //! coordinator has rejected does not count. A producer is also exempt if an injected response fault has fenced it.
 //!
-//! The check fails at a `TransactionReturned` event with the error PRODUCER_FENCED. If the error came from a coordinator that had
-//! been replaced, the check reports a known pitfall instead ([`KnownKafkaBug::FormerCoordinator`]).
+//! The check fails at a `TransactionReturned` event with the error PRODUCER_FENCED.
 //!
 //! The check is not exercised if no producer had a transactional ID.
 
 use tribunal_model::sorted::{SortedMap, SortedSet};
 
-use super::super::finding::{CheckContext, CheckGuarantee, Finding};
+use super::super::finding::{CheckContext, Finding};
 use super::super::list::{Check, RunEnd, Shared};
-use super::super::{CheckInfo, CheckResult, KnownKafkaBug, ViolationKind};
+use super::super::{CheckInfo, ViolationKind};
 use tribunal_model::error::ErrorCode;
-use tribunal_model::event::{ApiKey, ClientFact, Event, Fact, NetworkFact, TransactionCall, TransactionFact, TransactionalId};
+use tribunal_model::event::{
+    ApiKey, ClientFact, Event, Fact, LogFact, NetworkFact, TransactionCall, TransactionFact, TransactionalId,
+};
 use tribunal_model::ids::{ProcessId, Step};
 
 #[derive(Clone, Debug, Default)]
@@ -27,10 +28,8 @@ pub(in super::super) struct JustifiedFencing {
     /// The step of each producer's latest InitProducerId request since it called `initTransactions`, unless that request was
     /// rejected.
     init_requests: SortedMap<ProcessId, Step>,
-    /// The transactional IDs for which a former coordinator has rejected the producer's epoch.
-    fenced_by_old_coordinator: SortedSet<TransactionalId>,
-    /// Whether an operator has terminated any transaction.
-    has_admin_termination: bool,
+    /// The InitProducerId requests of clients without a transactional producer. An operator uses this request to fence a producer.
+    foreign_requests: SortedSet<Step>,
     finding: Finding,
 }
 
@@ -47,6 +46,10 @@ impl JustifiedFencing {
                 return;
             }
             NetworkFact::MessageDuplicated { sent, .. } => (event.process, self.init_requests.get(&event.process) == Some(sent)),
+            _ if self.owners.values().all(|owner| *owner != event.process) => {
+                self.foreign_requests.insert(event.step);
+                return;
+            }
             _ => (event.process, self.init_requests.insert(event.process, event.step).is_some()),
         };
         // A partition leader passes on the error that it receives from the coordinator, whichever producer the request was for.
@@ -69,25 +72,20 @@ impl Check for JustifiedFencing {
         let is_transaction_api = matches!(
             fact,
             Fact::Client(
-                ClientFact::TransactionCalled { call: TransactionCall::Init, .. }
-                    | ClientFact::TransactionReturned { .. }
-                    | ClientFact::AdminAnswered { api: ApiKey::InitProducerId, .. }
+                ClientFact::TransactionCalled { call: TransactionCall::Init, .. } | ClientFact::TransactionReturned { .. }
             )
         );
         is_transaction_api
+            || matches!(fact, Fact::Log(LogFact::RecordsAppended { .. }))
             || matches!(fact, Fact::Network(NetworkFact::MessageSent { message, .. }) if message.api == ApiKey::InitProducerId)
             || matches!(fact, Fact::Network(NetworkFact::MessageDuplicated { .. } | NetworkFact::RequestRefused { .. }))
             || matches!(
                 fact,
-                Fact::Transaction(
-                    TransactionFact::TransactionTimedOut { .. }
-                        | TransactionFact::TransactionalIdExpired { .. }
-                        | TransactionFact::TransactionRefused { code: ErrorCode::ProducerFenced, .. }
-                )
+                Fact::Transaction(TransactionFact::TransactionTimedOut { .. } | TransactionFact::TransactionalIdExpired { .. })
             )
     }
 
-    fn observe(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>) {
+    fn observe(&mut self, ctx: CheckContext<'_>, _shared: Shared<'_>) {
         match &ctx.event.fact {
             Fact::Network(fact) => self.observe_message(ctx.event, fact),
             Fact::Client(ClientFact::TransactionCalled { id, .. }) => {
@@ -98,32 +96,33 @@ impl Check for JustifiedFencing {
             }
             Fact::Client(ClientFact::TransactionReturned { id, call, code }) => {
                 self.finding.count_case();
-                if *code == Some(ErrorCode::ProducerFenced) && !self.has_admin_termination && !self.exempt.contains(id) {
+                if *code == Some(ErrorCode::ProducerFenced) && !self.exempt.contains(id) {
                     let client = ctx.names.process(ctx.event.process);
                     let detail = format!(
                         "{client} was fenced during {}, although no other producer uses the transactional ID `{id}`",
                         call.text()
                     );
-                    let fault = self.fenced_by_old_coordinator.contains(id).then_some(KnownKafkaBug::FormerCoordinator);
-                    self.finding.violate_unless_known_bug(ctx, fault, ViolationKind("fenced-without-rival"), None, detail);
+                    self.finding.report(ctx, ctx.detection(ViolationKind("fenced-without-rival"), None, detail).in_transaction(id));
                 }
             }
-            Fact::Client(_) => self.has_admin_termination = true,
+            // The key of a record in the transaction log ends with the transactional ID.
+            Fact::Log(LogFact::RecordsAppended { batch, .. })
+                if !self.owners.is_empty() && self.foreign_requests.contains(&ctx.event.trail.origin) =>
+            {
+                let is_named = |id: &&TransactionalId| {
+                    batch.records.iter().flat_map(|record| &record.key).any(|key| key.ends_with(id.as_bytes()))
+                };
+                self.exempt.extend(self.owners.keys().filter(is_named).cloned());
+            }
             Fact::Transaction(TransactionFact::TransactionTimedOut { id, .. } | TransactionFact::TransactionalIdExpired { id }) => {
                 self.exempt.insert(id.clone());
             }
-            Fact::Transaction(TransactionFact::TransactionRefused { id, .. }) => {
-                if shared.coordinator_transactions.is_stale_coordinator(ctx.event.process, id) {
-                    self.fenced_by_old_coordinator.insert(id.clone());
-                } else {
-                    self.fenced_by_old_coordinator.remove(id);
-                }
-            }
+
             _ => {}
         }
     }
 
-    fn finish(self, end: &RunEnd<'_>) -> CheckResult {
-        self.finding.result(&Self::INFO, CheckGuarantee::APPLIES, end)
+    fn finish(self, _end: &RunEnd<'_>) -> Finding {
+        self.finding
     }
 }

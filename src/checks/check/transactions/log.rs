@@ -150,6 +150,12 @@ impl PartitionTransactions {
         self.transactions.get(*index).filter(|_| offset <= *last).map(|transaction| transaction.status)
     }
 
+    /// Returns whether `offset` lies between the first record and the marker of an aborted transaction.
+    pub(in super::super) fn is_within_aborted(&self, offset: Offset) -> bool {
+        let mut ended_later = self.markers.range(offset..).filter_map(|(_, index)| self.transactions.get((*index)?));
+        ended_later.any(|transaction| transaction.status == TransactionStatus::Aborted && transaction.first <= offset)
+    }
+
     pub(in super::super) fn is_marker(&self, offset: Offset) -> bool {
         self.markers.contains_key(&offset)
     }

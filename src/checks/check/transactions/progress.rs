@@ -1,78 +1,85 @@
 //! `transactions-complete` and `stable-offset-advances`: transactions do not hang.
 //!
-//! After a quiet period (see `converges`), every decided transaction must have its markers, and no partition may be blocked by a
-//! transaction that no coordinator will end. If a marker is still missing or a partition is still blocked, the corresponding check
-//! fails at the first event after the quiet period.
+//! Every decided transaction must get its markers, and no partition may stay blocked by a transaction that no coordinator will end.
+//! The checks fail at the deadline of such a stall (see `shared::stalls`).
 //!
-//! In a known Apache Kafka bug, a leader never responds to a WriteTxnMarkers request ([`KnownKafkaBug::UnansweredMarkers`]). The
-//! affected coordinator's transactions are exempt until the coordinator times out the request and resends the markers. A transaction is
-//! also exempt if one of its partitions has no leader because of [`KnownKafkaBug::NoEligibleLeader`].
+//! `transactions-complete` is also violated if a leader never responds to a WriteTxnMarkers request.
 //!
 //! The checks are not exercised unless a run with transactions has a quiet period.
 
 use super::super::change::ObservedChange;
-use super::super::finding::{CheckContext, CheckGuarantee, Finding};
+use super::super::finding::{CheckContext, Finding};
 use super::super::list::{Check, RunEnd, Shared};
-use super::super::{CheckInfo, CheckResult, KnownKafkaBug, ViolationKind};
-use super::CoordinatorTransactions;
-use crate::check::shared::convergence::leaderless_bug;
-use crate::check::shared::ledger::Ledger;
-use tribunal_model::event::{Fact, NetworkFact, Purpose, ReplicaFact};
-use tribunal_model::ids::ProcessId;
-use tribunal_model::sorted::SortedMap;
-use tribunal_model::time::{Duration, Instant};
+use super::super::{CheckInfo, ViolationKind};
+use crate::check::shared::convergence::awaits_server;
+use crate::check::shared::disruptions::Dependencies;
+use crate::check::shared::stalls::{Stall, StallTracker};
+use crate::check::violation::Detection;
+use tribunal_model::event::{Fact, ReplicaFact, TRANSACTIONS_TOPIC};
+use tribunal_model::ids::{Offset, ProducerId, TopicPartition};
+use tribunal_model::sorted::SortedSet;
+use tribunal_model::time::Duration;
 
 #[derive(Clone, Debug, Default)]
 pub(in super::super) struct TransactionsComplete {
     finding: Finding,
-    /// The WriteTxnMarkers requests that will never receive a response, keyed by coordinator and leader. The value is the time at
-    /// which the coordinator timed out the request.
-    lost_requests: SortedMap<(ProcessId, ProcessId), Option<Instant>>,
+    tracker: StallTracker,
 }
 
-/// The time allowed for writing the markers that a coordinator resends.
-const RESEND_GRACE: Duration = Duration::from_secs(1);
+/// The time allowed for writing the markers of a transaction in a healthy cluster.
+const MARKER_TIME: Duration = Duration::from_secs(1);
 
 impl TransactionsComplete {
-    fn evaluate(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>) {
-        self.finding.count_case();
-        let now = ctx.event.at;
-        self.lost_requests.retain(|_, timed_out_at| timed_out_at.is_none_or(|at| now < at.plus(RESEND_GRACE)));
-        for (coordinator, id, transaction) in shared.coordinator_transactions.prepared() {
-            let is_blocked = self.lost_requests.keys().any(|(waiting, _)| *waiting == coordinator);
-            let mut partitions = transaction.partitions.iter().filter_map(|partition| shared.ledger.partition(*partition));
-            let leaderless = partitions.find_map(|partition| leaderless_bug(partition, &shared.liveness));
-            let fault = is_blocked.then_some(KnownKafkaBug::UnansweredMarkers).or(leaderless);
-            self.finding.violate_unless_known_bug(
-                ctx,
-                fault,
-                ViolationKind("stuck-transaction"),
-                None,
-                format!("transaction {id} is stuck in state {}", transaction.state.text()),
-            );
+    fn evaluate(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>, is_quiet: bool) {
+        self.finding.count_cases(is_quiet.into());
+        let mut stalls = Vec::new();
+        for (coordinator, decided, id, transaction) in shared.coordinator_transactions.prepared() {
+            let partitions: Vec<_> =
+                transaction.partitions.iter().copied().chain(shared.coordinator_log(TRANSACTIONS_TOPIC, id)).collect();
+            // A transaction can time out at any moment, so its markers may be in flight even in a quiet cluster.
+            if ctx.event.at.since(decided) < MARKER_TIME || partitions.iter().any(|partition| awaits_server(shared, *partition)) {
+                continue;
+            }
+            let detail = format!("transaction {id} is stuck in state {}", transaction.state.text());
+            let detection =
+                Detection::new(ViolationKind("stuck-transaction"), None, detail).in_transaction(id).for_process(coordinator);
+            stalls.push(Stall::new(shared, detection, Dependencies::of_coordinator(shared, &partitions, &[]), decided.0));
         }
+        self.tracker.evaluate(ctx, shared, stalls, is_quiet, &mut self.finding);
     }
 }
 
 #[derive(Clone, Debug, Default)]
 pub(in super::super) struct StableOffsetAdvances {
+    /// The hanging transactions. A transaction counts as hanging until it ends, even if its producer starts another transaction.
+    hanging: SortedSet<(TopicPartition, ProducerId, Offset)>,
+    tracker: StallTracker,
     finding: Finding,
 }
 
 impl StableOffsetAdvances {
-    fn evaluate(&mut self, ctx: CheckContext<'_>, ledger: &Ledger, coordinators: &CoordinatorTransactions) {
-        self.finding.count_case();
-        for partition in ledger.data_partitions().filter(|ledger| !ledger.is_deleted) {
-            let is_hanging = |producer| !coordinators.has_transaction(producer, partition.partition);
-            if let Some((producer, first)) = partition.transactions.open().find(|(producer, _)| is_hanging(*producer)) {
-                let location = ctx.names.location(partition.partition, first);
+    fn evaluate(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>, is_quiet: bool) {
+        self.finding.count_cases(is_quiet.into());
+        let mut stalls = Vec::new();
+        let was_hanging = std::mem::take(&mut self.hanging);
+        for ledger in shared.ledger.data_partitions().filter(|ledger| !ledger.is_deleted) {
+            for (producer, first) in ledger.transactions.open() {
+                let key = (ledger.partition, producer, first);
+                if !was_hanging.contains(&key) && shared.coordinator_transactions.has_transaction(producer, ledger.partition) {
+                    continue;
+                }
+                self.hanging.insert(key);
+                let location = ctx.names.location(ledger.partition, first);
                 let detail = format!(
                     "producer {producer} has a hanging transaction at {location}: the transaction is open, but the coordinator does \
                      not know about it"
                 );
-                self.finding.violate(ctx, ViolationKind("hanging-transaction"), Some(partition.position(first)), detail);
+                let detection = Detection::new(ViolationKind("hanging-transaction"), Some(ledger.position(first)), detail);
+                // No process is going to end this transaction, so no fault can be the reason for the delay.
+                stalls.push(Stall::new(shared, detection, Dependencies::default(), first.0));
             }
         }
+        self.tracker.evaluate(ctx, shared, stalls, is_quiet, &mut self.finding);
     }
 }
 
@@ -87,49 +94,30 @@ impl Check for TransactionsComplete {
 
     #[inline(always)]
     fn on_change(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>, change: ObservedChange<'_>) {
-        if matches!(change, ObservedChange::QuietPeriodEnded { .. }) && !shared.coordinator_transactions.is_empty() {
-            self.evaluate(ctx, shared);
+        if let ObservedChange::ProgressDue { is_quiet } = change
+            && !shared.coordinator_transactions.is_empty()
+        {
+            self.evaluate(ctx, shared, is_quiet);
         }
     }
 
     #[inline(always)]
     fn observes(fact: &Fact) -> bool {
-        matches!(
-            fact,
-            Fact::Replica(ReplicaFact::MarkersUnanswered { .. })
-                | Fact::Network(NetworkFact::ConnectionClosed { purpose: Purpose::Markers, .. })
-        )
+        matches!(fact, Fact::Replica(ReplicaFact::MarkersUnanswered { .. }))
     }
 
     fn observe(&mut self, ctx: CheckContext<'_>, _: Shared<'_>) {
-        match &ctx.event.fact {
-            Fact::Replica(ReplicaFact::MarkersUnanswered { coordinator, .. }) => {
-                self.lost_requests.insert((*coordinator, ctx.event.process), None);
-                let detail = format!(
-                    "{} did not respond to a WriteTxnMarkers request from coordinator {coordinator}, which blocks that \
-                     coordinator's transactions",
-                    ctx.event.process
-                );
-                self.finding.violate_unless_known_bug(
-                    ctx,
-                    Some(KnownKafkaBug::UnansweredMarkers),
-                    ViolationKind("unanswered-markers"),
-                    None,
-                    detail,
-                );
-            }
-            Fact::Network(NetworkFact::ConnectionClosed { server, .. }) => {
-                if let Some(timed_out_at) = self.lost_requests.get_mut(&(ctx.event.process, *server)) {
-                    *timed_out_at = Some(ctx.event.at);
-                }
-            }
-            _ => {}
-        }
+        let Fact::Replica(ReplicaFact::MarkersUnanswered { coordinator, .. }) = ctx.event.fact else { return };
+        let detail = format!(
+            "{} did not respond to a WriteTxnMarkers request from coordinator {coordinator}, which blocks that coordinator's \
+             transactions",
+            ctx.event.process
+        );
+        self.finding.report(ctx, Detection::new(ViolationKind("unanswered-markers"), None, detail).for_process(coordinator));
     }
 
-    fn finish(self, end: &RunEnd<'_>) -> CheckResult {
-        let guarantee = CheckGuarantee::when(!end.guarantees.never_healed, "a fault never ends");
-        self.finding.result(&Self::INFO, guarantee, end)
+    fn finish(self, _end: &RunEnd<'_>) -> Finding {
+        self.finding
     }
 }
 
@@ -144,13 +132,14 @@ impl Check for StableOffsetAdvances {
 
     #[inline(always)]
     fn on_change(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>, change: ObservedChange<'_>) {
-        if matches!(change, ObservedChange::QuietPeriodEnded { .. }) && !shared.coordinator_transactions.is_empty() {
-            self.evaluate(ctx, &shared.ledger, &shared.coordinator_transactions);
+        if let ObservedChange::ProgressDue { is_quiet } = change
+            && !shared.coordinator_transactions.is_empty()
+        {
+            self.evaluate(ctx, shared, is_quiet);
         }
     }
 
-    fn finish(self, end: &RunEnd<'_>) -> CheckResult {
-        let guarantee = CheckGuarantee::when(!end.guarantees.never_healed, "a fault never ends");
-        self.finding.result(&Self::INFO, guarantee, end)
+    fn finish(self, _end: &RunEnd<'_>) -> Finding {
+        self.finding
     }
 }

@@ -6,9 +6,9 @@
 //!
 //! The check is not exercised if no `read_committed` consumer read a transactional record.
 
-use super::super::finding::{CheckContext, CheckGuarantee, Finding};
+use super::super::finding::{CheckContext, Finding};
 use super::super::list::{Check, RunEnd, Shared};
-use super::super::{CheckInfo, CheckResult, ViolationKind};
+use super::super::{CheckInfo, ViolationKind};
 use super::applications::{ApplicationTransactions, KnownOutcome};
 use super::log::TransactionStatus;
 use crate::check::share::settings_of;
@@ -25,7 +25,9 @@ pub(in super::super) struct ReadCommitted {
 impl ReadCommitted {
     /// Checks the records that a leader delivered to a `read_committed` share group.
     fn evaluate_acquired(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger, group: &str, records: &[AcquiredRecords]) {
-        for offset in records.iter().flat_map(|range| range.first.0..=range.last.0).map(Offset) {
+        // A leader locks a whole range of offsets, including those whose records compaction has removed from its log.
+        let is_delivered = |offset: &Offset| ledger.replica(ctx.event.process).is_none_or(|leader| !leader.gaps.contains(*offset));
+        for offset in records.iter().flat_map(|range| range.first.0..=range.last.0).map(Offset).filter(is_delivered) {
             let Some(status) = ledger.transactions.status(offset) else { continue };
             self.finding.count_case();
             if let Some((kind, problem)) = violation_of(status) {
@@ -46,8 +48,9 @@ impl ReadCommitted {
         for record in &poll.records {
             let Some(status) = ledger.transactions.status(record.offset) else { continue };
             self.finding.count_case();
-            let send_transaction =
-                applications.find_by_record(ledger.partition, record.digest).and_then(|index| applications.get(index));
+            let send_transaction = applications
+                .find_by_record(ledger.partition, record.offset, record.digest)
+                .and_then(|index| applications.get(index));
             let (kind, problem) = match violation_of(status) {
                 Some(violation) => violation,
                 None if send_transaction.is_some_and(|transaction| transaction.outcome == KnownOutcome::Aborted) => {
@@ -99,7 +102,7 @@ impl Check for ReadCommitted {
         }
     }
 
-    fn finish(self, end: &RunEnd<'_>) -> CheckResult {
-        self.finding.result(&Self::INFO, CheckGuarantee::APPLIES, end)
+    fn finish(self, _end: &RunEnd<'_>) -> Finding {
+        self.finding
     }
 }

@@ -10,7 +10,10 @@ use crate::trace::View;
 use crate::trace::view::{PartitionView, RecordView, ReplicaView, TransactionOutcome, TransactionRole};
 
 use super::{Action, Function, HistoryPoint, HistoryRecorder, Key, Operation, Scalar};
+use crate::event::{CrashKind, WorldFact};
+use crate::files::DirectoryPath;
 use crate::history::{AllowedAnomaly, merged};
+use crate::ids::ProcessId;
 
 /// The records of open and aborted transactions, based on the state of the logs at the end of the run.
 pub(super) struct HiddenRecords {
@@ -184,14 +187,23 @@ impl HistoryRecorder<'_> {
         };
         // If the scenario explicitly expects a check to pass, treat the checked property as guaranteed.
         let expects = |checks: &[&str]| checks.iter().any(|check| matching.contains(*check));
-        let lossy = match (unclean_leader_election, copies_unbounded) {
-            (true, _) => Some("unclean.leader.election.enable=true: committed records may be lost"),
-            (_, true) => Some("disk faults destroy min.insync.replicas or more replicas at the same time"),
-            _ => None,
-        };
         let is_loss_expected = expects(&["acks-all-durable", "committed-kept", "any-ack-durable"]);
-        if let Some(reason) = lossy.filter(|_| !is_loss_expected) {
-            add(LOSS_ANOMALIES, reason, None);
+        let unclean = events.iter().filter(|_| *unclean_leader_election).filter_map(|event| match event.fact {
+            Fact::Controller(ControllerFact::LeaderElected { partition, clean: false, .. }) => Some(partition),
+            _ => None,
+        });
+        let lossy = [
+            ("unclean.leader.election.enable=true: committed records may be lost", unclean.collect()),
+            (
+                "disk faults destroy min.insync.replicas or more replicas at the same time",
+                damaged_partitions(events).into_iter().filter(|_| *copies_unbounded).collect::<BTreeSet<_>>(),
+            ),
+        ];
+        for (reason, partitions) in lossy {
+            let keys: Vec<Key> = partitions.iter().filter_map(|partition| self.keys.get(partition).copied()).collect();
+            if !keys.is_empty() && !is_loss_expected {
+                add(LOSS_ANOMALIES, reason, Some(keys));
+            }
         }
         let acks_one_keys = self.acks.iter().filter(|(_, acks)| acks.contains(&Acks::Leader) && !acks.contains(&Acks::All));
         let acks_one_keys: Vec<Key> = acks_one_keys.filter_map(|(partition, _)| self.keys.get(partition).copied()).collect();
@@ -232,4 +244,28 @@ impl HistoryRecorder<'_> {
             add(&["unseen"], "the last records are still uncommitted at the end of the run", Some(unstable));
         }
     }
+}
+
+/// Returns the partitions that had a replica on a disk that failed.
+fn damaged_partitions(events: &[Event]) -> BTreeSet<TopicPartition> {
+    let (mut replicas, mut damaged) = (BTreeSet::new(), BTreeSet::new());
+    for event in events {
+        match &event.fact {
+            Fact::Controller(ControllerFact::PartitionChanged { partition, now }) => {
+                replicas.extend(now.replicas.iter().map(|broker| (ProcessId::Broker(*broker), *partition)));
+            }
+            Fact::World(WorldFact::ProcessCrashed { kind: CrashKind::DiskReplaced, .. }) => {
+                damaged.extend(replicas.iter().filter(|(broker, _)| *broker == event.process).map(|(_, partition)| *partition));
+            }
+            Fact::World(
+                WorldFact::DiskLost { file, .. } | WorldFact::DiskCorrupted { file, .. } | WorldFact::DiskFaulted { file, .. },
+            ) => {
+                if let DirectoryPath::Log(_, partition) = file.folder {
+                    damaged.insert(partition);
+                }
+            }
+            _ => {}
+        }
+    }
+    damaged
 }

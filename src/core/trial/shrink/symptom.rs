@@ -45,6 +45,7 @@ impl RunConfig<'_> {
         let mut guarantees = scenario.guarantees();
         guarantees.named = self.forced_check.map(str::to_owned).into_iter().collect();
         let mut checks = Checks::new(guarantees);
+        checks.set_tolerances(scenario.tolerances());
         if self.keeps_client_summary {
             checks.enable_client_summary();
         }

@@ -137,7 +137,7 @@ fn unknown_quota_entity(command: &Command, scenario: &Scenario) -> Option<String
         if let QuotaName::Named(name) = name
             && !known.contains(&name.as_str())
         {
-            let hint = nearest(name, known.into_iter()).map(|other| format!(" (did you mean `{other}`?)")).unwrap_or_default();
+            let hint = nearest(name, known).map(|other| format!(" (did you mean `{other}`?)")).unwrap_or_default();
             return Some(format!("names the {noun} `{name}`, which the scenario does not have{hint}"));
         }
     }

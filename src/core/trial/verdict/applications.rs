@@ -225,6 +225,9 @@ impl Verdict {
         let met = self.requirements.iter().map(|requirement| requirement.description.clone());
         let mut confirmed: Vec<String> =
             clauses.into_iter().filter_map(|(holds, clause)| holds.then_some(clause)).chain(met).collect();
+        if let Some(lost) = super::lost_clause(self.lost_records) {
+            confirmed.insert(0, format!("{lost}, which the test allows"));
+        }
         if confirmed.is_empty() {
             confirmed.push("no check failed, but no record could be checked".to_owned());
         }

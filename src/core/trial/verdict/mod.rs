@@ -14,10 +14,12 @@
 //! | `records` | skipped records, partitions without a leader and expired tokens |
 //! | `applications` | the records of external applications and services, and the [`Requirements`] of their tests |
 //! | `test_gaps` | signs that a run tested less than its author intended |
+//! | `conclusion` | the last line of a result |
 //! | `others` | searches, replayed sessions and Jepsen histories |
 
 mod admin;
 mod applications;
+mod conclusion;
 mod faults;
 mod others;
 mod outcome;
@@ -29,9 +31,10 @@ mod test_gaps;
 
 use std::fmt;
 
-use crate::check::ClientSummary;
+use crate::check::{ClientSummary, Violation};
+use crate::event::Names;
 use crate::event::keys::escaped;
-use crate::trace::narration::join_names;
+use conclusion::{check_names, lost_clause};
 
 pub use crate::scenario::Allowance;
 pub use applications::ApplicationEvidence;
@@ -113,6 +116,14 @@ pub struct Verdict {
     pub duplicate_records: u64,
     /// Whether the run ended one second after its random faults, so that its recovery was not tested (`tail = "short"`).
     pub skips_tail: bool,
+    /// Every distinct violation of a built-in check, including the excused and the expected violations.
+    pub violations: Vec<Violation>,
+    /// The checks that the expectation names, for which no excuse applies.
+    listed_checks: std::collections::BTreeSet<String>,
+    /// The label that replaces `PASSED` because records were lost.
+    loss_label: Option<&'static str>,
+    /// The names of the run's topics and processes, which the subjects of the violations refer to.
+    pub names: Names,
     /// The clauses that the conclusion lists if the run passed.
     confirmed: Vec<String>,
     /// The clauses that the conclusion adds if the run did not pass, because they name a likely cause.
@@ -161,42 +172,6 @@ impl Verdict {
         let is_allowed = |failure: &mut FailureReason| failure.allowance().is_some_and(|kind| allowances.contains(&kind));
         self.allowed.extend(self.failures.extract_if(.., is_allowed));
     }
-
-    /// Returns the result in one line, which starts with `PASSED`, `FAILED` or `NO VERDICT`.
-    #[must_use]
-    pub fn conclusion(&self) -> String {
-        let status = self.status();
-        let clauses = match status {
-            VerdictStatus::Passed => self.confirmed.join(", "),
-            VerdictStatus::Failed => self.problems().join("; "),
-            VerdictStatus::NoVerdict if self.failures.is_empty() && !self.doubts.is_empty() => {
-                format!(
-                    "nothing failed, but {}",
-                    self.problems().iter().chain(&self.doubts).cloned().collect::<Vec<_>>().join("; ")
-                )
-            }
-            VerdictStatus::NoVerdict => {
-                let problems = self.problems();
-                let found = if problems.is_empty() { &self.confirmed } else { &problems };
-                format!("{}, and {}", found.join("; "), self.non_fatal_reason)
-            }
-        };
-        let causes = self.causes.iter().filter(|_| status != VerdictStatus::Passed);
-        let clauses = causes.fold(clauses, |clauses, cause| format!("{clauses}; {cause}"));
-        format!("{}: {}", status.label(), escaped(clauses.as_bytes()))
-    }
-
-    /// Returns one clause for each failure. Violated checks share a clause, and a data loss comes first.
-    fn problems(&self) -> Vec<String> {
-        let is_reported = |failure: &FailureReason| failure.allowance() == Some(Allowance::Lost);
-        let lost = lost_clause(self.lost_records).filter(|_| !self.failures.iter().chain(&self.allowed).any(is_reported));
-        let (violations, others): (Vec<_>, Vec<_>) = self.failures.iter().partition(|failure| failure.is_violated_check);
-        let checks: Vec<&str> = violations.iter().map(|failure| failure.check).collect();
-        let violated = (!checks.is_empty()).then(|| format!("{} violated {}", self.subject, check_names(&checks)));
-        let mut clauses: Vec<String> = lost.into_iter().chain(violated).chain(others.iter().map(|it| it.summary.clone())).collect();
-        clauses.dedup();
-        clauses
-    }
 }
 
 impl fmt::Display for Verdict {
@@ -212,21 +187,8 @@ impl fmt::Display for Verdict {
     }
 }
 
-/// Returns a phrase such as `the check converges` or `the checks converges and healthy`.
-fn check_names<T: AsRef<str>>(names: &[T]) -> String {
-    format!("the {} {}", if names.len() == 1 { "check" } else { "checks" }, join_names(names))
-}
-
 /// Returns a clause such as `2 acknowledged records were lost`, or `None` if no record was lost.
 #[must_use]
 pub fn lost_records(client_summary: &ClientSummary) -> Option<String> {
     lost_clause(client_summary.lost_records())
-}
-
-fn lost_clause(records: u64) -> Option<String> {
-    match records {
-        0 => None,
-        1 => Some("1 acknowledged record was lost".to_owned()),
-        count => Some(format!("{count} acknowledged records were lost")),
-    }
 }

@@ -1,5 +1,6 @@
 //! The verdicts on searches, replayed sessions and Jepsen histories.
 
+use super::conclusion::LOSS_ALLOWED;
 use super::{FailureKind, FailureReason, Verdict};
 use crate::event::counted;
 use crate::history::{CheckerResult, Severity, Validity};
@@ -43,8 +44,14 @@ impl Verdict {
         let runs = counted(batch.seeds, "run");
         verdict.confirmed = vec![match batch.run_counts().losses {
             0 => format!("{runs} had no failure"),
-            lossy => format!("{lossy} of {runs} lost acknowledged records, but no run violated an unexpected check"),
+            lossy => format!("{lossy} of {runs} lost acknowledged records, but no run failed"),
         }];
+        verdict.loss_label = (batch.run_counts().losses > 0).then_some(LOSS_ALLOWED);
+        if !batch.known.is_empty() {
+            let bugs: Vec<String> =
+                batch.known.iter().map(|(bug, (_, runs))| format!("{} in {}", bug.scenario_name(), counted(runs, "run"))).collect();
+            verdict.confirmed.push(format!("known Kafka bugs occurred ({})", bugs.join(", ")));
+        }
         match batch.seeds.saturating_sub(batch.short_tails) {
             _ if batch.short_tails == 0 => {}
             0 => verdict.doubts.push("no run tested recovery, because no seed was divisible by 5".to_owned()),
@@ -60,10 +67,20 @@ impl Verdict {
             let first = verdict.failures.first()?;
             Some(FailureReason { summary: format!("the test failed in cluster {name}"), ..first.clone() })
         };
-        let confirmed = vec!["the test passed in both clusters".to_owned()];
         let clusters: Vec<_> = clusters.collect();
+        let lost = super::lost_clause(clusters.iter().map(|(_, verdict)| verdict.lost_records).sum());
+        let loss_label = lost.is_some().then_some(LOSS_ALLOWED);
+        let confirmed = vec![
+            lost.map_or_else(|| "the test passed in both clusters".to_owned(), |lost| format!("{lost}, which the test allows")),
+        ];
         let gaps = clusters.iter().flat_map(|(name, verdict)| verdict.doubts.iter().map(move |gap| format!("in {name}, {gap}")));
-        Self { doubts: gaps.collect(), failures: clusters.into_iter().filter_map(failure).collect(), confirmed, ..Self::default() }
+        Self {
+            doubts: gaps.collect(),
+            failures: clusters.into_iter().filter_map(failure).collect(),
+            confirmed,
+            loss_label,
+            ..Self::default()
+        }
     }
 
     /// Evaluates a history. The history checker is independent of the built-in checks, so that it serves as a second opinion.

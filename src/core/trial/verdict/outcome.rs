@@ -54,7 +54,7 @@ impl Outcome {
         self.explain_with_command(check, rerun_command)
     }
 
-    /// Returns the result of the run as a sentence that starts with `PASSED`, `FAILED` or `NO VERDICT`.
+    /// Returns the result of the run as a sentence. See [`Verdict::conclusion`](super::Verdict::conclusion).
     #[must_use]
     pub fn conclusion(&self, _scenario: &Scenario) -> String {
         format!("{}.", self.verdict.conclusion())

@@ -5,6 +5,7 @@ use super::{FailureKind, FailureReason, Verdict};
 use crate::check::ClientSummary;
 use crate::check::client_summary::{ConsumerSummary, ShareGroupSummary, SkipCause, SkippedRecords};
 use crate::event::counted;
+use crate::scenario::{ProcessingGuarantee, Scenario};
 
 /// The maximum number of partitions or users that a verdict lists.
 const LISTED_MAX: usize = 4;
@@ -35,6 +36,20 @@ impl Verdict {
                 counted(brokers, "available broker")
             );
             self.failures.push(FailureReason::new(RECORDS, FailureKind::NothingTested, summary));
+        }
+    }
+
+    /// Adds a failure for each consumer with manually assigned partitions that skipped records although it commits offsets for a group.
+    pub(super) fn add_manual_skips(&mut self, scenario: &Scenario, client_summary: &ClientSummary) {
+        let committing = scenario.consumers.iter().filter(|it| {
+            !it.setup.assign.is_empty() && it.setup.config.group_id.is_some() && it.promise != ProcessingGuarantee::None
+        });
+        for consumer in
+            committing.filter_map(|spec| client_summary.readers.iter().find(|it| !it.is_group && it.name == spec.setup.name))
+        {
+            let skipped: Vec<_> = consumer.skipped.iter().filter(|skipped| skipped.cause != SkipCause::BeforeStart).collect();
+            self.skipped_records += total(&skipped);
+            self.failures.extend(skip_failure(consumer, &skipped));
         }
     }
 
@@ -78,7 +93,8 @@ fn skip_failure(group: &ConsumerSummary, skipped: &[&SkippedRecords]) -> Option<
         (skipped.len() > LISTED_MAX)
             .then(|| format!("and {}", counted(total(skipped.get(LISTED_MAX..).unwrap_or(&[])), "more record"))),
     );
-    let summary = format!("group {name} skipped {}", counted(total(skipped), "acknowledged record"));
-    let detail = format!("group {name} never received {}", ranges.join("; "));
+    let noun = if group.is_group { "group" } else { "consumer" };
+    let summary = format!("{noun} {name} skipped {}", counted(total(skipped), "acknowledged record"));
+    let detail = format!("{noun} {name} never received {}", ranges.join("; "));
     Some(FailureReason::new(SKIPPED, FailureKind::SkippedRecords, summary).with_detail(detail).with_subject(name).at(first.step))
 }

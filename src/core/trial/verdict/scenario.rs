@@ -2,9 +2,10 @@
 
 use std::collections::BTreeSet;
 
+use super::conclusion::LOSS_ALLOWED;
 use super::reason::{RECORDS, SERVICE, TOPICS};
 use super::{Allowance, FailureKind, FailureReason, Verdict, check_names, faults, lost_clause, test_gaps};
-use crate::check::{CheckResult, Checks, ClientSummary, Counts, Status, check_info};
+use crate::check::{CheckReport, CheckResult, ClientSummary, Counts, OpenQuestion, Status, Violation, check_info};
 use crate::ids::ProcessId;
 use crate::scenario::{Comparison, CountSpec, Expectation, Scenario, Tail};
 use crate::sim::host::RunSummary;
@@ -18,6 +19,9 @@ const SESSION: &str = "session";
 const CONVERGES: &str = "converges";
 /// The checks that report skipped records. A scenario that expects one of these checks to be violated also expects the skip.
 const SKIP_CHECKS: [&str; 3] = ["processed-at-least-once", "no-poll-skip", "healthy"];
+/// The checks that report lost records.
+const LOSS_CHECKS: [&str; 4] = ["acks-all-durable", "any-ack-durable", "committed-kept", "leader-completeness"];
+
 /// The counters of consumed records. A scenario that sets an upper limit for one of them states how many records are skipped.
 const CONSUMED_COUNTS: [&str; 2] = ["processed", "reads"];
 
@@ -38,6 +42,8 @@ pub struct RunEvidence<'a> {
     /// The scenario, with the settings that the run's seed selected.
     pub scenario: &'a Scenario,
     pub checks: &'a [CheckResult],
+    pub violations: &'a [Violation],
+    pub open_questions: &'a [OpenQuestion],
     pub counts: &'a Counts,
     pub account: &'a ClientSummary,
     pub names: &'a Names,
@@ -51,16 +57,18 @@ impl Verdict {
     #[must_use]
     pub fn from_trace(scenario: &Scenario, trace: &Trace) -> (Self, Vec<CheckResult>, ClientSummary) {
         let scenario = &scenario.for_seed(trace.run().map_or(scenario.seed, |run| run.seed));
-        let mut checks = Checks::new(scenario.guarantees());
+        let mut checks = scenario.checks();
         checks.enable_client_summary();
         trace.events.iter().for_each(|event| checks.observe(event));
         let (counts, client_summary, names) =
             (*checks.counts(), checks.client_summary().unwrap_or_default(), checks.names().clone());
-        let checks = checks.finish();
+        let CheckReport { results: checks, violations, open_questions, .. } = checks.into_report();
         let services = ServiceCode::Recorded;
         let evidence = RunEvidence {
             scenario,
             checks: &checks,
+            violations: &violations,
+            open_questions: &open_questions,
             counts: &counts,
             account: &client_summary,
             names: &names,
@@ -80,6 +88,8 @@ impl Verdict {
         let alternative = scenario.rule().map(|rule| format!(" (alternative `{}`)", rule.name)).unwrap_or_default();
         let expectation = scenario.expectation();
         let mut verdict = Self { subject: format!("{}{alternative}", scenario.name), ..Self::default() };
+        (verdict.violations, verdict.names) = (evidence.violations.to_vec(), evidence.names.clone());
+        verdict.listed_checks = expectation.map(Expectation::listed_checks).unwrap_or_default();
         verdict.add_services(evidence);
         verdict.failures.extend(failures(scenario, checks).map(FailureReason::from_check));
         verdict.add_expectation(evidence);
@@ -88,6 +98,7 @@ impl Verdict {
         );
         verdict.add_admin_commands(scenario, &client_summary.activity);
         verdict.add_records(client_summary);
+        verdict.add_manual_skips(scenario, client_summary);
         verdict.add_expired_tokens(client_summary);
         if checks.iter().all(|check| check.name != CONVERGES || !is_violated(check)) {
             verdict.add_leaderless(client_summary);
@@ -112,6 +123,7 @@ impl Verdict {
             let is_specific = !(stated.violated.is_empty() && stated.counts.is_empty());
             verdict.add_test_gaps(test_gaps::for_run(evidence), &allowed, is_specific);
         }
+        verdict.add_open_questions(evidence.open_questions);
         verdict.add_late_faults(&scenario.faults, client_summary);
 
         let is_stated = expectation.is_some_and(|expectation| expectation.is_stated || *expectation != Expectation::default());
@@ -121,8 +133,20 @@ impl Verdict {
         verdict.lacks_expectation = expectation.is_none();
         let missing = if expectation.is_some() { "no [expect] table" } else { "no expectation for these settings" };
         verdict.non_fatal_reason = format!("{} has {missing}", verdict.subject);
-        verdict.confirmed = vec![verdict.describe_checks(expectation, checks)];
+        let loss = verdict.describe_loss(expectation);
+        verdict.loss_label = loss.as_ref().map(|(label, _)| *label);
+        verdict.confirmed = vec![loss.map_or_else(|| verdict.describe_checks(expectation, checks), |(_, clause)| clause)];
         verdict
+    }
+
+    /// Reports the stalls whose deadlines had not passed when the run ended.
+    fn add_open_questions(&mut self, questions: &[OpenQuestion]) {
+        for OpenQuestion { detail, timeout, .. } in questions.iter().filter(|_| !self.skips_tail) {
+            match timeout {
+                Some(timeout) => self.doubts.push(format!("the run is too short to decide, because {timeout} ({detail})")),
+                None => self.not_tested.push(format!("recovery, because a fault was active or recent at the end ({detail})")),
+            }
+        }
     }
 
     /// Removes the failures that depend on the part of the run that a short tail omits.
@@ -245,32 +269,47 @@ impl Verdict {
         for check in checks.iter().filter(|check| check.decides && check.status == Status::AtRisk) {
             self.warnings.push(format!("{} is at risk at the end of the run: {}", check.name, check.detail));
         }
-        let known_bugs =
-            checks.iter().filter(|check| check.status == Status::NotPromised).filter_map(|check| Some((check.known?, check)));
-        self.warnings.extend(known_bugs.map(|(fault, check)| format!("{fault} (detected by {})", check.name)));
+        let mut known_bugs = Vec::new();
+        for (reason, violations) in self.excused().into_iter().filter(|(reason, _)| reason.known_bug().is_some()) {
+            known_bugs.extend(violations.iter().map(|violation| format!("{reason} (detected by {})", violation.check)));
+        }
+        known_bugs.dedup();
+        self.warnings.extend(known_bugs);
         self.warnings.extend(scenario.notes.iter().cloned());
         self.warnings
             .extend(scenario.no_effect.iter().map(|key| format!("this Kafka setting has no effect in the simulator: {key}")));
     }
 
-    /// Returns the clause that the conclusion uses if the run has no failure.
+    /// Returns the label and the clause that the conclusion uses if the run has no failure but has lost records.
+    fn describe_loss(&self, expectation: Option<&Expectation>) -> Option<(&'static str, String)> {
+        let (name, lost, expectation) = (&self.subject, lost_clause(self.lost_records)?, expectation?);
+        let losses = || self.violations.iter().filter(|violation| LOSS_CHECKS.contains(&violation.check));
+        let lists_loss = |checks: &[String]| losses().any(|loss| checks.iter().any(|check| check == loss.check));
+        Some(if lists_loss(&expectation.violated) {
+            ("AS EXPECTED", format!("{lost}, as {name} expects"))
+        } else if lists_loss(&expectation.may_violate) {
+            (LOSS_ALLOWED, format!("{lost}, which {name} allows"))
+        } else if losses().any(|loss| loss.known_bug().is_some()) {
+            ("KNOWN BUG", format!("{lost} in {name}"))
+        } else {
+            (LOSS_ALLOWED, format!("{lost}, and the configuration of {name} allows this loss"))
+        })
+    }
+
+    /// Returns the clause that the conclusion uses if the run has neither a failure nor a loss.
     fn describe_checks(&self, expectation: Option<&Expectation>, checks: &[CheckResult]) -> String {
         let name = &self.subject;
         let violated: Vec<&str> = checks.iter().filter(|check| is_violated(check)).map(|check| check.name).collect();
         let skipped = self.allowed.iter().find(|failure| failure.kind == FailureKind::SkippedRecords);
-        match (expectation, lost_clause(self.lost_records), skipped) {
-            (None, ..) if violated.is_empty() => "no check was violated".to_owned(),
-            (None, ..) => format!("the run violated {}", check_names(&violated)),
-            (Some(expectation), Some(lost), _) if expectation.violated.is_empty() => {
-                format!("{lost}, but no guarantee covers this loss in {name}")
-            }
-            (_, Some(lost), _) => format!("{lost}, as {name} expects"),
-            (_, _, Some(skipped)) if violated.is_empty() => format!("{}, which {name} allows", skipped.summary),
-            _ if violated.is_empty() => format!("{name} violated no check"),
-            (Some(expectation), ..) => {
+        match (expectation, skipped) {
+            (Some(expectation), _) if !violated.is_empty() => {
                 let is_expected = violated.iter().all(|name| expectation.violated.iter().any(|it| it == name));
                 format!("{name} {} the violation of {}", if is_expected { "expects" } else { "allows" }, check_names(&violated))
             }
+            (_, Some(skipped)) => format!("{}, which {name} allows", skipped.summary),
+            _ if !self.violations.is_empty() => format!("nothing failed in {name}"),
+            (None, _) => "no check was violated".to_owned(),
+            (Some(_), _) => format!("{name} violated no check"),
         }
     }
 }

@@ -21,7 +21,7 @@ const UPDATE: u16 = 1;
 /// text, because it contains the topic ID as the socket server reports it.
 #[must_use]
 pub fn coordinator_key(key: &SharePartitionKey) -> String {
-    format!("{}:{}:{}", key.group, key.partition.topic.uuid_text(), key.partition.partition.0)
+    tribunal_model::event::share_coordinator_key(&key.group, key.partition)
 }
 
 #[derive(Clone, Debug)]

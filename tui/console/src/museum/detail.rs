@@ -103,7 +103,7 @@ fn cell(run: &ExhibitRun, name: &str) -> String {
     if check.status == Status::Violated {
         format!("✗ violated{}", run.violation_location(check))
     } else {
-        check.status.label().to_owned()
+        check.label().to_owned()
     }
 }
 

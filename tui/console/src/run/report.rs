@@ -90,6 +90,7 @@ impl RunReport<'_> {
             let (events, hash, seed) = (counted(outcome.summary.events, "event"), outcome.hash, outcome.seed);
             printer.text(Color::Faint, &format!("{events}, hash {hash:016x}, seed {seed:#x}, version {PROGRAM}"))?;
         }
+        self.print_excuses()?;
         for warning in &outcome.verdict.warnings {
             printer.row(Color::Warning, "warning: ", &output::escape_line(warning))?;
         }
@@ -104,13 +105,26 @@ impl RunReport<'_> {
         printer.text(Color::Plain, &measurements(scenario, outcome))?;
         printer.text(Color::Plain, &self.check_counts())?;
         let has_problem =
-            self.violated().next().is_some() || outcome.verdict.lost_records > 0 || !outcome.verdict.failures.is_empty();
+            !outcome.verdict.violations.is_empty() || outcome.verdict.lost_records > 0 || !outcome.verdict.failures.is_empty();
         let color = match outcome.met {
             Some(false) => Color::Bad,
             _ if has_problem => Color::Warning,
             _ => Color::Good,
         };
         printer.text(color, &outcome.conclusion(scenario))
+    }
+
+    /// Prints the first violation that each reason excuses, with the steps that justify the excuse.
+    fn print_excuses(&self) -> Result<(), Problem> {
+        for (reason, violations) in self.outcome.verdict.excused() {
+            let Some(first) = violations.first() else { continue };
+            let steps: Vec<String> = first.excuse.iter().flat_map(|excuse| &excuse.evidence).map(ToString::to_string).collect();
+            // The warning that follows describes a known bug.
+            let reason = if reason.known_bug().is_some() { reason.name().to_owned() } else { reason.to_string() };
+            self.printer.row(Color::Warning, "Excused: ", &output::escape_line(&first.detail))?;
+            self.printer.row(Color::Plain, "  Cause  ", &format!("{reason} (see {})", steps.join(", ")))?;
+        }
+        Ok(())
     }
 
     fn violated(&self) -> impl Iterator<Item = &CheckResult> {
@@ -208,13 +222,21 @@ impl RunReport<'_> {
     /// Returns a line such as `Checks: 24 passed, 27 not applicable, 1 violated: any-ack-durable`.
     fn check_counts(&self) -> String {
         let names_with_status = |statuses: &[Status]| -> Vec<&str> {
-            self.outcome.checks.iter().filter(|check| statuses.contains(&check.status)).map(|check| check.name).collect()
+            self.outcome
+                .checks
+                .iter()
+                .filter(|check| statuses.contains(&check.status) && !check.is_excused())
+                .map(|check| check.name)
+                .collect()
         };
         let (passed, skipped) =
             (names_with_status(&[Status::Ok]).len(), names_with_status(&[Status::NotExercised, Status::NotPromised]).len());
         let mut text = format!("Checks: {passed} passed, {skipped} not applicable");
         if let at_risk @ 1.. = names_with_status(&[Status::AtRisk]).len() {
             text += &format!(", {at_risk} at risk");
+        }
+        if let excused @ 1.. = self.outcome.checks.iter().filter(|check| check.is_excused()).count() {
+            text += &format!(", {excused} excused");
         }
         let violated = names_with_status(&[Status::Violated]);
         if !violated.is_empty() {
@@ -248,13 +270,14 @@ impl RunReport<'_> {
         output::line("\nChecks")?;
         for check in &self.outcome.checks {
             let symbol = match check.status {
+                _ if check.is_excused() => "!",
                 Status::Ok => "✓",
                 Status::AtRisk => "~",
                 Status::Violated => "✗",
                 Status::NotExercised | Status::NotPromised => "·",
             };
             let guarantee = check_info(check.name).map_or("", |info| info.sentence);
-            output::line(&format!("  {symbol} {:<14} {:<24} {guarantee}", check.status.label(), check.name))?;
+            output::line(&format!("  {symbol} {:<14} {:<24} {guarantee}", check.label(), check.name))?;
         }
         let print_count_mismatch =
             |count_mismatch| output::line(&format!("  ✗ {:<14} {:<24} {count_mismatch}", Status::Violated.label(), "counts"));

@@ -118,7 +118,7 @@ fn check_revision(path: &Path, revision: Option<u32>) -> Result<(), Problem> {
             return Err(Problem::with_help(message, "choose a different file, or resume with the program that began the search"));
         }
         None => {
-            output::note(&format!("note: {name} has an unknown simulator revision, so its seeds may now produce different runs"))
+            output::note(&format!("note: {name} has an unknown simulator revision, so its seeds may now produce different runs"));
         }
     }
     Ok(())

@@ -355,7 +355,12 @@ pub(super) fn first_violation<'a>(goal: &'a Goal, scenario: &Scenario, outcome: 
             matches!(failure.allowance(), Some(Allowance::Unused | Allowance::Skipped | Allowance::Leaderless))
                 || failure.kind == FailureKind::ServiceWithoutFunction
         };
-        let failure = failures.iter().find(is_evasion).filter(|_| goal.violated.is_empty())?;
+        // An answer can make an admin command unnecessary, for example by creating the partitions in advance.
+        let failure = failures
+            .iter()
+            .filter(|failure| failure.kind != FailureKind::AdminRejected)
+            .find(is_evasion)
+            .filter(|_| goal.violated.is_empty())?;
         Some(GoalViolation {
             text: failure.detail.clone(),
             check_name: None,

@@ -1,6 +1,6 @@
 //! Selects up to two steps of a run that explain a failed goal.
 
-use tribunal::check::{CheckResult, Checks};
+use tribunal::check::CheckResult;
 use tribunal::event::{ClientFact, Event, Fact, FaultFact, GroupFact};
 use tribunal::ids::{ProcessId, Step};
 use tribunal::scenario::Scenario;
@@ -82,7 +82,7 @@ pub(super) fn for_missing_event(trace: &Trace) -> Vec<Step> {
 
 /// Returns the last two steps that increased a counter, stopping at the step where the counter exceeded its limit.
 pub(super) fn for_count(scenario: &Scenario, events: &[Event], name: &str, condition: &str) -> Vec<Step> {
-    let mut checks = Checks::new(scenario.guarantees());
+    let mut checks = scenario.checks();
     let mut count = 0;
     let mut increments = Vec::new();
     for event in events {

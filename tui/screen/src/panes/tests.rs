@@ -83,6 +83,7 @@ fn brokers_heading_shows_active_link_faults() {
     let trace = tribunal::run(&scenario, scenario.seed).trace.expect("a run keeps its trace");
     let mut model = Model::new(Arc::new(Recording::from_run(trace, scenario, None)));
     model.shows = ViewKind::Cluster;
+    model.with_internals = true;
     for (time, fault) in [("1.5s", "lose 5%"), ("4s", "forget the connections")] {
         assert!(model.move_to_text(time), "{time}");
         let rendered = text(&model);

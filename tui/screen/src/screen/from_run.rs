@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use tribunal::check::loss::{Explanation, Suggestion};
-use tribunal::check::{CheckResult, Checks, Status};
+use tribunal::check::{CheckResult, Status};
 use tribunal::event::Event;
 use tribunal::guide::Guide;
 use tribunal::ids::Step;
@@ -21,7 +21,7 @@ impl Recording {
     pub fn from_run(trace: Trace, scenario: Scenario, evaluation: Option<Evaluation>) -> Self {
         let Evaluation { checks, account: client_summary, stored_again } = evaluation.unwrap_or_else(|| {
             let seed = trace.run().map_or(scenario.seed, |run| run.seed);
-            let mut checks = Checks::new(scenario.for_seed(seed).guarantees());
+            let mut checks = scenario.for_seed(seed).checks();
             checks.enable_client_summary();
             trace.events.iter().for_each(|event| checks.observe(event));
             checks.into()

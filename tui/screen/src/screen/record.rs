@@ -1,7 +1,6 @@
 //! Runs a scenario and records its events, as long as they fit in memory.
 
 use tribunal::Scenario;
-use tribunal::check::Checks;
 use tribunal::event::Event;
 use tribunal::sim::host::{RunOptions, RunSummary, Session};
 use tribunal::trace::Recorder;
@@ -43,7 +42,7 @@ fn free_memory() -> Option<u64> {
 /// Runs a scenario incrementally and aborts the run if it exceeds `max_events` events.
 pub fn record(scenario: Scenario, seed: u64, max_events: u64) -> Result<(Recording, RunSummary), TooLong> {
     let mut session = Session::new(&scenario, &RunOptions::from_seed(seed));
-    let (mut recorder, mut checks) = (Recorder::new(true), Checks::new(scenario.for_seed(seed).guarantees()));
+    let (mut recorder, mut checks) = (Recorder::new(true), scenario.for_seed(seed).checks());
     checks.enable_client_summary();
     let mut observe = |event: &Event, source| {
         recorder.observe(event, source);

@@ -110,7 +110,7 @@ impl Schedule {
             match *effect {
                 Effect::Show(ref overlay, after) => self.show(overlay.clone(), start_time(after, self.length)),
                 Effect::Hide { subject: slot, falls, after } => {
-                    self.hide(slot, start_time(after, self.length), falls && !is_initial)
+                    self.hide(slot, start_time(after, self.length), falls && !is_initial);
                 }
                 Effect::Move { item, from, to, is_lost, after } => {
                     self.movements.push(Movement { item, from, to, is_lost, at: start_time(after, self.length) });

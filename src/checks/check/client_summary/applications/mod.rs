@@ -59,7 +59,9 @@ impl Applications {
         Self::from_checks(Checks::new(guarantees))
     }
 
-    fn from_checks(mut checks: Checks) -> Self {
+    /// Like [`Applications::with_guarantees`], but takes checks that have not observed any event yet.
+    #[must_use]
+    pub fn from_checks(mut checks: Checks) -> Self {
         checks.enable_external_client_summary();
         Self {
             checks,

@@ -25,7 +25,8 @@ use crate::check::shared::ranges::Ranges;
 use crate::check::shared::replica_log::{ComparedRecord, DiskState, LeaderIsrState, ReplicaLog, end_offset, entry_at};
 use crate::check::transactions::log::{EndedTransaction, PartitionTransactions};
 use tribunal_model::event::PartitionFacts;
-use tribunal_model::ids::{BrokerId, BrokerSet, Digest, LeaderEpoch, Offset, ProcessId, TopicId, TopicPartition};
+use tribunal_model::ids::{BrokerId, BrokerSet, Digest, LeaderEpoch, Offset, ProcessId, Step, TopicId, TopicPartition};
+use tribunal_model::time::Instant;
 
 #[derive(Clone, Debug, Default)]
 pub(in crate::check) struct Ledger {
@@ -156,12 +157,9 @@ pub(in crate::check) struct PartitionLedger {
     pub(in crate::check) min_replicas: usize,
     /// Whether the partition's topic was deleted.
     pub(in crate::check) is_deleted: bool,
-    /// Whether every eligible replica shut down uncleanly (KIP-966), in which case records may be lost.
-    pub(in crate::check) is_loss_allowed: bool,
-    /// Whether a change to `min.insync.replicas` left the partition with no replica that the controller can elect.
-    pub(in crate::check) has_cleared_candidates: bool,
-    /// Any records committed before this epoch may be lost because every eligible replica shut down uncleanly.
-    pub(in crate::check) loss_allowed_before: LeaderEpoch,
+    pub(in crate::check) deleted_at: Option<Step>,
+    /// The time at which the controller created the partition.
+    pub(in crate::check) created_at: Instant,
     /// Recent values of the leader's log end offset.
     pub(in crate::check) recent_ends: RecentLogEnds,
     pub(in crate::check) transactions: PartitionTransactions,
@@ -256,6 +254,16 @@ impl PartitionLedger {
     /// Returns the record at `offset` in a replica's log.
     pub(in crate::check) fn entry(&self, replica: &ReplicaLog, offset: Offset) -> Option<ComparedRecord> {
         replica.entry(&self.committed_log, offset)
+    }
+
+    /// Returns the leader epoch in which the record at `offset` of a replica's log was written.
+    pub(in crate::check) fn epoch_at(&self, replica: &ReplicaLog, offset: Offset) -> Option<LeaderEpoch> {
+        self.entry(replica, offset).map(|entry| entry.epoch)
+    }
+
+    /// Returns the leader epoch in which the committed record at `offset` was written.
+    pub(in crate::check) fn committed_epoch(&self, offset: Offset) -> Option<LeaderEpoch> {
+        self.committed(offset).map(|entry| entry.epoch)
     }
 
     /// Rebuilds the transaction state from the new leader's log and returns the completed transactions.

@@ -24,6 +24,7 @@ use crate::check::replicas::epoch_model::EpochModel;
 use crate::check::shared::ranges::Ranges;
 use tribunal_model::event::BatchFacts;
 use tribunal_model::ids::{BrokerSet, Digest, LeaderEpoch, Offset, PartitionEpoch, ProcessId, Step};
+use tribunal_model::time::Instant;
 
 /// The reason why an append did not start at the log end offset.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -71,6 +72,8 @@ pub(in crate::check) struct ReplicaLog {
     pub(in crate::check) high_watermark: Offset,
     /// The offset below which all records have been synced to disk.
     pub(in crate::check) flushed: Offset,
+    /// The time of the latest sync, and the value of `flushed` before that time.
+    pub(in crate::check) before_sync: Option<(Instant, Offset)>,
     /// The epoch in which the replica currently acts as the leader, if any.
     pub(in crate::check) leader_epoch: Option<LeaderEpoch>,
     /// The last epoch in which the replica was the leader, and its high watermark in that epoch.
@@ -130,6 +133,7 @@ impl ReplicaLog {
             start: Offset::ZERO,
             high_watermark: Offset::ZERO,
             flushed: Offset::ZERO,
+            before_sync: None,
             leader_epoch: None,
             last_leadership: None,
             is_suspect: false,

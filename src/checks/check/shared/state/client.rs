@@ -3,7 +3,7 @@
 use super::{Listeners, SharedState};
 use crate::check::change::ObservedChange;
 use crate::check::clients::sends::AcknowledgedSend;
-use crate::check::durability::acked::AckedRecord;
+use crate::check::durability::acked::{AckedRecord, write_epoch};
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{ClientFact, Event, NetworkFact, PollFacts};
 use tribunal_model::ids::{ProcessId, TopicPartition};
@@ -15,54 +15,62 @@ impl SharedState {
         if let (NetworkFact::MessageDuplicated { .. }, ProcessId::Client(_)) = (fact, event.process)
             && !self.guarantees.idempotent.contains(&event.process)
         {
-            self.sends.mark_producer_retried(event.process);
+            self.sends.mark_producer_retried(event);
         }
     }
 
     pub(super) fn apply_client(&mut self, checks: &mut Listeners<'_>, fact: &ClientFact) {
         let event = checks.event;
+        self.ownership.apply(event, fact, &self.groups);
         if let Some(transaction) = self.applications.apply(event.process, fact) {
             checks.notify(self, ObservedChange::TransactionOutcomeReported { transaction });
         }
         match fact {
             ClientFact::SendInvoked { partition, send, record, .. } => {
-                let sends = self.sends.invoke(event.process, *partition, *send, record.digest);
+                let sends = self.sends.invoke(event, *partition, *send, record.digest);
                 self.counts.busiest_partition_sends = self.counts.busiest_partition_sends.max(sends);
                 self.quiet_period.on_disruption(event.at);
             }
-            ClientFact::SendAcknowledged { partition, send, acks, offset, digest, .. } => {
+            ClientFact::SendAcknowledged { partition, send, acks, offset, digest, by } => {
                 self.sends.finish(event.process, *partition, *send);
                 // With acks=0, the producer never learns the offset, and Kafka provides no guarantee.
                 if let Some(offset) = *offset {
                     let (digest, producer, step) = (*digest, event.process, event.step);
-                    let record = AckedRecord { offset, digest, producer, acks: *acks, step };
                     let ledger = self.ledger.partition_mut(*partition);
+                    let record = AckedRecord {
+                        offset,
+                        digest,
+                        producer,
+                        acks: *acks,
+                        step,
+                        epoch: write_epoch(ledger, offset, digest, *by),
+                    };
                     let order = self.sends.acknowledge(producer, ledger, AcknowledgedSend { send: *send, offset, digest });
                     checks.notify(self, ObservedChange::Acknowledged { partition: *partition, record, order });
                 }
             }
             ClientFact::SendUnknown { partition, send, .. } => {
                 self.sends.finish(event.process, *partition, *send);
-                self.sends.abandon_send(event.process, *partition);
+                self.sends.abandon_send(event, *partition);
                 if self.applications.is_in_transaction(event.process) {
-                    self.sends.renumber(event.process, *partition);
+                    self.sends.renumber(event, *partition);
                 }
             }
-            ClientFact::ProducerIdSet { .. } => self.sends.begin_epoch(event.process, &self.ledger),
+            ClientFact::ProducerIdSet { .. } => self.sends.begin_epoch(event, &self.ledger),
             ClientFact::SendFailed { partition, send, .. } => {
                 self.sends.finish(event.process, *partition, *send);
             }
             ClientFact::SendRetried { partition, first, records, code, .. } => {
                 if *code == ErrorCode::OutOfOrderSequenceNumber {
-                    self.sends.retry_out_of_order(event.process, *partition, *first, *records);
+                    self.sends.retry_out_of_order(event, *partition, *first, *records);
                 }
                 if !self.guarantees.idempotent.contains(&event.process) {
-                    self.sends.retry_batch(event.process, *partition, *first, *records);
+                    self.sends.retry_batch(event, *partition, *first, *records);
                 }
             }
             ClientFact::SendMoved { from, to, send, digest } => {
                 self.sends.finish(event.process, *from, *send);
-                self.sends.move_to_recreated_topic(event.process, *to, *send, *digest);
+                self.sends.move_to_recreated_topic(event, *to, *send, *digest);
             }
             ClientFact::PositionSet { partition, .. } => {
                 self.idle_times.end(event.at, &self.groups, event.process, *partition, &mut self.counts);
@@ -121,6 +129,7 @@ impl SharedState {
         if let Some(consumer) = self.groups.end(event.process) {
             let owned: Vec<TopicPartition> = consumer.owned.into_iter().collect();
             self.idle_times.begin(event.at, &self.groups, &consumer.group, &owned);
+            self.ownership.end(event, &consumer.group, &owned);
         }
     }
 }

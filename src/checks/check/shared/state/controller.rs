@@ -5,11 +5,7 @@ use std::sync::Arc;
 use super::{Listeners, SharedState};
 use crate::check::change::ObservedChange;
 use tribunal_model::event::{ControllerFact, PartitionFacts, is_internal};
-use tribunal_model::ids::{BrokerId, BrokerSet, TopicId, TopicPartition};
-
-/// The name of the unclean leader election setting. Enabling this setting at any point in a run allows acknowledged records to be
-/// lost.
-const UNCLEAN_ELECTION_KEY: &str = "unclean.leader.election.enable";
+use tribunal_model::ids::{TopicId, TopicPartition};
 
 impl SharedState {
     pub(super) fn apply_controller(&mut self, checks: &mut Listeners<'_>, fact: &ControllerFact) {
@@ -20,7 +16,7 @@ impl SharedState {
                 self.retention_state.create(topic);
                 self.on_topic_change(topic.id);
                 if self.names.topics().any(|(id, name)| id != topic.id && name == topic.name) {
-                    self.recreated_topics.entry(topic.id).or_insert(checks.event.at);
+                    self.recreated_topics.entry(topic.id).or_insert((checks.event.at, checks.event.step));
                 }
             }
             ControllerFact::BrokerRegistered { broker, incarnation, epoch, .. }
@@ -32,14 +28,11 @@ impl SharedState {
             ControllerFact::TopicDeleted { topic } => {
                 self.on_topic_change(*topic);
                 for partition in self.ledger.delete_topic(*topic) {
+                    self.ledger.partition_mut(partition).deleted_at.get_or_insert(checks.event.step);
                     checks.notify(self, ObservedChange::PartitionDeleted { partition });
                 }
             }
             ControllerFact::ConfigChanged { change } => {
-                let allows_any_leader = change.key == UNCLEAN_ELECTION_KEY && change.value.as_deref() == Some("true");
-                // The flag stays set for the rest of the run, because disabling the setting does not restore lost records.
-                self.guarantees.unclean_leader_election |= allows_any_leader;
-                self.liveness.has_min_isr_changed |= change.key == "min.insync.replicas";
                 if !self.liveness.is_stale_controller(checks.event.process) {
                     self.shares.settings.change(change, self.liveness.metadata_end);
                 }
@@ -47,9 +40,7 @@ impl SharedState {
                     checks.notify(self, ObservedChange::TopicConfigured { topic });
                 }
             }
-            ControllerFact::UncleanShutdownFound { broker, .. } => {
-                self.unclean_shutdowns = self.unclean_shutdowns.with(*broker);
-            }
+            ControllerFact::PartitionsAdded { topic, .. } => self.on_topic_change(*topic),
             _ => {}
         }
     }
@@ -67,26 +58,11 @@ impl SharedState {
             return; // A new or restarted controller re-emits changes that may not have been reported.
         }
         let before = ledger.facts.clone();
-        let was_electable = !ledger.electable().is_empty();
-        ledger.update_metadata(Arc::clone(metadata));
-        // A reassignment can also remove the last electable replica, but it changes the replica list.
-        let is_cleared = was_electable && before.as_ref().is_some_and(|before| before.replicas == metadata.replicas);
-        ledger.has_cleared_candidates = ledger.electable().is_empty() && (ledger.has_cleared_candidates || is_cleared);
-        // If every eligible replica shut down uncleanly, store that fact before notifying the checks, so that they do not report
-        // the resulting data loss as a violation.
-        if before.as_ref().is_some_and(|before| is_loss_allowed(before, metadata, self.unclean_shutdowns)) {
-            ledger.allow_loss();
+        if before.is_none() {
+            ledger.created_at = checks.event.at;
         }
+        ledger.update_metadata(Arc::clone(metadata));
         checks.notify(self, ObservedChange::PartitionChanged { partition, before: before.as_deref() });
         self.compare_isr(checks, partition);
     }
-}
-
-/// Returns whether all previously eligible replicas shut down uncleanly. The partition then either has no leader or elects the last
-/// known leader, regardless of what its log contains (KIP-966).
-fn is_loss_allowed(before: &PartitionFacts, metadata: &PartitionFacts, unclean_shutdowns: BrokerSet) -> bool {
-    let candidates = before.isr.union(before.elr);
-    let is_still_eligible = |broker: BrokerId| candidates.contains(broker) && metadata.isr.union(metadata.elr).contains(broker);
-    let is_last_known = metadata.leader.is_none_or(|leader| before.last_known_elr.contains(leader));
-    unclean_shutdowns.is_superset(candidates) && !metadata.replicas.iter().any(|broker| is_still_eligible(*broker)) && is_last_known
 }

@@ -21,6 +21,7 @@ impl SharedState {
             LogFact::LogTruncated { partition, to, why: reason, .. } => self.truncate(checks, *partition, *to, *reason),
             LogFact::LogFlushed { partition, to } => {
                 let replica = self.ledger.partition_mut(*partition).replica_mut(event.process);
+                replica.before_sync = replica.before_sync.filter(|(at, _)| *at == event.at).or(Some((event.at, replica.flushed)));
                 replica.flushed = replica.flushed.max(*to);
             }
             LogFact::LogStartAdvanced { partition, new, .. } => {

@@ -15,30 +15,32 @@ mod storage;
 mod transactions;
 mod world;
 
-use crate::check::KnownKafkaBug;
+use crate::check::Tolerances;
 use crate::check::change::ObservedChange;
 use crate::check::clients::sends::ClientSends;
 use crate::check::counts::Counts;
-use crate::check::durability::acked::AckedRecord;
-use crate::check::finding::CheckContext;
+use crate::check::excuse::Evidence;
 use crate::check::group::ObservedGroups;
 use crate::check::group::idle_time::IdleTimes;
+use crate::check::group::ownership::OwnershipHistory;
 use crate::check::guarantees::Guarantees;
 use crate::check::list::CheckList;
 use crate::check::quorum::quorum_time::QuorumTime;
 use crate::check::share::ObservedShares;
 use crate::check::shared::comparison::IsrComparison;
-use crate::check::shared::ledger::{Ledger, PartitionLedger};
+use crate::check::shared::disruptions::Disruptions;
+use crate::check::shared::ledger::Ledger;
 use crate::check::shared::liveness::Liveness;
 use crate::check::shared::quiet_period::QuietPeriod;
 use crate::check::storage::RetentionState;
 use crate::check::transactions::CoordinatorTransactions;
 use crate::check::transactions::applications::ApplicationTransactions;
-use tribunal_model::config::TransactionRules;
-use tribunal_model::event::{Event, Fact, GroupId, GroupKind, NetworkFact};
-use tribunal_model::ids::{BrokerSet, LeaderEpoch, Offset, ProcessId, TopicId, TopicPartition};
+use tribunal_model::event::{
+    ApiKey, Event, Fact, MessageFacts, NetworkFact, SHARE_STATE_TOPIC, offsets_partition, share_coordinator_key,
+};
+use tribunal_model::ids::{LeaderEpoch, Offset, ProcessId, Step, TopicId, TopicPartition};
 use tribunal_model::sorted::SortedMap;
-use tribunal_model::time::{Duration, Instant};
+use tribunal_model::time::Instant;
 use tribunal_trace::Names;
 
 #[derive(Clone, Debug, Default)]
@@ -64,11 +66,16 @@ pub(in crate::check) struct SharedState {
     pub(in crate::check) applications: ApplicationTransactions,
     /// The coordinators' view of the transactions.
     pub(in crate::check) coordinator_transactions: CoordinatorTransactions,
-    /// The recreated topics, each with its creation time.
-    pub(in crate::check) recreated_topics: SortedMap<TopicId, Instant>,
+    /// The recreated topics, each with the time and the step of its creation.
+    pub(in crate::check) recreated_topics: SortedMap<TopicId, (Instant, Step)>,
     quiet_period: QuietPeriod,
-    /// Brokers that registered after an unclean shutdown.
-    unclean_shutdowns: BrokerSet,
+    pub(in crate::check) tolerances: Tolerances,
+    pub(in crate::check) ownership: OwnershipHistory,
+    pub(in crate::check) disruptions: Disruptions,
+    /// The events that can justify an excuse. The value is `None` only while it is being updated.
+    pub(in crate::check) evidence: Option<Box<Evidence>>,
+    /// The time of the latest event, not counting messages.
+    pub(in crate::check) now: Instant,
 }
 
 /// The checks to notify while an event is being applied.
@@ -79,52 +86,32 @@ pub(in crate::check) struct Listeners<'a> {
 
 impl Listeners<'_> {
     fn notify(&mut self, state: &SharedState, change: ObservedChange<'_>) {
-        self.checks.on_change(CheckContext { event: self.event, names: &state.names }, state, change);
+        self.checks.on_change(self.event, state, change);
     }
 }
 
-/// How long group members that use the consumer protocol may keep reading a recreated topic, which they identify by name. This
-/// grace period is long enough for the members' next heartbeats and the offset commits that follow.
-const RECREATED_TOPIC_GRACE: Duration = Duration::from_secs(10);
-
 impl SharedState {
-    /// If the topic of `partition` was deleted and recreated, returns the end offset that the partition had before the deletion.
-    pub(in crate::check) fn end_before_recreation(&self, partition: TopicPartition) -> Option<Offset> {
-        self.recreated_topics.get(&partition.topic)?;
+    /// Returns the deleted partitions that had the same topic name and index as `partition`, which may be one of them.
+    pub(in crate::check) fn deleted_namesakes(&self, partition: TopicPartition) -> impl Iterator<Item = TopicPartition> {
         let name = self.names.topic(partition.topic);
-        let old = self.names.topics().filter(|(id, other)| *id != partition.topic && *other == name);
-        let ends = old.filter_map(|(topic, _)| self.ledger.partition(TopicPartition { topic, ..partition }));
-        ends.filter(|ledger| ledger.is_deleted).map(PartitionLedger::committed_end).max()
+        let namesakes = self
+            .names
+            .topics()
+            .filter(move |(_, other)| *other == name)
+            .map(move |(topic, _)| TopicPartition { topic, ..partition });
+        namesakes.filter(|old| self.ledger.partition(*old).is_some_and(|ledger| ledger.is_deleted))
     }
 
-    /// Returns the known bug that lets two members own a partition of a recreated topic, if that bug applies. Under the consumer
-    /// protocol, the coordinator identifies topics by ID while the members use names.
-    pub(in crate::check) fn recreated_topic_bug(
-        &self,
-        now: Instant,
-        group: &GroupId,
-        partition: TopicPartition,
-    ) -> Option<KnownKafkaBug> {
-        // A member with stale metadata still uses the ID of a deleted topic.
-        let name = self.names.topic(partition.topic);
-        let is_new = self
-            .recreated_topics
-            .iter()
-            .any(|(topic, since)| now.since(*since) < RECREATED_TOPIC_GRACE && self.names.topic(*topic) == name);
-        let has_targets = self.groups.group(group).is_some_and(|group| group.kind() == GroupKind::Consumer);
-        (is_new && has_targets).then_some(KnownKafkaBug::TwoOwners)
+    /// Returns the partition of an internal topic that stores a group or a transactional ID.
+    pub(in crate::check) fn coordinator_log(&self, topic: &str, key: &str) -> Option<TopicPartition> {
+        let (topic, _) = self.names.topics().filter(|(_, name)| *name == topic).last()?;
+        let partitions = self.ledger.data_partitions().filter(|ledger| ledger.partition.topic == topic).count();
+        Some(TopicPartition { topic, partition: offsets_partition(key, u32::try_from(partitions).ok()?) })
     }
 
-    /// Returns the known bug that lets a broker acknowledge a record without storing it, if that bug applies. The broker takes the
-    /// record for a retry of an aborted record that had the same sequence number.
-    pub(in crate::check) fn reused_sequence_bug(&self, partition: TopicPartition, record: AckedRecord) -> Option<KnownKafkaBug> {
-        if self.guarantees.variants.transactions == TransactionRules::Version2
-            || !self.sends.is_renumbered(record.producer, partition)
-        {
-            return None;
-        }
-        let stored = self.ledger.partition(partition)?.committed(record.offset)?.digest;
-        (stored != record.digest && self.applications.is_aborted(partition, stored)).then_some(KnownKafkaBug::ReusedSequence)
+    /// Returns the partition of `__share_group_state` that stores a share partition.
+    pub(in crate::check) fn share_state_log(&self, group: &str, partition: TopicPartition) -> Option<TopicPartition> {
+        self.coordinator_log(SHARE_STATE_TOPIC, &share_coordinator_key(group, partition))
     }
 
     pub(in crate::check) fn new(guarantees: Guarantees) -> Self {
@@ -132,6 +119,7 @@ impl SharedState {
             retention_state: RetentionState::new(&guarantees),
             quiet_period: QuietPeriod::new(&guarantees),
             guarantees,
+            evidence: Some(Box::default()),
             ..Self::default()
         }
     }
@@ -155,13 +143,41 @@ impl SharedState {
         if self.quiet_period.is_due(event.at) {
             self.evaluate_convergence(checks);
         }
-        if !matches!(event.fact, Fact::Network(NetworkFact::MessageSent { .. } | NetworkFact::MessageDelivered { .. })) {
-            self.apply_fact(checks);
+        match &event.fact {
+            Fact::Network(NetworkFact::MessageSent { to, message }) => {
+                self.disruptions.last_message = Some((event.step, *to));
+                if matches!(message.api, ApiKey::JoinGroup | ApiKey::OffsetFetch) {
+                    self.apply_group_message(event, message);
+                }
+            }
+            Fact::Network(NetworkFact::MessageDelivered { .. }) => {}
+            _ => self.apply_fact(checks),
+        }
+    }
+
+    fn apply_group_message(&mut self, event: &Event, message: &MessageFacts) {
+        if message.api == ApiKey::JoinGroup && !message.is_response {
+            self.ownership.start_joining(event.process);
+        }
+        self.update_evidence(|evidence, state| evidence.observe(event, state));
+    }
+
+    fn update_evidence(&mut self, update: impl FnOnce(&mut Evidence, &Self)) {
+        if let Some(mut evidence) = self.evidence.take() {
+            update(&mut evidence, self);
+            self.evidence = Some(evidence);
         }
     }
 
     fn apply_fact(&mut self, checks: &mut Listeners<'_>) {
         let event = checks.event;
+        self.now = event.at;
+        if !matches!(event.fact, Fact::Log(_) | Fact::Replica(_)) {
+            self.disruptions.observe(event, self.guarantees.heal_time);
+        }
+        if Evidence::observes(&event.fact) {
+            self.update_evidence(|evidence, state| evidence.observe(event, state));
+        }
         match &event.fact {
             Fact::Network(fact) => self.apply_network(event, fact),
             Fact::Log(fact) => self.apply_log(checks, fact),
@@ -170,7 +186,7 @@ impl SharedState {
             Fact::Controller(fact) => self.apply_controller(checks, fact),
             Fact::Raft(fact) => self.apply_raft(checks, fact),
             Fact::Group(fact) => self.apply_group(checks, fact),
-            Fact::Transaction(fact) => self.coordinator_transactions.apply(checks.event.process, fact, &self.ledger),
+            Fact::Transaction(fact) => self.coordinator_transactions.apply(event, fact, &self.ledger),
             Fact::Share(fact) => self.shares.apply(event, fact, &mut self.counts),
             Fact::Fault(fact) => self.apply_fault(event, fact),
             Fact::World(fact) => self.apply_world(checks, fact),
@@ -178,19 +194,11 @@ impl SharedState {
     }
 
     fn evaluate_convergence(&mut self, checks: &mut Listeners<'_>) {
+        self.now = checks.event.at;
         let mut quiet_period = std::mem::take(&mut self.quiet_period);
-        let result = quiet_period.evaluate(self, checks.event.at);
+        let is_quiet = quiet_period.advance(self, checks.event.at);
         self.quiet_period = quiet_period;
-        if let Some(result) = result {
-            checks.notify(
-                self,
-                ObservedChange::QuietPeriodEnded {
-                    unconverged: result.unconverged.as_ref(),
-                    fault: result.fault,
-                    group_step: result.group_step,
-                },
-            );
-        }
+        checks.notify(self, ObservedChange::ProgressDue { is_quiet });
     }
 
     /// Compares every leader of a partition with the replicas that could be elected to replace it.
@@ -214,7 +222,7 @@ impl SharedState {
         let ledger = self.ledger.partition_mut(partition);
         let commit = ledger.advance_committed(leader, epoch, end);
         let has_advanced = commit.to > commit.from && ledger.is_data();
-        let stored = has_advanced.then(|| self.sends.store(ledger, &commit));
+        let stored = has_advanced.then(|| self.sends.store(ledger, &commit, checks.event.step));
         if has_advanced {
             self.retention_state.commit(ledger, &commit);
         }

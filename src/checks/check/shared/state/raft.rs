@@ -22,7 +22,7 @@ impl SharedState {
                 }
             }
             RaftFact::VotersChanged { voters } => {
-                self.liveness.change_voters(event.process, &voters.voters, voters.offset);
+                self.liveness.change_voters(event.process, &voters.voters, voters.offset, event.step);
                 self.quorum_time.change_voters(voters, &mut self.counts);
             }
             RaftFact::SnapshotInstalled { end, .. } => self.install_snapshot(event, *end),

@@ -91,11 +91,12 @@ impl SharedState {
         let ended = self.ledger.partition_mut(partition).rebuild_transactions(process, epoch);
         self.end_transactions(checks, partition, &ended);
         checks.notify(self, ObservedChange::BecameNewestLeader { partition });
+        self.update_evidence(|evidence, state| evidence.observe_new_leader(checks.event, state, partition, epoch));
         // The checks have now evaluated any data loss, so update the committed log to match the new leader's log.
         let ledger = self.ledger.partition_mut(partition);
         let lost = ledger.truncate_committed(process);
         let from = ledger.committed_end();
-        ledger.restore_guarantees(epoch);
+
         self.sends.remove_lost(partition, &lost);
         self.retention_state.truncate_committed(ledger, &lost);
         checks.notify(self, ObservedChange::CommittedLogTruncated { partition, epoch, from, lost: &lost });

@@ -31,7 +31,8 @@ impl SharedState {
             let mut records = Vec::new();
             for offset in batches.iter().flat_map(|(base, last)| base.0..=last.0).map(Offset) {
                 let entry = replica.and_then(|replica| ledger.entry(replica, offset));
-                if let Some(transaction) = entry.and_then(|entry| self.applications.find_by_record(partition, entry.digest)) {
+                if let Some(transaction) = entry.and_then(|entry| self.applications.find_by_record(partition, offset, entry.digest))
+                {
                     self.applications.note_outcome(transaction, outcome);
                     records.push((transaction, offset));
                 }

@@ -23,6 +23,7 @@ impl SharedState {
         match fact {
             WorldFact::RunStarted { .. } => self.names.observe(event),
             WorldFact::RunEnded { .. } => {
+                checks.notify(self, ObservedChange::ProgressDue { is_quiet: false });
                 self.quorum_time.count_until(event.at, &mut self.counts);
                 self.idle_times.finish(event.at, &self.groups, &mut self.counts);
                 // Only the restart decides whether a random fault keeps the disk, and a run without a tail can end before that.
@@ -75,8 +76,10 @@ impl SharedState {
             DiskFault::SyncLied => {
                 if let Some(partition) = partition_of_file(file) {
                     let replica = self.ledger.partition_mut(partition).replica_mut(event.process);
-                    // There is no way to tell which disk syncs took effect, so treat all records as unsynced.
-                    replica.flushed = replica.start;
+                    // The records that an earlier sync wrote are still durable. If no event reported this sync, its extent is unknown.
+                    let earlier =
+                        replica.before_sync.filter(|(at, _)| *at == event.at).map_or(replica.start, |(_, flushed)| flushed);
+                    replica.flushed = replica.flushed.min(earlier);
                 }
                 // A log's directory entry is durable only after the parent directory is synced, so entire logs may be missing after
                 // a power failure.

@@ -113,7 +113,7 @@ pub const REPLICATION: &[Excerpt] = &[
     ),
     // Chapter 6
     excerpt("06-head.txt", "run 06-lost-ack", &[("lost-ack: ", "seed ")]),
-    excerpt("06-report.txt", "run 06-lost-ack", &[("is partitioned from", "PASSED")]),
+    excerpt("06-report.txt", "run 06-lost-ack", &[("is partitioned from", "AS EXPECTED")]),
     excerpt(
         "06-loss.txt",
         "run 06-lost-ack --long",

@@ -66,7 +66,7 @@ pub const USE_CASES: &[Excerpt] = &[
             line("shop ! fails to send"),
             line("b1   ↺ restarts"),
             ("Clients", "no write acknowledged"),
-            line("PASSED: outage"),
+            line("PASSED: "),
         ],
     ),
     excerpt(

@@ -1,0 +1,85 @@
+//! The reasons for which a violation can be excused.
+
+use std::fmt::{self, Display, Formatter};
+
+use crate::check::KnownKafkaBug;
+use tribunal_model::ids::Step;
+
+/// The reason why a violation does not fail a run, and the events that justify it.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[non_exhaustive]
+pub struct Excuse {
+    pub reason: ExcuseReason,
+    /// The steps of the justifying events. The list is never empty.
+    pub evidence: Vec<Step>,
+}
+
+impl Excuse {
+    /// Returns an excuse, or `None` if there is no evidence for it.
+    pub(super) fn citing(reason: impl Into<ExcuseReason>, evidence: &[Step]) -> Option<Self> {
+        (!evidence.is_empty()).then(|| Self { reason: reason.into(), evidence: evidence.to_vec() })
+    }
+}
+
+macro_rules! reasons {
+    ($($variant:ident $name:literal $text:literal,)*) => {
+        /// A situation in which Apache Kafka does not provide a property.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+        #[non_exhaustive]
+        pub enum ExcuseReason {
+            /// Apache Kafka has the same bug.
+            KnownBug(KnownKafkaBug),
+            $(#[doc = concat!("The property is not guaranteed, because ", $text, ".")] $variant,)*
+        }
+
+        impl ExcuseReason {
+            /// Returns the reason as it appears in JSON and in a run's conclusion. A known bug has the name of its scenario.
+            #[must_use]
+            pub fn name(self) -> &'static str {
+                match self {
+                    Self::KnownBug(bug) => bug.scenario_name(),
+                    $(Self::$variant => $name,)*
+                }
+            }
+        }
+
+        impl Display for ExcuseReason {
+            fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
+                match self {
+                    Self::KnownBug(bug) => bug.fmt(f),
+                    $(Self::$variant => f.write_str($text),)*
+                }
+            }
+        }
+    };
+}
+
+reasons! {
+    UncleanElection "unclean-election" "unclean.leader.election.enable=true allowed the election of a replica outside the ISR",
+    UncleanShutdowns "unclean-shutdowns" "every eligible replica had an unclean shutdown (KIP-966)",
+    LostDisks "lost-disks" "min.insync.replicas or more replicas lost data on disk at the same time",
+    LostVoterDisks "lost-voter-disks" "at least half of the quorum voters lost data on disk",
+    LostState "lost-state" "a log that the subject depends on lost committed records",
+    Retry "retry-without-idempotence" "a request of a producer without idempotence was resent",
+    NewProducerEpoch "new-producer-epoch" "the producer resent a batch in a new epoch after an earlier batch had expired (KIP-360)",
+    RemovedProducerState "removed-producer-state" "retention or compaction removed the first copy before the retry arrived",
+    RecreatedTopic "recreated-topic" "the record was queued for a topic that was then deleted and recreated",
+    SharedEpoch "shared-producer-epoch" "consecutive transactions share a producer epoch before transaction.version 2 (KIP-890)",
+    LateCommit "late-commit" "a commit arrived after a later commit and moved the group's offset backward",
+    RepeatedReset "repeated-offset-reset" "share.auto.offset.reset applies again until the group has acknowledged a record",
+    ActiveFault "active-fault" "a fault still affects a link that is needed for the recovery",
+    DeniedAccess "denied-access" "authentication or authorization failed for a process that is needed for the recovery",
+}
+
+impl ExcuseReason {
+    #[must_use]
+    pub fn known_bug(self) -> Option<KnownKafkaBug> {
+        if let Self::KnownBug(bug) = self { Some(bug) } else { None }
+    }
+}
+
+impl From<KnownKafkaBug> for ExcuseReason {
+    fn from(bug: KnownKafkaBug) -> Self {
+        Self::KnownBug(bug)
+    }
+}

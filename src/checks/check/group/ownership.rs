@@ -1,0 +1,91 @@
+//! The history of each consumer group: its consumers, and the periods in which they owned each partition.
+
+use super::ObservedGroups;
+use tribunal_model::event::{ClientFact, Event, GroupId, MemberId};
+use tribunal_model::ids::{ProcessId, Step, TopicPartition};
+use tribunal_model::sorted::{SortedMap, SortedSet};
+use tribunal_model::time::Instant;
+
+/// A period in which a consumer considered itself the owner of a partition.
+#[derive(Clone, Debug)]
+pub(in crate::check) struct OwnershipPeriod {
+    pub(in crate::check) consumer: ProcessId,
+    pub(in crate::check) member: MemberId,
+    pub(in crate::check) assigned: Step,
+    /// The step at which the consumer revoked or lost the partition, or terminated.
+    pub(in crate::check) ended: Option<Step>,
+}
+
+#[derive(Clone, Debug, Default)]
+pub(in crate::check) struct OwnershipHistory {
+    /// The time at which each consumer of each group first subscribed.
+    subscriptions: SortedMap<GroupId, SortedMap<ProcessId, Instant>>,
+    periods: SortedMap<(GroupId, TopicPartition), Vec<OwnershipPeriod>>,
+    /// The consumers that have sent a JoinGroup request and have not completed the rebalance.
+    joining: SortedSet<ProcessId>,
+    /// The last time at which an application of each group exceeded `max.poll.interval.ms`.
+    overdue: SortedMap<GroupId, Instant>,
+    /// The time of the latest admin operation, which may have removed members from any group.
+    last_admin_operation: Instant,
+}
+
+impl OwnershipHistory {
+    pub(in crate::check) fn apply(&mut self, event: &Event, fact: &ClientFact, groups: &ObservedGroups) {
+        match fact {
+            ClientFact::Subscribed { group, .. } => {
+                self.subscriptions.entry(group.clone()).or_default().entry(event.process).or_insert(event.at);
+            }
+            ClientFact::PollOverdue { group } => _ = self.overdue.insert(group.clone(), event.at),
+            ClientFact::AdminAnswered { .. } => self.last_admin_operation = event.at,
+            ClientFact::GroupJoined { .. } => _ = self.joining.remove(&event.process),
+            ClientFact::PartitionsAssigned { group, partitions, .. } => {
+                let member = groups.consumer(event.process).map(|consumer| consumer.member.clone()).unwrap_or_default();
+                let period = OwnershipPeriod { consumer: event.process, member, assigned: event.step, ended: None };
+                for partition in partitions.iter() {
+                    self.periods.entry((group.clone(), *partition)).or_default().push(period.clone());
+                }
+            }
+            ClientFact::PartitionsRevoked { group, partitions, .. } | ClientFact::PartitionsLost { group, partitions, .. } => {
+                self.end(event, group, partitions);
+            }
+            _ => {}
+        }
+    }
+
+    /// Notes that the consumer that `event` concerns no longer owns these partitions.
+    pub(in crate::check) fn end(&mut self, event: &Event, group: &GroupId, partitions: &[TopicPartition]) {
+        for partition in partitions {
+            let mut periods = self.periods.get_mut(&(group.clone(), *partition)).into_iter().flatten();
+            if let Some(period) = periods.rfind(|period| period.consumer == event.process) {
+                period.ended.get_or_insert(event.step);
+            }
+        }
+    }
+
+    pub(in crate::check) fn start_joining(&mut self, consumer: ProcessId) {
+        self.joining.insert(consumer);
+    }
+
+    pub(in crate::check) fn is_joining(&self, consumer: ProcessId) -> bool {
+        self.joining.contains(&consumer)
+    }
+
+    /// Returns every consumer that has subscribed with this group, including those that have terminated.
+    pub(in crate::check) fn consumers_of(&self, group: &GroupId) -> Vec<ProcessId> {
+        self.subscriptions.get(group).into_iter().flat_map(SortedMap::keys).copied().collect()
+    }
+
+    /// Returns the last time at which an application or an operator may have caused a rebalance.
+    pub(in crate::check) fn last_interruption(&self, group: &GroupId) -> Instant {
+        self.overdue.get(group).copied().unwrap_or_default().max(self.last_admin_operation)
+    }
+
+    pub(in crate::check) fn first_subscription(&self, group: &GroupId) -> Option<Instant> {
+        self.subscriptions.get(group)?.values().min().copied()
+    }
+
+    /// Returns the periods in which the group's consumers owned a partition, ordered by their start.
+    pub(in crate::check) fn periods(&self, group: &GroupId, partition: TopicPartition) -> &[OwnershipPeriod] {
+        self.periods.get(&(group.clone(), partition)).map_or(&[], Vec::as_slice)
+    }
+}
