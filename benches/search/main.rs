@@ -17,6 +17,7 @@
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "a benchmark has to read the wall clock")]
 #![allow(clippy::float_arithmetic, reason = "the results are ratios, and they do not affect any run")]
 
+#[path = "../support/bugs.rs"]
 mod bugs;
 #[path = "../support/mod.rs"]
 mod support;
@@ -31,7 +32,7 @@ use tribunal::trial::Trial;
 use tribunal::trial::batch::Batch;
 use tribunal::trial::explore::Plan;
 
-use bugs::{BUGS, Bug, Cause};
+use bugs::{BUGS, Bug};
 
 /// The allocator that the `tribunal` binary uses.
 #[cfg(unix)]
@@ -106,14 +107,7 @@ impl Search {
     fn new(bug: &Bug, name: String) -> Option<Self> {
         let path = Some(PathBuf::from(format!("scenarios/chaos/{name}.toml"))).filter(|path| path.exists())?;
         let correct = Scenario::load(&path).unwrap_or_else(|error| panic!("{error}"));
-        let mut broken = correct.clone();
-        match bug.cause {
-            Cause::Planted(plant) => plant(&mut broken.functions),
-            Cause::Setting => {
-                let (key, value) = bug.name.split_once('=').expect("a rule is named like a setting");
-                broken = broken.with_settings(&[(key.to_owned(), value.to_owned())]).unwrap_or_else(|error| panic!("{error}"));
-            }
-        }
+        let broken = bug.add_to(&correct);
         Some(Self { name, correct, broken, runs: 0, events: 0, seconds: 0.0, finds: BTreeMap::new() })
     }
 

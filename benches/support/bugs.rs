@@ -1,4 +1,4 @@
-//! The bugs that the benchmark searches for: rules of earlier Kafka releases, and bugs that are planted in replaceable functions.
+//! The bugs that benchmarks and tests search for: rules of earlier Kafka releases, and bugs in replaceable functions.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +10,7 @@ use tribunal::log::cleaner::why_dropped;
 use tribunal::log::{EpochEntry, end_offset_for};
 use tribunal::record::clean::SeenRecord;
 use tribunal::replica::FollowerProgress;
-use tribunal::scenario::Functions;
+use tribunal::scenario::{Functions, Scenario};
 
 /// The chaos scenarios for each part of Kafka. A search knows which part contains the bug, but not which scenario finds it.
 const REPLICATION: &[&str] = &["storm", "squall", "replicas-aimed"];
@@ -29,6 +29,23 @@ pub struct Bug {
     pub name: &'static str,
     pub cause: Cause,
     pub scenarios: &'static [&'static str],
+}
+
+impl Bug {
+    /// Returns a scenario that differs from `correct` only by this bug.
+    pub fn add_to(&self, correct: &Scenario) -> Scenario {
+        match self.cause {
+            Cause::Planted(plant) => {
+                let mut broken = correct.clone();
+                plant(&mut broken.functions);
+                broken
+            }
+            Cause::Setting => {
+                let (key, value) = self.name.split_once('=').expect("a rule is named like a setting");
+                correct.with_settings(&[(key.to_owned(), value.to_owned())]).unwrap_or_else(|error| panic!("{error}"))
+            }
+        }
+    }
 }
 
 const fn legacy_rule(name: &'static str, scenarios: &'static [&'static str]) -> Bug {
