@@ -55,3 +55,4 @@ mod shrink;
 mod source_structure;
 mod startup;
 mod transaction_parity;
+mod verdicts;

@@ -1,0 +1,186 @@
+//! Tests that an excuse needs all of its evidence. Each near miss is a run with an excused violation in which one precondition has been
+//! removed or moved to another subject. The violation remains, and it must then fail.
+
+use std::sync::Arc;
+
+use tribunal::Duration;
+use tribunal::check::{ExcuseReason, KnownKafkaBug};
+use tribunal::error::ErrorCode;
+use tribunal::event::{
+    ApiKey, ClientFact, ControllerFact, Event, Fact, FaultFact, GroupFact, GroupState, NetworkFact, RaftFact, ShareFact,
+    TransactionFact, TransactionState,
+};
+use tribunal::ids::{LeaderEpoch, Offset};
+use tribunal::{Scenario, WorldFact};
+use tribunal_tests::parse_valid;
+
+use super::{failed_checks, run, text_of, unexpecting, violations_after};
+
+#[track_caller]
+fn assert_near_miss_fails(scenario: &Scenario, reason: ExcuseReason, edit: impl FnMut(&mut Event) -> bool) {
+    let outcome = run(scenario);
+    let excused = outcome.verdict.excused().into_iter().find(|(other, _)| *other == reason);
+    let (_, excused) = excused.unwrap_or_else(|| panic!("nothing is excused by {reason:?}: {}", outcome.verdict));
+    let check = excused.first().expect("a reason has a violation").check;
+    assert!(!failed_checks(&outcome).contains(&check), "{reason:?}: {}", outcome.verdict);
+    let after = violations_after(scenario.checks(), &outcome, edit);
+    assert!(after.iter().any(|violation| violation.check == check && violation.excuse.is_none()), "{reason:?}: {after:?}");
+}
+
+/// Removes one precondition of `bug` from an event. Returns false to omit the event.
+fn remove_precondition(bug: KnownKafkaBug, event: &mut Event) -> bool {
+    use KnownKafkaBug as Bug;
+    let other = || Arc::new("other".to_owned());
+    let seconds = event.at.0 / 1_000_000;
+    match (bug, &mut event.fact) {
+        // The static member that rejoins is not the one that revoked the partition.
+        (Bug::HalfAssigned, Fact::Group(GroupFact::MemberJoined { member, .. })) if seconds > 15 => {
+            Arc::make_mut(member).instance = Some(other());
+        }
+        // The members still overlap long after the topic was recreated.
+        (Bug::TwoOwners, _) if seconds >= 21 => event.at = event.at.plus(Duration::from_secs(20)),
+        // The group never reached this offset in the deleted topic.
+        (Bug::SkippedAtFirst, Fact::Client(ClientFact::PollReturned { .. } | ClientFact::CommitInvoked { .. })) => {
+            return seconds > 20;
+        }
+        // The producer has no earlier records in flight.
+        (Bug::AnyFirstSequence, Fact::Client(ClientFact::SendInvoked { .. })) => return seconds != 10,
+        // The broker stored an ordinary retry twice.
+        (Bug::StoredTwice, Fact::Client(ClientFact::SendRetried { code, .. })) => *code = ErrorCode::RequestTimedOut,
+        // The transactions stay incomplete after the coordinator has resent the markers.
+        (Bug::UnansweredMarkers, Fact::Transaction(TransactionFact::TransactionChanged { now, .. })) => {
+            return now.state.is_prepared() || now.state == TransactionState::Ongoing;
+        }
+        (Bug::NoEligibleLeader, Fact::Controller(ControllerFact::ConfigChanged { change })) => {
+            Arc::make_mut(change).resource = "other".to_owned();
+        }
+        // No batch expired, so the producer had no reason to reuse a sequence number.
+        (Bug::ReusedSequence, Fact::Client(ClientFact::SendUnknown { .. })) => return false,
+        // The request belongs to the current rebalance.
+        (Bug::LateJoin, Fact::Network(NetworkFact::MessageSent { message, .. })) if message.api == ApiKey::JoinGroup => {
+            event.trail.origin = event.step;
+        }
+        // The client revoked the partition while it was still waiting for its commit.
+        (Bug::CommitAfterHandover, Fact::Network(NetworkFact::ConnectionClosed { .. })) => return false,
+        // The response came from the current coordinator.
+        (Bug::FormerCoordinator, Fact::Transaction(TransactionFact::TransactionsLoaded { epoch, .. }))
+        | (Bug::StaleOffset, Fact::Group(GroupFact::CoordinatorLoaded { epoch, .. })) => return *epoch == LeaderEpoch::ZERO,
+        // The first coordinator never started the rebalance.
+        (Bug::LostDowngradeRebalance, Fact::Group(GroupFact::GroupStateChanged { state, .. })) => {
+            return *state != GroupState::PreparingRebalance;
+        }
+        // The removal was committed.
+        (Bug::RemovedLeader, Fact::Raft(RaftFact::VotersChanged { voters })) => Arc::make_mut(voters).offset = Offset::ZERO,
+        (Bug::StaleShareWrite, Fact::Share(ShareFact::ShareStartOffsetMovedBack { group, .. }))
+        | (Bug::LateShareInitialization, Fact::Share(ShareFact::ShareStateInitialized { group, .. })) => *group = other(),
+        // The leader had no reason to stop waiting for the replica.
+        (Bug::LateIsrChange, Fact::Controller(ControllerFact::AlterPartitionRefused { code, .. })) => {
+            *code = ErrorCode::RequestTimedOut;
+        }
+        _ => {}
+    }
+    true
+}
+
+#[test]
+fn every_known_bug_has_a_near_miss_that_fails() {
+    for &bug in KnownKafkaBug::ALL {
+        let mut scenario = unexpecting(bug.scenario_name());
+        if bug == KnownKafkaBug::UnansweredMarkers {
+            scenario.duration = scenario.duration.plus(scenario.heal_time);
+        }
+        assert_near_miss_fails(&scenario, bug.into(), |event| remove_precondition(bug, event));
+    }
+}
+
+#[test]
+fn commit_that_is_sent_after_the_handover_fails() {
+    let bug = KnownKafkaBug::CommitAfterHandover;
+    assert_near_miss_fails(&unexpecting(bug.scenario_name()), bug.into(), |event| {
+        if let Fact::Group(GroupFact::OffsetCommitted { decided, .. }) = event.fact {
+            event.trail.origin = decided;
+        }
+        true
+    });
+}
+
+/// Returns a scenario with a topic on b1 and b2, a producer and the given faults.
+fn two_replicas(topic_config: &str, producer_config: &str, faults: &str) -> Scenario {
+    parse_valid(&format!(
+        r#"name = "near-miss"
+        edition = 2
+        duration = "30s"
+        cluster = {{ brokers = 3 }}
+        topics = [{{ name = "orders", assignment = [[1, 2]], config = {{ {topic_config} }} }}]
+        producers = [{{ id = "shop", topic = "orders", config = {{ {producer_config} }}, load = {{ until = "9s", rate = 10 }} }}]
+        faults = [{faults}]"#
+    ))
+}
+
+const UNCLEAN_FAULTS: &str =
+    r#"{ at = "2s", crash = "b2", restart-after = "5s" }, { at = "5s", crash = "b1", restart-after = "6s" }"#;
+
+#[test]
+fn unclean_election_fails_unless_its_own_topic_allows_it() {
+    let scenario = two_replicas(r#""unclean.leader.election.enable" = true"#, "", UNCLEAN_FAULTS);
+    assert_near_miss_fails(&scenario, ExcuseReason::UncleanElection, |event| {
+        if let Fact::Controller(ControllerFact::TopicCreated { topic }) = &mut event.fact {
+            Arc::make_mut(topic).config.clear();
+        }
+        true
+    });
+}
+
+#[test]
+fn unclean_election_does_not_excuse_a_later_loss() {
+    let faults = format!(r#"{UNCLEAN_FAULTS}, {{ at = "20s", crash = "b2", restart-after = "3s" }}"#);
+    // b1 rejoins the ISR without the records that were written after the unclean election, and is then elected cleanly.
+    assert_near_miss_fails(
+        &two_replicas(r#""unclean.leader.election.enable" = true"#, "", &faults),
+        ExcuseReason::UncleanElection,
+        |event| !(event.at.0 > 10_000_000 && event.fact.name() == "RecordsReplicated"),
+    );
+}
+
+#[test]
+fn setting_without_an_unclean_election_excuses_nothing() {
+    let text = text_of("loss-control")
+        .replace(r#""min.insync.replicas" = 2"#, r#""min.insync.replicas" = 2, "unclean.leader.election.enable" = true"#);
+    assert!(failed_checks(&run(&parse_valid(&text))).contains(&"acks-all-durable"));
+}
+
+#[test]
+fn loss_after_power_failures_needs_unclean_shutdowns() {
+    let scenario = two_replicas("", "", r#"{ at = "3s", power-off = ["b1", "b2"], restart-after = "3s" }"#);
+    assert_near_miss_fails(&scenario, ExcuseReason::UncleanShutdowns, |event| event.fact.name() != "UncleanShutdownFound");
+}
+
+#[test]
+fn loss_fails_unless_min_insync_replicas_disks_were_lost() {
+    let mut scenario =
+        two_replicas(r#""min.insync.replicas" = 2"#, "", r#"{ at = "3s", replace-disk = ["b1", "b2"], restart-after = "3s" }"#);
+    scenario = scenario.with_settings(&[("elr".to_owned(), "off".to_owned())]).expect("the variant exists");
+    assert_near_miss_fails(&scenario, ExcuseReason::LostDisks, |event| {
+        let is_disk_loss = matches!(event.fact, Fact::World(WorldFact::DiskReplaced { .. } | WorldFact::ProcessCrashed { .. }));
+        !(is_disk_loss && event.process.to_string() == "b1")
+    });
+}
+
+#[test]
+fn duplicate_fails_unless_that_record_was_resent() {
+    let lost_responses = r#"{ at = "3s", loss = { from = "b1", to = "shop", percent = 100 }, heal-after = "4s" }"#;
+    assert_near_miss_fails(&two_replicas("", r#""enable.idempotence" = false"#, lost_responses), ExcuseReason::Retry, |event| {
+        if let Fact::Client(ClientFact::SendRetried { first, .. }) = &mut event.fact {
+            first.0 = 1;
+        }
+        true
+    });
+}
+
+#[test]
+fn stall_fails_unless_a_fault_still_affects_it() {
+    let slow_follower = r#"{ at = "3s", delay = { from = "b2", to = "b1", by = "60s" }, heal = "never" }"#;
+    assert_near_miss_fails(&two_replicas("", "", slow_follower), ExcuseReason::ActiveFault, |event| {
+        !matches!(event.fact, Fact::Fault(FaultFact::FaultStruck { .. }))
+    });
+}
