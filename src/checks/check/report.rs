@@ -52,7 +52,8 @@ fn result(info: &CheckInfo, finding: &Finding, state: Shared<'_>) -> CheckResult
             None => result(Status::Violated, &violation.detail),
             // These checks pass if the property held for the records that were not resent.
             Some(excuse) if known.is_none() && finding.retried_cases > 0 && finding.cases > 0 => {
-                result(Status::Ok, &format!("{}; in this run, {}", excuse.reason, violation.detail))
+                let detail = format!("{}; in this run, {}", excuse.reason, violation.detail);
+                return CheckResult { kind: Some(violation.kind), ..result(Status::Ok, &detail) };
             }
             Some(excuse) => {
                 let detail = format!("{}; in this run, {}", excuse.reason, violation.detail);
