@@ -131,8 +131,8 @@ impl Finding {
         self.violations.push((violation, source));
     }
 
-    /// Retracts the violations that turn out to be the direct effect of a disk fault. Such a violation involves `partition` and has
-    /// the same process and time as `event`. Retraction is needed because a disk fault appears in the trace only after its effects.
+    /// Retracts the violations in `partition` that have the same process and time as `event`. Retraction is needed if an event, such as
+    /// a disk fault, appears in the trace only after its effects.
     pub(super) fn retract(&mut self, event: &Event, partition: TopicPartition) {
         if self.violations.last().is_none_or(|(last, _)| last.at != event.at) {
             return;

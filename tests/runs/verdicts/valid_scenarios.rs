@@ -54,7 +54,7 @@ impl Generator {
         let mut text = format!(
             "name = 'valid'\nedition = 2\nprofile = 'fast'\nseed = {case}\nduration = '{}s'\n\
              cluster = {{ brokers = {brokers}, controllers = {controllers}, combined = {is_combined}, config = {{ {} }} }}\n\
-             expect = {{ violated = [], allow = ['skipped', 'unused', 'idle'] }}\n",
+             expect = {{ violated = [], allow = ['skipped', 'unused', 'idle', 'leaderless'] }}\n",
             random.between(40, 70),
             config.join(", ")
         );
@@ -222,4 +222,13 @@ fn valid_scenarios_raise_no_false_alarm() {
     assert!(alarms.is_empty(), "{alarms:#?}");
     // A small sample can exceed the share by chance.
     assert!(undecided.len() <= (total * 3 / 100).max(3));
+}
+
+/// These cases have a truncation below the log start offset, duplicated requests with acks=0 and a lost JoinGroup request.
+#[test]
+fn rare_valid_scenarios_violate_no_check() {
+    for case in [10_163, 10_175, 10_182, 10_990] {
+        let outcome = Trial::new(&parse_valid(&Generator::scenario(case))).keep_trace(false).run(case);
+        assert!(failed_checks(&outcome).is_empty(), "case {case}: {}", outcome.verdict);
+    }
 }

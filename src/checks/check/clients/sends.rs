@@ -43,6 +43,8 @@ pub(in crate::check) struct TrackedSend {
     id: SendId,
     digest: Digest,
     is_pending: bool,
+    /// The step at which the send completed, if it is not pending.
+    completed_at: Step,
     pub(in crate::check) step: Step,
     pub(in crate::check) at: Instant,
 }
@@ -106,7 +108,10 @@ impl ClientSends {
         // again.
         match queue.sends.get_mut(index).filter(|existing| existing.id == send) {
             Some(existing) => existing.is_pending = true,
-            None => queue.sends.insert(index, TrackedSend { id: send, digest, is_pending: true, step: event.step, at: event.at }),
+            None => queue.sends.insert(
+                index,
+                TrackedSend { id: send, digest, is_pending: true, completed_at: event.step, step: event.step, at: event.at },
+            ),
         }
         queue.first_pending = queue.first_pending.min(index);
         self.digests.entry(partition, digest).sent += 1;
@@ -131,9 +136,9 @@ impl ClientSends {
     }
 
     /// Marks a send as completed, whether it succeeded or failed.
-    pub(in crate::check) fn finish(&mut self, producer: ProcessId, partition: TopicPartition, send: SendId) {
-        let Some(queue) = self.queues.get_mut(&(producer, partition)) else { return };
-        queue.close(send);
+    pub(in crate::check) fn finish(&mut self, event: &Event, partition: TopicPartition, send: SendId) {
+        let Some(queue) = self.queues.get_mut(&(event.process, partition)) else { return };
+        queue.close(send, event.step);
     }
 
     /// Adds an acknowledged send and compares its offset with those of the previous and the next acknowledged send. Returns the
@@ -298,11 +303,17 @@ impl ClientSends {
         }
     }
 
-    /// Notes that the network duplicated a request from this producer. The request may have contained any pending send.
-    pub(in crate::check) fn mark_producer_retried(&mut self, event: &Event) {
+    /// Notes that the network duplicated the request from step `sent`, which may have contained any send that was pending then.
+    pub(in crate::check) fn mark_producer_retried(&mut self, event: &Event, sent: Step) {
         self.retrying_producers.insert(event.process);
         for key in self.queues_of(event.process) {
             self.resend_pending(key, ResendCause::WithoutIdempotence, event.step);
+            // With acks=0, a send completes as soon as its request is written.
+            let completed =
+                self.queues.get(&key).into_iter().flat_map(|queue| queue.sends.iter().rev()).filter(|send| !send.is_pending);
+            for send in completed.take_while(|send| send.completed_at > sent) {
+                self.digests.entry(key.1, send.digest).note_resend(ResendCause::WithoutIdempotence, event.step);
+            }
         }
     }
 
@@ -363,10 +374,10 @@ impl PartitionSends {
         (self.pending().next()?.id < first).then_some(first)
     }
 
-    fn close(&mut self, send: SendId) {
+    fn close(&mut self, send: SendId, step: Step) {
         let index = self.sends.binary_search_by_key(&send, |send| send.id).ok();
         if let Some(send) = index.and_then(|index| self.sends.get_mut(index)) {
-            send.is_pending = false;
+            (send.is_pending, send.completed_at) = (false, step);
         }
         while self.sends.get(self.first_pending).is_some_and(|send| !send.is_pending) {
             self.first_pending += 1;

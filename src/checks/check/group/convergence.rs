@@ -58,6 +58,11 @@ impl LiveGroup<'_> {
             if group.state() == GroupState::CompletingRebalance {
                 stall.deadline = stall.deadline.min(rebalance);
             }
+            // A consumer whose JoinGroup request was lost starts a rebalance when that request times out.
+            if group.state() == GroupState::PreparingRebalance {
+                let timeouts = self.consumers.iter().filter_map(|(process, _)| shared.ownership.join_timeouts.get(process));
+                stall.not_before = timeouts.max().copied().unwrap_or_default();
+            }
             // The coordinator removes a member that cannot reach it, so the members' other links do not matter.
             let log = stall.dependencies.partitions.first().and_then(|log| shared.ledger.partition(*log));
             stall.dependencies.only_broker = log.and_then(|log| log.newest_leader).map(|(leader, _)| leader);

@@ -3,8 +3,8 @@
 use super::ObservedGroups;
 use tribunal_model::event::{ClientFact, Event, GroupId, MemberId};
 use tribunal_model::ids::{ProcessId, Step, TopicPartition};
-use tribunal_model::sorted::{SortedMap, SortedSet};
-use tribunal_model::time::Instant;
+use tribunal_model::sorted::SortedMap;
+use tribunal_model::time::{Duration, Instant};
 
 /// A period in which a consumer considered itself the owner of a partition.
 #[derive(Clone, Debug)]
@@ -21,8 +21,10 @@ pub(in crate::check) struct OwnershipHistory {
     /// The time at which each consumer of each group first subscribed.
     subscriptions: SortedMap<GroupId, SortedMap<ProcessId, Instant>>,
     periods: SortedMap<(GroupId, TopicPartition), Vec<OwnershipPeriod>>,
-    /// The consumers that have sent a JoinGroup request and have not completed the rebalance.
-    joining: SortedSet<ProcessId>,
+    /// The consumers that have sent a JoinGroup request and have not completed the rebalance, each with the time of the request.
+    joining: SortedMap<ProcessId, Instant>,
+    /// The last time at which each consumer repeated a JoinGroup request after waiting for longer than `max.poll.interval.ms`.
+    pub(in crate::check) join_timeouts: SortedMap<ProcessId, Instant>,
     /// The last time at which an application of each group exceeded `max.poll.interval.ms`.
     overdue: SortedMap<GroupId, Instant>,
     /// The time of the latest admin operation, which may have removed members from any group.
@@ -62,12 +64,15 @@ impl OwnershipHistory {
         }
     }
 
-    pub(in crate::check) fn start_joining(&mut self, consumer: ProcessId) {
-        self.joining.insert(consumer);
+    pub(in crate::check) fn start_joining(&mut self, event: &Event, timeout: Option<Duration>) {
+        let previous = self.joining.insert(event.process, event.at);
+        if previous.zip(timeout).is_some_and(|(sent, timeout)| event.at.since(sent) > timeout) {
+            self.join_timeouts.insert(event.process, event.at);
+        }
     }
 
     pub(in crate::check) fn is_joining(&self, consumer: ProcessId) -> bool {
-        self.joining.contains(&consumer)
+        self.joining.contains_key(&consumer)
     }
 
     /// Returns every consumer that has subscribed with this group, including those that have terminated.

@@ -75,6 +75,11 @@ impl Check for OffsetBounds {
 
     fn observe(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>) {
         match &ctx.event.fact {
+            // A truncation below the log start offset reports the new high watermark before the new log start offset.
+            Fact::Log(LogFact::LogStartAdvanced { partition, old, new }) if new < old => {
+                self.0.retract(ctx.event, *partition);
+                self.evaluate(ctx, shared.ledger.expect_partition(*partition));
+            }
             Fact::Replica(ReplicaFact::StableOffsetHeld { partition, offset }) => {
                 self.evaluate_stable(ctx, shared.ledger.expect_partition(*partition), *offset);
             }

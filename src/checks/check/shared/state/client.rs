@@ -12,10 +12,10 @@ impl SharedState {
     pub(super) fn apply_network(&mut self, event: &Event, fact: &NetworkFact) {
         // If a request is delivered twice, the broker stores its records twice unless sequence numbers reveal the duplicate
         // (KIP-98).
-        if let (NetworkFact::MessageDuplicated { .. }, ProcessId::Client(_)) = (fact, event.process)
+        if let (NetworkFact::MessageDuplicated { sent, .. }, ProcessId::Client(_)) = (fact, event.process)
             && !self.guarantees.idempotent.contains(&event.process)
         {
-            self.sends.mark_producer_retried(event);
+            self.sends.mark_producer_retried(event, *sent);
         }
     }
 
@@ -32,7 +32,7 @@ impl SharedState {
                 self.quiet_period.on_disruption(event.at);
             }
             ClientFact::SendAcknowledged { partition, send, acks, offset, digest, by } => {
-                self.sends.finish(event.process, *partition, *send);
+                self.sends.finish(event, *partition, *send);
                 // With acks=0, the producer never learns the offset, and Kafka provides no guarantee.
                 if let Some(offset) = *offset {
                     let (digest, producer, step) = (*digest, event.process, event.step);
@@ -50,7 +50,7 @@ impl SharedState {
                 }
             }
             ClientFact::SendUnknown { partition, send, .. } => {
-                self.sends.finish(event.process, *partition, *send);
+                self.sends.finish(event, *partition, *send);
                 self.sends.abandon_send(event, *partition);
                 if self.applications.is_in_transaction(event.process) {
                     self.sends.renumber(event, *partition);
@@ -58,7 +58,7 @@ impl SharedState {
             }
             ClientFact::ProducerIdSet { .. } => self.sends.begin_epoch(event, &self.ledger),
             ClientFact::SendFailed { partition, send, .. } => {
-                self.sends.finish(event.process, *partition, *send);
+                self.sends.finish(event, *partition, *send);
             }
             ClientFact::SendRetried { partition, first, records, code, .. } => {
                 if *code == ErrorCode::OutOfOrderSequenceNumber {
@@ -69,7 +69,7 @@ impl SharedState {
                 }
             }
             ClientFact::SendMoved { from, to, send, digest } => {
-                self.sends.finish(event.process, *from, *send);
+                self.sends.finish(event, *from, *send);
                 self.sends.move_to_recreated_topic(event, *to, *send, *digest);
             }
             ClientFact::PositionSet { partition, .. } => {

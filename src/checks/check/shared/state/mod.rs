@@ -157,7 +157,7 @@ impl SharedState {
 
     fn apply_group_message(&mut self, event: &Event, message: &MessageFacts) {
         if message.api == ApiKey::JoinGroup && !message.is_response {
-            self.ownership.start_joining(event.process);
+            self.ownership.start_joining(event, self.tolerances.rebalance.get(&event.process).copied());
         }
         self.update_evidence(|evidence, state| evidence.observe(event, state));
     }
