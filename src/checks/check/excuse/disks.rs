@@ -93,7 +93,7 @@ impl DiskLosses {
             self.voters.entry(event.process).or_insert((event.step, end));
         }
         let (Some(replica), Some(facts)) = (ledger.replica(event.process), &ledger.facts) else { return };
-        // A replica that was removed while enough others remained is not one of the copies that Kafka relies on.
+        // A replica that was removed while enough others remained is not one of the replicas that Kafka relies on.
         if self.redundant.contains(&(ledger.partition, event.process)) {
             return;
         }
