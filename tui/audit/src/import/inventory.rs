@@ -9,7 +9,7 @@ use tribunal_console::problem::Problem;
 
 use super::notes::Notes;
 
-/// A line in an input file.
+/// A line in an input file, or another source of a value.
 #[derive(Clone, Debug)]
 pub(super) struct Location {
     pub file: Rc<str>,
@@ -17,6 +17,15 @@ pub(super) struct Location {
 }
 
 impl Location {
+    /// Returns the source of a value that is in no file, such as `librdkafka's default`.
+    pub fn outside_files(description: &str) -> Self {
+        Self { file: description.into(), line: 0 }
+    }
+
+    pub fn is_in_file(&self) -> bool {
+        self.line > 0
+    }
+
     pub fn at(&self, line: usize) -> Self {
         Self { file: Rc::clone(&self.file), line }
     }
@@ -28,7 +37,7 @@ impl Location {
 
 impl fmt::Display for Location {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}:{}", self.file, self.line)
+        if self.is_in_file() { write!(f, "{}:{}", self.file, self.line) } else { f.write_str(&self.file) }
     }
 }
 
@@ -59,12 +68,16 @@ pub(super) fn last_entry<'e>(entries: &'e [Entry], key: &str) -> Option<&'e Entr
 }
 
 /// The static configuration of one broker or controller.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct ServerFile {
     pub config: Vec<Entry>,
     pub release: Option<Release>,
     /// Whether the file lists all servers of the cluster, as a Compose file or a Strimzi resource does.
     pub is_in_full_list: bool,
+    /// The release of the cluster's `metadata.version`, if the file states it.
+    pub metadata_version: Option<Release>,
+    /// The line that gives the server storage that does not survive a restart.
+    pub ephemeral_storage: Option<Location>,
 }
 
 #[derive(Clone, Debug)]
@@ -103,6 +116,10 @@ pub(super) struct Inventory {
     pub clients: Vec<ClientFile>,
     /// The quotas of each entity. The entity is written as in an `[[admin]]` command.
     pub quotas: Vec<(String, Vec<Entry>)>,
+    /// The environment variables of each Compose service that has a `SPRING_` variable, with the name of the service.
+    pub spring_environments: Vec<(String, Vec<Entry>)>,
+    /// The number and the total size of the files that were read because another file refers to them.
+    pub referenced: (usize, u64),
     pub notes: Notes,
 }
 

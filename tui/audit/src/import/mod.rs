@@ -9,6 +9,7 @@
 
 mod clients;
 mod cluster;
+mod findings;
 mod formats;
 mod inventory;
 mod notes;
@@ -23,6 +24,7 @@ use tribunal::config::Release;
 use tribunal::scenario::Scenario;
 use tribunal_console::problem::Problem;
 
+pub use findings::{Defect, Gap, SettingSource};
 pub use formats::{FILE_BYTES_MAX, is_scenario};
 pub use notes::Notes;
 

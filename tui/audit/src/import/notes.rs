@@ -6,6 +6,7 @@ use tribunal::event::counted;
 use tribunal_console::output::escape_line;
 use tribunal_console::text::wrapped;
 
+use super::findings::{Defect, Gap, SettingSource};
 use super::inventory::{Entry, Location};
 
 /// The width of the notes, without the comment marker.
@@ -19,6 +20,11 @@ pub struct Notes {
     files: BTreeMap<String, FileNotes>,
     assumptions: Vec<String>,
     seen_assumptions: BTreeSet<String>,
+    gaps: BTreeSet<Gap>,
+    defects: BTreeSet<Defect>,
+    sources: BTreeMap<String, String>,
+    /// The servers that lose their data when they are replaced, by their names in the scenario.
+    pub(super) ephemeral_servers: BTreeSet<String>,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -55,12 +61,16 @@ impl Notes {
     }
 
     pub(super) fn add_used(&mut self, location: &Location, description: &str) {
-        self.file_notes(location).used.insert(description.to_owned());
+        if location.is_in_file() {
+            self.file_notes(location).used.insert(description.to_owned());
+        }
     }
 
     /// Lists something other than a setting, such as a service, as having no effect.
     pub(super) fn add_ignored(&mut self, location: &Location, description: String) {
-        self.file_notes(location).no_effect.insert(description);
+        if location.is_in_file() {
+            self.file_notes(location).no_effect.insert(description);
+        }
     }
 
     /// Lists a setting as having no effect. The setting's value is never stored.
@@ -84,13 +94,47 @@ impl Notes {
         }
     }
 
+    /// Records that `item` could affect the result of an audit and was not applied. The audit is then incomplete.
+    pub(super) fn add_gap(&mut self, location: &Location, item: &str, reason: impl Into<String>) {
+        let [item, location, reason] = [item, &location.to_string(), &reason.into()].map(|text| escape_line(text).into_owned());
+        self.gaps.insert(Gap { item, location, reason });
+    }
+
+    /// Records that the configuration cannot work.
+    pub(super) fn add_defect(&mut self, location: &Location, description: impl Into<String>) {
+        let [location, description] = [location.to_string(), description.into()].map(|text| escape_line(&text).into_owned());
+        self.defects.insert(Defect { location, description });
+    }
+
+    /// Records where a setting of the scenario came from. `key` has the syntax of `--set`.
+    pub(super) fn add_source(&mut self, key: impl Into<String>, location: &Location) {
+        self.sources.insert(key.into(), escape_line(&location.to_string()).into_owned());
+    }
+
+    pub fn gaps(&self) -> impl Iterator<Item = &Gap> {
+        self.gaps.iter()
+    }
+
+    pub fn defects(&self) -> impl Iterator<Item = &Defect> {
+        self.defects.iter()
+    }
+
+    pub fn sources(&self) -> impl Iterator<Item = SettingSource> {
+        self.sources.iter().map(|(key, source)| SettingSource { key: key.clone(), source: source.clone() })
+    }
+
+    /// Returns the name and the kind of every file that was read.
+    pub fn files(&self) -> impl Iterator<Item = (&str, &'static str)> {
+        self.files.iter().map(|(name, file)| (name.as_str(), file.kind))
+    }
+
     /// Returns the assumptions as complete sentences.
     #[must_use]
     pub fn assumptions(&self) -> &[String] {
         &self.assumptions
     }
 
-    /// Returns the three lists as lines of text.
+    /// Returns the lists as lines of text.
     #[must_use]
     pub fn lines(&self) -> Vec<String> {
         let format_list = |names: Vec<String>| {
@@ -108,6 +152,14 @@ impl Notes {
         let no_effect = self.files.iter().map(|(name, file)| (name, file.no_effect())).filter(|(_, names)| !names.is_empty());
         let no_effect = no_effect.map(|(name, names)| format!("{name}: {}", format_list(names).join(", ")));
         let sections = [
+            (
+                "Cannot work",
+                format_list(self.defects().map(|defect| format!("{}: {}", defect.location, defect.description)).collect()),
+            ),
+            (
+                "Not understood",
+                format_list(self.gaps().map(|gap| format!("{}: `{}`: {}", gap.location, gap.item, gap.reason)).collect()),
+            ),
             ("Used", used.collect()),
             ("No effect on the simulation", no_effect.collect()),
             ("Assumed", format_list(self.assumptions.clone())),

@@ -47,7 +47,7 @@ pub(super) fn collect(inventory: &Inventory, notes: &mut Notes) -> Result<Nodes,
     let mut nodes = Nodes::default();
     let mut combined_voters = BTreeSet::new();
     for (index, server) in inventory.servers.iter().enumerate() {
-        let ServerFile { config, release, is_in_full_list } = server;
+        let ServerFile { config, release, is_in_full_list, .. } = server;
         let (topology, rest): (Vec<Entry>, Vec<Entry>) =
             config.iter().cloned().partition(|entry| TOPOLOGY_KEYS.contains(&&*entry.key));
         topology.iter().for_each(|entry| notes.add_used(&entry.location, &entry.key));

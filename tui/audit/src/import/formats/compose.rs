@@ -110,7 +110,10 @@ pub(super) fn read(
             .or(service.text_at("scale"))
             .and_then(|count| expand(count).parse().ok())
             .unwrap_or(1_usize);
-        inventory.servers.extend(std::iter::repeat_n(ServerFile { config, release, is_in_full_list: true }, instances.min(64)));
+        inventory.servers.extend(std::iter::repeat_n(
+            ServerFile { config, release, is_in_full_list: true, ..ServerFile::default() },
+            instances.min(64),
+        ));
     }
     if inventory.servers.len() == known_servers {
         let help = "a broker is recognized by its image, such as apache/kafka, or by a variable such as KAFKA_NODE_ID";

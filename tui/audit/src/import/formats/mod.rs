@@ -19,6 +19,9 @@ use super::variables::Variables;
 
 /// The maximum size of an input file.
 pub const FILE_BYTES_MAX: u64 = 16 << 20;
+/// The limits for all files that are read because another file refers to them.
+const REFERENCES_MAX: usize = 1_000;
+const REFERENCED_BYTES_MAX: u64 = 64 << 20;
 
 const KINDS: &str = "expected server.properties, a client's .properties, the output of `kafka-topics.sh --describe` or \
                      `kafka-configs.sh --describe`, a Compose file, Strimzi resources, or Spring's application.yml or .properties";
@@ -77,8 +80,36 @@ fn unknown_kind(file: &Location, reason: &str) -> Problem {
     Problem::with_help(format!("{}: the kind of this file is unknown: {reason}", file.file), KINDS)
 }
 
-/// Reads a text file and converts its line endings. A file that is not UTF-8 or UTF-16 is read as ISO 8859-1, as Java does.
+/// Reads a file that the line `referrer` refers to, and lists it as a file of this `kind`. Returns `None` if the path is not a regular
+/// file, because reading a device or a pipe could block forever.
+fn load_referenced(
+    path: &Path,
+    kind: &'static str,
+    referrer: &Location,
+    inventory: &mut Inventory,
+) -> Result<Option<(String, Location)>, Problem> {
+    let Some(metadata) = std::fs::metadata(path).ok().filter(std::fs::Metadata::is_file) else { return Ok(None) };
+    // The files of /proc appear to be regular and empty, although they have contents.
+    let text = if metadata.len() == 0 { String::new() } else { read_text(path)? };
+    let (count, bytes) = &mut inventory.referenced;
+    (*count, *bytes) = (*count + 1, *bytes + metadata.len());
+    if *count > REFERENCES_MAX || *bytes > REFERENCED_BYTES_MAX {
+        return Err(referrer
+            .error("the files refer to more than 1,000 other files, or to more than 64 MiB", "import fewer files at a time"));
+    }
+    let file = Location { file: path.display().to_string().into(), line: 1 };
+    inventory.notes.add_file(&file, kind);
+    Ok(Some((text, file)))
+}
+
+/// Reads a file that the user named.
 fn load(path: &Path) -> Result<String, Problem> {
+    let text = read_text(path)?;
+    if text.trim().is_empty() { Err(Problem::with_help(format!("{}: the file is empty", path.display()), KINDS)) } else { Ok(text) }
+}
+
+/// Reads a text file and converts its line endings. A file that is not UTF-8 or UTF-16 is read as ISO 8859-1, as Java does.
+fn read_text(path: &Path) -> Result<String, Problem> {
     let load_error = |reason: &str, help: &str| Problem::with_help(format!("{}: {reason}", path.display()), help);
     if path.is_dir() {
         return Err(load_error("this path is a directory", "pass the files in the directory"));
@@ -102,8 +133,7 @@ fn load(path: &Path) -> Result<String, Problem> {
     // Text that was copied from a web page often has no-break spaces, and some Windows tools end a file with Ctrl-Z.
     let text = text.replace("\r\n", "\n").replace('\r', "\n").replace('\u{a0}', " ").replace(['\u{1a}', '\u{feff}'], "");
     // Output that was saved from a terminal can contain color codes. An unfinished code must not hide the following lines.
-    let text: String = text.split_inclusive('\n').flat_map(anstream::adapter::strip_str).collect();
-    if text.trim().is_empty() { Err(load_error("the file is empty", KINDS)) } else { Ok(text) }
+    Ok(text.split_inclusive('\n').flat_map(anstream::adapter::strip_str).collect())
 }
 
 /// Returns the simulated release that is closest to a Kafka version such as `3.7.1`.

@@ -65,7 +65,7 @@ pub(super) fn read(
     let client_keys = count(|[broker, producer, consumer]| !broker && (producer || consumer));
     let is_identified = config.iter().any(|entry| ["broker.id", "node.id", "process.roles", "log.dirs"].contains(&&*entry.key));
     if is_identified || server_keys > client_keys {
-        inventory.servers.push(ServerFile { config, release: None, is_in_full_list: false });
+        inventory.servers.push(ServerFile { config, release: None, is_in_full_list: false, ..ServerFile::default() });
         return Ok("server configuration");
     }
     if count(|[_, producer, consumer]| producer || consumer) == 0 {

@@ -122,7 +122,12 @@ impl ResourceParser<'_> {
                 // The node pools are in a file that was not imported.
                 None => {
                     config.push(Entry::new("node.id", "0", file.at(node.line)));
-                    self.inventory.servers.push(ServerFile { config: config.clone(), release, is_in_full_list: false });
+                    self.inventory.servers.push(ServerFile {
+                        config: config.clone(),
+                        release,
+                        is_in_full_list: false,
+                        ..ServerFile::default()
+                    });
                 }
             }
         }
@@ -150,7 +155,7 @@ impl ResourceParser<'_> {
                 config.extend(roles.as_ref().map(|roles| roles.with_key("process.roles")));
                 config
                     .extend(has_zones.then(|| Entry::new("broker.rack", &format!("zone-{}", index % ZONES + 1), location.clone())));
-                self.inventory.servers.push(ServerFile { config, release, is_in_full_list: true });
+                self.inventory.servers.push(ServerFile { config, release, is_in_full_list: true, ..ServerFile::default() });
             }
         }
         if pools.len() > 1 && pools.iter().any(|(node, _)| known_ids(node).is_empty()) {

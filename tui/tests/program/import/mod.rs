@@ -2,6 +2,11 @@
 
 #![allow(clippy::indexing_slicing, reason = "a missing item should fail the test")]
 
+mod compose;
+mod kafka;
+mod spring;
+mod strimzi;
+
 use tribunal::config::Release;
 use tribunal::event::Acks;
 use tribunal::scenario::Scenario;

@@ -1,0 +1,1 @@
+//! Tests the import of Kafka files.

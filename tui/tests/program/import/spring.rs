@@ -1,0 +1,1 @@
+//! Tests the import of Spring files.
