@@ -6,7 +6,7 @@
 use super::PROGRAM;
 
 /// The simulator revision, which increases whenever an existing scenario and seed can produce a different run.
-pub const REVISION: u32 = 2;
+pub const REVISION: u32 = 3;
 
 const SEPARATOR: &str = "+sim.";
 

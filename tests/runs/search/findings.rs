@@ -90,3 +90,15 @@ fn conclusion_counts_every_run_that_violated_check() {
     }
     assert_eq!(tribunal::Verdict::from_batch(&batch).conclusion(), "FAILED: 2 runs violated the check converges");
 }
+
+#[test]
+fn unsent_batch_follows_the_leader_from_a_produce_response() {
+    let (_, storm) = tribunal::scenario::embedded("storm").expect("the scenario is built in");
+    assert_eq!(known_bugs(&tribunal_tests::parse_valid(storm), 9_000_070), []);
+}
+
+#[test]
+fn queued_commit_precedes_the_heartbeat_that_releases_its_partition() {
+    let (_, groups) = tribunal::scenario::embedded("groups").expect("the scenario is built in");
+    assert_eq!(known_bugs(&tribunal_tests::parse_valid(groups), 9_000_187), []);
+}

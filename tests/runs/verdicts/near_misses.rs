@@ -184,3 +184,68 @@ fn stall_fails_unless_a_fault_still_affects_it() {
         !matches!(event.fact, Fact::Fault(FaultFact::FaultStruck { .. }))
     });
 }
+
+#[test]
+fn stale_offset_fails_unless_the_loss_of_the_commit_is_excused() {
+    assert_near_miss_fails(&unexpecting("c11-coordinator-forgot"), ExcuseReason::LostState, |event| {
+        event.fact.name() != "UncleanShutdownFound"
+    });
+}
+
+#[test]
+fn duplicate_in_new_epoch_fails_unless_a_batch_expired() {
+    assert_near_miss_fails(&unexpecting("excused/new-producer-epoch"), ExcuseReason::NewProducerEpoch, |event| {
+        !matches!(event.fact, Fact::Client(ClientFact::SendUnknown { .. }))
+    });
+}
+
+#[test]
+fn duplicate_fails_while_the_first_copy_is_retained() {
+    assert_near_miss_fails(&unexpecting("excused/removed-producer-state"), ExcuseReason::RemovedProducerState, |event| {
+        !(matches!(event.fact, Fact::Log(_)) && (3_100_000..14_000_000).contains(&event.at.0))
+    });
+}
+
+#[test]
+fn reordering_fails_unless_the_record_was_queued_for_the_deleted_topic() {
+    let mut original = None;
+    assert_near_miss_fails(&unexpecting("excused/recreated-topic"), ExcuseReason::RecreatedTopic, |event| {
+        match &event.fact {
+            Fact::Client(ClientFact::SendInvoked { send, acks, record, .. }) if send.0 == 2 => {
+                original = Some((*acks, Arc::clone(record)))
+            }
+            Fact::Client(ClientFact::SendMoved { to, send, .. }) => {
+                let (acks, record) = original.clone().expect("the record was sent");
+                event.fact = Fact::Client(ClientFact::SendInvoked { partition: *to, send: *send, acks, record });
+            }
+            Fact::Client(ClientFact::SendRetried { .. }) => return false,
+            _ => {}
+        }
+        true
+    });
+}
+
+#[test]
+fn reprocessing_fails_unless_the_older_commit_was_retransmitted() {
+    assert_near_miss_fails(&unexpecting("excused/late-commit"), ExcuseReason::LateCommit, |event| {
+        !matches!(event.fact, Fact::Network(NetworkFact::MessageHeld { .. }))
+    });
+}
+
+#[test]
+fn second_share_reset_fails_without_a_new_leader() {
+    assert_near_miss_fails(&unexpecting("excused/repeated-offset-reset"), ExcuseReason::RepeatedReset, |event| {
+        if let Fact::Share(ShareFact::SharePartitionLoaded { group, partition, start, .. }) = &event.fact
+            && *start > Offset::ZERO
+        {
+            event.fact = Fact::Share(ShareFact::ShareStartOffsetAdvanced {
+                group: group.clone(),
+                partition: *partition,
+                offset: *start,
+                is_log_start: false,
+            });
+            event.process = tribunal::ids::ProcessId::Broker(tribunal::ids::BrokerId(1));
+        }
+        true
+    });
+}

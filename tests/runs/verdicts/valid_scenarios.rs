@@ -5,7 +5,9 @@ use std::fmt::Write as _;
 use tribunal::{Trial, VerdictStatus};
 use tribunal_tests::parse_valid;
 
+use super::violations_after;
 use super::{Random, TOPIC_SETTINGS, cases, failed_checks};
+use tribunal::event::{ApiKey, Event, Fact, LogFact, NetworkFact};
 use tribunal::trial::Outcome;
 
 const BROKER_SETTINGS: &[(&str, &[&str])] = &[
@@ -175,7 +177,8 @@ impl Generator {
 }
 
 /// The failures that describe real damage when a log loses committed records. For example, a log that loses a marker has a hanging
-/// transaction, and a coordinator that loses a producer epoch fences the producer and writes markers that the leaders reject.
+/// transaction, and a coordinator that loses a producer epoch fences the producer and writes markers that the leaders reject. A
+/// share coordinator that loses the initialization of a share partition rejects every later read of its state.
 const EFFECTS_OF_LOSS: &[&str] = &[
     "acks-all-durable",
     "atomic-transactions",
@@ -184,6 +187,7 @@ const EFFECTS_OF_LOSS: &[&str] = &[
     "fenced-for-a-reason",
     "transactions-complete",
     "transaction-boundaries",
+    "share-completes",
 ];
 
 /// Returns whether a run fails only for the effects of a loss, such as the power failure of a partition's only replica.
@@ -226,9 +230,20 @@ fn valid_scenarios_raise_no_false_alarm() {
 
 /// These cases have a truncation below the log start offset, duplicated requests with acks=0 and a lost JoinGroup request.
 #[test]
-fn rare_valid_scenarios_violate_no_check() {
+fn rare_valid_scenarios_fail_only_without_their_evidence() {
+    let is_evidence = |event: &Event| match &event.fact {
+        Fact::Log(LogFact::LogStartAdvanced { old, new, .. }) => new < old,
+        Fact::Network(NetworkFact::MessageSent { message, .. }) => message.api == ApiKey::JoinGroup,
+        fact => matches!(fact, Fact::Network(NetworkFact::MessageDuplicated { .. })),
+    };
     for case in [10_163, 10_175, 10_182, 10_990] {
-        let outcome = Trial::new(&parse_valid(&Generator::scenario(case))).keep_trace(false).run(case);
+        let scenario = parse_valid(&Generator::scenario(case));
+        let outcome = Trial::new(&scenario).run(case);
         assert!(failed_checks(&outcome).is_empty(), "case {case}: {}", outcome.verdict);
+        let violations = violations_after(scenario.checks(), &outcome, |event| !is_evidence(event));
+        assert!(
+            violations.iter().any(|violation| violation.excuse.is_none() && violation.check != "any-ack-durable"),
+            "case {case}"
+        );
     }
 }

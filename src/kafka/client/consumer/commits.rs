@@ -364,6 +364,13 @@ impl KafkaConsumer {
         }
     }
 
+    /// Returns whether an unsent commit includes a partition that the consumer has since revoked.
+    pub(super) fn has_commit_for_revoked_partition(&self) -> bool {
+        let mut unsent =
+            self.commits.pending.values().filter(|commit| !commit.is_in_flight && commit.waiter != CommitWaiter::Member);
+        unsent.any(|commit| commit.local_ids.iter().any(|local_id| !self.assigned.contains_key(local_id)))
+    }
+
     /// Sends the commits that are due, using the current member ID and epoch.
     pub(super) fn send_commits(&mut self, cx: &mut Context<'_>) {
         self.drop_lost_partitions(cx);

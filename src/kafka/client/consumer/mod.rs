@@ -174,7 +174,14 @@ impl KafkaConsumer {
         }
         match self.group.as_ref().map(|group| &group.member) {
             Some(ProtocolMember::Classic(_)) => self.send_classic_heartbeat(cx),
-            Some(ProtocolMember::Consumer(_)) => self.send_consumer_heartbeat(cx),
+            Some(ProtocolMember::Consumer(_)) => {
+                // The heartbeat releases a revoked partition to its next owner, so a commit for that partition must arrive first.
+                // Kafka differs: `RequestManagers` sends every commit first, but the order matters only in this case.
+                if self.has_commit_for_revoked_partition() {
+                    self.send_commits(cx);
+                }
+                self.send_consumer_heartbeat(cx);
+            }
             None => {}
         }
         self.fetch_committed_offsets(cx);

@@ -48,6 +48,9 @@ impl Sender {
             }
             self.update_readiness(queue, cx);
         }
+        if response.partitions.iter().any(|partition| partition.current_leader.is_some()) {
+            self.reenqueue_unsent(cx);
+        }
     }
 
     fn handle_batch_error(
