@@ -2,6 +2,7 @@
 //! source locations.
 
 pub(super) mod admin_commands;
+pub(super) mod audit_tables;
 pub(super) mod canonical;
 pub(super) mod client_tables;
 pub(super) mod document;

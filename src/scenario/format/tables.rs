@@ -1,6 +1,7 @@
 //! The tables of the scenario format and their keys. The parser rejects any key that is not defined here, and the JSON Schema is
 //! generated from these definitions.
 
+use crate::format::audit_tables::AUDIT;
 use crate::format::client_tables::{CONSUMER, PRODUCER, SERVICE};
 use crate::format::fault_tables::{CHAOS, CHOICE, DRIFT_MAX, FAULT};
 use crate::format::region_tables::{CLUSTER_LINK, REGION};
@@ -84,6 +85,7 @@ pub(crate) const SCENARIO: TableSpec = TableSpec {
         optional("network", Shape::Table(&NETWORK), "The network latency."),
         optional("regions", Shape::Tables(&REGION), "The locations of the servers and clients, and the latencies between them."),
         optional("line", Shape::Table(&CLUSTER_LINK), "The link to another cluster."),
+        optional("audit", Shape::Table(&AUDIT), "The facts that `tribunal import` passes on to `tribunal audit`."),
         optional("disk", Shape::Table(&DISK), "The latency of disk operations."),
         optional("topics", Shape::Tables(&TOPIC), "The topics that are created at the start of the run."),
         optional("users", Shape::Tables(&USER), "The users and their permissions."),

@@ -10,6 +10,7 @@ use toml::de::DeTable;
 use crate::changes::settings::{KeyValue, Settings};
 use crate::encoding::read_text;
 use crate::error::{ParseResult, ScenarioError, SourceText};
+use crate::format::audit_tables::{AUDIT, DEFECT, GAP};
 use crate::format::canonical::normalized;
 use crate::format::document::{KeyItem, ValidatedTable, parse};
 use crate::format::limits;
@@ -197,6 +198,11 @@ pub(super) fn read_root(
         validate_alternatives(&root, &rules, &values)?;
     } else {
         settings_to_try(&root)?;
+    }
+    if let Some(audit) = root.get("audit") {
+        let audit = audit.table(&AUDIT)?;
+        audit.tables("not-understood", &GAP)?;
+        audit.tables("cannot-work", &DEFECT)?;
     }
     root.assert_all_read();
     text.clone_into(&mut scenario.text);

@@ -117,23 +117,45 @@ fn is_digits(text: &str) -> bool {
 /// The description of a size, for error messages.
 pub(crate) const SIZE_SYNTAX: &str = "a number of bytes, or a size such as \"64KiB\" or \"10MB\"";
 
-/// Parses a number of bytes, or a whole number with a decimal or binary unit.
+/// Parses a number of bytes, or a number with a decimal or binary unit.
 pub(crate) fn size(item: &KeyItem<'_>) -> ParseResult<u64> {
-    const UNITS: [(&str, u64); 7] =
-        [("B", 1), ("kB", 1_000), ("MB", 1_000_000), ("GB", 1_000_000_000), ("KiB", 1 << 10), ("MiB", 1 << 20), ("GiB", 1 << 30)];
     if !item.is_text() {
         return item.number(0, i64::MAX);
     }
     let text = item.text()?;
-    let (number, unit) = text.split_at(text.find(|ch: char| !ch.is_ascii_digit()).unwrap_or(text.len()));
-    let factor = UNITS.iter().find(|(name, _)| name.eq_ignore_ascii_case(unit.trim())).map(|(_, factor)| *factor);
-    let bytes = number.parse::<u64>().ok().zip(factor).and_then(|(number, factor)| number.checked_mul(factor));
-    bytes.ok_or_else(|| item.error(format!("`{text}` is not a size")).help(format!("expected {SIZE_SYNTAX}")))
+    size_in_bytes(text).ok_or_else(|| item.error(format!("`{text}` is not a size")).help(format!("expected {SIZE_SYNTAX}")))
+}
+
+/// Parses a size such as `1.5GB`, `64KiB` or Kubernetes' `100Gi`, and rounds it down to whole bytes.
+fn size_in_bytes(text: &str) -> Option<u64> {
+    let (number, unit) = text.split_at(text.find(|ch: char| !ch.is_ascii_digit() && ch != '.')?);
+    let factor: u128 = match unit.trim().to_ascii_lowercase().as_str() {
+        "b" => 1,
+        "kb" => 1_000,
+        "mb" => 1_000_000,
+        "gb" => 1_000_000_000,
+        "tb" => 1_000_000_000_000,
+        "kib" | "ki" => 1 << 10,
+        "mib" | "mi" => 1 << 20,
+        "gib" | "gi" => 1 << 30,
+        "tib" | "ti" => 1 << 40,
+        _ => return None,
+    };
+    let (whole, fraction) = number.split_once('.').unwrap_or((number, ""));
+    let digits: u128 = format!("{whole}{fraction}").parse().ok()?;
+    let divisor = 10_u128.checked_pow(u32::try_from(fraction.len()).ok()?)?;
+    u64::try_from(digits.checked_mul(factor)? / divisor).ok()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn parses_fractional_and_kubernetes_sizes() {
+        assert_eq!(["1.5GB", "100Gi", "0.5 KiB"].map(size_in_bytes), [Some(1_500_000_000), Some(100 << 30), Some(512)]);
+        assert_eq!(["GB", "1.2.3MB", "1G", "-1MB", "99999999999TB"].map(size_in_bytes), [None; 5]);
+    }
 
     #[test]
     fn parses_times_exactly() {
