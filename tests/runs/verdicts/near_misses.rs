@@ -15,6 +15,7 @@ use tribunal::{Scenario, WorldFact};
 use tribunal_tests::parse_valid;
 
 use super::{failed_checks, run, text_of, unexpecting, violations_after};
+use tribunal::event::LogFact;
 
 #[track_caller]
 fn assert_near_miss_fails(scenario: &Scenario, reason: ExcuseReason, edit: impl FnMut(&mut Event) -> bool) {
@@ -201,8 +202,16 @@ fn duplicate_in_new_epoch_fails_unless_a_batch_expired() {
 
 #[test]
 fn duplicate_fails_while_the_first_copy_is_retained() {
+    let mut appended = None;
     assert_near_miss_fails(&unexpecting("excused/removed-producer-state"), ExcuseReason::RemovedProducerState, |event| {
-        !(matches!(event.fact, Fact::Log(_)) && (3_100_000..14_000_000).contains(&event.at.0))
+        match &event.fact {
+            Fact::Log(LogFact::RecordsAppended { .. }) if event.process.to_string() == "b1" => appended = Some(event.fact.clone()),
+            Fact::Log(LogFact::LogStartAdvanced { .. }) if event.process.to_string() == "b1" => return false,
+            // b2 stores the first copy instead of skipping it.
+            Fact::Log(LogFact::LogStartAdvanced { .. }) => return appended.take().map(|fact| event.fact = fact).is_some(),
+            _ => {}
+        }
+        true
     });
 }
 

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 
 pub use tribunal::escape::quoted;
 
-pub use paths::{CommandPaths, OutputKind, PathError};
+pub use paths::{CommandPaths, OutputKind, PathError, keep_copy};
 
 /// Replaces a file atomically by first writing to a temporary file in the same directory. If an error occurs, the old file is
 /// unchanged. A session file is never replaced.

@@ -7,7 +7,7 @@ use clap::{Args, ValueEnum};
 use tribunal::scenario::Scenario;
 use tribunal::time::Duration;
 use tribunal_audit::audit::report::{Report, as_options};
-use tribunal_audit::audit::{AuditOptions, Damage, Failure, Subject, audit};
+use tribunal_audit::audit::{AuditOptions, Damage, Failure, Subject, audit, audit_without_fixes};
 use tribunal_audit::import::{import, is_scenario};
 use tribunal_console::files::{self, CommandPaths, OutputKind, quoted};
 use tribunal_console::problem::{ExitVerdict, Problem};
@@ -20,7 +20,7 @@ use super::import::ClusterOverrides;
 
 /// Find out whether a configuration can lose data.
 ///
-/// The audit adds a load to your cluster and injects seven kinds of failure. It reports lost and duplicate records and how long
+/// The audit adds a load to your cluster and injects eight kinds of failure. It reports lost and duplicate records and how long
 /// writes and reads stop. Each problem comes with a command that replays it, and with a fix that was verified by running again.
 #[derive(Args, Debug)]
 pub(crate) struct Audit {
@@ -30,24 +30,31 @@ pub(crate) struct Audit {
     #[command(flatten)]
     facts: ClusterOverrides,
     /// Override a setting, as in `tribunal run`. The name `*` selects all topics, producers or consumers, as in
-    /// `producer.*.acks=all`. The keys `brokers`, `controllers` and `racks` resize the cluster.
+    /// `producer.*.acks=all`. The keys `brokers`, `controllers` and `racks` resize the cluster, and `storage` is persistent or ephemeral.
     #[arg(long = "set", value_name = "KEY=VALUE", value_parser = source::setting)]
     settings: Vec<(String, String)>,
     /// Test only these failures.
-    #[arg(long, value_name = "FAILURE", value_delimiter = ',', value_parser = failure(&Failure::ALL))]
+    #[arg(long, value_name = "FAILURE", value_delimiter = ',', value_parser = failure(Failure::rows().collect()))]
     only: Vec<Failure>,
     /// Do not test these failures.
-    #[arg(long, value_name = "FAILURE", value_delimiter = ',', value_parser = failure(&Failure::ALL))]
+    #[arg(long, value_name = "FAILURE", value_delimiter = ',', value_parser = failure(Failure::rows().collect()))]
     skip: Vec<Failure>,
-    /// The number of runs for each failure. Defaults to 12, or more if that is needed to hit every leader.
+    /// The number of runs for each failure. Defaults to 12, or more if that is needed to hit every topic, rack and coordinator.
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(3..=10_000))]
     runs: Option<u64>,
     /// The longest pause in writes or reads that is not a problem. Defaults to 20s.
     #[arg(long, value_name = "TIME", value_parser = stall)]
     max_stall: Option<Duration>,
-    /// Exit with status 1 if any run has one of these problems, or if a failure could not be tested.
+    /// Exit with status 1 if any run has one of these problems, if the cluster cannot work or does not recover, or if the audit is
+    /// incomplete.
     #[arg(long, value_name = "PROBLEM", value_delimiter = ',')]
     fail_on: Vec<FailOn>,
+    /// Declare that an item under "Not understood" does not affect the result, so that the audit can be complete.
+    #[arg(long, value_name = "ITEM")]
+    accept: Vec<String>,
+    /// Skip the search for fixes, which takes most of the time. The verdict is the same.
+    #[arg(long)]
+    no_fixes: bool,
     /// Print the result as a JSON object.
     #[arg(long)]
     json: bool,
@@ -58,7 +65,7 @@ pub(crate) struct Audit {
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..))]
     jobs: Option<u16>,
     /// Show one run of this failure instead of the audit.
-    #[arg(long, value_name = "FAILURE", value_parser = failure(&REPLAYABLE), conflicts_with_all = ["only", "skip", "fail_on", "json", "markdown"])]
+    #[arg(long, value_name = "FAILURE", value_parser = failure(Failure::rows().chain([Failure::None]).collect()), conflicts_with_all = ["only", "skip", "fail_on", "json", "markdown"])]
     replay: Option<Failure>,
     /// The seed of the run to replay. Defaults to 0.
     #[arg(long, requires = "replay", value_parser = clap::value_parser!(u32))]
@@ -68,12 +75,7 @@ pub(crate) struct Audit {
     save: Option<PathBuf>,
 }
 
-const REPLAYABLE: [Failure; 8] = {
-    let [a, b, c, d, e, f, g] = Failure::ALL;
-    [a, b, c, d, e, f, g, Failure::None]
-};
-
-#[derive(Clone, Copy, Debug, ValueEnum)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 enum FailOn {
     /// The cluster lost an acknowledged record, or a consumer group skipped one.
     Loss,
@@ -83,12 +85,17 @@ enum FailOn {
     Reprocessing,
     /// Writes or reads stopped for longer than --max-stall.
     Stalls,
+    /// A producer reported an error for a send.
+    FailedSends,
+    /// Like `loss`, but the runs in which two brokers crash also count, for every listed problem.
+    Overlapping,
 }
 
 impl FailOn {
     fn damages(self) -> &'static [Damage] {
         match self {
-            Self::Loss => &[Damage::Lost, Damage::Skipped],
+            Self::FailedSends => &[Damage::FailedSends],
+            Self::Loss | Self::Overlapping => &[Damage::Lost, Damage::Skipped],
             Self::Duplicates => &[Damage::Duplicated],
             Self::Reprocessing => &[Damage::Reprocessed],
             Self::Stalls => &[Damage::WriteStall, Damage::ReadStall],
@@ -96,9 +103,9 @@ impl FailOn {
     }
 }
 
-fn failure(all: &'static [Failure]) -> impl TypedValueParser<Value = Failure> {
-    let by_name = |name: String| all.iter().copied().find(|failure| failure.name() == name).unwrap_or(Failure::None);
-    PossibleValuesParser::new(all.iter().map(|failure| failure.name())).map(by_name)
+fn failure(all: Vec<Failure>) -> impl TypedValueParser<Value = Failure> {
+    let names = PossibleValuesParser::new(all.iter().map(|failure| failure.name()));
+    names.map(move |name| all.iter().copied().find(|failure| failure.name() == name).unwrap_or(Failure::None))
 }
 
 fn stall(text: &str) -> Result<Duration, String> {
@@ -117,13 +124,15 @@ impl Audit {
             &self.save,
             OutputKind::Text,
         )?;
-        let (scenario, mut assumptions) = self.read()?;
-        let subject = Subject::new(&scenario)?;
+        let (mut subject, mut assumptions) = self.read()?;
+        for item in &self.accept {
+            subject.accept(item);
+        }
         if let Some(failure) = self.replay {
             return self.replay(&subject, failure);
         }
         let is_selected = |failure: &Failure| (self.only.is_empty() || self.only.contains(failure)) && !self.skip.contains(failure);
-        let (failures, omitted): (Vec<Failure>, Vec<Failure>) = Failure::ALL.into_iter().partition(is_selected);
+        let (failures, omitted): (Vec<Failure>, Vec<Failure>) = Failure::rows().partition(is_selected);
         if failures.is_empty() {
             return Err(Problem::with_help("--only and --skip leave no failure to test", "remove one of the options"));
         }
@@ -140,11 +149,13 @@ impl Audit {
             jobs: self.jobs.map(usize::from),
         };
         let bar = ProgressBar::new(true);
-        let result = audit(&subject, &options, &mut |stage, done, total| bar.show(done, total, stage));
+        let run = if self.no_fixes { audit_without_fixes } else { audit };
+        let result = run(&subject, &options, &mut |stage, done, total| bar.show(done, total, stage));
         bar.clear();
-        let result = result?;
-        let has_problem = self.fail_on.iter().flat_map(|problem| problem.damages()).any(|damage| result.has(*damage));
-        let has_passed = (!self.fail_on.is_empty()).then(|| !has_problem && result.is_complete());
+        let result =
+            result?.counting_overlapping(self.fail_on.contains(&FailOn::Overlapping) || self.only.contains(&Failure::Overlapping));
+        let forbidden: Vec<Damage> = self.fail_on.iter().flat_map(|problem| problem.damages()).copied().collect();
+        let has_passed = (!forbidden.is_empty()).then(|| result.passes(&forbidden));
         let report = Report { audit: &result, command: self.command(), assumed: assumptions, has_passed };
         output::print(&if self.json { format!("{}\n", report.json()) } else { report.text() })?;
         if let Some(path) = &self.markdown {
@@ -153,17 +164,18 @@ impl Audit {
         Ok(if has_passed == Some(false) { ExitVerdict::NotMet } else { ExitVerdict::Met })
     }
 
-    /// Returns the scenario to audit, and what its import assumed.
-    fn read(&self) -> Result<(Scenario, Vec<String>), Problem> {
+    /// Returns the subject of the audit, and what its import assumed.
+    fn read(&self) -> Result<(Subject, Vec<String>), Problem> {
         match self.files.as_slice() {
             [file] if is_scenario(file) && !self.facts.as_arguments().is_empty() => Err(Problem::with_help(
                 "--brokers, --kafka and --var do not apply to a scenario",
                 "use --set brokers=N or --set kafka=RELEASE",
             )),
-            [file] if is_scenario(file) => Ok((source::find(&file.to_string_lossy())?, Vec::new())),
+            [file] if is_scenario(file) => Ok((Subject::new(&source::find(&file.to_string_lossy())?)?, Vec::new())),
             files => {
                 let imported = import(files, &self.facts.options())?;
-                Ok((Scenario::read(&imported.text, "imported")?, imported.notes.assumptions().to_vec()))
+                let subject = Subject::new(&Scenario::read(&imported.text, "imported")?)?.with_import_notes(&imported.notes);
+                Ok((subject, imported.notes.assumptions().to_vec()))
             }
         }
     }
@@ -173,7 +185,8 @@ impl Audit {
         let files: String = self.files.iter().map(|file| format!(" {}", quoted(&file.to_string_lossy()))).collect();
         let runs = self.runs.map(|runs| format!(" --runs {runs}")).unwrap_or_default();
         let stall = self.max_stall.map(|time| format!(" --max-stall {}ms", time.as_millis())).unwrap_or_default();
-        format!("tribunal audit{files}{}{}{runs}{stall}", self.facts.as_arguments(), as_options(&self.settings))
+        let accepted: String = self.accept.iter().map(|item| format!(" --accept {}", quoted(item))).collect();
+        format!("tribunal audit{files}{}{}{accepted}{runs}{stall}", self.facts.as_arguments(), as_options(&self.settings))
     }
 
     fn replay(&self, subject: &Subject, failure: Failure) -> Result<ExitVerdict, Problem> {

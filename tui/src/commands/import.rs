@@ -19,7 +19,7 @@ pub(crate) struct Import {
     /// The configuration files.
     #[arg(required = true, value_name = "FILE")]
     files: Vec<PathBuf>,
-    /// Write the scenario to this file instead of standard output.
+    /// Write the scenario to this file instead of standard output. A different file at that path is kept as FILE.1.
     #[arg(long, short, value_name = "FILE")]
     output: Option<PathBuf>,
     #[command(flatten)]
@@ -73,6 +73,10 @@ impl Import {
         CommandPaths::reading(&self.files).writing("--output", &self.output, OutputKind::Text)?;
         let imported = import(&self.files, &self.facts.options())?;
         let Some(path) = &self.output else { return output::print(&imported.text) };
+        if path.is_file() && !std::fs::read(path).is_ok_and(|old| old.is_empty() || old == imported.text.as_bytes()) {
+            files::keep_copy(path, "previous file")
+                .map_err(|error| Problem::new(format!("cannot keep a copy of {}: {error}", path.display())))?;
+        }
         files::replace(path, &imported.text).map_err(|error| Problem::new(format!("cannot write {}: {error}", path.display())))?;
         let name = path.display().to_string();
         let next =

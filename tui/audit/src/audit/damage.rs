@@ -1,47 +1,75 @@
-//! Measures the damage of one run. All figures come from the run's client summary, so `tribunal run` reports the same figures.
+//! Measures the damage of one run.
 
 use std::collections::BTreeSet;
 
-use tribunal::check::ClientSummary;
-use tribunal::time::Duration;
-use tribunal::trial::Trial;
+use tribunal::check::client_summary::{ClientSummary, MissingRecords};
+use tribunal::scenario::Scenario;
+use tribunal::time::{Duration, Instant};
 use tribunal_console::problem::Problem;
 
-use super::failures::Failure;
-use super::subject::{AuditedCluster, parse_scenario};
+use super::observer::Observer;
+use super::plan::{RECOVERY_TIMES, RunPlan};
+use super::subject::{AuditedCluster, Subject, parse_scenario};
+use super::targets::{Lag, Target};
+use super::{Failure, Setting};
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+/// A kind of damage. The variants are ordered from the most to the least serious.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Damage {
+    /// The amount is 1 if writes, reads or admin requests still failed long after the repair.
+    NoRecovery,
     /// Acknowledged records that the cluster lost. With `acks=0`, every record that was sent counts as acknowledged.
     Lost,
     /// Stored records that a consumer group never processed.
     Skipped,
+    /// Sends for which the application received an error.
+    FailedSends,
     /// Records that were stored more than once.
     Duplicated,
-    /// Records that a consumer group read more than once.
-    Reprocessed,
     /// The longest time without an acknowledgment for a partition, in milliseconds.
     WriteStall,
     /// The longest time for which a partition had unread records and none were read, in milliseconds.
     ReadStall,
+    /// Records that a consumer group processed more than once.
+    Reprocessed,
 }
 
 impl Damage {
-    pub const ALL: [Self; 6] = [Self::Lost, Self::Skipped, Self::Duplicated, Self::Reprocessed, Self::WriteStall, Self::ReadStall];
+    pub const ALL: [Self; 8] = [
+        Self::NoRecovery,
+        Self::Lost,
+        Self::Skipped,
+        Self::FailedSends,
+        Self::Duplicated,
+        Self::WriteStall,
+        Self::ReadStall,
+        Self::Reprocessed,
+    ];
 
     pub(super) fn is_stall(self) -> bool {
         matches!(self, Self::WriteStall | Self::ReadStall)
     }
 
+    pub(super) fn is_loss(self) -> bool {
+        matches!(self, Self::Lost | Self::Skipped)
+    }
+
+    /// Returns whether a run with this lag measures the damage. The lag itself stalls writes, and can make them time out.
+    pub(super) fn is_measured(self, lag: Lag) -> bool {
+        lag == Lag::None || !(self.is_stall() || self == Self::FailedSends)
+    }
+
     /// Returns the key in the JSON report.
     pub(super) fn key(self) -> &'static str {
         match self {
+            Self::NoRecovery => "no_recovery",
             Self::Lost => "lost_records",
             Self::Skipped => "skipped_records",
+            Self::FailedSends => "failed_sends",
             Self::Duplicated => "duplicate_records",
-            Self::Reprocessed => "reprocessed_records",
             Self::WriteStall => "writes_stop_ms",
             Self::ReadStall => "reads_stop_ms",
+            Self::Reprocessed => "reprocessed_records",
         }
     }
 }
@@ -49,59 +77,139 @@ impl Damage {
 #[derive(Clone, Debug)]
 pub(super) struct Measurement {
     /// The value for each kind of damage, in the order of [`Damage::ALL`].
-    values: [u64; 6],
-    /// Whether the failure had an effect and every client worked at some time, so that the absence of damage means something.
+    values: [u64; 8],
+    /// Whether the failure had an effect and every client worked before it, so that the absence of damage means something.
     pub is_valid: bool,
-    pub has_lag: bool,
+    /// A clause that describes the first client that did not work before the failure.
+    pub broken_client: Option<String>,
+    pub target: Target,
+    pub lag: Lag,
     pub acknowledged: u64,
     pub lossy_topics: BTreeSet<String>,
+    /// Whether a coordinator lost a committed offset.
+    pub has_lost_offsets: bool,
+    /// The seconds between the repair and the probes.
+    recovery_time: u64,
 }
 
 impl Measurement {
     pub fn amount(&self, damage: Damage) -> u64 {
-        self.values.get(damage as usize).copied().unwrap_or(0)
+        self.values.get(damage as usize).copied().filter(|_| damage.is_measured(self.lag)).unwrap_or(0)
+    }
+
+    /// Returns the number of records that were lost or skipped.
+    pub fn loss(&self) -> u64 {
+        self.amount(Damage::Lost) + self.amount(Damage::Skipped)
+    }
+}
+
+fn total(missing: &[MissingRecords]) -> u64 {
+    missing.iter().map(|missing| missing.records).sum()
+}
+
+impl Subject {
+    /// Returns the text of the scenario for one run of an audit.
+    pub fn scenario_text(&self, settings: &[Setting], failure: Failure, seed: u64) -> Result<String, Problem> {
+        let cluster = self.with_settings(settings)?;
+        if !cluster.allows(failure) {
+            return Err(match failure {
+                Failure::RackLoss => Problem::with_help(
+                    "the brokers have no racks, so no rack can be lost",
+                    "set `broker.rack`, or add --set racks=3",
+                ),
+                _ => Problem::with_help("the cluster has only one broker", "add --set brokers=3"),
+            });
+        }
+        let recovery_time = cluster.measure(failure, seed).map_or(RECOVERY_TIMES[0], |run| run.recovery_time);
+        Ok(cluster.plan(failure, seed)?.scenario(recovery_time).sorted_text())
     }
 }
 
 impl AuditedCluster {
     pub fn measure(&self, failure: Failure, seed: u64) -> Result<Measurement, Problem> {
-        let plan = self.plan(failure, seed);
-        let scenario = parse_scenario(&plan.table)?;
-        let outcome = Trial::new(&scenario).keep_trace(false).with_client_summary().run(seed);
-        if let Some(message) = &outcome.summary.failed_assertion {
-            let help = format!("this is a bug in Tribunal; to audit the other failures, add --skip {}", failure.name());
-            return Err(Problem::with_help(
-                format!("the run of {} with seed {seed} failed an assertion: {message}", failure.name()),
-                help,
-            ));
+        let plan = self.plan(failure, seed)?;
+        let [shortest, longer @ ..] = RECOVERY_TIMES;
+        let mut run = self.simulate(&plan, shortest)?;
+        for recovery_time in longer {
+            if run.amount(Damage::NoRecovery) > 0 {
+                run = self.simulate(&plan, recovery_time)?;
+            }
         }
-        let ClientSummary { producers, readers, duplicates, .. } = outcome.account.unwrap_or_default();
-        let lost = producers.iter().map(|it| {
-            (&it.client, it.lost.iter().map(|missing| missing.records).sum::<u64>() + it.never_stored + it.stored_and_lost)
-        });
-        let topic_of =
-            |client: &String| scenario.producers.iter().find(|it| it.setup.name == *client).map(|it| it.setup.topic.clone());
-        let write_stall = producers
-            .iter()
-            .flat_map(|it| [it.partition_without_writes, it.without_writes, it.without_sends])
-            .map(|span| span.length)
-            .max();
-        let stall = |longest: Option<Duration>| longest.filter(|_| !plan.has_lag).map_or(0, Duration::as_millis);
-        let values = [
-            lost.clone().map(|(_, records)| records).sum(),
-            readers.iter().map(|it| it.passed_over.iter().map(|missing| missing.records).sum::<u64>() + it.never_processed).sum(),
-            duplicates,
-            readers.iter().map(|it| it.read_again).sum(),
-            stall(write_stall),
-            stall(readers.iter().map(|it| it.without_reads.length).max()),
-        ];
+        Ok(run)
+    }
+
+    fn simulate(&self, plan: &RunPlan<'_>, recovery_time: u64) -> Result<Measurement, Problem> {
+        let scenario = parse_scenario(&plan.scenario(recovery_time))?;
+        let (observer, outcome) = Observer::run(&scenario, scenario.seed);
+        if let Some(message) = &outcome.summary.failed_assertion {
+            let (failure, seed) = (plan.failure.name(), scenario.seed);
+            let help = format!("this is a bug in Tribunal; to audit the other failures, add --skip {failure}");
+            return Err(Problem::with_help(format!("the run of {failure} with seed {seed} failed an assertion: {message}"), help));
+        }
+        let summary = outcome.account.unwrap_or_default();
+        let broken_client = self.broken_client(&scenario, &summary, &observer, Instant(plan.at.0));
         let effect = outcome.summary.faults.first().map(|fault| fault.effect);
-        let restarts = if failure == Failure::RollingRestart { scenario.cluster.servers().count() as u64 } else { 0 };
-        let has_fired = effect.is_none_or(|effect| !effect.is_empty() && effect.started >= restarts);
-        let has_written = write_stall.unwrap_or_default().plus(self.seconds(5)) < plan.load_time;
-        let is_valid =
-            has_fired && has_written && !producers.is_empty() && !readers.is_empty() && readers.iter().all(|it| it.received > 0);
-        let lossy_topics = lost.filter(|(_, records)| *records > 0).filter_map(|(client, _)| topic_of(client)).collect();
-        Ok(Measurement { values, is_valid, has_lag: plan.has_lag, acknowledged: outcome.counts.acked, lossy_topics })
+        let is_valid = broken_client.is_none() && effect.map_or(plan.failure == Failure::None, |effect| !effect.is_empty());
+
+        let probes = Instant(plan.probe_time(recovery_time).0);
+        let is_rolling = plan.failure == Failure::RollingRestart && self.ephemeral.is_empty();
+        let is_probed = |process| scenario.producers.iter().any(|producer| producer.setup.process == process);
+        let has_recovered = observer.config_changed >= probes
+            && observer.acknowledgments.iter().all(|((process, _), (_, last))| *last >= probes || !is_probed(*process))
+            && summary.readers.iter().all(|group| group.unread == 0)
+            && !(is_rolling && effect.is_some_and(|effect| effect.started < self.servers().len() as u64));
+
+        let (mut lost, mut failed, mut write_stall, mut lossy_topics) = (0, 0, Duration::ZERO, BTreeSet::new());
+        for producer in &summary.producers {
+            let records = total(&producer.lost) + producer.never_stored + producer.stored_and_lost;
+            let spec = scenario.producers.iter().find(|spec| records > 0 && spec.setup.name == producer.client);
+            lossy_topics.extend(spec.map(|spec| spec.setup.topic.clone()));
+            lost += records;
+            failed += producer.failed.values().chain(producer.unknown.values()).sum::<u64>();
+            for span in [producer.partition_without_writes, producer.without_writes, producer.without_sends] {
+                write_stall = write_stall.max(span.length);
+            }
+        }
+        let values = Damage::ALL.map(|damage| match damage {
+            Damage::NoRecovery => u64::from(is_valid && !has_recovered),
+            Damage::Lost => lost,
+            Damage::Skipped => summary.readers.iter().map(|group| total(&group.passed_over) + group.never_processed).sum(),
+            Damage::Duplicated => summary.duplicates,
+            Damage::Reprocessed => observer.reprocessed,
+            // The errors and pauses of a client that never worked say nothing about the failure.
+            _ if broken_client.is_some() => 0,
+            Damage::FailedSends => failed,
+            Damage::WriteStall => write_stall.as_millis(),
+            Damage::ReadStall => summary.readers.iter().map(|group| group.without_reads.length.as_millis()).max().unwrap_or(0),
+        });
+        Ok(Measurement {
+            values,
+            is_valid,
+            broken_client,
+            target: plan.target.clone(),
+            lag: plan.lag,
+            acknowledged: outcome.counts.acked,
+            lossy_topics,
+            has_lost_offsets: outcome.verdict.violations.iter().any(|violation| violation.check == "fetched-offset"),
+            recovery_time,
+        })
+    }
+
+    /// Describes a producer that could not write to all of its partitions before `failure`, or a group that never read a record.
+    fn broken_client(&self, scenario: &Scenario, summary: &ClientSummary, observer: &Observer, failure: Instant) -> Option<String> {
+        for setup in scenario.producers.iter().map(|producer| &producer.setup) {
+            let written =
+                observer.acknowledgments.iter().filter(|((process, _), (first, _))| *process == setup.process && *first < failure);
+            if (written.count() as u64) < self.partition_count(&setup.topic) {
+                let producer = summary.producers.iter().find(|producer| producer.client == setup.name);
+                let error = producer.and_then(|producer| producer.behind_timeouts.keys().chain(producer.failed.keys()).next());
+                let error = error.map(|code| format!(" ({code})")).unwrap_or_default();
+                return Some(format!("the producer `{}` cannot write to {}{error}", setup.name, setup.topic));
+            }
+        }
+        match summary.readers.iter().find(|group| group.received == 0) {
+            Some(group) => Some(format!("the consumer group `{}` receives no records", group.name)),
+            None => summary.readers.is_empty().then(|| "no consumer receives records".to_owned()),
+        }
     }
 }

@@ -1,30 +1,26 @@
 //! Searches for the settings that prevent one kind of damage.
 //!
 //! The search applies every change that could help, and then takes back each change that the worst run does not need, starting with
-//! the most expensive change. The remaining changes are verified with all of the failure's runs. If another run still has the
-//! damage, the search repeats with that run too.
+//! the least desirable change. The remaining changes are verified with all of the failure's runs. If another run still has the
+//! damage, the search repeats with that run too. A fix is dropped if it increases the loss in any failure.
 
-use std::collections::BTreeSet;
-use std::fmt::Display;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
-use tribunal::config::{AutoOffsetReset, ConsumerConfig, GroupProtocol, ProducerConfig, Release, TopicConfig};
-use tribunal::event::Acks;
-use tribunal::protocol::NewTopic;
-use tribunal::scenario::ConsumerSpec;
-use tribunal::scenario::ProcessingGuarantee;
-
-use super::damage::Damage;
-use super::subject::{AuditedCluster, Subject, effective_config};
-use super::{Row, Setting};
+use super::changes::{Change, candidates};
+use super::damage::Measurement;
+use super::subject::{AuditedCluster, Subject};
+use super::targets::{Lag, RUNS_PER_TARGET};
+use super::{Damage, Failure, Finding, Row, Setting};
 
 const ROUNDS_MAX: usize = 4;
+/// The damage of a run in which the changes break the cluster.
+const BROKEN: u64 = u64::MAX / 2;
 
-/// Settings that were verified by running a failure again.
+/// Changes that were verified by running a failure again.
 #[derive(Clone, Debug)]
 pub(super) struct Fix {
-    /// The changes in Kafka's terms, such as `set acks=all on the producers`.
-    pub changes: Vec<String>,
-    pub settings: Vec<Setting>,
+    pub changes: Vec<Change>,
     /// The largest damage that remains in any of the runs.
     pub remaining: u64,
     /// Whether the remaining damage is within the limit.
@@ -32,307 +28,151 @@ pub(super) struct Fix {
     pub runs: usize,
 }
 
-#[derive(Clone, Debug)]
-struct Change {
-    description: String,
-    settings: Vec<Setting>,
-}
-
-pub(super) struct FixSearch<'s> {
-    pub subject: &'s Subject,
-    /// The user's own settings.
-    pub settings: &'s [Setting],
-    pub row: &'s Row,
-    pub damage: Damage,
-    /// The largest acceptable damage.
-    pub limit: u64,
-}
-
-fn settings_of(changes: &[Change]) -> Vec<Setting> {
+pub(super) fn settings_of(changes: &[Change]) -> Vec<Setting> {
     let mut seen = BTreeSet::new();
     changes.iter().flat_map(|change| &change.settings).filter(|setting| seen.insert(*setting)).cloned().collect()
 }
 
-impl FixSearch<'_> {
-    pub fn run(&self, cluster: &AuditedCluster) -> Option<Fix> {
-        let mut candidates = Candidates { cluster }.for_damage(self.damage);
-        candidates.retain(|change| !change.settings.is_empty() && self.prepare(std::slice::from_ref(change)).is_some());
-        let (worst, seed) = self.row.worst(self.damage);
-        let (mut worst_seeds, mut best) = (vec![seed], None::<Fix>);
+/// Results that several threads share, and that are computed only once.
+struct Cache<K, V>(Mutex<BTreeMap<K, Arc<OnceLock<V>>>>);
+
+impl<K: Ord, V: Clone> Cache<K, V> {
+    fn get(&self, key: K, compute: impl FnOnce() -> V) -> V {
+        let cell = Arc::clone(self.0.lock().unwrap_or_else(PoisonError::into_inner).entry(key).or_default());
+        cell.get_or_init(compute).clone()
+    }
+}
+
+pub(super) struct FixSearch<'s> {
+    subject: &'s Subject,
+    /// The user's own settings.
+    settings: &'s [Setting],
+    rows: &'s [Row],
+    /// Whether the user chose the number of runs.
+    has_fixed_runs: bool,
+    clusters: Cache<Vec<Setting>, Option<Arc<AuditedCluster>>>,
+    runs: Cache<(Vec<Setting>, Failure, u64), Option<Measurement>>,
+}
+
+impl<'s> FixSearch<'s> {
+    pub fn new(subject: &'s Subject, settings: &'s [Setting], rows: &'s [Row], has_fixed_runs: bool) -> Self {
+        Self { subject, settings, rows, has_fixed_runs, clusters: Cache(Mutex::default()), runs: Cache(Mutex::default()) }
+    }
+
+    /// Returns a fix for each of the findings of one failure, which must be ordered by seriousness. Lesser damage is often a
+    /// symptom of the same cause, so the earlier fixes are tried first.
+    pub fn fix_all(&self, findings: &[Finding]) -> Vec<Option<Fix>> {
+        let mut fixes: Vec<Option<Fix>> = Vec::new();
+        for finding in findings {
+            let is_cured = |fix: &&Fix| !finding.is_normal && self.damage(&fix.changes, finding, finding.seed) <= finding.goal;
+            let mut earlier = fixes.iter().flatten().filter(is_cured).filter_map(|fix| self.verify(&fix.changes, finding));
+            let reused = earlier.find(|(fix, _)| fix.remaining <= finding.goal).map(|(fix, _)| fix);
+            fixes.push(reused.or_else(|| self.search(finding).filter(|fix| !self.worsens_loss(&fix.changes, finding))));
+        }
+        fixes
+    }
+
+    fn search(&self, finding: &Finding) -> Option<Fix> {
+        let mut candidates = candidates(self.cluster(&[])?.as_ref(), finding.damage, finding.is_normal);
+
+        candidates.retain(|change| self.cluster(std::slice::from_ref(change)).is_some());
+        // A change that removes only a small part of the damage is not worth reporting, and neither is one that still loses records.
+        let worthwhile = if finding.damage <= Damage::Skipped { 0 } else { finding.goal.max(finding.worst * 3 / 4) };
+        let (mut seeds, mut best) = (vec![finding.seed], None::<Fix>);
         for _ in 0..ROUNDS_MAX {
-            let Some((reachable, _)) = self.worst_with(&candidates, worst_seeds.iter().copied()) else { break };
-            // A change that removes only a small part of the damage is not worth reporting.
-            if reachable > self.limit && reachable > worst / 4 * 3 {
+            let reachable = seeds.iter().map(|seed| self.damage(&candidates, finding, *seed)).max()?;
+            if reachable > worthwhile {
                 break;
             }
-            let goal = self.limit.max(reachable + reachable / 10);
+            let goal = finding.goal.max(reachable + reachable / 10);
             let mut changes = candidates.clone();
             for index in (0..candidates.len()).rev() {
                 let mut reduced = changes.clone();
                 reduced.remove(index);
-                let is_enough = |seed: &u64| self.worst_with(&reduced, [*seed].into_iter()).is_some_and(|(value, _)| value <= goal);
-                if !reduced.is_empty() && worst_seeds.iter().rev().all(is_enough) {
+                if !reduced.is_empty() && seeds.iter().rev().all(|seed| self.damage(&reduced, finding, *seed) <= goal) {
                     changes = reduced;
                 }
             }
-            let runs = self.row.runs.len();
-            let Some((remaining, seed)) = self.worst_with(&changes, 0..runs as u64) else { break };
-            if remaining <= self.limit.max(worst / 4 * 3) && best.as_ref().is_none_or(|best| remaining < best.remaining) {
-                let descriptions = changes.iter().map(|change| change.description.clone()).collect();
-                best = Some(Fix {
-                    changes: descriptions,
-                    settings: settings_of(&changes),
-                    remaining,
-                    is_complete: remaining <= self.limit,
-                    runs,
-                });
+            let (fix, seed) = self.verify(&changes, finding)?;
+            let is_final = fix.remaining <= goal || seeds.contains(&seed);
+            if fix.remaining <= worthwhile && best.as_ref().is_none_or(|best| fix.remaining < best.remaining) {
+                best = Some(fix);
             }
-            if remaining <= goal || worst_seeds.contains(&seed) {
+            if is_final {
                 break;
             }
-            worst_seeds.push(seed);
+            seeds.push(seed);
         }
         best
     }
 
-    fn prepare(&self, changes: &[Change]) -> Option<AuditedCluster> {
-        self.subject.with_settings(&[self.settings, &settings_of(changes)].concat()).ok()
-    }
-
-    /// Returns the largest damage with these changes, and its seed. A run in which the changes break the cluster, or trade a lesser
-    /// problem for data loss, counts as the worst possible run.
-    fn worst_with(&self, changes: &[Change], seeds: impl Iterator<Item = u64>) -> Option<(u64, u64)> {
-        let cluster = self.prepare(changes)?;
-        let may_lose = self.damage == Damage::Lost || self.row.worst(Damage::Lost).0 > 0;
-        let value = |seed: u64| {
-            let run = cluster.measure(self.row.failure, seed).ok();
-            let run = run.filter(|run| run.is_valid && (may_lose || run.amount(Damage::Lost) == 0));
-            (run.map_or(u64::MAX / 2, |run| run.amount(self.damage)), seed)
-        };
-        seeds.map(value).max()
-    }
-}
-
-/// The changes that may help a cluster. A change that the cluster already has comes without settings.
-struct Candidates<'c> {
-    cluster: &'c AuditedCluster,
-}
-
-/// Returns the setting `key=value` for the selected names, written with `*` if all names are selected.
-fn settings_for_selected<'n>(section: &str, names: impl Iterator<Item = (&'n str, bool)>, key: &str, value: &str) -> Vec<Setting> {
-    let names: BTreeSet<(&str, bool)> = names.collect();
-    let selected = names.iter().filter(|(_, is_selected)| *is_selected).map(|(name, _)| *name);
-    let selected = if names.iter().all(|(_, is_selected)| *is_selected) { vec!["*"] } else { selected.collect() };
-    selected.into_iter().map(|name| (format!("{section}.{name}.{key}"), value.to_owned())).collect()
-}
-
-fn change(description: impl Into<String>, settings: Vec<Setting>) -> Change {
-    Change { description: description.into(), settings }
-}
-
-fn setting_if(is_needed: bool, key: &str, value: impl Display) -> Vec<Setting> {
-    Vec::from_iter(is_needed.then(|| (key.to_owned(), value.to_string())))
-}
-
-impl Candidates<'_> {
-    /// Returns the changes for a kind of damage, from the cheapest to the most expensive.
-    fn for_damage(&self, damage: Damage) -> Vec<Change> {
-        let (durable, redundant) = (self.for_durability(), self.for_redundancy());
-        let flush = change(
-            "set flush.messages=1 on the topics, which makes every write wait for the disk",
-            self.topics("flush.messages", "1", |_, it| it.flush_messages > 1),
-        );
-        let latest = Release::latest();
-        let upgrade = change(
-            format!("upgrade to Kafka {latest}"),
-            setting_if(self.cluster.scenario.cluster.release.is_some_and(|release| release < latest), "kafka", latest),
-        );
-        match damage {
-            Damage::Lost => [durable, redundant, vec![upgrade, flush]].concat(),
-            Damage::Duplicated => vec![self.idempotence(), upgrade],
-            Damage::Reprocessed => self.for_consumers(damage),
-            Damage::Skipped => [self.for_consumers(damage), durable, redundant, vec![upgrade, flush]].concat(),
-            Damage::WriteStall | Damage::ReadStall => [self.for_failover(), redundant].concat(),
-        }
-    }
-
-    fn topics(&self, key: &str, value: &str, needs: impl Fn(&NewTopic, &TopicConfig) -> bool) -> Vec<Setting> {
-        let scenario = &self.cluster.scenario;
-        settings_for_selected(
-            "topic",
-            scenario.topics.iter().map(|it| (it.name.as_str(), needs(it, &effective_config(scenario, it)))),
-            key,
-            value,
-        )
-    }
-
-    fn producers(&self, key: &str, value: &str, needs: impl Fn(&ProducerConfig) -> bool) -> Vec<Setting> {
-        let ids = self.cluster.table.names("producers", "id");
-        let config_of = |id: &str| {
-            let find_producer = |name: &str| self.cluster.scenario.producers.iter().find(|it| it.setup.name == name);
-            find_producer(id).or_else(|| find_producer(&format!("{id}-1"))).map(|it| &it.setup.config)
-        };
-        settings_for_selected("producer", ids.iter().map(|id| (id.as_str(), config_of(id).is_some_and(&needs))), key, value)
-    }
-
-    fn consumers(&self, key: &str, value: &str, needs: impl Fn(&ConsumerSpec, &ConsumerConfig) -> bool) -> Vec<Setting> {
-        let all = self.cluster.scenario.consumers.iter();
-        settings_for_selected(
-            "consumer",
-            all.map(|it| (it.crew.as_deref().unwrap_or(&it.setup.name), needs(it, &it.setup.config))),
-            key,
-            value,
-        )
-    }
-
-    /// Adds the brokers that three replicas need. Returns nothing if no other setting needs them.
-    fn with_three_brokers(&self, description: &str, settings: Vec<Setting>) -> Change {
-        let brokers = setting_if(!settings.is_empty() && self.cluster.scenario.cluster.brokers < 3, "brokers", 3);
-        change(format!("{description}{}", if brokers.is_empty() { "" } else { ", on three brokers" }), [brokers, settings].concat())
-    }
-
-    fn three_replicas(&self) -> Vec<Setting> {
-        self.topics("replication-factor", "3", |topic, _| topic.replication_factor < 3)
-    }
-
-    fn for_durability(&self) -> Vec<Change> {
-        let min_isr = self.topics("min.insync.replicas", "2", |_, config| config.min_insync_replicas < 2);
-        // With two replicas, `min.insync.replicas=2` would stop all writes whenever one broker is down.
-        let replicas = if min_isr.is_empty() { Vec::new() } else { self.three_replicas() };
-        let description = if replicas.is_empty() {
-            "set min.insync.replicas=2 on the topics"
+    /// Repeats the runs that measure a finding's damage. Returns the result and the seed of the worst run.
+    fn verify(&self, changes: &[Change], finding: &Finding) -> Option<(Fix, u64)> {
+        let count = if self.has_fixed_runs || finding.failure == Failure::None {
+            self.row(finding.failure)?.runs.len() as u64
         } else {
-            "set min.insync.replicas=2 and a replication factor of 3 on the topics"
+            self.cluster(changes)?.runs_needed()
         };
-        let min_isr = if replicas.is_empty() {
-            change(description, min_isr)
-        } else {
-            self.with_three_brokers(description, [replicas, min_isr].concat())
-        };
-        vec![
-            change("set acks=all on the producers", self.producers("acks", "all", |config| config.acks != Acks::All)),
-            change(
-                "set unclean.leader.election.enable=false",
-                self.topics("unclean.leader.election.enable", "false", |_, it| it.unclean_leader_election),
-            ),
-            min_isr,
-        ]
-    }
-
-    fn for_redundancy(&self) -> Vec<Change> {
-        let scenario = &self.cluster.scenario;
-        let (cluster, config) = (&scenario.cluster, &scenario.cluster.config);
-        let has_transactions = scenario.producers.iter().any(|it| it.setup.config.transactional_id.is_some());
-        let internal = [
-            setting_if(config.offsets_topic_replication < 3, "offsets.topic.replication.factor", 3),
-            setting_if(
-                has_transactions && config.transactions_topic_replication < 3,
-                "transaction.state.log.replication.factor",
-                3,
-            ),
-        ];
-        let racks: BTreeSet<&String> = cluster.racks.iter().collect();
-        let rack_of = |broker: &tribunal::ids::BrokerId| cluster.rack_of(tribunal::ids::ProcessId::Broker(*broker));
-        let is_crowded = |topic: &&NewTopic| {
-            topic.assignment.iter().any(|replicas| super::placement::max_replicas_per_rack(replicas, rack_of) > 1)
-        };
-        let reassign =
-            |topic: &NewTopic| (format!("topic.{}.replication-factor", topic.name), topic.replication_factor.max(3).to_string());
-        let more_racks = setting_if((1..3).contains(&racks.len()), "racks", 3);
-        let crowded = scenario.topics.iter().filter(|topic| !more_racks.is_empty() || is_crowded(topic)).map(reassign);
-        let spread = self.with_three_brokers(
-            "spread the servers and each partition's replicas over three racks",
-            more_racks.iter().cloned().chain(crowded).collect(),
-        );
-        vec![
-            self.with_three_brokers("use a replication factor of 3 for the topics", self.three_replicas()),
-            self.with_three_brokers("use a replication factor of 3 for the internal topics", internal.concat()),
-            change("run three controllers", setting_if(cluster.voters < 3, "controllers", 3)),
-            spread,
-        ]
-    }
-
-    fn idempotence(&self) -> Change {
-        let settings = [
-            self.producers("enable.idempotence", "true", |config| !config.enable_idempotence),
-            self.producers("acks", "all", |config| config.acks != Acks::All),
-            self.producers("retries", "2147483647", |config| config.retries == 0),
-            self.producers("max.in.flight.requests.per.connection", "5", |config| config.max_in_flight > 5),
-        ];
-        change("set enable.idempotence=true on the producers, with acks=all", settings.concat())
-    }
-
-    fn for_consumers(&self, damage: Damage) -> Vec<Change> {
-        let commit = |mode: &str, needs: &dyn Fn(&ConsumerSpec) -> bool| {
-            let manual = self.consumers("enable.auto.commit", "false", |it, config| needs(it) && config.enable_auto_commit);
-            [manual, self.consumers("processing.commit", mode, |it, _| needs(it))].concat()
-        };
-        if damage == Damage::Reprocessed {
-            let settings = commit("each", &|it| it.promise != ProcessingGuarantee::ExactlyOnce);
-            return vec![change("commit after each record (the record in progress can still be processed twice)", settings)];
+        let seeds: Vec<u64> = (0..count).filter(|seed| finding.damage.is_measured(Lag::of_seed(*seed))).collect();
+        let mut worst = (0, finding.seed);
+        for seed in &seeds {
+            worst = worst.max((self.damage(changes, finding, *seed), *seed));
+            if worst.0 > 0 && finding.damage <= Damage::Skipped {
+                break;
+            }
         }
-        let earliest =
-            self.consumers("auto.offset.reset", "earliest", |_, config| config.auto_offset_reset != AutoOffsetReset::Earliest);
-        vec![
-            change("set auto.offset.reset=earliest on the consumers", earliest),
-            change(
-                "commit only after the records are processed",
-                commit("after", &|it| it.promise == ProcessingGuarantee::AtMostOnce || it.setup.application.hands_over),
-            ),
-        ]
+        let (remaining, seed) = worst;
+        Some((Fix { changes: changes.to_vec(), remaining, is_complete: remaining <= finding.limit, runs: seeds.len() }, seed))
     }
 
-    fn for_failover(&self) -> Vec<Change> {
-        let (scenario, config) = (&self.cluster.scenario, &self.cluster.scenario.cluster.config);
-        let (short, session) = (self.cluster.seconds(5), self.cluster.seconds(10));
-        let (short_ms, session_ms) = (short.as_millis().to_string(), session.as_millis().to_string());
-        let is_classic = |config: &ConsumerConfig| config.group_protocol == GroupProtocol::Classic;
-        let has_new_protocol = scenario.consumers.iter().any(|it| !is_classic(&it.setup.config));
-        let is_strict = |topic: &&NewTopic| {
-            topic.replication_factor >= 3
-                && effective_config(scenario, topic).min_insync_replicas >= topic.replication_factor.into()
-        };
-        let relaxed =
-            |topic: &NewTopic| (format!("topic.{}.min.insync.replicas", topic.name), (topic.replication_factor - 1).to_string());
-        let describe =
-            |key: &str, value: &str, target: &str, settings| change(format!("set {key}={value} on the {target}"), settings);
-        let (request, setup, lag) = ("request.timeout.ms", "socket.connection.setup.timeout.max.ms", "replica.lag.time.max.ms");
-        let setups = [
-            self.producers(setup, &short_ms, |it| it.connection_setup_timeout_max > short),
-            self.consumers(setup, &short_ms, |_, it| it.connection_setup_timeout_max > short),
-        ];
-        let (classic, new) = ("session.timeout.ms", "group.consumer.session.timeout.ms");
-        vec![
-            change(
-                "set min.insync.replicas one below the replication factor",
-                scenario.topics.iter().filter(is_strict).map(relaxed).collect(),
-            ),
-            describe(request, &short_ms, "producers", self.producers(request, &short_ms, |it| it.request_timeout > short)),
-            describe(request, &short_ms, "consumers", self.consumers(request, &short_ms, |_, it| it.request_timeout > short)),
-            describe(
-                classic,
-                &session_ms,
-                "consumers",
-                self.consumers(classic, &session_ms, |_, it| is_classic(it) && it.session_timeout > session),
-            ),
-            describe(
-                new,
-                &session_ms,
-                "brokers",
-                setting_if(has_new_protocol && config.group_consumer_session_timeout > session, new, &session_ms),
-            ),
-            describe(setup, &short_ms, "clients", setups.concat()),
-            describe(
-                "metadata.max.age.ms",
-                &short_ms,
-                "clients",
-                [
-                    self.producers("metadata.max.age.ms", &short_ms, |it| it.metadata_max_age > short),
-                    self.consumers("metadata.max.age.ms", &short_ms, |_, it| it.metadata_max_age > short),
-                ]
-                .concat(),
-            ),
-            describe(lag, &session_ms, "brokers", setting_if(config.replica_lag_time_max > session, lag, &session_ms)),
-        ]
+    /// Returns whether the changes increase the loss in the run of each failure that is most likely to lose records.
+    fn worsens_loss(&self, changes: &[Change], finding: &Finding) -> bool {
+        let Some(cluster) = self.cluster(&[]) else { return true };
+        Failure::ALL.into_iter().filter(|failure| cluster.allows(*failure)).any(|failure| {
+            let runs = self.row(failure).into_iter().flat_map(|row| &row.runs);
+            let worst = runs.map(Measurement::loss).zip(0..).max().filter(|(loss, _)| *loss > 0);
+            let seed = worst.map_or(if failure == finding.failure { finding.seed } else { RUNS_PER_TARGET - 1 }, |(_, seed)| seed);
+            let Some(after) = self.run(changes, failure, seed).map(|run| run.loss()) else { return true };
+            let Some(before) = self.run(&[], failure, seed).filter(|run| after > 0 && run.amount(Damage::NoRecovery) == 0) else {
+                return false;
+            };
+            // Any change shifts the timing of a run, and the loss in a power failure is random unless every write is flushed.
+            match failure {
+                Failure::PowerLoss => cluster.flushes_every_write() && before.loss() == 0,
+                _ => after > before.loss() + before.loss() / 5,
+            }
+        })
+    }
+
+    fn row(&self, failure: Failure) -> Option<&Row> {
+        self.rows.iter().find(|row| row.failure == failure)
+    }
+
+    fn cluster(&self, changes: &[Change]) -> Option<Arc<AuditedCluster>> {
+        let settings = [self.settings, &settings_of(changes)].concat();
+        self.clusters.get(settings.clone(), || self.subject.with_settings(&settings).ok().map(Arc::new))
+    }
+
+    fn run(&self, changes: &[Change], failure: Failure, seed: u64) -> Option<Measurement> {
+        let original = self.row(failure).filter(|_| changes.is_empty()).and_then(|row| row.runs.get(usize::try_from(seed).ok()?));
+        let measure = || self.cluster(changes)?.measure(failure, seed).ok();
+        original.cloned().or_else(|| self.runs.get((settings_of(changes), failure, seed), measure))
+    }
+
+    /// Returns a finding's damage in one run with these changes.
+    fn damage(&self, changes: &[Change], finding: &Finding, seed: u64) -> u64 {
+        // More replicas can add a lag to a run that had none, and the run would then no longer measure pauses.
+        let seed = if finding.damage.is_measured(Lag::of_seed(seed)) { seed } else { seed - seed % RUNS_PER_TARGET };
+        let is_new = |damage: Damage| self.row(finding.failure).is_some_and(|row| row.worst(damage).0 == 0);
+        match self.run(changes, finding.failure, seed) {
+            Some(run) if !run.is_valid || run.amount(Damage::NoRecovery) > 0 => BROKEN,
+            Some(run)
+                if run.loss() > 0 && is_new(Damage::Lost) && is_new(Damage::Skipped) && finding.damage != Damage::NoRecovery =>
+            {
+                BROKEN
+            }
+            Some(run) => run.amount(finding.damage),
+            None => BROKEN,
+        }
     }
 }

@@ -1,30 +1,40 @@
 //! Tests a cluster against the failures that operators plan for.
 //!
-//! `subject` takes the cluster, the topics and the client settings from a scenario, and `failures` adds a load and one failure to
-//! them. `damage` reads the result of such a run from its client summary. For each kind of damage, `fixes` searches for settings
-//! that prevent it, and [`report`] prints the result.
+//! `subject` takes the cluster, the topics and the client settings from a scenario. `plan` adds a load and one failure, which it aims at
+//! one of the `targets`, and `damage` measures the result. For each kind of damage, `fixes` searches among the `changes` for those
+//! that prevent it, and [`report`] ranks and prints the problems.
 //!
-//! Invariant: a run counts toward "no loss" only if its failure had an effect and every producer had records acknowledged. A fix is
-//! reported only with the result of all of its failure's runs.
+//! Invariant: an audit is complete only if all of its input was understood, and if in every run the clients worked before the failure
+//! and the failure had an effect. A fix is reported only with the result of all runs that measure its damage.
 
+mod changes;
 mod damage;
+mod effective;
 mod failures;
 mod fixes;
+mod inputs;
+mod observer;
 mod overrides;
 pub(crate) mod placement;
+mod plan;
 pub mod report;
 mod subject;
+mod targets;
 
+use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 
 use tribunal::time::Duration;
 use tribunal::trial::explore::{Plan, explore};
 use tribunal_console::problem::Problem;
 
+use crate::import::{Defect, Gap};
 pub use damage::Damage;
 use damage::Measurement;
+use effective::{EffectiveSetting, effective_settings};
 pub use failures::Failure;
 use fixes::{Fix, FixSearch};
+use subject::AuditedCluster;
 pub use subject::Subject;
 
 /// A setting in the syntax of `--set`, as a key and a value.
@@ -33,7 +43,7 @@ pub type Setting = (String, String);
 #[derive(Clone, Debug)]
 pub struct AuditOptions {
     pub failures: Vec<Failure>,
-    /// The number of runs for each failure, or `None` for at least 12 and enough to hit every leader.
+    /// The number of runs for each failure, or `None` for at least 12 and enough to hit every target.
     pub runs: Option<u64>,
     pub settings: Vec<Setting>,
     /// The longest pause in writes or reads that is not reported as a problem, or `None` for 20 s (2 s in the `fast` profile).
@@ -60,6 +70,31 @@ impl Row {
         let by_seed = (0..).zip(&self.runs).map(|(seed, run)| (run.amount(damage), seed));
         by_seed.max_by_key(|(value, seed)| (*value, std::cmp::Reverse(*seed))).unwrap_or((0, 0))
     }
+
+    fn finding(&self, damage: Damage, cluster: &AuditedCluster, max_stall: Duration) -> Option<Finding> {
+        let (failure, (worst, seed)) = (self.failure, self.worst(damage));
+        let unavoidable = cluster.seconds(if failure == Failure::PowerLoss { plan::POWER_OUTAGE } else { 0 });
+        let limit = if damage.is_stall() { max_stall.plus(unavoidable).as_millis() } else { 0 };
+        let bad_runs: Vec<&Measurement> = self.runs.iter().filter(|run| run.amount(damage) > limit).collect();
+        let normal = if damage.is_stall() { cluster.seconds(failure.normal_pause(damage).0).as_millis() } else { 0 };
+        let is_normal = match damage {
+            Damage::Reprocessed => bad_runs.iter().all(|run| !run.has_lost_offsets),
+            _ => worst <= normal,
+        };
+        let topics = bad_runs.iter().flat_map(|run| &run.lossy_topics).filter(|_| damage == Damage::Lost).cloned().collect();
+        (worst > limit).then_some(Finding {
+            failure,
+            damage,
+            worst,
+            seed,
+            limit,
+            goal: if is_normal { limit } else { limit.max(normal) },
+            bad_runs: bad_runs.len(),
+            is_normal,
+            topics,
+            fix: None,
+        })
+    }
 }
 
 /// A bad cell of the table.
@@ -69,9 +104,15 @@ struct Finding {
     damage: Damage,
     worst: u64,
     seed: u64,
+    /// The largest acceptable damage.
+    limit: u64,
+    /// The largest damage that a fix may leave. A fix for an abnormal pause only needs to make the pause normal.
+    goal: u64,
     bad_runs: usize,
+    /// Whether a fully replicated cluster with Kafka's defaults has the same damage.
+    is_normal: bool,
     /// The topics that lost records in any run.
-    topics: Vec<String>,
+    topics: BTreeSet<String>,
     fix: Option<Fix>,
 }
 
@@ -81,63 +122,90 @@ pub struct Audit {
     cluster: String,
     max_stall: Duration,
     rows: Vec<Row>,
+    /// The findings, ordered by failure and then by seriousness.
     findings: Vec<Finding>,
+    settings: Vec<EffectiveSetting>,
+    files: Vec<String>,
+    gaps: Vec<Gap>,
+    defects: Vec<Defect>,
+    /// The number of runs that hit every target.
+    runs_needed: u64,
+    counts_overlapping: bool,
 }
 
 /// Runs an audit. `progress` receives the name of the current stage, and the number of its finished and of all its steps.
 pub fn audit(subject: &Subject, options: &AuditOptions, progress: &mut dyn FnMut(&str, u64, u64)) -> Result<Audit, Problem> {
+    let mut audit = audit_without_fixes(subject, options, progress)?;
+    let search = FixSearch::new(subject, &options.settings, &audit.rows, options.runs.is_some());
+    let by_failure: Vec<&[Finding]> = audit.findings.chunk_by(|first, second| first.failure == second.failure).collect();
+    progress("fixes", 0, by_failure.len() as u64);
+    let fixes =
+        in_parallel(options.jobs, &by_failure, |findings| search.fix_all(findings), |done, all| progress("fixes", done, all));
+    for (finding, fix) in audit.findings.iter_mut().zip(fixes.into_iter().flatten()) {
+        finding.fix = fix;
+    }
+    Ok(audit)
+}
+
+/// Like [`audit`], but skips the search for fixes, which takes most of the time and does not affect the verdict.
+pub fn audit_without_fixes(
+    subject: &Subject,
+    options: &AuditOptions,
+    progress: &mut dyn FnMut(&str, u64, u64),
+) -> Result<Audit, Problem> {
     let cluster = subject.with_settings(&options.settings)?;
-    let runs = options.runs.unwrap_or_else(|| cluster.runs_needed());
+    let runs_needed = cluster.runs_needed();
     let max_stall = options.max_stall.unwrap_or(cluster.seconds(20));
-    let plan = |count: usize| {
-        let plan = Plan::from_seeds(0..count as u64);
-        Plan { jobs: options.jobs.unwrap_or(plan.jobs), ..plan }
-    };
-    let count = |failure: Failure| if failure == Failure::None { 1 } else { runs * u64::from(cluster.allows(failure)) };
-    let failures: Vec<Failure> = [Failure::None].into_iter().chain(options.failures.iter().copied()).collect();
-    let jobs: Vec<(Failure, u64)> = failures.iter().flat_map(|failure| (0..count(*failure)).map(|seed| (*failure, seed))).collect();
+    let control = cluster.measure(Failure::None, 0)?;
+    let mut defects = subject.defects.clone();
+    if let Some(client) = control.broken_client.as_ref().filter(|_| defects.is_empty()) {
+        defects.push(Defect {
+            location: String::new(),
+            description: format!("Even without a failure, {client}. Use --replay none to see that run."),
+        });
+    }
+    let count = |failure: Failure| if cluster.allows(failure) { options.runs.unwrap_or(runs_needed) } else { 0 };
+    let jobs: Vec<(Failure, u64)> =
+        options.failures.iter().flat_map(|failure| (0..count(*failure)).map(|seed| (*failure, seed))).collect();
     let results = in_parallel(
-        &plan(jobs.len()),
+        options.jobs,
         &jobs,
         |(failure, seed)| cluster.measure(*failure, *seed),
         |done, all| progress("runs", done, all),
     );
-    let mut results = results.into_iter().collect::<Result<Vec<_>, _>>()?.into_iter();
-    let row = |failure: &Failure| Row {
-        failure: *failure,
-        runs: results.by_ref().take(usize::try_from(count(*failure)).unwrap_or(0)).collect(),
-    };
-    let rows: Vec<Row> = failures.iter().map(row).collect();
-
-    let limit = |failure: Failure, damage: Damage| {
-        if damage.is_stall() { max_stall.plus(cluster.unavoidable_stall(failure)).as_millis() } else { 0 }
-    };
-    // The most serious kind of damage is listed first.
-    let cells = Damage::ALL.iter().flat_map(|damage| rows.iter().map(|row| (row, *damage, limit(row.failure, *damage))));
-    let bad: Vec<_> = cells.filter(|(row, damage, limit)| row.worst(*damage).0 > *limit).collect();
-    let finding = |(row, damage, limit): &(&Row, Damage, u64)| {
-        let (worst, seed) = row.worst(*damage);
-        let topics: std::collections::BTreeSet<&String> =
-            row.runs.iter().flat_map(|run| &run.lossy_topics).filter(|_| *damage == Damage::Lost).collect();
-        let fix = FixSearch { subject, settings: &options.settings, row, damage: *damage, limit: *limit }.run(&cluster);
-        let bad_runs = row.runs.iter().filter(|run| run.amount(*damage) > *limit).count();
-        Finding { failure: row.failure, damage: *damage, worst, seed, bad_runs, topics: topics.into_iter().cloned().collect(), fix }
-    };
-    progress("fixes", 0, bad.len() as u64);
-    let findings = in_parallel(&plan(bad.len()), &bad, finding, |done, all| progress("fixes", done, all));
-    Ok(Audit { cluster: cluster.description(), max_stall, rows, findings })
+    let mut results = results.into_iter();
+    let mut rows = vec![Row { failure: Failure::None, runs: vec![control] }];
+    for &failure in &options.failures {
+        let runs = results.by_ref().take(usize::try_from(count(failure)).unwrap_or(0)).collect::<Result<_, _>>()?;
+        rows.push(Row { failure, runs });
+    }
+    let findings =
+        rows.iter().flat_map(|row| Damage::ALL.map(|damage| row.finding(damage, &cluster, max_stall))).flatten().collect();
+    Ok(Audit {
+        cluster: cluster.description(),
+        max_stall,
+        rows,
+        findings,
+        settings: effective_settings(subject, &cluster, &options.settings),
+        files: subject.files.clone(),
+        gaps: subject.gaps.clone(),
+        defects,
+        runs_needed,
+        counts_overlapping: false,
+    })
 }
 
 /// Applies `work` to every item on several threads, and returns the results in the order of the items.
 fn in_parallel<T: Sync, R: Send>(
-    plan: &Plan,
+    jobs: Option<usize>,
     items: &[T],
     work: impl Fn(&T) -> R + Sync,
     mut progress: impl FnMut(u64, u64),
 ) -> Vec<R> {
     let mut results = std::collections::BTreeMap::new();
+    let plan = Plan::from_seeds(0..items.len() as u64);
     explore(
-        plan,
+        &Plan { jobs: jobs.unwrap_or(plan.jobs), ..plan },
         |index| items.get(usize::try_from(index).ok()?).map(&work),
         |index, result| {
             results.insert(index, result);
@@ -149,16 +217,40 @@ fn in_parallel<T: Sync, R: Send>(
 }
 
 impl Audit {
-    /// Returns whether any run had this kind of damage.
+    /// Sets whether [`Failure::Overlapping`] affects the verdict. The default is `false`.
     #[must_use]
-    pub fn has(&self, damage: Damage) -> bool {
-        self.findings.iter().any(|finding| finding.damage == damage)
+    pub fn counting_overlapping(self, counts_overlapping: bool) -> Self {
+        Self { counts_overlapping, ..self }
     }
 
-    /// Returns whether the audit tested at least one failure, and every failure that can happen in the cluster.
+    fn counts(&self, failure: Failure) -> bool {
+        self.counts_overlapping || failure != Failure::Overlapping
+    }
+
+    /// Returns whether any run that affects the verdict had this kind of damage.
+    #[must_use]
+    pub fn has(&self, damage: Damage) -> bool {
+        self.findings.iter().any(|finding| finding.damage == damage && self.counts(finding.failure))
+    }
+
+    /// Returns whether the audit tested at least one failure, and whether every run tested its failure.
+    fn is_tested(&self) -> bool {
+        let rows = || self.rows.iter().filter(|row| self.counts(row.failure));
+        rows().any(|row| row.failure != Failure::None && row.tested() > 0) && rows().all(|row| row.tested() == row.runs.len())
+    }
+
+    /// Returns whether all of the input was understood and every failure was tested.
     #[must_use]
     pub fn is_complete(&self) -> bool {
-        let is_tested = |row: &Row| row.failure != Failure::None && row.tested() > 0;
-        self.rows.iter().any(is_tested) && self.rows.iter().all(|row| row.runs.is_empty() || row.tested() > 0)
+        self.gaps.is_empty() && self.is_tested()
+    }
+
+    /// Returns whether the audit is complete, the cluster works and always recovers, and no run had any of the `forbidden` damage.
+    #[must_use]
+    pub fn passes(&self, forbidden: &[Damage]) -> bool {
+        self.is_complete()
+            && self.defects.is_empty()
+            && !self.has(Damage::NoRecovery)
+            && !forbidden.iter().any(|damage| self.has(*damage))
     }
 }

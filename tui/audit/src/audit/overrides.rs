@@ -1,7 +1,7 @@
 //! Applies the `--set` options of an audit.
 //!
 //! The options are those of `tribunal run`, with two extensions that a fix may need: `*` stands for every topic, producer or
-//! consumer, and `brokers`, `controllers` and `racks` change the size of the cluster. The values are written into the scenario, so a
+//! consumer, and `brokers`, `controllers`, `racks` and `storage` change the servers. The values are written into the scenario, so a
 //! saved run needs no options.
 
 use tribunal::config::{Owner, Variants};
@@ -10,7 +10,7 @@ use tribunal_console::problem::Problem;
 
 use super::subject::parse_scenario;
 
-const OWNERS: [(&str, &str, &str); 3] =
+pub(super) const OWNERS: [(&str, &str, &str); 3] =
     [("topic", "topics", "name"), ("producer", "producers", "id"), ("consumer", "consumers", "id")];
 
 fn parse_value(value: &str) -> Literal {
@@ -20,6 +20,15 @@ fn parse_value(value: &str) -> Literal {
 pub(super) fn apply(root: &mut Document, key: &str, value: &str) -> Result<(), Problem> {
     if ["brokers", "controllers", "racks"].contains(&key) {
         return resize(root, key, value);
+    }
+    if key == "storage" {
+        let servers: Vec<String> = match value {
+            "persistent" => Vec::new(),
+            "ephemeral" => parse_scenario(root)?.cluster.servers().map(|server| server.to_string()).collect(),
+            _ => return Err(Problem::new(format!("--set storage={value}: expected persistent or ephemeral"))),
+        };
+        root.edit_table("audit", |audit| audit.set("ephemeral-storage", servers));
+        return Ok(());
     }
     let owner =
         OWNERS.into_iter().find_map(|(section, list, id)| Some((section, list, id, key.strip_prefix(section)?.strip_prefix('.')?)));

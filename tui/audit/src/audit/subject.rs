@@ -14,11 +14,26 @@ use tribunal::scenario::{Document, Literal, Scenario};
 use tribunal::time::Duration;
 use tribunal_console::problem::Problem;
 
+use super::inputs;
 use super::placement::{max_replicas_per_rack, riskiest_partitions, spread_replicas};
 use super::{Setting, overrides};
+use crate::import::{Defect, Gap, Notes};
+use tribunal::config::ProducerConfig;
 
-const RETAINED_KEYS: [&str; 11] =
-    ["edition", "profile", "cluster", "servers", "variants", "network", "disk", "regions", "topics", "producers", "consumers"];
+const RETAINED_KEYS: [&str; 12] = [
+    "audit",
+    "edition",
+    "profile",
+    "cluster",
+    "servers",
+    "variants",
+    "network",
+    "disk",
+    "regions",
+    "topics",
+    "producers",
+    "consumers",
+];
 const RETAINED_PRODUCER_KEYS: [&str; 6] = ["id", "topic", "count", "kafka", "config", "transactions"];
 const RETAINED_CONSUMER_KEYS: [&str; 9] =
     ["id", "count", "kafka", "config", "group", "instance", "topics", "pattern", "processing"];
@@ -36,6 +51,12 @@ pub struct Subject {
     /// The number of topics in the scenario.
     topics: usize,
     assumptions: Vec<String>,
+    pub(super) gaps: Vec<Gap>,
+    pub(super) defects: Vec<Defect>,
+    /// The source of each setting that does not have its default, keyed as in `--set`.
+    pub(super) sources: BTreeMap<String, String>,
+    /// The files that were read.
+    pub(super) files: Vec<String>,
 }
 
 /// A subject with its settings applied and its replicas placed.
@@ -43,6 +64,8 @@ pub struct Subject {
 pub(super) struct AuditedCluster {
     pub table: Document,
     pub scenario: Scenario,
+    /// The names of the servers that lose their data when they are replaced.
+    pub ephemeral: Vec<String>,
     all_topics: usize,
 }
 
@@ -57,6 +80,19 @@ pub(super) fn effective_config(scenario: &Scenario, topic: &NewTopic) -> TopicCo
     config
 }
 
+/// Returns a setting's value if it is a limit below `threshold`.
+fn limit_below(config: &TopicConfig, key: &str, threshold: i64) -> Option<i64> {
+    config.get(key)?.parse().ok().filter(|value| (0..threshold).contains(value))
+}
+
+fn short_retention(config: &TopicConfig) -> [Option<i64>; 2] {
+    [limit_below(config, "retention.ms", RETENTION_MS_THRESHOLD), limit_below(config, "retention.bytes", RETENTION_BYTES_THRESHOLD)]
+}
+
+pub(super) fn has_short_retention(config: &TopicConfig) -> bool {
+    short_retention(config) != [None; 2]
+}
+
 impl Subject {
     pub fn new(scenario: &Scenario) -> Result<Self, Problem> {
         if scenario.topics.is_empty() {
@@ -69,6 +105,10 @@ impl Subject {
         if !omitted.is_empty() {
             assumptions.push(format!("The audit leaves out these parts of the scenario: {}.", omitted.join(", ")));
         }
+        let (gaps, defects, sources) =
+            (inputs::gaps(&table, &scenario.file), inputs::defects(&table), inputs::sources(&table, scenario));
+        table.edit_existing_table("audit", |audit| audit.retain(|key| key == "ephemeral-storage"));
+        table.retain_tables("consumers", |consumer| !consumer.has("share-group"));
         table.retain(|key| RETAINED_KEYS.contains(&key));
         table.set("name", "audit");
         table.set("duration", "30d");
@@ -89,7 +129,24 @@ impl Subject {
         if audited_topics.len() < scenario.topics.len() {
             assumptions.push(format!("The audit runs {} of the scenario's {} topics, because the others differ only in settings that these failures do not involve.", audited_topics.len(), scenario.topics.len()));
         }
-        Ok(Self { table, topics: scenario.topics.len(), assumptions })
+        Ok(Self { table, topics: scenario.topics.len(), assumptions, gaps, defects, sources, files: vec![scenario.file.clone()] })
+    }
+
+    /// Replaces the scenario's file with the files that the scenario was imported from.
+    #[must_use]
+    pub fn with_import_notes(self, notes: &Notes) -> Self {
+        let sources = notes.sources().map(|setting| (setting.key, setting.source)).collect();
+        Self { sources, files: notes.files().map(|(name, _)| name.to_owned()).collect(), ..self }
+    }
+
+    /// Turns the gaps with this name into assumptions, so that they no longer make the audit incomplete.
+    pub fn accept(&mut self, item: &str) {
+        let first = self.gaps.iter().find(|gap| gap.item == item);
+        self.assumptions.push(match first {
+            Some(gap) => format!("{}: `{item}` does not affect the result, because --accept names it.", gap.location),
+            None => format!("--accept {item} has no effect, because no such item was found."),
+        });
+        self.gaps.retain(|gap| gap.item != item);
     }
 
     /// Returns what the audit assumed in addition to the scenario, as complete sentences.
@@ -114,6 +171,12 @@ impl Subject {
                 assignment =
                     first_replicas.map(|first| spread_replicas(&brokers, first, topic.replication_factor.into())).collect();
             }
+            // Any replica can become the leader, and a leader that shares its rack with a follower is the worst case.
+            for replicas in &mut assignment {
+                let racks: Vec<&str> = replicas.iter().filter_map(rack_of).collect();
+                replicas
+                    .sort_by_key(|broker| std::cmp::Reverse(racks.iter().filter(|rack| Some(**rack) == rack_of(broker)).count()));
+            }
             let ids = |replicas: Vec<BrokerId>| replicas.into_iter().map(|broker| i64::from(broker.0)).collect::<Vec<_>>();
             entry.retain(|key| key == "name" || key == "config");
             entry.set("assignment", assignment.into_iter().map(ids).collect::<Vec<_>>());
@@ -126,7 +189,23 @@ impl Subject {
         for (key, count) in sizes {
             overrides::set_on_all_servers(&mut table, key, count.min(INTERNAL_PARTITIONS_MAX).into());
         }
-        Ok(AuditedCluster { scenario: parse_scenario(&table)?, table, all_topics: self.topics })
+        // A retention check can coincide with any outage, but with the default interval it would not happen during a run.
+        if unplaced.topics.iter().any(|topic| has_short_retention(&effective_config(&unplaced, topic))) {
+            overrides::set_on_all_servers(&mut table, "log.retention.check.interval.ms", 1_000.into());
+        }
+        let ephemeral = table.table("audit").unwrap_or_default().list("ephemeral-storage");
+        let ephemeral: Vec<String> = ephemeral.iter().filter_map(|name| Some(name.as_str()?.to_owned())).collect();
+        if let Some(name) = ephemeral.iter().find(|name| cluster.servers().all(|server| server.to_string() != **name)) {
+            return Err(Problem::with_help(
+                format!("`ephemeral-storage` names `{name}`, which is not a server"),
+                "use a name such as b1 or k1",
+            ));
+        }
+        // Controllers without persistent storage can only run in a static quorum, which accepts a voter with a new disk.
+        if cluster.controllers().iter().any(|voter| ephemeral.contains(&voter.to_string())) {
+            table.edit_table("variants", |variants| variants.set_default("voter-uuid", "off"));
+        }
+        Ok(AuditedCluster { scenario: parse_scenario(&table)?, table, ephemeral, all_topics: self.topics })
     }
 }
 
@@ -135,7 +214,7 @@ fn representatives(scenario: &Scenario) -> BTreeSet<&str> {
     // The `Debug` text identifies a client's settings, whose types are not ordered.
     let mut clients: BTreeMap<&str, BTreeSet<String>> = BTreeMap::new();
     for producer in scenario.producers.iter().map(|producer| &producer.setup) {
-        let config = tribunal::config::ProducerConfig { transactional_id: None, ..producer.config.clone() };
+        let config = ProducerConfig { transactional_id: None, ..producer.config.clone() };
         clients
             .entry(&producer.topic)
             .or_default()
@@ -151,14 +230,8 @@ fn representatives(scenario: &Scenario) -> BTreeSet<&str> {
     let mut seen = BTreeSet::new();
     for topic in &scenario.topics {
         let config = effective_config(scenario, topic);
-        let below_threshold = |key: &str, max: i64| {
-            config.get(key).and_then(|value| value.parse::<i64>().ok()).filter(|value| (0..max).contains(value))
-        };
-        let retention = (
-            below_threshold("retention.ms", RETENTION_MS_THRESHOLD),
-            below_threshold("retention.bytes", RETENTION_BYTES_THRESHOLD),
-            below_threshold("max.message.bytes", 1 << 16),
-        );
+        let policy = config.get("cleanup.policy").filter(|_| has_short_retention(&config));
+        let retention = (short_retention(&config), policy, limit_below(&config, "max.message.bytes", 1 << 16));
         let rack_of = |broker: &BrokerId| scenario.cluster.rack_of(ProcessId::Broker(*broker));
         let exposure = topic.assignment.iter().map(|replicas| max_replicas_per_rack(replicas, rack_of)).max();
         let durability = (config.min_insync_replicas, config.unclean_leader_election, config.flush_messages, config.flush_interval);
@@ -218,6 +291,17 @@ impl AuditedCluster {
     /// Returns a time that is meant for Kafka's real timeouts, scaled to the scenario's profile.
     pub fn seconds(&self, seconds: u64) -> Duration {
         Duration::from_millis(seconds * if self.scenario.profile == Profile::Fast { 100 } else { 1_000 })
+    }
+
+    /// Returns the ID and the settings of each entry in `[[producers]]`.
+    pub fn producers(&self) -> Vec<(String, &ProducerConfig)> {
+        let find = |name: &str| self.scenario.producers.iter().find(|producer| producer.setup.name == name);
+        let with_config = |id: String| find(&id).or_else(|| find(&format!("{id}-1"))).map(|producer| (id, &producer.setup.config));
+        self.table.names("producers", "id").into_iter().filter_map(with_config).collect()
+    }
+
+    pub fn flushes_every_write(&self) -> bool {
+        self.scenario.topics.iter().all(|topic| effective_config(&self.scenario, topic).flush_messages == 1)
     }
 
     pub fn description(&self) -> String {

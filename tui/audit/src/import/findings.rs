@@ -1,5 +1,8 @@
 //! What an import found out about the files, apart from the scenario itself.
 
+use super::Notes;
+use super::settings::quoted;
+
 /// A part of the files that could affect the result of an audit, and that was not applied or is not simulated.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[non_exhaustive]
@@ -30,4 +33,28 @@ pub struct SettingSource {
     pub key: String,
     /// A file and a line, or a description such as `librdkafka's default`.
     pub source: String,
+}
+
+/// Writes the `[audit]` table, so that an audit of the saved scenario has the same verdict as an audit of the files.
+pub(super) fn to_toml(notes: &Notes) -> String {
+    let mut text = String::new();
+    if !notes.ephemeral_servers.is_empty() {
+        let names: Vec<String> = notes.ephemeral_servers.iter().map(|name| quoted(name)).collect();
+        text += &format!("\n[audit]\nephemeral-storage = [{}]\n", names.join(", "));
+    }
+    let gaps: Vec<&Gap> = notes.gaps().collect();
+    for places in gaps.chunk_by(|first, second| first.item == second.item) {
+        let Some((Gap { item, location, reason }, others)) = places.split_first() else { continue };
+        let location = if others.is_empty() { location.clone() } else { format!("{location} and {} more", others.len()) };
+        let [item, location, reason] = [item, &location, reason].map(|text| quoted(text));
+        text += &format!("\n[[audit.not-understood]]\nitem = {item}\nlocation = {location}\nreason = {reason}\n");
+    }
+    for Defect { location, description } in notes.defects() {
+        text += &format!("\n[[audit.cannot-work]]\nlocation = {}\ndescription = {}\n", quoted(location), quoted(description));
+    }
+    if text.is_empty() {
+        text
+    } else {
+        format!("\n# Only `tribunal audit` reads the following entries. Delete an entry when it no longer applies.{text}")
+    }
 }

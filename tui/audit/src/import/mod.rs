@@ -56,10 +56,11 @@ pub fn import(files: &[PathBuf], options: &ImportOptions) -> Result<Imported, Pr
     let clients = clients::to_toml(&inventory, &topics, &mut notes)?;
     let text = format!(
         "{}\nname = \"imported\"\nedition = 2\nprofile = \"kafka\"                      # Kafka's real timeouts\nduration = \"3min\"\n\n\
-         {}{}{clients}{}",
+         {}{}{clients}{}{}",
         notes.as_comment(),
         cluster.to_toml(),
         topics::to_toml(&topics),
+        findings::to_toml(&notes),
         fault_example(&topics),
     );
     // Each value has been validated on its own, so a remaining error is a conflict between several settings.

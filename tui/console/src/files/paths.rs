@@ -115,7 +115,7 @@ impl CommandPaths {
         match FileId::from_path(path).and_then(|file| self.owners.get(&file)) {
             Some(owner) => Err(PathError::Conflict { option, path: path.to_owned(), owner: owner.clone() }),
             // Unlike other outputs, a session cannot be produced again from a seed.
-            None if is_session_file(path) && option == "--session" && keep_copy(path).is_ok() => Ok(()),
+            None if is_session_file(path) && option == "--session" && keep_copy(path, "earlier session").is_ok() => Ok(()),
             None if is_session_file(path) => {
                 Err(PathError::Conflict { option, path: path.to_owned(), owner: "a recorded session".to_owned() })
             }
@@ -186,7 +186,8 @@ fn check_directory(directory: &Path) -> io::Result<()> {
 }
 
 /// Copies a file to the first unused name of the form `NAME.1`, unless such a file already has the same contents.
-fn keep_copy(path: &Path) -> io::Result<()> {
+/// The note about the copy calls the file by its `description`.
+pub fn keep_copy(path: &Path, description: &str) -> io::Result<()> {
     let length = fs::metadata(path)?.len();
     for number in 1..u32::MAX {
         let copy = path.with_added_extension(number.to_string());
@@ -194,7 +195,7 @@ fn keep_copy(path: &Path) -> io::Result<()> {
             Err(_) => {
                 fs::copy(path, &copy)?;
                 crate::output::note(&format!(
-                    "note: the earlier session is kept as {}",
+                    "note: the {description} is kept as {}",
                     crate::output::escape_line(&copy.to_string_lossy())
                 ));
                 return Ok(());

@@ -1,0 +1,85 @@
+//! Collects the facts about a run that its client summary lacks.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use tribunal::check::{CustomCheck, RunState};
+use tribunal::event::{ClientFact, ControllerFact, Event, Fact};
+use tribunal::ids::{BrokerId, Digest, Offset, PartitionIndex, ProcessId, TopicId, TopicPartition};
+use tribunal::scenario::Scenario;
+use tribunal::time::Instant;
+use tribunal::trial::{Outcome, Trial};
+
+#[derive(Debug, Default)]
+pub(super) struct Observer {
+    /// The active controller.
+    pub controller: Option<ProcessId>,
+    /// The times of the first and the last acknowledgment for each producer and partition.
+    pub acknowledgments: BTreeMap<(ProcessId, TopicPartition), (Instant, Instant)>,
+    /// The time at which each consumer last started a commit.
+    pub commits: BTreeMap<ProcessId, Instant>,
+    /// The consumers that have processed a record.
+    pub active_consumers: BTreeSet<ProcessId>,
+    /// The time at which the controller last changed a setting.
+    pub config_changed: Instant,
+    /// The number of times that a group processed a record again. A record that was only polled twice does not count.
+    pub reprocessed: u64,
+    topics: BTreeMap<String, TopicId>,
+    replicas: BTreeMap<TopicPartition, Vec<BrokerId>>,
+    /// The first member of each consumer's group. Transactional consumers are absent, because an abort undoes their processing.
+    groups: BTreeMap<ProcessId, ProcessId>,
+    processed: BTreeSet<(ProcessId, TopicPartition, Offset, Digest)>,
+}
+
+impl Observer {
+    pub fn run(scenario: &Scenario, seed: u64) -> (Self, Outcome) {
+        let mut observer = Self::default();
+        let mut first_members = BTreeMap::new();
+        for setup in scenario.consumers.iter().map(|consumer| &consumer.setup) {
+            if setup.application.writes.as_ref().is_none_or(|writes| writes.config.transactional_id.is_none()) {
+                observer.groups.insert(setup.process, *first_members.entry(&setup.config.group_id).or_insert(setup.process));
+            }
+        }
+        let outcome = Trial::new(scenario).keep_trace(false).with_client_summary().run_checked(seed, Some(&mut observer));
+        (observer, outcome)
+    }
+
+    /// Returns the replicas of a partition, with the leader first.
+    pub fn replicas(&self, topic: &str, index: PartitionIndex) -> Option<Vec<BrokerId>> {
+        self.replicas.get(&TopicPartition::new(*self.topics.get(topic)?, index)).cloned()
+    }
+}
+
+impl CustomCheck for Observer {
+    fn name(&self) -> &'static str {
+        "audit"
+    }
+
+    fn after(&mut self, event: &Event, _state: RunState<'_>) -> Result<(), String> {
+        match &event.fact {
+            Fact::Controller(ControllerFact::ControllerActivated { .. }) => self.controller = Some(event.process),
+            Fact::Controller(ControllerFact::ConfigChanged { .. }) => self.config_changed = event.at,
+            Fact::Controller(ControllerFact::TopicCreated { topic }) => _ = self.topics.insert(topic.name.clone(), topic.id),
+            Fact::Controller(ControllerFact::PartitionChanged { partition, now }) => {
+                let mut replicas = now.replicas.clone();
+                replicas.sort_by_key(|broker| Some(*broker) != now.leader);
+                self.replicas.insert(*partition, replicas);
+            }
+            Fact::Client(ClientFact::SendAcknowledged { partition, .. }) => {
+                self.acknowledgments.entry((event.process, *partition)).or_insert((event.at, event.at)).1 = event.at;
+            }
+            Fact::Client(ClientFact::CommitInvoked { .. }) => _ = self.commits.insert(event.process, event.at),
+            Fact::Client(ClientFact::RecordProcessed { partition, offset, digest }) => {
+                self.active_consumers.insert(event.process);
+                if let Some(group) = self.groups.get(&event.process) {
+                    self.reprocessed += u64::from(!self.processed.insert((*group, *partition, *offset, *digest)));
+                }
+            }
+            _ => {}
+        }
+        Ok(())
+    }
+
+    fn cases(&self) -> u64 {
+        self.acknowledgments.len() as u64
+    }
+}

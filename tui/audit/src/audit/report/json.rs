@@ -1,0 +1,59 @@
+//! Prints the result of an audit as JSON.
+
+use serde_json::{Map, Value, json};
+
+use super::{Report, number_of};
+use crate::audit::fixes::settings_of;
+use crate::audit::{Damage, Finding, Row};
+
+impl Report<'_> {
+    fn finding_json(&self, finding: &Finding) -> Value {
+        let fix = finding.fix.as_ref().map(|fix| {
+            let settings: Vec<String> = settings_of(&fix.changes).iter().map(|(key, value)| format!("{key}={value}")).collect();
+            json!({
+                "changes": fix.descriptions(), "costs": fix.costs(), "settings": settings, "runs": fix.runs,
+                "remaining": fix.remaining, "complete": fix.is_complete, "command": self.fix_command(finding, fix),
+            })
+        });
+        json!({
+            "kind": finding.damage.key(), "worst": finding.worst, "bad_runs": finding.bad_runs, "seed": finding.seed,
+            "topics": finding.topics, "replay": self.replay_command(finding), "fix": fix, "normal": finding.is_normal,
+            "problem": number_of(&self.audit.problems(), finding.failure, finding.damage),
+        })
+    }
+
+    fn row_json(&self, row: &Row) -> Value {
+        let findings = self.audit.findings.iter().filter(|finding| finding.failure == row.failure);
+        let mut keys = vec![("failure", json!(row.failure.name())), ("runs", json!(row.tested()))];
+        // A failure that was never tested has no figure of zero.
+        let metric = |damage: Damage| Some(row.worst(damage).0).filter(|value| *value > 0 || row.tested() > 0);
+        keys.extend(Damage::ALL.map(|damage| (damage.key(), json!(metric(damage)))));
+        keys.push(("counted", json!(self.audit.counts(row.failure))));
+        keys.push(("findings", findings.map(|finding| self.finding_json(finding)).collect()));
+        Value::Object(Map::from_iter(keys.into_iter().map(|(key, value)| (key.to_owned(), value))))
+    }
+
+    #[must_use]
+    pub fn json(&self) -> Value {
+        let audit = self.audit;
+        let settings = audit.settings.iter().map(|setting| {
+            json!({
+                "scope": setting.scope, "names": setting.names, "key": setting.key, "value": setting.value, "source": setting.source,
+            })
+        });
+        let gaps = audit.gaps.iter().map(|gap| json!({ "item": gap.item, "location": gap.location, "reason": gap.reason }));
+        json!({
+            "cluster": audit.cluster,
+            "can_lose_data": audit.has(Damage::Lost) || audit.has(Damage::Skipped),
+            "complete": audit.is_complete(),
+            "passed": self.has_passed,
+            "max_stall_ms": audit.max_stall.as_millis(),
+            "files": audit.files,
+            "settings": settings.collect::<Value>(),
+            "not_understood": gaps.collect::<Value>(),
+            "cannot_work": self.defects(),
+            "failures": self.rows().map(|row| self.row_json(row)).collect::<Value>(),
+            "assumed": self.assumptions(),
+        })
+    }
+}
