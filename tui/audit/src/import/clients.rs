@@ -9,7 +9,7 @@ use tribunal::protocol::QuotaEntity;
 use tribunal::scenario::is_reserved;
 use tribunal_console::problem::Problem;
 
-use super::inventory::{ClientFile, Inventory, last_entry};
+use super::inventory::{BACKGROUND_COMMIT, ClientFile, Inventory, Location, last_entry};
 use super::notes::Notes;
 use super::settings::{self, Settings, quoted};
 use super::topics::ImportedTopic;
@@ -19,6 +19,7 @@ struct ImportedClient {
     id: String,
     /// The comment above the client's first table.
     origin: String,
+    location: Location,
     settings: Settings,
     commit: Option<&'static str>,
 }
@@ -34,6 +35,7 @@ pub(super) fn to_toml(inventory: &Inventory, topics: &[ImportedTopic], notes: &m
                 if topics.len() == 1 { producer.id.clone() } else { format!("{}-{}", producer.id, sanitize_name(&topic.name)) },
                 &mut ids,
             );
+            settings::add_sources(&format!("producer.{id}."), &producer.settings, notes);
             let mut client_settings = producer.settings.clone();
             // Producers that share a transactional ID would fence each other.
             if let Some(setting) = client_settings.get_mut("transactional.id") {
@@ -51,6 +53,7 @@ pub(super) fn to_toml(inventory: &Inventory, topics: &[ImportedTopic], notes: &m
     let names: Vec<String> = topics.iter().map(|topic| quoted(&topic.name)).collect();
     for mut consumer in distinct_clients(Owner::Consumer, inventory, notes)? {
         let id = unique_name(consumer.id, &mut ids);
+        settings::add_sources(&format!("consumer.{id}."), &consumer.settings, notes);
         let group =
             unique_name(consumer.settings.remove("group.id").map_or_else(|| id.clone(), |group| group.entry.value), &mut groups);
         text += &format!("\n# {}\n[[consumers]]\nid = \"{id}\"\ncount = 2\ngroup = {}\n", consumer.origin, quoted(&group));
@@ -59,9 +62,16 @@ pub(super) fn to_toml(inventory: &Inventory, topics: &[ImportedTopic], notes: &m
         if consumer.commit.is_none() && commits_manually {
             notes.assume("A consumer with `enable.auto.commit=false` commits after it has processed the records of each poll.");
         }
-        text.extend(
-            consumer.commit.or(commits_manually.then_some("after")).map(|mode| format!("processing = {{ commit = \"{mode}\" }}\n")),
-        );
+        let (key, value, source) = match consumer.commit {
+            Some(BACKGROUND_COMMIT) => {
+                ("hands-over", "true".to_owned(), Location::outside_files("librdkafka's background commits"))
+            }
+            Some(mode) => ("commit", quoted(mode), consumer.location),
+            None if commits_manually => ("commit", quoted("after"), Location::assumed()),
+            None => continue,
+        };
+        notes.add_source(format!("consumer.{id}.processing.{key}"), &source);
+        text += &format!("processing = {{ {key} = {value} }}\n");
     }
     notes.assume("Every producer writes to every topic, and every consumer group has two members that read all topics.");
     Ok(text + &quotas(inventory, notes)?)
@@ -71,7 +81,8 @@ pub(super) fn to_toml(inventory: &Inventory, topics: &[ImportedTopic], notes: &m
 fn distinct_clients(owner: Owner, inventory: &Inventory, notes: &mut Notes) -> Result<Vec<ImportedClient>, Problem> {
     let mut clients = Vec::new();
     let mut seen = BTreeSet::new();
-    for ClientFile { location, config, commit, .. } in inventory.clients.iter().filter(|client| client.owner == owner) {
+    for client in inventory.all_clients().filter(|client| client.owner == owner) {
+        let ClientFile { location, config, commit, .. } = &*client;
         let client_settings = settings::accept(owner, config, notes)?;
         let values: Vec<_> = client_settings.iter().map(|(name, setting)| (*name, setting.canonical.clone())).collect();
         let client_id = last_entry(config, "client.id")
@@ -81,13 +92,19 @@ fn distinct_clients(owner: Owner, inventory: &Inventory, notes: &mut Notes) -> R
         if seen.insert((values, *commit)) {
             let id = client_id.map_or_else(|| owner.as_str().to_owned(), |entry| sanitize_name(&entry.value));
             let origin = format!("The {} from {}.", owner.as_str(), tribunal_console::output::escape_line(&location.file));
-            clients.push(ImportedClient { id, origin, settings: client_settings, commit: *commit });
+            clients.push(ImportedClient { id, origin, location: location.clone(), settings: client_settings, commit: *commit });
         }
     }
     if clients.is_empty() {
         notes.assume(format!("No file describes a {0}, so the {0} has the defaults of the Java client.", owner.as_str()));
         let origin = format!("A {} with the defaults of the Java client.", owner.as_str());
-        clients.push(ImportedClient { id: owner.as_str().to_owned(), origin, settings: Settings::new(), commit: None });
+        clients.push(ImportedClient {
+            id: owner.as_str().to_owned(),
+            origin,
+            location: Location::assumed(),
+            settings: Settings::new(),
+            commit: None,
+        });
     }
     Ok(clients)
 }
@@ -95,7 +112,9 @@ fn distinct_clients(owner: Owner, inventory: &Inventory, notes: &mut Notes) -> R
 /// Returns whether a `client.id` can name a simulated client. Short words could be the names of servers or roles.
 fn is_usable_id(id: &str) -> bool {
     let is_server = id.strip_prefix(['b', 'k']).is_some_and(|rest| rest.bytes().all(|byte| byte.is_ascii_digit()));
-    id.starts_with(|ch: char| ch.is_ascii_alphabetic()) && id.len() <= 60 && !is_reserved(id) && !is_server
+    // A value with one of these characters may contain another setting, such as a password.
+    let is_joined = id.contains(['=', '[', '\n']) || id.contains(": ");
+    !is_joined && id.starts_with(|ch: char| ch.is_ascii_alphabetic()) && id.len() <= 60 && !is_reserved(id) && !is_server
 }
 
 fn sanitize_name(name: &str) -> String {

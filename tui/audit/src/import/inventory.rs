@@ -1,6 +1,7 @@
 //! What the files say, before it is merged and validated.
 
-use std::collections::BTreeMap;
+use std::borrow::Cow;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::rc::Rc;
 
@@ -20,6 +21,11 @@ impl Location {
     /// Returns the source of a value that is in no file, such as `librdkafka's default`.
     pub fn outside_files(description: &str) -> Self {
         Self { file: description.into(), line: 0 }
+    }
+
+    /// Returns the source of a value that the import chose.
+    pub fn assumed() -> Self {
+        Self::outside_files("assumed")
     }
 
     pub fn is_in_file(&self) -> bool {
@@ -67,6 +73,13 @@ pub(super) fn last_entry<'e>(entries: &'e [Entry], key: &str) -> Option<&'e Entr
     entries.iter().rfind(|entry| entry.key == key)
 }
 
+/// Adds `overrides` to `entries`, and removes the entries that they replace.
+pub(super) fn overlay(entries: &mut Vec<Entry>, overrides: Vec<Entry>) {
+    let replaced: BTreeSet<&str> = overrides.iter().map(|entry| entry.key.as_str()).collect();
+    entries.retain(|entry| !replaced.contains(entry.key.as_str()));
+    entries.extend(overrides);
+}
+
 /// The static configuration of one broker or controller.
 #[derive(Clone, Debug, Default)]
 pub(super) struct ServerFile {
@@ -96,15 +109,57 @@ impl TopicFile {
         let name = name.to_owned();
         Self { name, location, partitions: None, replication_factor: None, assignment: BTreeMap::new(), config: Vec::new() }
     }
+
+    pub fn is_legal_name(name: &str) -> bool {
+        let is_legal = |ch: char| ch.is_ascii_alphanumeric() || matches!(ch, '.' | '_' | '-');
+        name.len() <= 249 && name.chars().all(is_legal) && !name.chars().all(|ch| ch == '.')
+    }
 }
+
+/// The commit mode of a consumer that commits automatically while its application is still processing the records.
+pub(super) const BACKGROUND_COMMIT: &str = "background";
 
 #[derive(Clone, Debug)]
 pub(super) struct ClientFile {
     pub owner: Owner,
     pub location: Location,
     pub config: Vec<Entry>,
-    /// The value of `processing.commit` for a consumer whose framework commits the offsets.
+    /// The value of `processing.commit` for a consumer whose framework commits the offsets, or [`BACKGROUND_COMMIT`].
     pub commit: Option<&'static str>,
+}
+
+impl ClientFile {
+    pub fn is_transactional(&self) -> bool {
+        self.owner == Owner::Producer && last_entry(&self.config, "transactional.id").is_some_and(|entry| !entry.value.is_empty())
+    }
+}
+
+/// The clients of Kafka Connect, whose settings come from the files of both workers and connectors.
+#[derive(Debug, Default)]
+pub(super) struct ConnectFiles {
+    pub workers: Vec<ClientFile>,
+    /// The clients of a worker that has no file.
+    pub defaults: Vec<ClientFile>,
+    /// The settings that each connector overrides.
+    pub connectors: Vec<ClientFile>,
+    /// The line of a worker's policy that rejects all overrides.
+    pub overrides_forbidden: Option<Location>,
+}
+
+impl ConnectFiles {
+    fn clients(&self) -> Vec<ClientFile> {
+        let mut clients = self.workers.clone();
+        clients.retain(|worker| self.connectors.iter().all(|connector| connector.owner != worker.owner));
+        let workers = if self.workers.is_empty() { &self.defaults } else { &self.workers };
+        for connector in &self.connectors {
+            for worker in workers.iter().filter(|worker| worker.owner == connector.owner) {
+                let mut client = ClientFile { location: connector.location.clone(), ..worker.clone() };
+                overlay(&mut client.config, connector.config.clone());
+                clients.push(client);
+            }
+        }
+        clients
+    }
 }
 
 #[derive(Debug, Default)]
@@ -113,7 +168,10 @@ pub(super) struct Inventory {
     /// The dynamic configuration of one broker, or of all brokers.
     pub dynamic: Vec<(Option<u32>, Vec<Entry>)>,
     pub topics: Vec<TopicFile>,
+    /// The topics that Kafka Streams or Kafka Connect creates if they do not exist.
+    pub framework_topics: Vec<TopicFile>,
     pub clients: Vec<ClientFile>,
+    pub connect: ConnectFiles,
     /// The quotas of each entity. The entity is written as in an `[[admin]]` command.
     pub quotas: Vec<(String, Vec<Entry>)>,
     /// The environment variables of each Compose service that has a `SPRING_` variable, with the name of the service.
@@ -124,8 +182,14 @@ pub(super) struct Inventory {
 }
 
 impl Inventory {
+    /// Returns every client, including those of Kafka Connect.
+    pub fn all_clients(&self) -> impl Iterator<Item = Cow<'_, ClientFile>> {
+        self.clients.iter().map(Cow::Borrowed).chain(self.connect.clients().into_iter().map(Cow::Owned))
+    }
+
     pub fn entries(&self) -> impl Iterator<Item = &Entry> {
         let server_configs = self.servers.iter().map(|server| &server.config).chain(self.dynamic.iter().map(|(_, config)| config));
-        self.clients.iter().map(|client| &client.config).chain(server_configs).flatten()
+        let clients = self.clients.iter().chain(&self.connect.connectors).chain(&self.connect.workers);
+        clients.map(|client| &client.config).chain(server_configs).flatten()
     }
 }

@@ -84,7 +84,9 @@ impl Notes {
 
     /// Counts a setting that has nothing to do with Kafka.
     pub(super) fn add_unrelated(&mut self, location: &Location) {
-        self.file_notes(location).redacted.insert(location.line);
+        if location.is_in_file() {
+            self.file_notes(location).redacted.insert(location.line);
+        }
     }
 
     pub(super) fn assume(&mut self, sentence: impl Into<String>) {

@@ -5,18 +5,30 @@ use std::collections::{BTreeMap, BTreeSet};
 use tribunal::config::{Owner, Release};
 use tribunal_console::problem::Problem;
 
-use super::inventory::{Entry, Inventory, ServerFile, last_entry};
+use super::inventory::{Entry, Inventory, Location, ServerFile, last_entry};
 use super::notes::Notes;
 use super::settings::{self, Settings};
 use super::variables::placeholder_in;
 
+const VOTERS: &str = "controller.quorum.voters";
+const BOOTSTRAP_SERVERS: &str = "controller.quorum.bootstrap.servers";
+
 /// The keys that describe a node's place in the cluster, and that do not become settings of the scenario.
-const TOPOLOGY_KEYS: [&str; 6] =
-    ["node.id", "broker.id", "process.roles", "controller.quorum.voters", "zookeeper.connect", "broker.rack"];
+const TOPOLOGY_KEYS: [&str; 7] =
+    ["node.id", "broker.id", "process.roles", VOTERS, BOOTSTRAP_SERVERS, "zookeeper.connect", "broker.rack"];
 
 /// The prefixes of the keys that take effect on a dedicated controller.
-const CONTROLLER_KEY_PREFIXES: [&str; 6] =
-    ["controller.", "metadata.", "broker.session.", "unclean.", "auto.leader.", "leader.imbalance."];
+const CONTROLLER_KEY_PREFIXES: [&str; 9] = [
+    "controller.quorum.",
+    "metadata.",
+    "broker.session.",
+    "unclean.",
+    "auto.leader.",
+    "leader.imbalance.",
+    "min.insync.",
+    "default.replication.",
+    "num.partitions",
+];
 
 /// The most nodes that are read. The limit is far above the size of a simulated cluster.
 const NODES_MAX: usize = 1_000;
@@ -28,78 +40,50 @@ pub(super) struct Broker {
     pub release: Option<Release>,
     /// Whether a file holds this broker's static configuration.
     pub is_described: bool,
+    pub is_ephemeral: bool,
+}
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct Controller {
+    pub rack: Option<String>,
+    pub release: Option<Release>,
+    pub is_ephemeral: bool,
 }
 
 #[derive(Debug, Default)]
 pub(super) struct Nodes {
     pub brokers: BTreeMap<u32, Broker>,
-    /// The brokers that get their IDs at startup.
-    pub unnumbered: Vec<Broker>,
-    /// The node IDs of the controllers, with their racks.
-    pub controllers: BTreeMap<u32, Option<String>>,
-    pub controller_settings: Settings,
-    pub uses_zookeeper: bool,
+    pub controllers: BTreeMap<u32, Controller>,
+    /// The static settings of each controller that has a file, including the combined nodes.
+    pub controller_settings: Vec<Settings>,
+    /// The line that selects ZooKeeper mode.
+    pub zookeeper: Option<Location>,
+    /// Whether a file describes a KRaft broker that is not a controller.
+    pub has_broker_only_node: bool,
     /// Whether the files list every broker.
     pub is_complete: bool,
+    /// The brokers that get their IDs at startup. A combined node also has a controller.
+    unnumbered: Vec<(Broker, Option<Controller>)>,
+    /// The voters that the files of combined nodes list.
+    combined_voters: BTreeSet<u32>,
+}
+
+pub(super) fn is_controller_key(key: &str) -> bool {
+    CONTROLLER_KEY_PREFIXES.iter().any(|prefix| key.starts_with(prefix))
 }
 
 pub(super) fn collect(inventory: &Inventory, notes: &mut Notes) -> Result<Nodes, Problem> {
+    if let Some(entry) = inventory.servers.iter().skip(NODES_MAX).find_map(|server| server.config.first()) {
+        return Err(entry.location.error("the files describe more than 1,000 servers", "import one cluster at a time"));
+    }
     let mut nodes = Nodes::default();
-    let mut combined_voters = BTreeSet::new();
-    for (index, server) in inventory.servers.iter().enumerate() {
-        let ServerFile { config, release, is_in_full_list, .. } = server;
-        let (topology, rest): (Vec<Entry>, Vec<Entry>) =
-            config.iter().cloned().partition(|entry| TOPOLOGY_KEYS.contains(&&*entry.key));
-        topology.iter().for_each(|entry| notes.add_used(&entry.location, &entry.key));
-        if let Some(entry) = config.first().filter(|_| index == NODES_MAX) {
-            return Err(entry.location.error("the files describe more than 1,000 servers", "import one cluster at a time"));
-        }
-        let (is_broker, is_controller) = roles(&topology)?;
-        let id = node_id(&topology, notes);
-        let voters = voters(&topology);
-        nodes.uses_zookeeper |= !is_controller && voters.is_empty() && last_entry(&topology, "zookeeper.connect").is_some();
-        nodes.is_complete |= is_in_full_list;
-        let rack = last_entry(&topology, "broker.rack").filter(|entry| !entry.value.is_empty());
-        if let Some(problem) = rack.and_then(settings::placeholder_error) {
-            return Err(problem);
-        }
-        for voter in &voters {
-            nodes.controllers.entry(*voter).or_default();
-        }
-        if is_controller && (id.is_some() || voters.is_empty()) {
-            // A controller without an ID only needs to be counted.
-            let unused = u32::MAX - u32::try_from(index).unwrap_or(0);
-            nodes.controllers.insert(id.unwrap_or(unused), rack.map(|entry| entry.value.clone()));
-        }
-        if !is_broker {
-            let (controller_entries, others): (Vec<Entry>, Vec<Entry>) =
-                rest.into_iter().partition(|it| CONTROLLER_KEY_PREFIXES.iter().any(|start| it.key.starts_with(start)));
-            others.iter().for_each(|entry| notes.add_no_effect(entry, false));
-            settings::merge(
-                &mut nodes.controller_settings,
-                settings::accept(Owner::Broker, &controller_entries, notes)?,
-                "the controllers",
-            )?;
-            continue;
-        }
-        let broker = Broker {
-            settings: settings::accept(Owner::Broker, &rest, notes)?,
-            rack: rack.cloned(),
-            release: *release,
-            is_described: true,
-        };
-        match id {
-            Some(id) => nodes.add(id, broker)?,
-            None => nodes.unnumbered.push(broker),
-        }
-        if is_controller && !is_in_full_list {
-            combined_voters.extend(voters);
-        }
+    for server in &inventory.servers {
+        nodes.add_server(server, notes)?;
     }
     // The other voters of a combined node are most likely combined nodes too, unless a file says that they are not.
     let described: BTreeSet<u32> =
         inventory.servers.iter().filter_map(|server| node_id(&server.config, &mut Notes::default())).collect();
-    for voter in combined_voters.difference(&described) {
+    for voter in nodes.combined_voters.difference(&described) {
         nodes.brokers.entry(*voter).or_default();
     }
     let in_topics =
@@ -112,10 +96,132 @@ pub(super) fn collect(inventory: &Inventory, notes: &mut Notes) -> Result<Nodes,
         nodes.brokers.entry(id).or_default();
     }
     inventory.dynamic.iter().filter_map(|(id, _)| *id).for_each(|id| _ = nodes.brokers.entry(id).or_default());
+    for (broker, controller) in std::mem::take(&mut nodes.unnumbered) {
+        let mentioned = nodes.brokers.iter().find(|(_, candidate)| !candidate.is_described).map(|(id, _)| *id);
+        let voter =
+            nodes.controllers.keys().find(|id| controller.is_some() && !nodes.brokers.contains_key(id) && !described.contains(id));
+        let id = mentioned.or(voter.copied()).unwrap_or_else(|| nodes.next_broker_id());
+        notes.assume(format!("A broker without an ID in the files is b{id}."));
+        nodes.brokers.insert(id, broker);
+        nodes.controllers.extend(controller.map(|controller| (id, controller)));
+    }
+    nodes.complete_quorum(inventory, notes);
     Ok(nodes)
 }
 
 impl Nodes {
+    pub fn next_broker_id(&self) -> u32 {
+        // ZooKeeper assigns IDs from `reserved.broker.max.id` + 1.
+        let lowest = if self.zookeeper.is_some() { 1_001 } else { 1 };
+        let first = self.brokers.last_key_value().map_or(lowest, |(id, _)| id.saturating_add(1));
+        (first..u32::MAX).chain(0..first).find(|id| self.is_unused(*id)).unwrap_or(0)
+    }
+
+    /// Returns an ID for a dedicated controller that only needs to be counted.
+    fn next_controller_id(&self) -> u32 {
+        (u32::MAX / 2..u32::MAX).find(|id| self.is_unused(*id)).unwrap_or(0)
+    }
+
+    fn is_unused(&self, id: u32) -> bool {
+        !self.brokers.contains_key(&id) && !self.controllers.contains_key(&id)
+    }
+
+    fn add_server(&mut self, server: &ServerFile, notes: &mut Notes) -> Result<(), Problem> {
+        let (topology, mut rest): (Vec<Entry>, Vec<Entry>) =
+            server.config.iter().cloned().partition(|entry| TOPOLOGY_KEYS.contains(&&*entry.key));
+        topology.iter().for_each(|entry| notes.add_used(&entry.location, &entry.key));
+        let stated = |key| last_entry(&topology, key).filter(|entry| !entry.value.is_empty());
+        let (is_broker, is_controller) = roles(&topology)?;
+        let (id, voters) = (node_id(&topology, notes), voters(&topology));
+        let quorum = stated(VOTERS).or(stated(BOOTSTRAP_SERVERS));
+        if let Some(entry) = stated("zookeeper.connect").filter(|_| !is_controller && voters.is_empty()) {
+            self.zookeeper = Some(entry.location.clone());
+            use_zookeeper_session(&mut rest, notes);
+        } else if let Some(entry) = quorum.or(stated("process.roles")) {
+            self.has_broker_only_node |= !is_controller;
+            if is_controller || quorum.is_some() {
+                notes.add_source("controllers", &entry.location);
+            }
+        }
+        self.is_complete |= server.is_in_full_list;
+        let rack = stated("broker.rack").map(settings::without_secret);
+        if let Some(problem) = rack.as_ref().and_then(settings::placeholder_error) {
+            return Err(problem);
+        }
+        for voter in &voters {
+            self.controllers.entry(*voter).or_default();
+        }
+        report_memory_storage(&rest, notes);
+        if !is_broker {
+            for entry in rest.iter().filter(|entry| !is_controller_key(&entry.key)) {
+                notes.add_no_effect(entry, false);
+            }
+            rest.retain(|entry| is_controller_key(&entry.key));
+        }
+        let settings = settings::accept(Owner::Broker, &rest, notes)?;
+        let (release, is_ephemeral) = (server.release, server.ephemeral_storage.is_some());
+        let controller = Controller { rack: rack.as_ref().map(|entry| entry.value.clone()), release, is_ephemeral };
+        if is_controller {
+            self.controller_settings.push(settings.clone().into_iter().filter(|(name, _)| is_controller_key(name)).collect());
+            let unnumbered = || {
+                voters
+                    .get(self.controller_settings.len() - 1)
+                    .or(voters.last())
+                    .copied()
+                    .unwrap_or_else(|| self.next_controller_id())
+            };
+            if let Some(id) = id.or((!is_broker).then(unnumbered)) {
+                self.controllers.insert(id, controller.clone());
+            }
+        }
+        if is_broker {
+            let broker = Broker { settings, rack, release, is_described: true, is_ephemeral };
+            match id {
+                Some(id) => self.add(id, broker)?,
+                None => self.unnumbered.push((broker, is_controller.then_some(controller))),
+            }
+            if is_controller && !server.is_in_full_list {
+                self.combined_voters.extend(voters);
+            }
+        }
+        Ok(())
+    }
+
+    /// Adds the controllers that the files list by address only, as the files of a dynamic quorum do (KIP-853).
+    fn complete_quorum(&mut self, inventory: &Inventory, notes: &mut Notes) {
+        if self.zookeeper.is_some() || (self.is_complete && !self.controllers.is_empty()) {
+            return;
+        }
+        let is_combined = self.controllers.keys().any(|id| self.brokers.contains_key(id));
+        for server in &inventory.servers {
+            let stated = |key| last_entry(&server.config, key).filter(|entry| !entry.value.is_empty());
+            let Some(entry) = stated(VOTERS).or(stated(BOOTSTRAP_SERVERS)) else { continue };
+            if !entry.value.contains([',', '@']) && placeholder_in(&entry.value).is_some() {
+                notes.add_gap(
+                    &entry.location,
+                    &entry.key,
+                    "A placeholder hides the number of controllers. Pass its value with --var.",
+                );
+                continue;
+            }
+            let addresses: BTreeSet<&str> =
+                entry.value.split(',').map(str::trim).filter(|it| !it.is_empty()).take(NODES_MAX).collect();
+            while self.controllers.len() < addresses.len() {
+                notes.assume(format!("{}: each address in `{}` is one voter of the metadata quorum.", entry.location, entry.key));
+                let id = if is_combined {
+                    let mentioned =
+                        self.brokers.iter().find(|(id, broker)| !broker.is_described && !self.controllers.contains_key(id));
+                    let id = mentioned.map_or_else(|| self.next_broker_id(), |(id, _)| *id);
+                    self.brokers.entry(id).or_default();
+                    id
+                } else {
+                    self.next_controller_id()
+                };
+                self.controllers.insert(id, Controller::default());
+            }
+        }
+    }
+
     fn add(&mut self, id: u32, new: Broker) -> Result<(), Problem> {
         let (existing, subject) = (self.brokers.entry(id).or_default(), format!("broker {id}"));
         if let Some((first, second)) =
@@ -124,9 +230,40 @@ impl Nodes {
             return Err(settings::conflict_error(first, second, &subject));
         }
         settings::merge(&mut existing.settings, new.settings, &subject)?;
+        existing.is_ephemeral |= new.is_ephemeral;
         (existing.rack, existing.release, existing.is_described) =
             (new.rack.or(existing.rack.take()), new.release.or(existing.release), true);
         Ok(())
+    }
+}
+
+/// Replaces KRaft's session timeout with ZooKeeper's, which also determines how soon a failed broker is detected.
+fn use_zookeeper_session(config: &mut Vec<Entry>, notes: &mut Notes) {
+    let kraft_keys = ["broker.session.timeout.ms", "broker.heartbeat.interval.ms"];
+    for entry in config.iter().filter(|entry| kraft_keys.contains(&&*entry.key)) {
+        notes.add_no_effect(entry, true);
+    }
+    config.retain(|entry| !kraft_keys.contains(&&*entry.key));
+    let Some(entry) = last_entry(config, "zookeeper.session.timeout.ms").cloned() else { return };
+    if let Ok(timeout) = entry.value.parse::<u32>() {
+        notes.add_used(&entry.location, &entry.key);
+        // ZooKeeper grants at least two ticks, which are usually 2 s each.
+        config.push(Entry::new("broker.session.timeout.ms", &timeout.max(4_000).to_string(), entry.location));
+    } else {
+        notes.add_gap(&entry.location, &entry.key, "The value is not a number, so the time to detect a failed broker is unknown.");
+    }
+}
+
+fn report_memory_storage(config: &[Entry], notes: &mut Notes) {
+    let logs = last_entry(config, "log.dirs").or(last_entry(config, "log.dir"));
+    for entry in logs.into_iter().chain(last_entry(config, "metadata.log.dir")) {
+        if ["/dev/shm", "/run/shm", "ramdisk", "tmpfs"].iter().any(|part| entry.value.contains(part)) {
+            notes.add_gap(
+                &entry.location,
+                &entry.key,
+                "The directory appears to be in memory, whereas a simulated disk survives a reboot.",
+            );
+        }
     }
 }
 
@@ -153,6 +290,6 @@ fn node_id(config: &[Entry], notes: &mut Notes) -> Option<u32> {
 
 /// Returns the IDs in `controller.quorum.voters`, such as `1@kafka-1:9093,2@kafka-2:9093`.
 fn voters(config: &[Entry]) -> Vec<u32> {
-    let listed = last_entry(config, "controller.quorum.voters").into_iter().flat_map(|entry| entry.value.split(','));
+    let listed = last_entry(config, VOTERS).into_iter().flat_map(|entry| entry.value.split(','));
     listed.filter_map(|voter| voter.split_once('@')?.0.trim().parse().ok()).take(NODES_MAX).collect()
 }

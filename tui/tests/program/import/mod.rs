@@ -215,10 +215,7 @@ fn imports_compose_brokers_releases_and_topics() {
         (2, 3, 1)
     );
     assert!(notes.contains("has the default of ${MIN_ISR}") && notes.contains("the service `ui`"), "{notes}");
-    samples().rejects(
-        "import compose.yaml --var MIN_ISR=1",
-        "compose.yaml:20: `min.insync.replicas` is 2 for one broker, but compose.yaml:4 sets",
-    );
+    assert_eq!(import(&samples(), "compose.yaml --var MIN_ISR=1").0.cluster.topic_defaults.min_insync_replicas, 1);
 }
 
 #[test]

@@ -1,14 +1,15 @@
 //! Decides which configuration keys reach the scenario, and validates their values.
 
+pub(super) mod unmodeled;
+pub(super) mod weakest;
+
 use std::collections::BTreeMap;
 
-use tribunal::config::{
-    BrokerConfig, ConfigError, ConsumerConfig, Hint, Lookup, Owner, ProducerConfig, Profile, TopicConfig, known,
-};
+use tribunal::config::{BrokerConfig, ConfigError, ConsumerConfig, Owner, ProducerConfig, Profile, TopicConfig, known};
 use tribunal_console::problem::Problem;
 
 use super::inventory::Entry;
-use super::notes::{Notes, is_printable_key};
+use super::notes::Notes;
 use super::variables::{Placeholder, placeholder_in};
 
 /// The simulated keys that concern authentication and authorization, which an import leaves out.
@@ -34,20 +35,41 @@ pub(super) struct Setting {
     pub canonical: String,
 }
 
-/// Validates the keys that the simulator models, and lists all other keys as having no effect.
+impl Setting {
+    /// Creates a setting from a value that is already valid and canonical.
+    pub fn new(entry: Entry) -> Self {
+        Self { canonical: entry.value.clone(), entry }
+    }
+
+    pub fn number(&self) -> Option<u32> {
+        self.canonical.parse().ok()
+    }
+}
+
+/// Records the source of each setting. `prefix` is the start of its key for `--set`, such as `producer.shop.`.
+pub(super) fn add_sources(prefix: &str, settings: &Settings, notes: &mut Notes) {
+    for (name, setting) in settings {
+        notes.add_source(format!("{prefix}{name}"), &setting.entry.location);
+    }
+}
+
+/// Validates the keys that the simulator models, and lists all other keys as gaps or as having no effect.
 pub(super) fn accept(owner: Owner, entries: &[Entry], notes: &mut Notes) -> Result<Settings, Problem> {
     let latest: BTreeMap<&str, &Entry> = entries.iter().map(|entry| (entry.key.as_str(), entry)).collect();
     let mut accepted = Vec::new();
     for entry in entries {
+        let winner = latest.get(entry.key.as_str()).filter(|winner| !std::ptr::eq(**winner, entry));
         let rank = owner.synonyms().iter().position(|synonym| synonym.server == entry.key);
         let synonym = rank.and_then(|rank| owner.synonyms().get(rank));
         let name = owner.keys().iter().map(|key| key.name).find(|name| *name == entry.key).or(synonym.map(|synonym| synonym.topic));
         let is_single_directory = entry.key == "log.dirs" && !entry.value.contains(',');
         let Some(name) = name.filter(|name| !SECURITY_KEYS.contains(name) && !is_single_directory) else {
-            list_unused(owner, entry, notes);
+            if winner.is_none() {
+                unmodeled::report(owner, entry, notes);
+            }
             continue;
         };
-        if let Some(winner) = latest.get(entry.key.as_str()).filter(|winner| !std::ptr::eq(**winner, entry)) {
+        if let Some(winner) = winner {
             if winner.value != entry.value {
                 notes.assume(format!(
                     "{}: `{}` is set again at {}, and that value applies.",
@@ -65,48 +87,15 @@ pub(super) fn accept(owner: Owner, entries: &[Entry], notes: &mut Notes) -> Resu
     Ok(accepted.into_iter().map(|(_, name, setting)| (name, setting)).collect())
 }
 
-fn list_unused(owner: Owner, entry: &Entry, notes: &mut Notes) {
-    let Entry { key, location, .. } = entry;
-    let is_known = owner.names().any(|name| name == key);
-    notes.add_no_effect(entry, is_known);
-    if key == "authorizer.class.name" && !entry.value.is_empty() {
-        notes.assume("Every client is authenticated and has the permissions that it needs, because ACLs are not imported.");
-    }
-    if is_known && !known::is_password(key) && matches!(placeholder_in(&entry.value), Some(Placeholder::Variable(_))) {
-        let sentence = format!("`{key}` has an unresolved placeholder. The key has no effect, so it needs no value.");
-        if !notes
-            .assumptions()
-            .iter()
-            .take(200)
-            .any(|existing| existing.starts_with(&*location.file) && existing.ends_with(&sentence))
-        {
-            notes.assume(format!("{location}: {sentence}"));
-        }
-    }
-    // The search for a similar key is slow, so a file with thousands of foreign keys gets no more hints than a reader can use.
-    if is_known || !is_printable_key(&key.to_lowercase()) || notes.assumptions().len() > 200 {
-        return;
-    }
-    let is_simulated = |name: &str| matches!(owner.lookup(name), Lookup::Modelled(_) | Lookup::TopicDefault(_));
-    let lowercase = key.to_lowercase();
-    let suggestion = match owner.lookup(&lowercase) {
-        Lookup::Unknown(Hint::ServerName(name) | Hint::TopicName(name)) => name,
-        Lookup::Unknown(Hint::Nearest(name)) if is_typo(&lowercase, name) => name,
-        _ => &lowercase,
-    };
-    if is_simulated(suggestion) {
-        notes.assume(format!(
-            "{location}: `{key}` is ignored, because Kafka has no such {} key. Did you mean `{suggestion}`?",
-            owner.as_str()
-        ));
-    }
+pub(super) fn mentions_secret(text: &str) -> bool {
+    let lowercase = text.to_lowercase();
+    ["passw", "secret", "jaas", "token", "credential", "user.info", "key"].iter().any(|word| lowercase.contains(word))
 }
 
-/// Returns whether two keys differ only in a few adjacent letters. Keys of plugins and older releases can also resemble a key.
-fn is_typo(key: &str, name: &str) -> bool {
-    let same_start = key.bytes().zip(name.bytes()).take_while(|(a, b)| a == b).count();
-    let same_end = key.bytes().rev().zip(name.bytes().rev()).take_while(|(a, b)| a == b).count();
-    key.len().max(name.len()).saturating_sub(same_start + same_end) <= 2
+/// Returns an entry whose value is safe to print. A broken escape or indentation can join a password to the value in any format.
+pub(super) fn without_secret(entry: &Entry) -> Entry {
+    let has_secret = entry.value.rsplit_once(['=', ' ', '\n']).is_some_and(|(before, _)| mentions_secret(before));
+    Entry { value: if has_secret { known::HIDDEN.to_owned() } else { entry.value.clone() }, ..entry.clone() }
 }
 
 /// Returns the error for a value that still has a placeholder.
@@ -143,7 +132,7 @@ fn note_default(entry: &Entry, notes: &mut Notes) {
 /// Validates the value of the key `name`. `factor` converts the entry's unit to the unit of that key. Returns `None` if the
 /// simulator must use its default instead.
 fn validate(owner: Owner, name: &'static str, factor: u64, entry: &Entry, notes: &mut Notes) -> Result<Option<Setting>, Problem> {
-    let mut entry = entry.clone();
+    let mut entry = without_secret(entry);
     let (key, location) = (entry.key.clone(), entry.location.clone());
     if NAME_VALUED_KEYS.contains(&name) || name == "log.dirs" {
         entry.value = match name {
@@ -158,17 +147,25 @@ fn validate(owner: Owner, name: &'static str, factor: u64, entry: &Entry, notes:
     } else {
         note_default(&entry, notes);
     }
-    let row = known::rows(owner).find(|row| row.name == name);
+    let row = || known::rows(owner).find(|row| row.name == name);
     if entry.value.is_empty() && name != "cleanup.policy" {
-        notes.assume(format!("{location}: `{key}` is empty, so its default applies."));
+        if name == "acks" || row().is_some_and(|row| ["boolean", "short", "int", "long", "double"].contains(&row.kind)) {
+            notes.add_gap(
+                &location,
+                &key,
+                "The value is empty, which Kafka rejects, and the scenario has the default. Set a value.",
+            );
+        } else {
+            notes.assume(format!("{location}: `{key}` is empty, so its default applies."));
+        }
         return Ok(None);
     }
     let mut value = entry.value.clone();
     if let (Ok(number), Some((low, high))) = (value.parse::<i64>(), owner.range(name)) {
         let scaled = number.saturating_mul(i64::try_from(factor).unwrap_or(1));
-        let kafka_low = row.and_then(|row| row.range.strip_prefix('[')?.split(',').next()?.parse::<i64>().ok());
+        let kafka_low = || row().and_then(|row| row.range.strip_prefix('[')?.split(',').next()?.parse::<i64>().ok());
         // The simulator has a narrower range than Kafka for a few keys. For example, it needs a backoff of at least 1 ms.
-        let is_valid_in_kafka = scaled <= high && (kafka_low.is_none_or(|min| scaled >= min) || low == -1);
+        let is_valid_in_kafka = scaled <= high && (scaled >= low || kafka_low().is_none_or(|min| scaled >= min) || low == -1);
         value = if is_valid_in_kafka { scaled.max(low) } else { scaled }.to_string();
         if is_valid_in_kafka && scaled < low {
             let in_same_unit = owner.range(name).and(Owner::Broker.synonyms().iter().rfind(|it| it.topic == name && factor > 1));
@@ -185,10 +182,16 @@ fn validate(owner: Owner, name: &'static str, factor: u64, entry: &Entry, notes:
     });
     match parsed {
         Ok(canonical) => Ok(Some(Setting { entry, canonical })),
+        Err(reason) if value.ends_with(known::HIDDEN) => Err(location.error(
+            format!("`{key}` is invalid: {reason}"),
+            "remove the backslash or the indentation that joins the next line to this value",
+        )),
         Err(_) if name.ends_with(".class") || name.contains("assign") => {
-            notes.assume(format!(
-                "{location}: `{key}` has its default, because the simulator cannot run the class that the file names."
-            ));
+            notes.add_gap(
+                &location,
+                &key,
+                "The simulator cannot run this class and uses the default, so consumers can behave differently.",
+            );
             Ok(None)
         }
         Err(reason) if value.contains('#') => Err(location.error(
