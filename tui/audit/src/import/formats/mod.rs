@@ -5,12 +5,13 @@ mod describe;
 mod properties;
 mod spring;
 mod strimzi;
+mod unsupported;
 mod yaml;
 
 use std::io::{ErrorKind, Read};
 use std::path::{Path, PathBuf};
 
-use tribunal::config::Release;
+use tribunal::config::{Owner, Release};
 use tribunal_console::problem::Problem;
 
 use super::inventory::{Inventory, Location};
@@ -41,6 +42,7 @@ pub(super) fn read_all(files: &[PathBuf], variables: &Variables) -> Result<Inven
     let mut inventory = Inventory::default();
     let mut applications = spring::Applications::default();
     let mut resources = Vec::new();
+    let mut described_brokers = Vec::new();
     let mut seen = std::collections::BTreeSet::new();
     for path in files.iter().filter(|path| seen.insert(std::fs::canonicalize(path).unwrap_or_else(|_| PathBuf::clone(path)))) {
         let file = Location { file: path.display().to_string().into(), line: 1 };
@@ -49,10 +51,15 @@ pub(super) fn read_all(files: &[PathBuf], variables: &Variables) -> Result<Inven
             return Err(Problem::with_help(format!("{} is a scenario, not a configuration file of Kafka", file.file), help));
         }
         let text = load(path)?;
-        let kind = if describe::is_description(&text) && !has_extension(path, &["yml", "yaml"]) {
-            describe::read(&text, &file, &mut inventory)?
+        let is_description = !has_extension(path, &["yml", "yaml"]) && describe::is_description(&text);
+        if !is_description {
+            unsupported::check_name(path, &text, &file)?;
+        }
+        let kind = if is_description {
+            describe::read(&text, &file, &mut described_brokers, &mut inventory)?
         } else if has_extension(path, &["yml", "yaml", "json"]) || yaml::looks_like_yaml(&text) {
             let documents = yaml::parse(&text, &file)?;
+            unsupported::check_yaml(path, &documents, &file)?;
             if documents.iter().any(compose::is_compose) {
                 compose::read(&documents, path, &file, variables, &mut inventory)?
             } else if documents.iter().any(strimzi::is_resource) {
@@ -62,6 +69,7 @@ pub(super) fn read_all(files: &[PathBuf], variables: &Variables) -> Result<Inven
                 applications.add(path, &file, documents.iter().map(|document| yaml::flatten(document, &file)).collect())?
             }
         } else {
+            unsupported::check_text(path, &text, &file)?;
             let entries = properties::parse(&text, &file)?;
             if entries.iter().any(|entry| spring::is_spring_key(&entry.key)) {
                 applications.add(path, &file, properties::documents(&text, entries))?
@@ -73,7 +81,15 @@ pub(super) fn read_all(files: &[PathBuf], variables: &Variables) -> Result<Inven
     }
     strimzi::read(&resources, variables, &mut inventory)?;
     applications.read(variables, &mut inventory)?;
+    describe::add_brokers(described_brokers, &mut inventory);
     Ok(inventory)
+}
+
+/// Returns whether the simulator models a key of a broker, a topic or a client.
+fn is_simulated_key(key: &str) -> bool {
+    let owners = [Owner::Broker, Owner::Topic, Owner::Producer, Owner::Consumer];
+    owners.into_iter().flat_map(Owner::keys).any(|known| known.name == key)
+        || Owner::Broker.synonyms().iter().any(|synonym| synonym.server == key)
 }
 
 fn unknown_kind(file: &Location, reason: &str) -> Problem {
@@ -102,8 +118,14 @@ fn load_referenced(
     Ok(Some((text, file)))
 }
 
-/// Reads a file that the user named.
+/// Reads a file that the user named. A pipe is allowed, because process substitution passes one.
 fn load(path: &Path) -> Result<String, Problem> {
+    #[cfg(unix)]
+    if let Ok(kind) = std::fs::metadata(path).map(|metadata| metadata.file_type())
+        && !(kind.is_file() || kind.is_dir() || std::os::unix::fs::FileTypeExt::is_fifo(&kind))
+    {
+        return Err(Problem::with_help(format!("{}: this path is a device or a socket", path.display()), "pass a file or a pipe"));
+    }
     let text = read_text(path)?;
     if text.trim().is_empty() { Err(Problem::with_help(format!("{}: the file is empty", path.display()), KINDS)) } else { Ok(text) }
 }
