@@ -14,8 +14,6 @@ const VALUE_BYTES_MAX: usize = 1_024;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Syntax {
-    /// `${NAME}`, `${NAME:-default}`, `${NAME-default}`, `$NAME`, and `$$` for a dollar sign.
-    Compose,
     /// `${name}` and `${name:default}`, where a value can contain further placeholders.
     Spring,
     /// `${NAME}`, `${NAME:-default}` and the `${env:NAME}` of Kafka's configuration provider.
@@ -63,13 +61,9 @@ impl Expansion<'_> {
             if let Some((inner, tail)) = after.strip_prefix('{').and_then(up_to_closing_brace) {
                 out += &self.replace(inner).unwrap_or_else(|| format!("${{{inner}}}"));
                 rest = tail;
-            } else if self.syntax == Syntax::Compose && after.starts_with(|ch: char| ch.is_ascii_alphabetic() || ch == '_') {
-                let (name, tail) = after.split_at(after.find(|ch| !is_name_char(ch)).unwrap_or(after.len()));
-                out += &self.replace(name).unwrap_or_else(|| format!("${{{name}}}"));
-                rest = tail;
             } else {
                 out.push('$');
-                rest = after.strip_prefix('$').filter(|_| self.syntax == Syntax::Compose).unwrap_or(after);
+                rest = after;
             }
         }
         out + rest
@@ -100,8 +94,13 @@ fn is_name_char(ch: char) -> bool {
     ch.is_ascii_alphanumeric() || ch == '_'
 }
 
+/// Splits a text after the variable name that it starts with.
+pub(super) fn split_name(text: &str) -> (&str, &str) {
+    text.split_at(text.find(|ch| !is_name_char(ch)).unwrap_or(text.len()))
+}
+
 /// Splits the text after an opening brace at the matching closing brace.
-fn up_to_closing_brace(text: &str) -> Option<(&str, &str)> {
+pub(super) fn up_to_closing_brace(text: &str) -> Option<(&str, &str)> {
     let mut depth = 1_usize;
     let end = text.find(|ch| {
         depth = depth + usize::from(ch == '{') - usize::from(ch == '}');
