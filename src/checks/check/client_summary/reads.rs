@@ -72,16 +72,31 @@ struct ProcessingProgress {
     from: Option<Offset>,
     /// The committed offset and the time of the commit.
     committed: (Offset, Instant),
+    /// Two earlier commits that are at least the grace period apart, the older one first.
+    earlier_commits: [(Offset, Instant); 2],
+    /// The offset of the last record that was processed.
+    last_processed: Offset,
 }
 
 impl ProcessingProgress {
+    fn commit(&mut self, offset: Offset, now: Instant) {
+        self.committed = (offset, now);
+        let [_, newer] = self.earlier_commits;
+        if now.since(newer.1) >= GRACE_PERIOD {
+            self.earlier_commits = [newer, self.committed];
+        }
+    }
+
     /// Returns the number of unprocessed records below the group's committed offset. The group will never read those records again.
     fn unprocessed_count(&self, ledger: &PartitionLedger, now: Instant) -> u64 {
         let (committed, since) = self.committed;
-        // Ignore a recent commit, because an application that commits first may still be processing the records.
-        let Some(from) = self.from.filter(|_| now.since(since) >= GRACE_PERIOD) else { return 0 };
+        let Some(from) = self.from else { return 0 };
+        // An application that commits first may still be processing the records of a recent commit. With auto-commit, the last commit
+        // is always recent, so the records of an older commit count if the application has moved past them.
+        let [(older, _), _] = self.earlier_commits;
+        let end = if now.since(since) >= GRACE_PERIOD { committed } else { committed.min(older).min(self.last_processed) };
         let unprocessed_count = |offset: &Offset| ledger.is_readable(*offset) && !self.processed.contains(*offset);
-        (from.0..committed.0).map(Offset).filter(unprocessed_count).count() as u64
+        (from.0..end.0).map(Offset).filter(unprocessed_count).count() as u64
     }
 }
 
@@ -176,12 +191,13 @@ impl ReadTracker {
                 consumer.processed.advance(*partition, *offset..offset.next(), (consumer.started(), event.at), readable);
                 let processing = consumer.processing.entry(*partition).or_default();
                 processing.processed.insert(*offset);
+                processing.last_processed = *offset;
                 processing.from = Some(processing.from.map_or(*offset, |from| from.min(*offset)));
             }
             ClientFact::CommitAnswered { commit, code: None } => {
                 let consumer = self.consumer_mut(process);
                 for (partition, next) in &commit.offsets {
-                    consumer.processing.entry(*partition).or_default().committed = (*next, event.at);
+                    consumer.processing.entry(*partition).or_default().commit(*next, event.at);
                 }
             }
             ClientFact::CommitAnswered { code: Some(code), .. } => {

@@ -65,7 +65,7 @@ impl<'s> FixSearch<'s> {
         let mut fixes: Vec<Option<Fix>> = Vec::new();
         for finding in findings {
             let is_cured = |fix: &&Fix| !finding.is_normal && self.damage(&fix.changes, finding, finding.seed) <= finding.goal;
-            let mut earlier = fixes.iter().flatten().filter(is_cured).filter_map(|fix| self.verify(&fix.changes, finding));
+            let mut earlier = fixes.iter().rev().flatten().filter(is_cured).filter_map(|fix| self.verify(&fix.changes, finding));
             let reused = earlier.find(|(fix, _)| fix.remaining <= finding.goal).map(|(fix, _)| fix);
             fixes.push(reused.or_else(|| self.search(finding).filter(|fix| !self.worsens_loss(&fix.changes, finding))));
         }

@@ -6,7 +6,7 @@ use tribunal::config::Owner;
 use tribunal::scenario::{Document, Scenario};
 
 use super::overrides::OWNERS;
-use crate::import::{Defect, Gap};
+use crate::import::{Defect, Gap, unmodeled_settings};
 
 fn text(table: &Document, key: &str) -> String {
     table.string(key).unwrap_or_default().to_owned()
@@ -18,6 +18,18 @@ pub(super) fn gaps(root: &Document, file: &str) -> Vec<Gap> {
     let gap =
         |table: Document| Gap { item: text(&table, "item"), location: text(&table, "location"), reason: text(&table, "reason") };
     let mut gaps: Vec<Gap> = imported.tables("not-understood").map(gap).collect();
+    for (owner, key) in [
+        (Owner::Broker, "cluster"),
+        (Owner::Broker, "servers"),
+        (Owner::Topic, "topics"),
+        (Owner::Producer, "producers"),
+        (Owner::Consumer, "consumers"),
+    ] {
+        for config in root.tables(key).chain(root.table(key)).filter_map(|table| table.table("config")) {
+            gaps.extend(unmodeled_settings(owner, &config, file));
+        }
+    }
+    gaps.dedup();
     let changes_cluster = |command: &String| {
         let words: Vec<&str> = command.split_whitespace().collect();
         matches!(

@@ -20,12 +20,13 @@ mod variables;
 
 use std::path::PathBuf;
 
-use tribunal::config::Release;
-use tribunal::scenario::Scenario;
+use tribunal::config::{Owner, Release};
+use tribunal::scenario::{Document, Scenario};
 use tribunal_console::problem::Problem;
 
 pub use findings::{Defect, Gap, SettingSource};
 pub use formats::{FILE_BYTES_MAX, is_scenario};
+use inventory::{Entry, Location};
 pub use notes::Notes;
 
 /// What the user states in addition to the files.
@@ -70,6 +71,16 @@ pub fn import(files: &[PathBuf], options: &ImportOptions) -> Result<Imported, Pr
         Problem::with_help(format!("{location}: {}", error.message), error.help.as_deref().unwrap_or("correct one of the settings"))
     })?;
     Ok(Imported { text, notes })
+}
+
+/// Returns the gaps in a `config` table of a scenario, which can contain keys that the simulator accepts but does not model.
+pub(crate) fn unmodeled_settings(owner: Owner, config: &Document, file: &str) -> Vec<Gap> {
+    let mut notes = Notes::default();
+    for (key, value) in config.entries().filter(|(key, _)| owner.keys().iter().all(|known| known.name != *key)) {
+        let value = value.as_str().map_or_else(|| value.sorted_text(), str::to_owned);
+        settings::unmodeled::report(owner, &Entry::new(key, &value, Location::outside_files(file)), &mut notes);
+    }
+    notes.gaps().cloned().collect()
 }
 
 fn fault_example(topics: &[topics::ImportedTopic]) -> String {

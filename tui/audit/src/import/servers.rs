@@ -159,6 +159,9 @@ impl Nodes {
             rest.retain(|entry| is_controller_key(&entry.key));
         }
         let settings = settings::accept(Owner::Broker, &rest, notes)?;
+        if let Some(location) = &server.ephemeral_storage {
+            notes.add_source("storage", location);
+        }
         let (release, is_ephemeral) = (server.release, server.ephemeral_storage.is_some());
         let controller = Controller { rack: rack.as_ref().map(|entry| entry.value.clone()), release, is_ephemeral };
         if is_controller {

@@ -12,14 +12,6 @@ const REPLACEMENTS_MAX: u32 = 32;
 /// A longer value of a variable is not inserted. No simulated setting has such a value.
 const VALUE_BYTES_MAX: usize = 1_024;
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Syntax {
-    /// `${name}` and `${name:default}`, where a value can contain further placeholders.
-    Spring,
-    /// `${NAME}`, `${NAME:-default}` and the `${env:NAME}` of Kafka's configuration provider.
-    Properties,
-}
-
 #[derive(Clone, Debug, Default)]
 pub(super) struct Variables(BTreeMap<String, String>);
 
@@ -32,14 +24,14 @@ impl Variables {
         self.0.get(name).map(String::as_str).filter(|value| value.len() <= VALUE_BYTES_MAX)
     }
 
-    /// Returns these variables together with `others`, which have a lower precedence.
-    pub fn with_fallbacks(&self, others: impl Iterator<Item = (String, String)>) -> Self {
-        Self(others.chain(self.0.clone()).collect())
+    /// Returns the names and the values.
+    pub fn iter(&self) -> impl Iterator<Item = (&String, &String)> {
+        self.0.iter()
     }
 
-    /// Creates an entry whose value has its placeholders replaced.
-    pub fn entry(&self, key: &str, value: &str, location: Location, syntax: Syntax) -> Entry {
-        let mut expansion = Expansion { variables: self, syntax, budget: REPLACEMENTS_MAX, default_source: None };
+    /// Creates an entry whose value has its placeholders replaced: `${NAME}`, `${NAME:-default}` and Kafka's `${env:NAME}`.
+    pub fn entry(&self, key: &str, value: &str, location: Location) -> Entry {
+        let mut expansion = Expansion { variables: self, budget: REPLACEMENTS_MAX, default_source: None };
         let value = expansion.expand(value);
         Entry { default_source: expansion.default_source, ..Entry::new(key, &value, location) }
     }
@@ -47,7 +39,7 @@ impl Variables {
 
 struct Expansion<'v> {
     variables: &'v Variables,
-    syntax: Syntax,
+
     budget: u32,
     default_source: Option<String>,
 }
@@ -70,16 +62,11 @@ impl Expansion<'_> {
     }
 
     fn replace(&mut self, inner: &str) -> Option<String> {
-        let (name, default) = if self.syntax == Syntax::Spring {
-            inner.split_once(':').map_or((inner, None), |(name, default)| (name, Some(default)))
-        } else {
-            let inner = inner.strip_prefix("env:").unwrap_or(inner);
-            let is_name_char = |ch: char| is_name_char(ch) || ch == '.';
-            let (name, rest) = inner.split_at(inner.find(|ch| !is_name_char(ch)).unwrap_or(inner.len()));
-            (name, rest.strip_prefix(":-").or(rest.strip_prefix(":=")).or(rest.strip_prefix('-')))
-        };
+        let inner = inner.strip_prefix("env:").unwrap_or(inner);
+        let is_name_char = |ch: char| is_name_char(ch) || ch == '.';
+        let (name, rest) = inner.split_at(inner.find(|ch| !is_name_char(ch)).unwrap_or(inner.len()));
+        let default = rest.strip_prefix(":-").or(rest.strip_prefix(":=")).or(rest.strip_prefix('-'));
         match self.variables.get(name) {
-            Some(value) if self.syntax == Syntax::Spring => Some(self.expand(value)),
             Some(value) => Some(value.to_owned()),
             None => {
                 let value = self.expand(default?);

@@ -242,7 +242,7 @@ fn imports_spring_properties_with_relaxed_names_units_and_profiles() {
         ("application.yml --var spring.profiles.active=prod", Acks::All),
         ("application.properties", Acks::Leader),
         ("application.properties --var spring.profiles.active=prod", Acks::All),
-        ("application-test.yml application.yml", Acks::None),
+        ("application-test.yml", Acks::None),
     ] {
         let producers = import(&directory, arguments).0.producers;
         assert_eq!(producers.iter().map(|it| it.setup.config.acks).collect::<Vec<_>>(), [acks], "{arguments}");

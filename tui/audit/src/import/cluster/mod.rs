@@ -342,15 +342,14 @@ impl ImportedCluster {
         self.settings.get(name).map_or_else(|| Location::outside_files("Kafka's default"), |setting| setting.entry.location.clone())
     }
 
-    /// Records that the scenario depends on a shared setting, which is a gap if the controllers may have a weaker value.
+    /// Records that the scenario depends on a shared setting, for which the controllers may have a weaker value.
     pub fn rely_on(&self, name: &str, notes: &mut Notes) {
         if let Some(setting) = self.unconfirmed.get(name) {
-            let reason = format!(
-                "The controllers decide this setting, and their default is {}. The scenario has the brokers' value, because no file \
-                 describes a controller. Also import a controller's file.",
-                default_value(name)
-            );
-            notes.add_gap(&setting.entry.location, name, reason);
+            let (location, default) = (&setting.entry.location, default_value(name));
+            notes.assume(format!(
+                "{location}: the controllers also set `{name}`. Otherwise, their default of {default} applies. To check this, also \
+                 pass a controller's file."
+            ));
         }
     }
 

@@ -41,6 +41,7 @@ fn has_extension(path: &Path, extensions: &[&str]) -> bool {
 pub(super) fn read_all(files: &[PathBuf], variables: &Variables) -> Result<Inventory, Problem> {
     let mut inventory = Inventory::default();
     let mut applications = spring::Applications::default();
+    let mut compose_files = Vec::new();
     let mut resources = Vec::new();
     let mut described_brokers = Vec::new();
     let mut seen = std::collections::BTreeSet::new();
@@ -61,18 +62,19 @@ pub(super) fn read_all(files: &[PathBuf], variables: &Variables) -> Result<Inven
             let documents = yaml::parse(&text, &file)?;
             unsupported::check_yaml(path, &documents, &file)?;
             if documents.iter().any(compose::is_compose) {
-                compose::read(&documents, path, &file, variables, &mut inventory)?
+                compose_files.push(compose::File { path: path.clone(), location: file.clone(), documents });
+                "Compose file"
             } else if documents.iter().any(strimzi::is_resource) {
                 resources.extend(documents.into_iter().map(|document| (document, file.clone())));
                 "Strimzi resources"
             } else {
-                applications.add(path, &file, documents.iter().map(|document| yaml::flatten(document, &file)).collect())?
+                applications.add_yaml(path, &file, &documents)
             }
         } else {
             unsupported::check_text(path, &text, &file)?;
             let entries = properties::parse(&text, &file)?;
-            if entries.iter().any(|entry| spring::is_spring_key(&entry.key)) {
-                applications.add(path, &file, properties::documents(&text, entries))?
+            if spring::is_spring_file(path, &entries) {
+                applications.add_properties(path, &file, &text, entries)
             } else {
                 properties::read(&entries, &file, variables, &mut inventory)?
             }
@@ -80,6 +82,7 @@ pub(super) fn read_all(files: &[PathBuf], variables: &Variables) -> Result<Inven
         inventory.notes.add_file(&file, kind);
     }
     strimzi::read(&resources, variables, &mut inventory)?;
+    compose::read(compose_files, variables, &mut inventory)?;
     applications.read(variables, &mut inventory)?;
     describe::add_brokers(described_brokers, &mut inventory);
     Ok(inventory)

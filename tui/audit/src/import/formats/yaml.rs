@@ -234,23 +234,5 @@ fn parse_strictly(text: &str, file: &Location) -> Result<Vec<Node>, Problem> {
     Ok(documents)
 }
 
-/// Returns the values of a mapping under their dotted paths, as Spring reads them.
-pub(super) fn flatten(node: &Node, file: &Location) -> Vec<Entry> {
-    fn visit(node: &Node, path: &str, file: &Location, entries: &mut Vec<Entry>) {
-        for (key, value) in node.entries() {
-            let path = if path.is_empty() { key.clone() } else { format!("{path}.{key}") };
-            let is_template = value.entries().first().is_some_and(|(key, _)| key.is_empty());
-            if value.entries().is_empty() || is_template {
-                entries.extend(value.joined(",").map(|text| Entry::new(&path, &text, file.at(value.line))));
-            } else {
-                visit(value, &path, file, entries);
-            }
-        }
-    }
-    let mut entries = Vec::new();
-    visit(node, "", file, &mut entries);
-    entries
-}
-
 #[cfg(test)]
 mod tests;

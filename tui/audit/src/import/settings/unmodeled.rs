@@ -155,7 +155,7 @@ pub(in crate::import) fn report_librdkafka(entry: &Entry, notes: &mut Notes) {
 }
 
 /// Lists a key as a gap or as having no effect.
-pub(super) fn report(owner: Owner, entry: &Entry, notes: &mut Notes) {
+pub(in crate::import) fn report(owner: Owner, entry: &Entry, notes: &mut Notes) {
     let rules = match owner {
         Owner::Broker => BROKER_RULES,
         Owner::Topic => TOPIC_RULES,

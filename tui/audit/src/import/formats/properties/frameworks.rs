@@ -72,30 +72,8 @@ pub(super) fn read_streams(config: &[Entry], file: &Location, inventory: &mut In
     list_other_keys(config, &["producer.", "consumer.", "main.consumer.", "topic."], inventory);
     let name = legal_name(take(config, "application.id", inventory)).unwrap_or("streams");
     let guarantees = ["at_least_once", "exactly_once_v2", "exactly_once", "exactly_once_beta"];
-    let exactly_once =
-        take_choice(config, "processing.guarantee", &guarantees, inventory)?.filter(|it| it.value.starts_with("exactly"));
-    let unprefixed = |owner| config.iter().filter(|entry| is_known(owner, &entry.key)).cloned().collect();
-
-    let mut producer = defaults(STREAMS_DEFAULT, &[("linger.ms", "100")]);
-    if exactly_once.is_some() {
-        producer.extend(defaults(STREAMS_DEFAULT, &[("delivery.timeout.ms", INT_MAX), ("transaction.timeout.ms", "10000")]));
-    }
-    overlay(&mut producer, unprefixed(Owner::Producer));
-    overlay(&mut producer, with_prefix(config, "producer."));
-
-    let mut consumer = defaults(STREAMS_DEFAULT, &[("max.poll.records", "1000"), ("auto.offset.reset", "earliest")]);
-    overlay(&mut consumer, unprefixed(Owner::Consumer));
-    overlay(&mut consumer, with_prefix(config, "consumer."));
-    if let Some(guarantee) = exactly_once {
-        let implied = |key, value| Entry::new(key, value, guarantee.location.clone());
-        overlay(&mut producer, vec![implied("enable.idempotence", "true"), implied("transactional.id", name)]);
-        overlay(&mut consumer, vec![implied("isolation.level", "read_committed")]);
-    }
-    // Only this prefix can override the isolation level of exactly-once processing.
-    overlay(&mut consumer, with_prefix(config, "main.consumer."));
-    overlay(&mut consumer, defaults(STREAMS_DEFAULT, &[("group.id", name), ("enable.auto.commit", "false")]));
-    consumer.retain(|entry| entry.key != "group.protocol" && entry.key != "partition.assignment.strategy");
-    inventory.clients.extend(client_pair(producer, consumer, file));
+    take_choice(config, "processing.guarantee", &guarantees, inventory)?;
+    inventory.clients.extend(streams_clients(config, file));
 
     let mut changelog = TopicFile::new(&format!("{name}-changelog"), file.clone());
     changelog.replication_factor = take(config, "replication.factor", inventory).filter(|entry| entry.value != "-1").cloned();
@@ -121,6 +99,34 @@ pub(super) fn read_streams(config: &[Entry], file: &Location, inventory: &mut In
         }
     }
     Ok("Kafka Streams configuration")
+}
+
+/// Returns the producer and the main consumer of a Streams application.
+pub(in crate::import::formats) fn streams_clients(config: &[Entry], file: &Location) -> [ClientFile; 2] {
+    let name = legal_name(last_entry(config, "application.id")).unwrap_or("streams");
+    let exactly_once = last_entry(config, "processing.guarantee").filter(|entry| entry.value.starts_with("exactly"));
+    let unprefixed = |owner| config.iter().filter(|entry| is_known(owner, &entry.key)).cloned().collect();
+
+    let mut producer = defaults(STREAMS_DEFAULT, &[("linger.ms", "100")]);
+    if exactly_once.is_some() {
+        producer.extend(defaults(STREAMS_DEFAULT, &[("delivery.timeout.ms", INT_MAX), ("transaction.timeout.ms", "10000")]));
+    }
+    overlay(&mut producer, unprefixed(Owner::Producer));
+    overlay(&mut producer, with_prefix(config, "producer."));
+
+    let mut consumer = defaults(STREAMS_DEFAULT, &[("max.poll.records", "1000"), ("auto.offset.reset", "earliest")]);
+    overlay(&mut consumer, unprefixed(Owner::Consumer));
+    overlay(&mut consumer, with_prefix(config, "consumer."));
+    if let Some(guarantee) = exactly_once {
+        let implied = |key, value| Entry::new(key, value, guarantee.location.clone());
+        overlay(&mut producer, vec![implied("enable.idempotence", "true"), implied("transactional.id", name)]);
+        overlay(&mut consumer, vec![implied("isolation.level", "read_committed")]);
+    }
+    // Only this prefix can override the isolation level of exactly-once processing.
+    overlay(&mut consumer, with_prefix(config, "main.consumer."));
+    overlay(&mut consumer, defaults(STREAMS_DEFAULT, &[("group.id", name), ("enable.auto.commit", "false")]));
+    consumer.retain(|entry| entry.key != "group.protocol" && entry.key != "partition.assignment.strategy");
+    client_pair(producer, consumer, file)
 }
 
 fn client_pair(producer: Vec<Entry>, consumer: Vec<Entry>, file: &Location) -> [ClientFile; 2] {

@@ -1,6 +1,6 @@
 //! Reads `server.properties` and the `.properties` files of clients.
 
-mod frameworks;
+pub(super) mod frameworks;
 mod library;
 mod librdkafka;
 
@@ -15,7 +15,7 @@ use self::library::Scope;
 use crate::import::inventory::{ClientFile, Entry, Inventory, Location, ServerFile, last_entry, overlay};
 use crate::import::notes::{Notes, is_printable_key};
 use crate::import::settings::{self, unmodeled::is_known};
-use crate::import::variables::{Syntax, Variables};
+use crate::import::variables::Variables;
 
 /// The client keys that decide whether records are lost or duplicated.
 const DECIDING_KEYS: [&str; 5] = ["acks", "enable.idempotence", "enable.auto.commit", "auto.offset.reset", "isolation.level"];
@@ -67,18 +67,6 @@ pub(super) fn parse(text: &str, file: &Location) -> Result<Vec<Entry>, Problem> 
     Ok(entries)
 }
 
-/// Splits the entries of a Spring file at the lines `#---`, which separate documents.
-pub(super) fn documents(text: &str, entries: Vec<Entry>) -> Vec<Vec<Entry>> {
-    let separators: Vec<usize> =
-        (1..).zip(text.lines()).filter(|(_, line)| ["#---", "!---"].contains(&line.trim_end())).map(|(line, _)| line).collect();
-    let mut documents = vec![Vec::new(); separators.len() + 1];
-    for entry in entries {
-        let index = separators.partition_point(|line| *line < entry.location.line);
-        documents.get_mut(index).into_iter().for_each(|document| document.push(entry.clone()));
-    }
-    documents
-}
-
 /// Adds the server or the clients that a file describes, and returns the kind of the file.
 pub(super) fn read(
     entries: &[Entry],
@@ -92,7 +80,7 @@ pub(super) fn read(
         if value.ends_with(HIDDEN) && (key.ends_with("password") || !is_password(key)) {
             inventory.notes.assume(format!("{location}: a backslash joins the next line to this value, so that line sets no key."));
         }
-        config.push(variables.entry(key, value, location.clone(), Syntax::Properties));
+        config.push(variables.entry(key, value, location.clone()));
     }
     let count = |predicate: fn(&str) -> bool| config.iter().filter(|entry| predicate(&entry.key)).count();
     let is_identified = count(|key| ["broker.id", "node.id", "process.roles", "log.dirs"].contains(&key)) > 0;

@@ -15,23 +15,7 @@ pub(super) fn parse(text: &str, file: &Location, extension: &str) -> Result<Docu
     if extension == "properties" {
         return Ok(from_properties(text, properties::parse(text, file)?));
     }
-    Ok(from_yaml(&parse_yaml(text, file)?, file))
-}
-
-/// Parses YAML in which a value can start with a Maven token such as `@project.version@`, which YAML itself forbids.
-pub(in crate::import::formats) fn parse_yaml(text: &str, file: &Location) -> Result<Vec<Node>, Problem> {
-    yaml::parse(text, file).or_else(|problem| {
-        let mut quoted = String::new();
-        for line in text.lines() {
-            match line.split_once(" @") {
-                Some((key, token)) if key.trim_end().ends_with([':', '-']) && token.contains('@') => {
-                    quoted += &format!("{key} '@{}'\n", token.replace('\'', "''"));
-                }
-                _ => quoted += &format!("{line}\n"),
-            }
-        }
-        yaml::parse(&quoted, file).map_err(|_| problem)
-    })
+    Ok(from_yaml(&yaml::parse(text, file)?, file))
 }
 
 pub(super) fn from_yaml(documents: &[Node], file: &Location) -> Documents {

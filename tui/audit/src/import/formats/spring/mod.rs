@@ -25,7 +25,7 @@ use tribunal::config::Owner;
 use tribunal_console::problem::Problem;
 
 use self::documents::Documents;
-pub(super) use self::documents::parse_yaml;
+
 use self::environment::{Environment, uniform};
 use self::files::{Files, Layout};
 use self::findings::Findings;

@@ -2,7 +2,7 @@
 
 use crate::import::formats::yaml::Node;
 use crate::import::inventory::{Entry, Location};
-use crate::import::variables::{Syntax, Variables};
+use crate::import::variables::Variables;
 
 /// A resource, or a part of a resource.
 #[derive(Clone, Copy)]
@@ -29,7 +29,7 @@ impl Resource<'_> {
     }
 
     pub fn to_entry(self, key: &str) -> Option<Entry> {
-        Some(self.variables.entry(key, &self.node.joined(",")?, self.location(), Syntax::Properties))
+        Some(self.variables.entry(key, &self.node.joined(",")?, self.location()))
     }
 
     pub fn entry(self, path: &str) -> Option<Entry> {
