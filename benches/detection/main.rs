@@ -13,6 +13,7 @@
 
 #[path = "../support/bugs.rs"]
 mod bugs;
+mod configurations;
 mod implementations;
 mod settings;
 
@@ -47,7 +48,8 @@ struct Tally {
 }
 
 fn main() -> Result<(), String> {
-    let mut pairs: Vec<Pair> = [implementations::pairs(), settings::pairs()].into_iter().flatten().collect();
+    let mut pairs: Vec<Pair> =
+        [implementations::pairs(), settings::pairs(), configurations::pairs()].into_iter().flatten().collect();
     let (mut attempts, mut first_seed) = (200_u64, 0_u64);
     // Cargo passes `--bench` to every benchmark.
     for argument in std::env::args().skip(1).filter(|argument| !argument.starts_with("--")) {

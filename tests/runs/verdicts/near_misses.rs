@@ -221,7 +221,7 @@ fn reordering_fails_unless_the_record_was_queued_for_the_deleted_topic() {
     assert_near_miss_fails(&unexpecting("excused/recreated-topic"), ExcuseReason::RecreatedTopic, |event| {
         match &event.fact {
             Fact::Client(ClientFact::SendInvoked { send, acks, record, .. }) if send.0 == 2 => {
-                original = Some((*acks, Arc::clone(record)))
+                original = Some((*acks, Arc::clone(record)));
             }
             Fact::Client(ClientFact::SendMoved { to, send, .. }) => {
                 let (acks, record) = original.clone().expect("the record was sent");

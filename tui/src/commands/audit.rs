@@ -20,7 +20,7 @@ use super::import::ClusterOverrides;
 
 /// Find out whether a configuration can lose data.
 ///
-/// The audit adds a load to your cluster and injects eight kinds of failure. It reports lost and duplicate records and how long
+/// The audit adds a load to your cluster and injects nine kinds of failure. It reports lost and duplicate records and how long
 /// writes and reads stop. Each problem comes with a command that replays it, and with a fix that was verified by running again.
 #[derive(Args, Debug)]
 pub(crate) struct Audit {

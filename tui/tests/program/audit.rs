@@ -40,7 +40,11 @@ fn losses(report: &Value) -> Vec<String> {
 fn five_safe_configurations_lose_nothing() {
     // Only a cluster that flushes every write survives the simultaneous power failure of all its machines.
     for (server, producer, options) in [
-        (format!("{STANDARD}broker.rack=a\nlog.flush.interval.messages=1"), "acks=all", "--fail-on loss,duplicates"),
+        (
+            format!("{STANDARD}broker.rack=a\nlog.flush.interval.messages=1"),
+            "acks=all",
+            "--fail-on loss,duplicates --accept broker.rack",
+        ),
         (STANDARD.to_owned(), "", "--fail-on loss --skip power-loss"),
         (STANDARD.to_owned(), "acks=all\nenable.idempotence=false", "--fail-on loss --skip power-loss --kafka 3.6.2"),
         (
@@ -276,5 +280,25 @@ fn larger_failure_or_weaker_setting_is_never_reported_as_safer() {
         let (stronger, weaker) = (unsafe_rows(brokers, base), unsafe_rows(brokers, base | changed));
         assert!(stronger.is_sorted() && weaker.is_sorted(), "case {case}: a rack is safer than its disk");
         assert!(stronger.iter().zip(&weaker).all(|(before, after)| before <= after), "case {case}: the weaker setting is safer");
+    }
+}
+
+#[test]
+fn new_group_skips_records_unless_it_starts_at_the_earliest_offset() {
+    for (reset, expected) in [("latest", vec!["new-consumer-crash [consumer.*.auto.offset.reset=earliest]"]), ("earliest", vec![])]
+    {
+        let directory = cluster(STANDARD, &format!("group.id=g\nauto.offset.reset={reset}"));
+        let (status, report) = audit(&directory, "--only new-consumer-crash --fail-on loss");
+        assert!(losses(&report) == expected && (status == 0) == expected.is_empty(), "{report}");
+    }
+}
+
+#[test]
+fn transactions_do_not_hide_a_low_minimum_isr() {
+    // The three IDs have different coordinators, one of which also leads the topic.
+    for id in ["a", "b", "c"] {
+        let directory = cluster(STANDARD, &format!("transactional.id={id}"));
+        let (_, report) = audit(&directory, "--only disk-loss --no-fixes --set topic.*.min.insync.replicas=1");
+        assert!(report["can_lose_data"] == true && report["complete"] == true, "{report}");
     }
 }

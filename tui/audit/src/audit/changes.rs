@@ -135,6 +135,14 @@ impl Candidates<'_> {
         )
     }
 
+    /// Completes a change that can enable idempotence. An idempotent producer cannot start with more than five requests in flight.
+    fn with_in_flight_limit(&self, description: &str, cost: &'static str, settings: Vec<Setting>) -> Change {
+        let key = "max.in.flight.requests.per.connection";
+        let limit = self.producers(key, "5", |config| !settings.is_empty() && config.max_in_flight > 5);
+        let description = if limit.is_empty() { description.to_owned() } else { format!("{description}, and set {key}=5") };
+        change(description, cost, [settings, limit].concat())
+    }
+
     fn three_replicas(&self) -> Vec<Setting> {
         self.topics("replication-factor", "3", |topic, _| topic.replication_factor < 3)
     }
@@ -165,7 +173,7 @@ impl Candidates<'_> {
                 "Each server needs a persistent volume.",
                 setting_if(!self.cluster.ephemeral.is_empty(), "storage", "persistent"),
             ),
-            change(
+            self.with_in_flight_limit(
                 "set acks=all on the producers",
                 "Each send waits for all in-sync replicas.",
                 self.producers("acks", "all", |config| config.acks != Acks::All),
@@ -254,7 +262,7 @@ impl Candidates<'_> {
         let timeout = self.cluster.seconds(120);
         let millis = timeout.as_millis().to_string();
         vec![
-            change(
+            self.with_in_flight_limit(
                 "remove the producers' limit on retries",
                 "A retry can duplicate a record unless the producer is idempotent.",
                 self.producers("retries", "2147483647", |config| config.retries < i32::MAX.unsigned_abs()),
@@ -272,9 +280,8 @@ impl Candidates<'_> {
             self.producers("enable.idempotence", "true", |config| !config.enable_idempotence),
             self.producers("acks", "all", |config| config.acks != Acks::All),
             self.producers("retries", "2147483647", |config| config.retries == 0),
-            self.producers("max.in.flight.requests.per.connection", "5", |config| config.max_in_flight > 5),
         ];
-        change(
+        self.with_in_flight_limit(
             "set enable.idempotence=true on the producers, with acks=all",
             "Each send waits for all in-sync replicas.",
             settings.concat(),

@@ -117,6 +117,7 @@ impl Subject {
                     "the brokers have no racks, so no rack can be lost",
                     "set `broker.rack`, or add --set racks=3",
                 ),
+                Failure::NewConsumerCrash => Problem::with_help("no file configures a consumer", "also pass a consumer's file"),
                 _ => Problem::with_help("the cluster has only one broker", "add --set brokers=3"),
             });
         }
@@ -149,7 +150,9 @@ impl AuditedCluster {
         let summary = outcome.account.unwrap_or_default();
         let broken_client = self.broken_client(&scenario, &summary, &observer, Instant(plan.at.0));
         let effect = outcome.summary.faults.first().map(|fault| fault.effect);
-        let is_valid = broken_client.is_none() && effect.map_or(plan.failure == Failure::None, |effect| !effect.is_empty());
+        let is_valid = broken_client.is_none()
+            && plan.has_planned_lag(&observer)
+            && effect.map_or(plan.failure == Failure::None, |effect| !effect.is_empty());
 
         let probes = Instant(plan.probe_time(recovery_time).0);
         let is_rolling = plan.failure == Failure::RollingRestart && self.ephemeral.is_empty();

@@ -13,13 +13,15 @@ pub enum Failure {
     LeaderPartition,
     PowerLoss,
     ConsumerCrash,
+    /// A consumer crashes before its group has committed an offset.
+    NewConsumerCrash,
     /// Two brokers are down at the same time. This failure affects the verdict only on request.
     Overlapping,
 }
 
 impl Failure {
     /// All single failures.
-    pub const ALL: [Self; 7] = [
+    pub const ALL: [Self; 8] = [
         Self::BrokerCrash,
         Self::RollingRestart,
         Self::DiskLoss,
@@ -27,6 +29,7 @@ impl Failure {
         Self::LeaderPartition,
         Self::PowerLoss,
         Self::ConsumerCrash,
+        Self::NewConsumerCrash,
     ];
 
     /// Returns the failures of a full audit.
@@ -54,6 +57,7 @@ impl Failure {
             Self::LeaderPartition => ("leader-partition", "A leader is partitioned"),
             Self::PowerLoss => ("power-loss", "All machines lose power"),
             Self::ConsumerCrash => ("consumer-crash", "A consumer crashes"),
+            Self::NewConsumerCrash => ("new-consumer-crash", "A new consumer crashes"),
             Self::Overlapping => ("overlapping", "Two brokers crash"),
         }
     }
@@ -67,12 +71,14 @@ impl Failure {
             (Self::DiskLoss | Self::RackLoss | Self::LeaderPartition | Self::PowerLoss, _) => {
                 (50, "clients wait for request.timeout.ms if a broker does not respond")
             }
-            (Self::ConsumerCrash, Damage::ReadStall) => {
+            (Self::ConsumerCrash | Self::NewConsumerCrash, Damage::ReadStall) => {
                 (55, "a group waits for the session timeout before it reassigns a member's partitions")
             }
             (Self::Overlapping, _) => (80, "three replicas or voters tolerate only one failure"),
             (Self::BrokerCrash, _) => (15, "the controller waits for broker.session.timeout.ms before it elects new leaders"),
-            (Self::None | Self::RollingRestart | Self::ConsumerCrash, _) => (2, "clients need time to find a partition's leader"),
+            (Self::None | Self::RollingRestart | Self::ConsumerCrash | Self::NewConsumerCrash, _) => {
+                (2, "clients need time to find a partition's leader")
+            }
         }
     }
 }

@@ -17,12 +17,16 @@ pub(super) struct Observer {
     pub acknowledgments: BTreeMap<(ProcessId, TopicPartition), (Instant, Instant)>,
     /// The time at which each consumer last started a commit.
     pub commits: BTreeMap<ProcessId, Instant>,
+    /// The time at which each consumer first had a position in a partition.
+    pub first_positions: BTreeMap<ProcessId, Instant>,
     /// The consumers that have processed a record.
     pub active_consumers: BTreeSet<ProcessId>,
     /// The time at which the controller last changed a setting.
     pub config_changed: Instant,
     /// The number of times that a group processed a record again. A record that was only polled twice does not count.
     pub reprocessed: u64,
+    /// The time at which each follower first left the ISR of a partition with these replicas.
+    pub isr_exits: BTreeMap<(Vec<BrokerId>, BrokerId), Instant>,
     topics: BTreeMap<String, TopicId>,
     replicas: BTreeMap<TopicPartition, Vec<BrokerId>>,
     /// The first member of each consumer's group. Transactional consumers are absent, because an abort undoes their processing.
@@ -62,11 +66,16 @@ impl CustomCheck for Observer {
             Fact::Controller(ControllerFact::PartitionChanged { partition, now }) => {
                 let mut replicas = now.replicas.clone();
                 replicas.sort_by_key(|broker| Some(*broker) != now.leader);
+                let is_internal = self.topics.iter().any(|(name, id)| *id == partition.topic && name.starts_with("__"));
+                for follower in replicas.iter().filter(|broker| !is_internal && !now.isr.contains(**broker)) {
+                    self.isr_exits.entry((replicas.clone(), *follower)).or_insert(event.at);
+                }
                 self.replicas.insert(*partition, replicas);
             }
             Fact::Client(ClientFact::SendAcknowledged { partition, .. }) => {
                 self.acknowledgments.entry((event.process, *partition)).or_insert((event.at, event.at)).1 = event.at;
             }
+            Fact::Client(ClientFact::PositionSet { .. }) => _ = self.first_positions.entry(event.process).or_insert(event.at),
             Fact::Client(ClientFact::CommitInvoked { .. }) => _ = self.commits.insert(event.process, event.at),
             Fact::Client(ClientFact::RecordProcessed { partition, offset, digest }) => {
                 self.active_consumers.insert(event.process);

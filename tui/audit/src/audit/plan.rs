@@ -87,6 +87,7 @@ impl AuditedCluster {
         match failure {
             Failure::RackLoss => !self.scenario.cluster.racks.is_empty(),
             Failure::Overlapping => self.scenario.cluster.initial_brokers() > 1,
+            Failure::NewConsumerCrash => !self.configured_consumers.is_empty(),
             _ => true,
         }
     }
@@ -159,7 +160,7 @@ impl AuditedCluster {
         let target = self.target(seed);
         let warm = self.warm_up_time();
         let mut before = Observer::default();
-        if target.is_elected() || failure == Failure::ConsumerCrash {
+        if target.is_elected() || matches!(failure, Failure::ConsumerCrash | Failure::NewConsumerCrash) {
             let end = if failure == Failure::ConsumerCrash { warm } else { self.after_start(LOAD_START + 1) };
             before = Observer::run(&parse_scenario(&self.with_load(&[], Duration(end.0 - 1), end))?, seed).0;
         }
@@ -175,9 +176,23 @@ impl AuditedCluster {
             // A leader removes a follower from the ISR after at most 1.5 times `replica.lag.time.max.ms`.
             Lag::OutOfIsr => Duration(lag_max.0 / 2 * 3).plus(self.seconds(3)),
         });
-        let consumer_crashes =
-            if failure == Failure::ConsumerCrash { self.consumer_crashes(&before, seed, at) } else { Vec::new() };
+        let consumer_crashes = match failure {
+            Failure::ConsumerCrash => self.consumer_crashes(&before, seed, at),
+            Failure::NewConsumerCrash => self.early_crashes(&before),
+            _ => Vec::new(),
+        };
         Ok(RunPlan { cluster: self, failure, seed, target, lag, victim, replicas, lagging, lag_start, at, consumer_crashes })
+    }
+
+    /// Crashes each configured consumer as soon as it has a position, and therefore before it can commit that position.
+    fn early_crashes(&self, before: &Observer) -> Vec<(String, Duration)> {
+        let mut crashes = Vec::new();
+        for ConsumerSpec { crew, setup, .. } in &self.scenario.consumers {
+            if self.configured_consumers.contains(crew.as_ref().unwrap_or(&setup.name)) {
+                crashes.extend(before.first_positions.get(&setup.process).map(|at| (setup.name.clone(), Duration(at.0 + 1))));
+            }
+        }
+        crashes
     }
 
     /// Selects a member of each group that has partitions. A member that commits in the background crashes just after a commit.
@@ -199,6 +214,14 @@ impl AuditedCluster {
 }
 
 impl RunPlan<'_> {
+    /// Returns whether the followers of the targeted partition left the ISR before the failure, if the plan requires that.
+    pub fn has_planned_lag(&self, observer: &Observer) -> bool {
+        let has_left = |follower: &BrokerId| {
+            observer.isr_exits.get(&(self.replicas.brokers.clone(), *follower)).is_some_and(|left| left.0 < self.at.0)
+        };
+        self.lag != Lag::OutOfIsr || !matches!(self.target, Target::Leader(_)) || self.lagging.iter().all(has_left)
+    }
+
     fn after_failure(&self, seconds: u64) -> Duration {
         self.at.plus(self.cluster.seconds(seconds))
     }
@@ -214,6 +237,7 @@ impl RunPlan<'_> {
             Failure::PowerLoss => cluster.seconds(3 * POWER_OUTAGE),
             Failure::Overlapping => short.plus(cluster.failover_time()),
             Failure::ConsumerCrash => cluster.seconds(OUTAGE),
+            Failure::NewConsumerCrash => cluster.seconds(OUTAGE * 2 / 3),
             _ if self.lag == Lag::None => short.max(cluster.seconds(OUTAGE)),
             _ => short,
         }
@@ -221,7 +245,7 @@ impl RunPlan<'_> {
 
     /// Returns the time of the probes, which follow the repair after `recovery_time` seconds.
     pub fn probe_time(&self, recovery_time: u64) -> Duration {
-        let last_failure = self.consumer_crashes.iter().map(|(_, at)| *at).max().unwrap_or(self.at);
+        let last_failure = self.consumer_crashes.iter().map(|(_, at)| *at).fold(self.at, Duration::max);
         // A group notices that its offsets are lost only after its requests to the coordinator have timed out.
         let rejoin_time = if self.target == Target::GroupCoordinator { 20 } else { 0 };
         last_failure.plus(self.outage()).plus(self.cluster.seconds(recovery_time + rejoin_time))
@@ -233,7 +257,7 @@ impl RunPlan<'_> {
         if self.lag == Lag::Brief {
             windows = vec![(self.lag_start.0, self.at.0)];
         }
-        for (_, crash) in self.consumer_crashes.iter().filter(|(_, crash)| *crash != self.at) {
+        for (_, crash) in self.consumer_crashes.iter().filter(|(_, crash)| *crash > self.at) {
             let end = crash.0.saturating_sub(self.cluster.linger().0 + COMMIT_TIME.0);
             windows.push((end.saturating_sub(COMMIT_TIME.0), end));
         }
@@ -303,7 +327,9 @@ impl RunPlan<'_> {
                 }
                 vec![timed(at).with("cut", vec![Literal::from(victim), others.into()]).with("heal-after", format_time(outage))]
             }
-            Failure::ConsumerCrash => self.consumer_crashes.iter().map(|(name, at)| stop("crash", name, *at, outage)).collect(),
+            Failure::ConsumerCrash | Failure::NewConsumerCrash => {
+                self.consumer_crashes.iter().map(|(name, at)| stop("crash", name, *at, outage)).collect()
+            }
             Failure::RollingRestart if self.cluster.ephemeral.is_empty() => {
                 // A rolling restart has a fixed order, so the target restarts once before it, during the burst.
                 let rolling = timed(self.after_failure(10))

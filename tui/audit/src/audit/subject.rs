@@ -51,6 +51,7 @@ pub struct Subject {
     /// The number of topics in the scenario.
     topics: usize,
     assumptions: Vec<String>,
+    configured_consumers: BTreeSet<String>,
     pub(super) gaps: Vec<Gap>,
     pub(super) defects: Vec<Defect>,
     /// The source of each setting that does not have its default, keyed as in `--set`.
@@ -66,6 +67,8 @@ pub(super) struct AuditedCluster {
     pub scenario: Scenario,
     /// The names of the servers that lose their data when they are replaced.
     pub ephemeral: Vec<String>,
+    /// The IDs of the consumers that have a setting or a group name. The other consumers were only added to read the topics.
+    pub configured_consumers: BTreeSet<String>,
     all_topics: usize,
 }
 
@@ -109,6 +112,15 @@ impl Subject {
             (inputs::gaps(&table, &scenario.file), inputs::defects(&table), inputs::sources(&table, scenario));
         table.edit_existing_table("audit", |audit| audit.retain(|key| key == "ephemeral-storage"));
         table.retain_tables("consumers", |consumer| !consumer.has("share-group"));
+        let is_configured = |consumer: &Document| {
+            consumer.has("group")
+                && (consumer.has("config") || consumer.has("processing") || consumer.string("group") != consumer.string("id"))
+        };
+        let configured_consumers = table
+            .tables("consumers")
+            .filter(is_configured)
+            .filter_map(|consumer| Some(consumer.string("id")?.to_owned()))
+            .collect();
         table.retain(|key| RETAINED_KEYS.contains(&key));
         table.set("name", "audit");
         table.set("duration", "30d");
@@ -129,7 +141,16 @@ impl Subject {
         if audited_topics.len() < scenario.topics.len() {
             assumptions.push(format!("The audit runs {} of the scenario's {} topics, because the others differ only in settings that these failures do not involve.", audited_topics.len(), scenario.topics.len()));
         }
-        Ok(Self { table, topics: scenario.topics.len(), assumptions, gaps, defects, sources, files: vec![scenario.file.clone()] })
+        Ok(Self {
+            table,
+            topics: scenario.topics.len(),
+            assumptions,
+            configured_consumers,
+            gaps,
+            defects,
+            sources,
+            files: vec![scenario.file.clone()],
+        })
     }
 
     /// Replaces the scenario's file with the files that the scenario was imported from.
@@ -205,7 +226,13 @@ impl Subject {
         if cluster.controllers().iter().any(|voter| ephemeral.contains(&voter.to_string())) {
             table.edit_table("variants", |variants| variants.set_default("voter-uuid", "off"));
         }
-        Ok(AuditedCluster { scenario: parse_scenario(&table)?, table, ephemeral, all_topics: self.topics })
+        Ok(AuditedCluster {
+            scenario: parse_scenario(&table)?,
+            table,
+            ephemeral,
+            configured_consumers: self.configured_consumers.clone(),
+            all_topics: self.topics,
+        })
     }
 }
 
@@ -254,7 +281,10 @@ fn keep_clients(table: &mut Document, scenario: &Scenario, audited_topics: &BTre
             .get(if is_topic { topic_name } else { topic_name.rsplit_once('-').map_or(topic_name, |(topic, _)| topic) })
             .copied();
         let Some(topic) = topic else { return false };
-        without_producer.remove(topic);
+        // A transactional producer stops while its coordinator's followers lag, and the followers of an idle topic stay in the ISR.
+        if !producer.table("config").is_some_and(|config| config.has("transactional.id")) {
+            without_producer.remove(topic);
+        }
         producer.set("topic", topic);
         true
     });
@@ -270,7 +300,7 @@ fn keep_clients(table: &mut Document, scenario: &Scenario, audited_topics: &BTre
         consumer.count("topics") > 0
     });
     if !without_producer.is_empty() {
-        assumptions.push("A topic without a producer in the scenario gets an idempotent producer with `acks=all`.".to_owned());
+        assumptions.push("A topic without a nontransactional producer gets an idempotent producer with `acks=all`.".to_owned());
     }
     let producers = (1..).zip(without_producer).map(|(number, topic)| {
         let config = Document::from_entry("acks", "all").with("enable.idempotence", true);

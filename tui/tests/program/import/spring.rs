@@ -101,8 +101,8 @@ fn profile_file_selects_profile_only_without_base_file() {
 
 #[test]
 fn imported_file_is_not_separate_application() {
-    let base = "spring.config.import: file:/deployed/values.yml\nspring.kafka.producer.acks: ${level:1}";
-    let imported = import(&[("values.yml", "level: all"), (MAIN, base)], 2);
+    let base = "spring.config.import: file:/deployed/levels.yml\nspring.kafka.producer.acks: ${level:1}";
+    let imported = import(&[("levels.yml", "level: all"), (MAIN, base)], 2);
     assert_eq!([values(&imported, "acks"), gaps(&imported)], ["all", ""]);
 }
 

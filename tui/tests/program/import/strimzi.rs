@@ -116,7 +116,7 @@ fn unapplied_resources_are_gaps() {
         ("version: 4.1.0", "image: example/kafka:1", "spec.kafka.image"),
         ("version: 4.1.0", "image: strimzi/kafka:0.48.0-kafka-4.1.0", ""),
         ("[broker, controller]", "[controller]", "KafkaNodePool"),
-        ("[broker, controller]", "[broker]", "KafkaNodePool min.insync.replicas"),
+        ("[broker, controller]", "[broker]", "KafkaNodePool"),
         ("# end", "---\nkind: KafkaMirrorMaker2", "KafkaMirrorMaker2"),
         ("# end", "---\nkind: ConfigMap\nmetadata: { name: app }\ndata: { KAFKA_ACKS: hunter2 }", "app"),
         ("# end", "---\nkind: ConfigMap\ndata: { racks: hunter2 }", ""),

@@ -82,7 +82,8 @@ impl Report<'_> {
     /// Returns the rows to show. The control run appears only if the cluster does not work without a failure.
     fn rows(&self) -> impl Iterator<Item = &Row> {
         let is_broken = |row: &Row| row.tested() == 0 || self.audit.findings.iter().any(|finding| finding.failure == Failure::None);
-        self.audit.rows.iter().filter(move |row| row.failure != Failure::None || is_broken(row))
+        let applies = |row: &&Row| row.failure != Failure::NewConsumerCrash || !row.runs.is_empty();
+        self.audit.rows.iter().filter(applies).filter(move |row| row.failure != Failure::None || is_broken(row))
     }
 
     fn settings_table(&self) -> Block {
@@ -111,7 +112,8 @@ impl Report<'_> {
             text += " The last row affects the verdict only with --fail-on overlapping.";
         }
         if self.rows().any(|row| row.tested() < row.runs.len()) {
-            text += " A run is not counted if its failure had no effect, or if a client did not work before the failure.";
+            text +=
+                " A run is not counted if its failure or its lag had no effect, or if a client did not work before the failure.";
         }
         text
     }

@@ -56,7 +56,7 @@ impl Fix {
 }
 
 /// Returns the groups of findings for which `belongs_to` holds with the first finding of the group.
-fn grouped<'f>(findings: Vec<&'f Finding>, belongs_to: impl Fn(&Finding, &Finding) -> bool) -> Vec<Vec<&'f Finding>> {
+fn grouped(findings: Vec<&Finding>, belongs_to: impl Fn(&Finding, &Finding) -> bool) -> Vec<Vec<&Finding>> {
     let mut groups: Vec<Vec<&Finding>> = Vec::new();
     for finding in findings {
         match groups.iter_mut().find(|group| group.first().is_some_and(|first| belongs_to(finding, first))) {
@@ -90,7 +90,7 @@ impl Audit {
     /// Returns the problems, starting with the most serious. A problem is a list of findings that have the same fix.
     pub(super) fn problems(&self) -> Vec<Vec<&Finding>> {
         let mut findings: Vec<&Finding> = self.findings.iter().filter(|finding| !finding.is_normal).collect();
-        let is_rare = |failure| matches!(failure, Failure::PowerLoss | Failure::Overlapping);
+        let is_rare = |failure| matches!(failure, Failure::PowerLoss | Failure::NewConsumerCrash | Failure::Overlapping);
         findings.sort_by_key(|finding| {
             (!self.counts(finding.failure), finding.damage > Damage::Skipped, is_rare(finding.failure), finding.damage)
         });

@@ -44,6 +44,11 @@ pub(super) fn dynamic_settings(inventory: &Inventory, notes: &mut Notes) -> Resu
 
 /// Returns the settings of the whole cluster, and leaves each broker with only its individual settings.
 pub(super) fn resolve(nodes: &mut Nodes, dynamic: &Dynamic, release: Release, notes: &mut Notes) -> Result<Effective, Problem> {
+    let minimums: Vec<_> =
+        nodes.brokers.values().filter(|broker| broker.is_described).map(|broker| broker.settings.get(MIN_ISR)).collect();
+    let is_uniform = minimums.iter().map(|setting| risk(MIN_ISR, *setting)).collect::<BTreeSet<_>>().len() < 2;
+    let differing_minimum =
+        minimums.into_iter().flatten().next().filter(|_| !is_uniform).map(|setting| setting.entry.location.clone());
     let mut shared = broker_settings(nodes, dynamic, notes)?;
     let mut auto_creation_factor = None;
     let mut unconfirmed = Settings::new();
@@ -61,6 +66,11 @@ pub(super) fn resolve(nodes: &mut Nodes, dynamic: &Dynamic, release: Release, no
         let mut decided = common_settings(&controllers, "controllers", notes)?;
         decided.retain(|name, _| controllers_decide(name));
         if controllers_set_min_isr && risk(MIN_ISR, shared.get(MIN_ISR)) != risk(MIN_ISR, decided.get(MIN_ISR)) {
+            if let Some(location) = &differing_minimum {
+                let reason = "The brokers differ in this setting. The controllers override it only with eligible leader replicas, which \
+                              an upgraded cluster may lack. Give all brokers the same value.";
+                notes.add_gap(location, MIN_ISR, reason);
+            }
             notes.assume(
                 "Eligible leader replicas are enabled, as in every cluster that was created with Kafka 4.1 or later, so the \
                  controllers decide `min.insync.replicas`.",

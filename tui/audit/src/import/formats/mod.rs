@@ -167,7 +167,11 @@ fn closest_release(version: &str, location: &Location, notes: &mut Notes) -> Opt
     let (major, minor) = (numbers.next()?.ok()?, numbers.next()?.ok()?);
     let requested = Release { major, minor };
     let release = Release::ALL.iter().rfind(|release| **release <= requested).or(Release::ALL.first()).copied()?;
-    if release != requested {
+    // Kafka 2.7 changed how leaders update the ISR (KIP-497), which fixed several causes of data loss.
+    if requested < (Release { major: 2, minor: 7 }) {
+        let reason = format!("Kafka {requested} is simulated as {release}, which has fixes for data loss that {requested} lacks.");
+        notes.add_gap(location, "release", reason);
+    } else if release != requested {
         notes.assume(format!(
             "{}: Kafka {requested} behaves like {release}, which is the closest simulated release.",
             location.file

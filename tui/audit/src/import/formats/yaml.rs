@@ -8,7 +8,7 @@ use std::rc::Rc;
 use saphyr_parser::{Event, Parser, ScalarStyle, Tag};
 use tribunal_console::problem::Problem;
 
-use crate::import::inventory::{Entry, Location};
+use crate::import::inventory::Location;
 
 /// The maximum number of nested lists and mappings, including those that aliases insert.
 const DEPTH_MAX: usize = 64;

@@ -165,6 +165,10 @@ fn client_entries(owner: Owner, entries: &[Entry], notes: &mut Notes) -> Vec<Ent
         ));
     }
     for key in DECIDING_KEYS {
+        if let Some(entry) = last_entry(&overrides, key).filter(|_| last_entry(&config, key).is_none()) {
+            let reason = "A client ignores this key unless the application removes the prefix. The scenario uses the value.";
+            notes.add_gap(&entry.location, &format!("{prefix}{key}"), reason);
+        }
         let both = last_entry(&config, key).zip(last_entry(&overrides, key));
         if let Some((plain, _)) = both.filter(|(plain, other)| plain.value != other.value) {
             let reason = format!("This value is not applied, because `{prefix}{key}` contradicts it. Remove the unused key.");
