@@ -45,7 +45,7 @@ fn conclusion(set: &Path, pair: &Document, is_unsafe: bool) -> Option<String> {
     let directory = tempfile::tempdir().expect("a temporary directory can be created");
     write_files(set, pair, is_unsafe, directory.path());
     let (mut files, mut options) = (Vec::<PathBuf>::new(), ImportOptions::default());
-    let mut failures: Vec<Failure> = Failure::ALL.into_iter().filter(|failure| *failure != Failure::PowerLoss).collect();
+    let mut failures: Vec<Failure> = Failure::SINGLE.into_iter().filter(|failure| *failure != Failure::PowerLoss).collect();
     let arguments = pair.list("arguments");
     let mut arguments = arguments.iter().filter_map(Literal::as_str);
     while let Some(argument) = arguments.next() {

@@ -406,7 +406,7 @@ mod tests {
             .expect("the scenario is valid");
         let cluster = Subject::new(&scenario).and_then(|subject| subject.with_settings(&[])).expect("the scenario has topics");
         let mut lines = BTreeSet::new();
-        for change in Damage::ALL.into_iter().flat_map(|damage| candidates(&cluster, damage, false)) {
+        for change in Damage::RANKED.into_iter().flat_map(|damage| candidates(&cluster, damage, false)) {
             lines.insert(change.settings.iter().map(|(key, value)| format!("{key}={value}")).collect::<Vec<_>>().join(" ") + "\n");
         }
         let actual: String = lines.into_iter().collect();

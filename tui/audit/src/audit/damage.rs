@@ -35,7 +35,11 @@ pub enum Damage {
 }
 
 impl Damage {
-    pub const ALL: [Self; 8] = [
+    /// The kinds of damage in the first audit. The length is part of the type, so this array cannot grow.
+    #[doc(hidden)]
+    pub const ALL: [Self; 6] = [Self::Lost, Self::Skipped, Self::Duplicated, Self::Reprocessed, Self::WriteStall, Self::ReadStall];
+    /// All kinds of damage, starting with the worst.
+    pub const RANKED: [Self; 8] = [
         Self::NoRecovery,
         Self::Lost,
         Self::Skipped,
@@ -76,7 +80,7 @@ impl Damage {
 
 #[derive(Clone, Debug)]
 pub(super) struct Measurement {
-    /// The value for each kind of damage, in the order of [`Damage::ALL`].
+    /// The value for each kind of damage, in the order of [`Damage::RANKED`].
     values: [u64; 8],
     /// Whether the failure had an effect and every client worked before it, so that the absence of damage means something.
     pub is_valid: bool,
@@ -173,7 +177,7 @@ impl AuditedCluster {
                 write_stall = write_stall.max(span.length);
             }
         }
-        let values = Damage::ALL.map(|damage| match damage {
+        let values = Damage::RANKED.map(|damage| match damage {
             Damage::NoRecovery => u64::from(is_valid && !has_recovered),
             Damage::Lost => lost,
             Damage::Skipped => summary.readers.iter().map(|group| total(&group.passed_over) + group.never_processed).sum(),

@@ -20,8 +20,19 @@ pub enum Failure {
 }
 
 impl Failure {
+    /// The single failures of the first audit. The length is part of the type, so this array cannot grow.
+    #[doc(hidden)]
+    pub const ALL: [Self; 7] = [
+        Self::BrokerCrash,
+        Self::RollingRestart,
+        Self::DiskLoss,
+        Self::RackLoss,
+        Self::LeaderPartition,
+        Self::PowerLoss,
+        Self::ConsumerCrash,
+    ];
     /// All single failures.
-    pub const ALL: [Self; 8] = [
+    pub const SINGLE: [Self; 8] = [
         Self::BrokerCrash,
         Self::RollingRestart,
         Self::DiskLoss,
@@ -34,7 +45,7 @@ impl Failure {
 
     /// Returns the failures of a full audit.
     pub fn rows() -> impl Iterator<Item = Self> {
-        Self::ALL.into_iter().chain([Self::Overlapping])
+        Self::SINGLE.into_iter().chain([Self::Overlapping])
     }
 
     /// Returns the name on the command line.

@@ -128,7 +128,7 @@ impl<'s> FixSearch<'s> {
     /// Returns whether the changes increase the loss in the run of each failure that is most likely to lose records.
     fn worsens_loss(&self, changes: &[Change], finding: &Finding) -> bool {
         let Some(cluster) = self.cluster(&[]) else { return true };
-        Failure::ALL.into_iter().filter(|failure| cluster.allows(*failure)).any(|failure| {
+        Failure::SINGLE.into_iter().filter(|failure| cluster.allows(*failure)).any(|failure| {
             let runs = self.row(failure).into_iter().flat_map(|row| &row.runs);
             let worst = runs.map(Measurement::loss).zip(0..).max().filter(|(loss, _)| *loss > 0);
             let seed = worst.map_or(if failure == finding.failure { finding.seed } else { RUNS_PER_TARGET - 1 }, |(_, seed)| seed);

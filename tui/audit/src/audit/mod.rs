@@ -180,7 +180,7 @@ pub fn audit_without_fixes(
         rows.push(Row { failure, runs });
     }
     let findings =
-        rows.iter().flat_map(|row| Damage::ALL.map(|damage| row.finding(damage, &cluster, max_stall))).flatten().collect();
+        rows.iter().flat_map(|row| Damage::RANKED.map(|damage| row.finding(damage, &cluster, max_stall))).flatten().collect();
     Ok(Audit {
         cluster: cluster.description(),
         max_stall,

@@ -27,7 +27,7 @@ impl Report<'_> {
         let mut keys = vec![("failure", json!(row.failure.name())), ("runs", json!(row.tested()))];
         // A failure that was never tested has no figure of zero.
         let metric = |damage: Damage| Some(row.worst(damage).0).filter(|value| *value > 0 || row.tested() > 0);
-        keys.extend(Damage::ALL.map(|damage| (damage.key(), json!(metric(damage)))));
+        keys.extend(Damage::RANKED.map(|damage| (damage.key(), json!(metric(damage)))));
         keys.push(("counted", json!(self.audit.counts(row.failure))));
         keys.push(("findings", findings.map(|finding| self.finding_json(finding)).collect()));
         Value::Object(Map::from_iter(keys.into_iter().map(|(key, value)| (key.to_owned(), value))))
