@@ -30,6 +30,7 @@ facts! {
                 outcome = acknowledgment_text(&sent_key(*send, *partition, event, ctx), *partition, *offset, ctx),
                 by = optional(*by, |by| format!(" from {by}")),
             )
+            protocol_step(*partition)
         /// A producer stopped waiting for a record's acknowledgment. The record may or may not have been written.
         [502] SendUnknown { partition: TopicPartition, send: SendId, digest: Digest, code: ErrorCode }
             Lost "does not know whether {key} was written to {partition}: {code}" (key = sent_key(*send, *partition, event, ctx))
@@ -47,6 +48,7 @@ facts! {
         [506] PollReturned { poll: Arc<PollFacts> }
             Received "{poll}{skew}" (poll = poll_text(poll, ctx), skew = clock_skew(poll, event.trail, ctx))
             key_event(!poll.records.is_empty())
+            protocol_step(!poll.records.is_empty())
         /// A client received cluster metadata, which lists the brokers, topics and partition leaders.
         [507] MetadataRefreshed { from: BrokerId, topics: u32 }
             Received "receives metadata for {topics} from {from}" (topics = counted(*topics, "topic"))
@@ -81,18 +83,22 @@ facts! {
         [516] PartitionsAssigned { group: GroupId, epoch: i32, partitions: Arc<Vec<TopicPartition>> }
             Change "is assigned {partitions}"
             (partitions = if partitions.is_empty() { "no new partitions".to_owned() } else { ctx.with_names(partitions).to_string() })
+            protocol_step(true)
         /// A consumer's partitions were revoked, and the consumer stopped processing their records (`onPartitionsRevoked`).
         [517] PartitionsRevoked { group: GroupId, epoch: i32, partitions: Arc<Vec<TopicPartition>> }
             Change "revokes {partitions}"
+            protocol_step(true)
         /// A consumer lost partitions, which another group member may already own (`onPartitionsLost`).
         [518] PartitionsLost { group: GroupId, epoch: i32, partitions: Arc<Vec<TopicPartition>> }
             Lost "loses {partitions}"
+            protocol_step(true)
         /// A consumer left its group because it did not poll within `max.poll.interval.ms`.
         [519] PollOverdue { group: GroupId }
             Lost "exceeds max.poll.interval.ms and leaves group {group}"
         /// An application finished processing a record, and the side effects are externally visible.
         [520] RecordProcessed { partition: TopicPartition, offset: Offset, digest: Digest }
             Change "finishes processing offset {offset} of {partition}"
+            protocol_step(*partition)
         /// An application could not process a record. It retries the record without polling, so the later records wait.
         [546] RecordFailed { partition: TopicPartition, offset: Offset }
             Refused "fails to process offset {offset} of {partition} and will retry it"
@@ -129,6 +135,7 @@ facts! {
         /// A transactional method of a producer returned. `code` is `None` if the call succeeded.
         [530] TransactionReturned { id: TransactionalId, call: TransactionCall, code: Option<ErrorCode> }
             = transaction_result_text(id, *call, *code)
+            protocol_step(true)
         /// A producer rejected a call that is not allowed in the producer's current state (Kafka's `IllegalStateException`).
         [531] TransactionCallRefused { id: TransactionalId, call: TransactionCall, state: ProducerState }
             Refused "cannot call {call} for {id}: the producer {state}"

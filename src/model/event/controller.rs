@@ -28,9 +28,11 @@ facts! {
         /// The controller fenced a broker. A fenced broker leads no partitions and is removed from every ISR.
         [402] BrokerFenced { broker: BrokerId, epoch: BrokerEpoch }
             Fault "fences {broker}"
+            protocol_step(true)
         /// The controller unfenced a broker, which can now lead partitions and join their ISRs.
         [403] BrokerUnfenced { broker: BrokerId, epoch: BrokerEpoch }
             Back "unfences {broker}"
+            protocol_step(true)
         /// The controller created a topic.
         [404] TopicCreated { topic: Arc<TopicFacts> }
             Change "creates topic {name} with {partitions} and replication factor {replicas}"
@@ -48,6 +50,7 @@ facts! {
                 isr = if now.isr.is_empty() { "empty".to_owned() } else { now.isr.to_string() },
             )
             key_event(false)
+            protocol_step(*partition)
         /// A partition's leader changed, or the partition became leaderless. `clean` is true if the new leader was in the ISR or
         /// the ELR.
         [406] LeaderElected { partition: TopicPartition, from: Option<BrokerId>, leader: Option<BrokerId>, epoch: LeaderEpoch, clean: bool }

@@ -14,6 +14,8 @@
 //!   [`EventText`](super::EventText).
 //! * `key_event(condition)` at the end determines whether the event is a key event (see [`Event::is_key_event`](super::Event::is_key_event)). By
 //!   default, every event is a key event.
+//! * `protocol_step(value)` after that declares the event to be a protocol step (see [`StepScope`](super::StepScope)). The value is
+//!   either the event's partition or a condition. By default, no event is a protocol step.
 //!
 //! The expressions in an entry can access the event's fields by reference. The expressions can also use the two variables declared
 //! in `|…|` at the start of the macro invocation. The variables hold the event and its [`TextContext`](super::text::TextContext).
@@ -30,6 +32,8 @@ macro_rules! facts {
         $(let ($($arg,)+) = given;)?
         $crate::event::EventText::new($crate::event::Symbol::$mark, format!($text))
     }};
+    (@step) => { $crate::event::StepScope::NoStep };
+    (@step $scope:expr) => { $crate::event::StepScope::from($scope) };
     (@key_event) => { true };
     (@key_event $key_event:expr) => { $key_event };
     (
@@ -40,6 +44,7 @@ macro_rules! facts {
                 [$tag:literal] $name:ident { $($field:ident: $field_type:ty),* $(,)? }
                 $($mark:ident $text:literal $(($($args:tt)+))?)? $(= $function:ident ($($given:tt)*))?
                 $(key_event($key_event:expr))?
+                $(protocol_step($scope:expr))?
             )*
         }
     ) => {
@@ -71,6 +76,11 @@ macro_rules! facts {
             #[allow(unused_variables, reason = "most events are key events regardless of their fields")]
             pub(super) fn is_key_event(&self, $event: &$crate::event::Event) -> bool {
                 match self { $(Self::$name { $($field),* } => $crate::event::facts::facts!(@key_event $($key_event)?)),* }
+            }
+
+            #[allow(unused_variables, reason = "most events need none of their fields here")]
+            pub(super) fn step_scope(&self) -> $crate::event::StepScope {
+                match self { $(Self::$name { $($field),* } => $crate::event::facts::facts!(@step $($scope)?)),* }
             }
 
             pub(super) fn put_fields(&self, out: &mut Vec<u8>) {

@@ -33,6 +33,7 @@ facts! {
         [803] GroupStateChanged { group: GroupId, kind: GroupKind, state: GroupState, epoch: i32 }
             Change "moves group {group} to {state} ({number} {epoch})"
             (number = if *kind == GroupKind::Classic { "generation" } else { "epoch" })
+            protocol_step(true)
         /// A member joined a consumer group.
         [804] MemberJoined { group: GroupId, member: Arc<MemberFacts> }
             Received "adds {member} to group {group}{instance}"
@@ -40,21 +41,26 @@ facts! {
                 member = Arc::clone(&member.member),
                 instance = optional(member.instance.as_ref(), |instance| format!(" as static member {instance}")),
             )
+            protocol_step(true)
         /// The coordinator removed a member from a consumer group.
         [805] MemberLeft { group: GroupId, member: MemberId, why: LeaveReason }
             Lost "removes {member} from group {group}: {why}"
+            protocol_step(true)
         /// A consumer group received a new assignment. In the classic protocol, the group leader computes the assignment. In the
         /// consumer protocol (KIP-848), the coordinator computes a target assignment.
         [806] AssignmentDecided { group: GroupId, assignment: Arc<AssignmentFacts> }
             Change "sets assignment {epoch} of group {group} ({assignor}): {shares}"
             (epoch = assignment.epoch, assignor = assignment.assignor.as_str(), shares = assignment_text(assignment, ctx))
+            protocol_step(true)
         /// A group member advanced to a new epoch, in which it may own the partitions in `owned` (KIP-848).
         [807] MemberReconciled { group: GroupId, member: MemberId, epoch: i32, owned: Arc<Vec<TopicPartition>> }
             Change "moves {member} of group {group} to epoch {epoch} with {owned}"
+            protocol_step(true)
         /// A consumer group's offset was committed. `decided` is the step at which the coordinator accepted the offset. `decided`
         /// is unset if a previous coordinator accepted the offset as part of a transaction.
         [808] OffsetCommitted { group: GroupId, partition: TopicPartition, offset: Offset, member: MemberId, epoch: i32, decided: Step }
             Change "commits offset {offset} of {partition} for group {group}"
+            protocol_step(true)
         /// The coordinator rejected an offset commit.
         [809] CommitRefused { group: GroupId, member: MemberId, epoch: i32, code: ErrorCode }
             Refused "rejects a commit from {member} (epoch {epoch}) for group {group}: {code}"

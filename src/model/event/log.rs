@@ -20,14 +20,17 @@ facts! {
             Change "appends {offsets} to {partition} {details}"
             (offsets = records(batch.base, batch.last), details = batch_text(batch, *partition, ctx))
             key_event(is_data(partition))
+            protocol_step(*partition)
         /// A follower appended a fetched batch to its log.
         [201] RecordsReplicated { partition: TopicPartition, from: BrokerId, batch: Arc<BatchFacts> }
             Change "replicates {offsets} of {partition} from {from} {details}"
             (offsets = records(batch.base, batch.last), details = batch_text(batch, *partition, ctx))
             key_event(is_data(partition))
+            protocol_step(*partition)
         /// A replica truncated its log, removing the offsets from `to` (inclusive) to `from` (exclusive).
         [202] LogTruncated { partition: TopicPartition, from: Offset, to: Offset, why: TruncationReason }
             Cut "truncates {partition} to offset {to} (LEO was {from}) {why}"
+            protocol_step(*partition)
         /// A replica flushed its log. All offsets below `to` are on disk and will survive a power failure.
         [203] LogFlushed { partition: TopicPartition, to: Offset }
             Change "flushes {partition} to disk below offset {to}"
@@ -95,6 +98,7 @@ facts! {
                 offsets = records_below(segment.base, segment.end),
                 why = segment.why.text(),
             )
+            protocol_step(segment.partition)
         /// The log cleaner started compacting a log. The offsets from `first_dirty` (inclusive) to `end` (exclusive) have not been
         /// compacted yet.
         [219] CleaningStarted { partition: TopicPartition, first_dirty: Offset, end: Offset }
@@ -103,6 +107,7 @@ facts! {
         /// The log cleaner replaced adjacent segments with a single segment that omits superseded records.
         [220] SegmentCleaned { cleaned: Arc<CleanedFacts> }
             Cut "compacts {cleaned}"
+            protocol_step(cleaned.partition)
         /// The log cleaner finished compacting a log below offset `end`.
         [221] CleaningFinished { partition: TopicPartition, end: Offset, bytes_before: u64, bytes_after: u64 }
             Change "finishes compacting {partition} below offset {end}, from {bytes_before} to {bytes_after} bytes"

@@ -19,6 +19,7 @@ mod log;
 #[doc(hidden)]
 pub mod names;
 mod network;
+mod protocol_step;
 mod raft;
 mod replica;
 mod security;
@@ -50,6 +51,7 @@ pub use log::{
 };
 pub use names::Names;
 pub use network::{CloseReason, ConnectionNumber, DropReason, MessageFacts, NetworkFact, Purpose};
+pub use protocol_step::StepScope;
 pub use raft::{QuorumRole, RaftFact, ResignReason, VoterSetFacts};
 pub use replica::ReplicaFact;
 pub use security::DenialFacts;
@@ -176,6 +178,12 @@ macro_rules! categories {
 
             fn text(&self, event: &Event, ctx: TextContext<'_>) -> EventText {
                 match self { $(Self::$subject(fact) => fact.text(event, ctx)),* }
+            }
+
+            /// Returns whether the event is a protocol step, and which partition the step belongs to.
+            #[must_use]
+            pub fn step_scope(&self) -> StepScope {
+                match self { $(Self::$subject(fact) => fact.step_scope()),* }
             }
 
             fn is_key_event(&self, event: &Event) -> bool {

@@ -29,6 +29,7 @@ facts! {
         [102] MessageSent { to: ProcessId, message: MessageFacts }
             Sent "sends {name} to {to}{details}" (name = message.name(), details = message.details(ctx.names))
             key_event(false)
+            protocol_step(message.step_scope())
         /// A message arrived at its destination. `sent` is the step at which the message was sent.
         [103] MessageDelivered { sent: Step, from: ProcessId, connection: ConnectionNumber }
             Received "receives {name} from {from}{details}" (name = name_at(*sent, ctx), details = details_at(*sent, ctx))

@@ -13,6 +13,7 @@ facts! {
         /// A controller was elected leader of the metadata quorum.
         [450] QuorumLeaderElected { epoch: LeaderEpoch }
             Elected "becomes leader of the metadata quorum in {epoch}"
+            protocol_step(true)
         /// All metadata records below offset `end` are committed, which means that a majority of the voters have them on disk.
         [452] MetadataCommitted { end: Offset, epoch: LeaderEpoch }
             Change "commits the metadata log below offset {end}"
@@ -36,6 +37,7 @@ facts! {
             Change "votes for {candidate} in {epoch}" (candidate = candidate.voter)
             // Every candidate votes for itself.
             key_event(candidate.voter != event.process)
+            protocol_step(true)
         /// A server rejected a candidate's vote request or pre-vote request (KIP-996).
         [456] VoteRefused { epoch: LeaderEpoch, candidate: ProcessId, pre_vote: bool }
             Refused "{verb} from {candidate} in {epoch}"

@@ -14,13 +14,16 @@ facts! {
         /// A broker became the leader of a partition. `end` is the broker's log end offset.
         [300] BecameLeader { partition: TopicPartition, epoch: LeaderEpoch, end: Offset, high_watermark: Offset, isr: BrokerSet }
             Elected "becomes leader of {partition} in {epoch} (LEO {end}, HW {high_watermark}, ISR {isr})"
+            protocol_step(*partition)
         /// A broker became a follower for a partition. `end` is the broker's log end offset.
         [301] BecameFollower { partition: TopicPartition, epoch: LeaderEpoch, leader: Option<BrokerId>, end: Offset, high_watermark: Offset }
             Change "follows {leader} for {partition} in {epoch} (LEO {end}, HW {high_watermark})"
             (leader = leader.map_or_else(|| "no leader".to_owned(), |leader| leader.to_string()))
+            protocol_step(*partition)
         /// A leader advanced the high watermark, because every member of the maximal ISR has all records below offset `new`.
         [302] HighWatermarkAdvanced { partition: TopicPartition, old: Offset, new: Offset, epoch: LeaderEpoch }
             Change "advances the high watermark of {partition} from {old} to {new}"
+            protocol_step(*partition)
         /// A follower updated its high watermark from a fetch response.
         [303] HighWatermarkLearned { partition: TopicPartition, old: Offset, new: Offset }
             Change "updates its high watermark for {partition} from {old} to {new}"
@@ -34,9 +37,11 @@ facts! {
         /// member of the maximal ISR has it.
         [305] IsrProposed { partition: TopicPartition, isr: BrokerSet, maximal: BrokerSet, partition_epoch: PartitionEpoch }
             Sent "proposes ISR {isr} for {partition} (maximal ISR {maximal})"
+            protocol_step(*partition)
         /// A leader started using a new ISR.
         [306] IsrAdopted { partition: TopicPartition, isr: BrokerSet, maximal: BrokerSet, partition_epoch: PartitionEpoch, epoch: LeaderEpoch }
             Change "changes the ISR of {partition} to {isr}"
+            protocol_step(*partition)
         /// The controller rejected a leader's proposed ISR change.
         [307] IsrProposalRefused { partition: TopicPartition, code: ErrorCode }
             Refused "fails to change the ISR of {partition}: {code}"

@@ -50,6 +50,7 @@ facts! {
         [1005] ShareAssignmentDecided { group: GroupId, assignment: Arc<AssignmentFacts> }
             Change "sets assignment {epoch} of share group {group}: {shares}"
             (epoch = assignment.epoch, shares = assignment_text(assignment, ctx))
+            protocol_step(true)
         /// The share coordinator created or reset the state of a share partition.
         [1006] ShareStateInitialized { group: GroupId, partition: TopicPartition, start: Option<Offset> }
             Change "initializes the state of share group {group} for {partition}{start}"
@@ -70,11 +71,13 @@ facts! {
         /// A partition leader locked records for a member of a share group, which runs in the process `client`.
         [1011] RecordsAcquired { group: GroupId, partition: TopicPartition, member: MemberId, client: ProcessId, records: Arc<Vec<AcquiredRecords>>, lock: Duration, is_read_committed: bool }
             Sent "locks {records} of {partition} for {member}" (records = acquired_text(records))
+            protocol_step(*partition)
         /// A partition leader changed the delivery state of records. `member` is the member that held the records, if any. An
         /// acknowledgment takes effect only after the share coordinator has stored it.
         [1012] RecordsSettled { group: GroupId, partition: TopicPartition, member: MemberId, why: SettleReason, batches: Arc<Vec<StateBatch>> }
             Change "marks {batches} in {partition} for share group {group}: {why}{limit}"
             (batches = states_text(batches), limit = limit_text(*why, batches))
+            protocol_step(*partition)
         /// A member extended its lock on records by `lock`.
         [1013] LocksRenewed { group: GroupId, partition: TopicPartition, member: MemberId, first: Offset, last: Offset, lock: Duration }
             Change "renews the lock of {member} on {offsets} of {partition}" (offsets = range_text(*first, *last))
@@ -98,6 +101,7 @@ facts! {
         /// The application of a share consumer finished processing a record. The record is not acknowledged yet.
         [1018] ShareRecordProcessed { group: GroupId, partition: TopicPartition, offset: Offset, delivery_count: u16 }
             Change "processes offset {offset} of {partition} (delivery {delivery_count})"
+            protocol_step(*partition)
         /// The application of a share consumer could not process a record.
         [1019] ShareRecordFailed { group: GroupId, partition: TopicPartition, offset: Offset, delivery_count: u16, action: FailureAction }
             Refused "fails to process offset {offset} of {partition} (delivery {delivery_count}) and {action}"

@@ -34,6 +34,7 @@ facts! {
         /// A change to a transaction's state was committed to the transaction log.
         [902] TransactionChanged { id: TransactionalId, now: Arc<TransactionFacts> }
             Change "moves transaction {id} to {now}"
+            protocol_step(true)
         /// A coordinator aborted a transaction that had been open for longer than `transaction.timeout.ms`.
         [903] TransactionTimedOut { id: TransactionalId, producer: ProducerIdentity }
             Refused "aborts transaction {id}, which exceeded transaction.timeout.ms"
