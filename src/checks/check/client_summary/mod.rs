@@ -359,7 +359,9 @@ impl SummaryBuilder {
         let SharedState { ledger, names, .. } = state;
         let losses = self.losses.report(ledger);
         let has_record = |ledger: &&PartitionLedger| {
-            ledger.is_deleted || (0..ledger.committed_end().0).any(|offset| !ledger.transactions.is_hidden(Offset(offset)))
+            ledger.is_deleted
+                || ledger.has_lost_committed
+                || (0..ledger.committed_end().0).any(|offset| !ledger.transactions.is_hidden(Offset(offset)))
         };
         ClientSummary {
             producers: self.producers.report(self.now, names, &losses, &self.late_writes, &self.sends),

@@ -84,8 +84,10 @@ impl AckedRecords {
             ObservedChange::Recovered { recovery, .. } => {
                 let ledger = ledger.expect_partition(recovery.partition);
                 // If the ISR has only one member, that member becomes the leader as soon as it restarts. Any record that is missing
-                // from its log is therefore already lost, even before the election.
-                if ledger.is_in_sync(process) && ledger.isr().len() == 1 {
+                // from its log is therefore already lost, even before the election. An eligible leader replica is elected instead
+                // if there is one, because the controller detects the unclean shutdown (KIP-966).
+                let has_alternative = ledger.facts.as_ref().is_some_and(|facts| !facts.elr.is_empty());
+                if ledger.is_in_sync(process) && ledger.isr().len() == 1 && !has_alternative {
                     self.evaluate(ctx, ledger, process, "is the only ISR member");
                 }
             }

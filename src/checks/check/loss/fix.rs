@@ -35,6 +35,9 @@ pub(super) fn cause(loss: &LossHistory<'_>, names: &Names) -> String {
             "With acks=1, the leader responds before any follower has the record."
         }
         () if is_unreplicated(loss) => "With acks=1, the leader responds before all in-sync replicas have the record.",
+        () if is_lost_by_last_replica(loss) => {
+            "The last in-sync replica lost power before it had flushed the record, and then became the leader again."
+        }
         () if loss.was_unclean && !is_lost_on_every_disk => {
             "In an unclean election, a replica that did not have the record became the leader."
         }
@@ -82,6 +85,9 @@ pub(super) fn suggestions(loss: &LossHistory<'_>, names: &Names) -> Vec<Suggesti
     } else if is_unreplicated(loss) {
         suggest(&[&acks_all, &min_insync], "the leader then rejects writes when it is the only in-sync replica");
     }
+    if is_lost_by_last_replica(loss) && loss.replicas >= 2 {
+        suggest(&[&min_insync], "a second replica then stays eligible for election when the ISR shrinks");
+    }
     if loss.was_unclean {
         let key = "unclean.leader.election.enable";
         // A topic's value overrides the broker default, so the setting must be changed where it is set.
@@ -126,6 +132,15 @@ pub(super) fn fallback_advice(loss: &LossHistory<'_>) -> String {
         "The current settings should have prevented this loss, so this is a bug in the simulator or in the check."
     }
     .to_owned()
+}
+
+/// Returns whether the controller elected the last known leader, which had lost the record in a power failure (KIP-966). Such an
+/// election is unclean, but it does not depend on `unclean.leader.election.enable`.
+fn is_lost_by_last_replica(loss: &LossHistory<'_>) -> bool {
+    let is_power_failure = |kind| matches!(kind, RemovalKind::Recovered { disk: DiskFailure::LostUnsynced, .. });
+    let mut disk_losses = loss.removals.iter().filter(|removal| is_disk_loss(removal.kind));
+    let only = disk_losses.next().filter(|_| disk_losses.next().is_none());
+    only.is_some_and(|removal| is_power_failure(removal.kind) && Some(removal.process) == loss.reelected)
 }
 
 /// Returns whether no replica ever had the record.

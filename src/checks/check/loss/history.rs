@@ -46,6 +46,8 @@ pub(super) struct LossHistory<'a> {
     pub(super) now: FinalLeader,
     pub(super) was_committed: bool,
     pub(super) was_unclean: bool,
+    /// The last leader, if an unclean election chose it again.
+    pub(super) reelected: Option<ProcessId>,
     /// Whether a replica without the record joined the ISR through a request whose retry the controller had rejected.
     pub(super) was_isr_change_late: bool,
     /// Whether other replicas still had the record at `unrecoverable_at`.
@@ -138,6 +140,7 @@ impl<'a> LossHistory<'a> {
             now: tracker.final_leader(events),
             was_committed: tracker.was_committed,
             was_unclean: tracker.was_unclean,
+            reelected: tracker.reelected,
             was_isr_change_late: tracker.was_isr_change_late,
             was_on_other_replicas,
             has_eligible_leaders: tracker.has_eligible_leaders,
@@ -186,6 +189,8 @@ pub(super) struct LossTracker {
     is_acknowledged: bool,
     was_committed: bool,
     was_unclean: bool,
+    reelected: Option<ProcessId>,
+    last_leader: Option<BrokerId>,
     /// Whether the controller has rejected the latest proposal with INELIGIBLE_REPLICA in the current partition epoch.
     is_proposal_rejected: bool,
     was_isr_change_late: bool,
@@ -211,6 +216,8 @@ impl LossTracker {
             is_acknowledged: false,
             was_committed: false,
             was_unclean: false,
+            reelected: None,
+            last_leader: None,
             is_proposal_rejected: false,
             was_isr_change_late: false,
             has_eligible_leaders: false,
@@ -245,11 +252,15 @@ impl LossTracker {
             Fact::Controller(ControllerFact::AlterPartitionRefused { partition, code, .. }) if self.is_tracked(*partition) => {
                 self.is_proposal_rejected |= *code == ErrorCode::IneligibleReplica;
             }
-            Fact::Controller(ControllerFact::LeaderElected { partition, clean, leader, epoch, .. })
+            Fact::Controller(ControllerFact::LeaderElected { from, partition, clean, leader, epoch, .. })
                 if self.is_tracked(*partition) =>
             {
                 // An election before the acknowledgment cannot have caused the loss.
                 self.was_unclean |= !clean && event.step > self.acked_at;
+                self.last_leader = from.or(self.last_leader);
+                if !clean && event.step > self.acked_at && *leader == self.last_leader {
+                    self.reelected = leader.map(ProcessId::Broker);
+                }
                 if let Some(leader) = *leader {
                     self.elections.add(Election { leader, epoch: *epoch, step: event.step, at: event.at });
                 }

@@ -81,6 +81,7 @@ impl PartitionLedger {
         for (_, end) in &mut self.commits {
             *end = truncate_at.min(*end);
         }
+        self.has_lost_committed = true;
         self.cleaned.truncate(truncate_at);
         self.highest_start = self.highest_start.min(truncate_at);
         usize::try_from(truncate_at.0).map_or_else(|_| Vec::new(), |index| self.committed_log.split_off(index))

@@ -157,6 +157,8 @@ pub(in crate::check) struct PartitionLedger {
     pub(in crate::check) min_replicas: usize,
     /// Whether the partition's topic was deleted.
     pub(in crate::check) is_deleted: bool,
+    /// Whether the partition has lost committed records.
+    pub(in crate::check) has_lost_committed: bool,
     pub(in crate::check) deleted_at: Option<Step>,
     /// The time at which the controller created the partition.
     pub(in crate::check) created_at: Instant,
