@@ -85,6 +85,16 @@ impl Trace {
         self.write_to(path).map_err(|reason| write_error(path, &reason))
     }
 
+    /// Like [`Trace::write`], but accepts any type of path.
+    pub fn to_file(&self, path: impl AsRef<Path>) -> Result<(), TraceError> {
+        self.write(path.as_ref())
+    }
+
+    /// Like [`Trace::read`], but accepts any type of path.
+    pub fn from_file(path: impl AsRef<Path>) -> Result<Self, TraceError> {
+        Self::read(path.as_ref())
+    }
+
     /// Reads a trace file, which may be compressed with gzip. On failure, the error can be any [`TraceError`] variant except
     /// `Unwritable`.
     pub fn read(path: &Path) -> Result<Self, TraceError> {

@@ -10,6 +10,7 @@ use super::counts::Counts;
 use super::group::idle_time::IdleTime;
 use super::guarantees::Guarantees;
 use super::list::CheckList;
+use super::records::RecordHistory;
 use super::{CheckReport, CheckResult, Tolerances};
 use crate::check::shared::run_state::RunState;
 use crate::check::shared::state::{Listeners, SharedState};
@@ -23,6 +24,7 @@ pub struct Checks {
     pub(super) state: SharedState,
     checks: CheckList,
     client_summary: Option<Box<SummaryBuilder>>,
+    pub(super) records: Option<Box<RecordHistory>>,
 }
 
 impl Default for Checks {
@@ -36,7 +38,7 @@ impl Checks {
     /// Creates the checks for a run with the given guarantees.
     #[must_use]
     pub fn new(guarantees: Guarantees) -> Self {
-        Self { checks: CheckList::new(&guarantees), state: SharedState::new(guarantees), client_summary: None }
+        Self { checks: CheckList::new(&guarantees), state: SharedState::new(guarantees), client_summary: None, records: None }
     }
 
     /// Switches to the guarantees and names of a scenario that extends the one with which the run started.
@@ -48,6 +50,19 @@ impl Checks {
     /// Sets the deadlines and planned faults of the scenario.
     pub fn set_tolerances(&mut self, tolerances: Tolerances) {
         self.state.tolerances = tolerances;
+    }
+
+    /// Starts collecting the records that [`RunState::sent`] and similar methods return.
+    pub fn enable_records(&mut self) {
+        self.records.get_or_insert_default();
+    }
+
+    /// Clones the checks. Unlike `clone`, this method is always compiled with this crate's optimization.
+    #[doc(hidden)]
+    #[inline(never)]
+    #[must_use]
+    pub fn fork(&self) -> Self {
+        self.clone()
     }
 
     /// Starts collecting the client summary.
@@ -142,6 +157,9 @@ impl Checks {
         self.evaluate(event);
         if let Some(client_summary) = &mut self.client_summary {
             client_summary.observe(event, &self.state, sender);
+        }
+        if let Some(records) = &mut self.records {
+            records.observe(event, &self.state);
         }
     }
 

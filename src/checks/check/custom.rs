@@ -29,19 +29,27 @@ pub trait CustomCheck {
 
     /// Returns the number of cases that the check has evaluated. A check that evaluated no cases is reported as not exercised.
     fn cases(&self) -> u64;
+
+    /// Returns a copy of the check in its current state. This method is optional, but it makes forking a run faster. Without it, a
+    /// fork passes all earlier events to a new instance of the check.
+    fn fork<'a>(&self) -> Option<Box<dyn CustomCheck + 'a>>
+    where
+        Self: 'a,
+    {
+        None
+    }
 }
 
 /// The state of a custom check during a run.
 pub struct CustomCheckRunner<'a> {
     check: &'a mut dyn CustomCheck,
-    /// The first violation. The check receives no further events after a violation.
-    violation: Option<(Option<Step>, String)>,
+    violation: FirstViolation,
 }
 
 impl<'a> CustomCheckRunner<'a> {
     #[must_use]
     pub fn new(check: &'a mut dyn CustomCheck) -> Self {
-        Self { check, violation: None }
+        Self { check, violation: FirstViolation::default() }
     }
 
     /// Passes an event to both the custom check and the built-in checks.
@@ -51,20 +59,67 @@ impl<'a> CustomCheckRunner<'a> {
 
     /// Like [`Self::observe`], but also takes `sender`, the connection that carried the event's record, if any.
     pub(super) fn observe_from(&mut self, event: &Event, sender: ConnectionNumber, checks: &mut Checks) {
-        if self.violation.is_some() {
-            return checks.observe_from(event, sender);
-        }
-        let before_result = self.check.before(event, checks.state());
+        checks.enable_records();
+        self.violation.evaluate(event, || self.check.before(event, checks.state()));
         checks.observe_from(event, sender);
-        let result = before_result.and_then(|()| self.check.after(event, checks.state()));
-        self.violation = result.err().map(|detail| (Some(event.step), detail));
+        self.violation.evaluate(event, || self.check.after(event, checks.state()));
     }
 
     /// Finishes the custom check and returns its result.
     #[must_use]
     pub fn finish(self, checks: &Checks) -> CheckResult {
-        let Self { check, violation } = self;
-        let found = violation.or_else(|| check.end(checks.state()).err().map(|detail| (None, detail)));
+        self.violation.finish(self.check, checks)
+    }
+}
+
+/// Like [`CustomCheckRunner`], but owns any number of checks.
+#[derive(Default)]
+#[doc(hidden)]
+pub struct CustomCheckSet<'a>(Vec<(Box<dyn CustomCheck + 'a>, FirstViolation)>);
+
+impl<'a> CustomCheckSet<'a> {
+    pub fn add(&mut self, check: Box<dyn CustomCheck + 'a>) {
+        self.0.push((check, FirstViolation::default()));
+    }
+
+    pub fn observe(&mut self, event: &Event, checks: &mut Checks) {
+        for (check, violation) in &mut self.0 {
+            checks.enable_records();
+            violation.evaluate(event, || check.before(event, checks.state()));
+        }
+        checks.observe(event);
+        for (check, violation) in &mut self.0 {
+            violation.evaluate(event, || check.after(event, checks.state()));
+        }
+    }
+
+    pub fn names(&self) -> Vec<&'static str> {
+        self.0.iter().map(|(check, _)| check.name()).collect()
+    }
+
+    /// Returns a copy of the set, unless one of its checks cannot be copied.
+    pub fn fork(&self) -> Option<Self> {
+        self.0.iter().map(|(check, violation)| Some((check.fork()?, violation.clone()))).collect::<Option<_>>().map(Self)
+    }
+
+    pub fn finish(self, checks: &Checks) -> Vec<CheckResult> {
+        self.0.into_iter().map(|(mut check, violation)| violation.finish(&mut *check, checks)).collect()
+    }
+}
+
+/// The first violation of a custom check. The check receives no further events after a violation.
+#[derive(Clone, Default)]
+struct FirstViolation(Option<(Option<Step>, String)>);
+
+impl FirstViolation {
+    fn evaluate(&mut self, event: &Event, check: impl FnOnce() -> Result<(), String>) {
+        if self.0.is_none() {
+            self.0 = check().err().map(|detail| (Some(event.step), detail));
+        }
+    }
+
+    fn finish(self, check: &mut dyn CustomCheck, checks: &Checks) -> CheckResult {
+        let found = self.0.or_else(|| check.end(checks.state()).err().map(|detail| (None, detail)));
         let (status, step, detail) = match (found, check.cases()) {
             (Some((step, detail)), _) => (Status::Violated, step, detail),
             (None, 0) => (Status::NotExercised, None, "the check evaluated no cases".to_owned()),

@@ -48,8 +48,10 @@ mod known_kafka_bug;
 mod list;
 pub mod loss;
 mod quorum;
+mod records;
 mod replicas;
 mod report;
+mod settling;
 mod share;
 mod shared;
 mod storage;
@@ -65,12 +67,15 @@ pub use counts::Counts;
 
 #[doc(hidden)]
 pub use custom::CustomCheck as OwnCheck;
+#[doc(hidden)]
+pub use custom::CustomCheckSet;
 pub use custom::{CustomCheck, CustomCheckRunner};
 pub use excuse::{Excuse, ExcuseReason};
 pub use group::idle_time::{IdleTime, RebalanceProtocol};
 pub use guarantees::{ClientStart, Guarantees, ProcessingGuarantees};
 pub use known_kafka_bug::KnownKafkaBug;
 pub use list::CLAIMS;
+pub use records::Record;
 pub use report::{CheckReport, OpenQuestion};
 pub use shared::run_state::{CommittedRecord, RunState};
 pub use tolerances::{Deadline, Tolerances};

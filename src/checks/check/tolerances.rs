@@ -21,6 +21,15 @@ pub struct Tolerances {
     pub has_scripted_disk_loss: bool,
 }
 
+impl Tolerances {
+    /// Returns the longest time that a recovery may take in addition to `heal-time`.
+    #[doc(hidden)]
+    pub fn longest(&self) -> Duration {
+        let deadlines = self.recovery.values().chain(&self.election).map(|deadline| deadline.length);
+        deadlines.chain(self.rebalance.values().chain(self.metadata_age.values()).copied()).max().unwrap_or_default()
+    }
+}
+
 /// The time that a recovery may take, and the setting that contributes most to that time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Deadline {

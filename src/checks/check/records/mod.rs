@@ -1,0 +1,146 @@
+//! Follows each record from its send to its processing, so that custom checks and properties can read keys and values.
+//!
+//! Only the event of a send contains the record's value. Later events identify the record by its digest. If several sends have the
+//! same key and value, an appended record belongs to the send with the same timestamp that has been appended least often.
+
+mod queries;
+mod record;
+
+use std::sync::Arc;
+
+use self::queries::QueryFlags;
+pub use self::record::Record;
+use self::record::SendCall;
+use super::list::Shared;
+use tribunal_model::event::{BatchFacts, ClientFact, Event, Fact, LogFact, ShareFact};
+use tribunal_model::ids::{Digest, Offset, ProcessId, SendId, TopicPartition};
+use tribunal_model::sorted::SortedMap;
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct RecordHistory {
+    /// The sent records, indexed by their numbers.
+    sent: Vec<Record>,
+    acknowledged: Vec<Record>,
+    failed: Vec<Record>,
+    received: Vec<Record>,
+    processed: Vec<Record>,
+    /// The records that leaders have appended at each offset, including those that were later truncated.
+    appended: SortedMap<(TopicPartition, Offset), Vec<Record>>,
+    /// What happened to each send, indexed by its number.
+    histories: Vec<SendHistory>,
+    by_id: SortedMap<(ProcessId, SendId), usize>,
+    by_content: SortedMap<(TopicPartition, Digest), Vec<usize>>,
+    /// The number of the input record for each send of a consumer's application.
+    inputs: SortedMap<(ProcessId, SendId), usize>,
+    flags: QueryFlags,
+}
+
+#[derive(Clone, Debug, Default)]
+struct SendHistory {
+    appends: Vec<Record>,
+    is_acknowledged: bool,
+    times_processed: usize,
+    input: Option<usize>,
+}
+
+impl RecordHistory {
+    pub(super) fn observe(&mut self, event: &Event, state: Shared<'_>) {
+        match &event.fact {
+            Fact::Client(fact) => _ = self.observe_client(event, fact, state),
+            Fact::Log(LogFact::RecordsAppended { partition, batch }) => self.append(event, *partition, batch),
+            Fact::Share(ShareFact::ShareRecordProcessed { group, partition, offset, .. }) => {
+                if let Some(record) = self.consumed(event, state, (*partition, *offset), None) {
+                    self.process(Record { group: Some(group.clone()), ..record });
+                }
+            }
+            // A restarted client reuses the IDs of its sends.
+            Fact::World(fact) if fact.is_end_of_process() => {
+                self.by_id.retain(|(process, _), _| *process != event.process);
+                self.inputs.retain(|(process, _), _| *process != event.process);
+            }
+            _ => {}
+        }
+    }
+
+    /// Returns `None` if the event concerns a record that no simulated client has sent.
+    fn observe_client(&mut self, event: &Event, fact: &ClientFact, state: Shared<'_>) -> Option<()> {
+        let (process, at) = (event.process, event.at);
+        match fact {
+            ClientFact::SendInvoked { partition, send, record, .. } => {
+                let number = self.sent.len();
+                self.by_id.insert((process, *send), number);
+                self.by_content.entry((*partition, record.digest)).or_default().push(number);
+                self.histories.push(SendHistory { input: self.inputs.remove(&(process, *send)), ..SendHistory::default() });
+                let (producer, topic) =
+                    (state.names.process(process).into_owned(), state.names.topic(partition.topic).into_owned());
+                let send = Arc::new(SendCall { number, producer, topic, content: Arc::clone(record) });
+                self.sent.push(Record { send, partition: *partition, offset: None, epoch: None, at, consumer: None, group: None });
+            }
+            ClientFact::SendMoved { to, send, digest, .. } => {
+                self.by_content.entry((*to, *digest)).or_default().push(*self.by_id.get(&(process, *send))?);
+            }
+            ClientFact::SendAcknowledged { partition, send, offset, .. } => {
+                let number = self.by_id.remove(&(process, *send))?;
+                self.histories.get_mut(number)?.is_acknowledged = true;
+                self.acknowledged.push(Record { partition: *partition, offset: *offset, at, ..self.sent.get(number)?.clone() });
+            }
+            ClientFact::SendFailed { send, .. } | ClientFact::SendUnknown { send, .. } => {
+                let number = self.by_id.remove(&(process, *send))?;
+                self.failed.push(Record { at, ..self.sent.get(number)?.clone() });
+            }
+            ClientFact::ResultSent { source, offset, send, .. } => {
+                let input = self.appended.get(&(*source, *offset))?.last()?.number();
+                // A send that waits for metadata is reported only when it has a partition.
+                match self.by_id.get(&(process, *send)) {
+                    Some(number) => self.histories.get_mut(*number)?.input = Some(input),
+                    None => _ = self.inputs.insert((process, *send), input),
+                }
+            }
+            ClientFact::PollReturned { poll } => {
+                for read in &poll.records {
+                    self.received.extend(self.consumed(event, state, (poll.partition, read.offset), Some(read.digest)));
+                }
+            }
+            ClientFact::RecordProcessed { partition, offset, digest } => {
+                self.process(self.consumed(event, state, (*partition, *offset), Some(*digest))?);
+            }
+            _ => {}
+        }
+        Some(())
+    }
+
+    fn append(&mut self, event: &Event, partition: TopicPartition, batch: &BatchFacts) {
+        for appended in &batch.records {
+            let numbers = self.by_content.get(&(partition, appended.digest)).into_iter().flatten();
+            let candidates = numbers.filter_map(|number| self.sent.get(*number).zip(self.histories.get(*number)));
+            let best =
+                candidates.min_by_key(|(sent, history)| (sent.send.content.timestamp != appended.timestamp, history.appends.len()));
+            let Some((sent, _)) = best else { continue };
+            let record =
+                Record { partition, offset: Some(appended.offset), epoch: Some(batch.leader_epoch), at: event.at, ..sent.clone() };
+            if let Some(history) = self.histories.get_mut(record.number()) {
+                history.appends.push(record.clone());
+            }
+            self.appended.entry((partition, appended.offset)).or_default().push(record);
+        }
+    }
+
+    fn consumed(
+        &self,
+        event: &Event,
+        state: Shared<'_>,
+        position: (TopicPartition, Offset),
+        digest: Option<Digest>,
+    ) -> Option<Record> {
+        let record = self.appended.get(&position)?.iter().rfind(|record| digest.is_none_or(|digest| digest == record.digest()))?;
+        let group = state.groups.consumer(event.process).map(|consumer| consumer.group.clone());
+        Some(Record { at: event.at, consumer: Some(state.names.process(event.process).into()), group, ..record.clone() })
+    }
+
+    fn process(&mut self, record: Record) {
+        if let Some(history) = self.histories.get_mut(record.number()) {
+            history.times_processed += 1;
+        }
+        self.processed.push(record);
+    }
+}

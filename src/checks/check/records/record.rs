@@ -1,0 +1,119 @@
+//! A record as a property sees it.
+
+use std::fmt;
+use std::sync::Arc;
+
+use tribunal_model::event::{GroupId, SentRecord};
+use tribunal_model::ids::{Digest, LeaderEpoch, Offset, TopicPartition};
+use tribunal_model::time::Instant;
+
+/// One call of a producer's `send`.
+#[derive(Debug)]
+pub(super) struct SendCall {
+    pub(super) number: usize,
+    pub(super) producer: String,
+    pub(super) topic: String,
+    pub(super) content: Arc<SentRecord>,
+}
+
+/// A record at one stage of its life: sent, acknowledged, stored or processed.
+///
+/// [`Record::number`] identifies the send that created the record, so it is the same at every stage and in every duplicate.
+#[derive(Clone)]
+pub struct Record {
+    pub(super) send: Arc<SendCall>,
+    pub(super) partition: TopicPartition,
+    pub(super) offset: Option<Offset>,
+    pub(super) epoch: Option<LeaderEpoch>,
+    pub(super) at: Instant,
+    pub(super) consumer: Option<Arc<str>>,
+    pub(super) group: Option<GroupId>,
+}
+
+impl Record {
+    /// Returns the position of the record among all sends of the run, starting at 0.
+    pub fn number(&self) -> usize {
+        self.send.number
+    }
+
+    /// Returns the key as text, or an empty string if the record has no key.
+    ///
+    /// # Panics
+    ///
+    /// Panics if the key is not UTF-8. Use [`Record::key_bytes`] for such keys.
+    #[track_caller]
+    pub fn key(&self) -> &str {
+        str::from_utf8(self.key_bytes().unwrap_or_default()).expect("the key is not UTF-8, so use `key_bytes`")
+    }
+
+    /// Returns the value as text, or an empty string for a tombstone.
+    ///
+    /// # Panics
+    ///
+    /// Panics if the value is not UTF-8. Use [`Record::value_bytes`] for such values.
+    #[track_caller]
+    pub fn value(&self) -> &str {
+        str::from_utf8(self.value_bytes().unwrap_or_default()).expect("the value is not UTF-8, so use `value_bytes`")
+    }
+
+    pub fn key_bytes(&self) -> Option<&[u8]> {
+        self.send.content.key.as_deref()
+    }
+
+    /// Returns the value, or `None` for a tombstone.
+    pub fn value_bytes(&self) -> Option<&[u8]> {
+        self.send.content.value.as_deref()
+    }
+
+    /// Returns the name of the client that sent the record.
+    pub fn producer(&self) -> &str {
+        &self.send.producer
+    }
+
+    pub fn topic(&self) -> &str {
+        &self.send.topic
+    }
+
+    pub fn partition(&self) -> u32 {
+        self.partition.partition.0
+    }
+
+    /// Returns the offset, or `None` at a stage at which the producer does not know it.
+    pub fn offset(&self) -> Option<u64> {
+        self.offset.map(|offset| offset.0)
+    }
+
+    /// Returns the simulated time from the start of the run until the record reached this stage.
+    pub fn time(&self) -> std::time::Duration {
+        self.at.since(Instant::ZERO).into()
+    }
+
+    /// Returns the name of the consumer, if this is a received or processed record.
+    pub fn consumer(&self) -> Option<&str> {
+        self.consumer.as_deref()
+    }
+
+    /// Returns the consumer's group, if this is a record that a group member received or processed.
+    pub fn group(&self) -> Option<&str> {
+        self.group.as_ref().map(|group| group.as_str())
+    }
+
+    pub(super) fn digest(&self) -> Digest {
+        self.send.content.digest
+    }
+}
+
+impl fmt::Debug for Record {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let [key, value] = [self.key_bytes(), self.value_bytes()].map(|bytes| String::from_utf8_lossy(bytes.unwrap_or_default()));
+        write!(
+            f,
+            "send {} of {} (key {key:?}, value {value:?}) in {}-{}",
+            self.number(),
+            self.producer(),
+            self.topic(),
+            self.partition()
+        )?;
+        self.offset.map_or(Ok(()), |offset| write!(f, " at offset {offset}"))
+    }
+}
