@@ -49,6 +49,7 @@ pub const FAULT_KINDS: &[FaultKind] = fault_kinds! {
     "switch-protocol",    Value,            Closable, Never,      None,    Ordered;
     "rolling-upgrade",    Field("of"),      Server,   Never,      None,    Rejected;
     "forget-connections", Pair,             Any,      Any,        None,    Rejected;
+    "reset-connections",  Pair,             Any,      Any,        None,    Ordered;
 };
 
 /// The keys that specify when a fault fires.

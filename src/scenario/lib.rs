@@ -49,8 +49,11 @@ use parser::read::KINDS;
 pub use parser::units::{format_time, time as read_time};
 
 pub use crate::encoding::utf16;
+pub use builder::client_builders::{Commit, ConsumerBuilder, ProducerBuilder};
+pub use builder::fault_builder::FaultBuilder;
 pub use builder::scenario_builder::ScenarioBuilder;
-pub use builder::table_builders::{ConsumerBuilder, FaultBuilder, ProducerBuilder, TopicBuilder};
+pub use builder::table_builders::TopicBuilder;
+pub use builder::target;
 pub use changes::settings::current_setting_name;
 #[doc(hidden)]
 pub use embedded::FILES as BOOK_FILES;
@@ -60,7 +63,10 @@ pub use error::ScenarioError;
 pub use error::ScenarioError as Mistake;
 pub use format::schema::schema;
 pub use model::allowance::Allowance;
-pub use model::fault_model::{
+#[doc(hidden)]
+pub use model::fault_model::FailureTimeouts;
+pub use model::fault_model::{FaultModel, FaultModelError};
+pub use model::faults::{
     Chaos, ChaosKind, ClientAction, FaultAction, FaultSpec, FileKind, FileSpec, MessageSpec, Role, Target, Trigger, When,
 };
 pub use model::geography::{ClusterLink, Geography, Region};

@@ -70,7 +70,7 @@ impl SimEnv {
 
     /// Returns whether the limits on random faults apply to a fault (see `chaos::bounds`).
     pub fn is_bounded(&self, fault: FaultIndex) -> bool {
-        is_random(fault) || self.bounded.contains(&fault)
+        (is_random(fault) && self.setup.chaos_plan.overlap.is_none()) || self.bounded.contains(&fault)
     }
 
     /// Reports that a fault was not injected because it has no eligible target.

@@ -75,6 +75,12 @@ impl Script {
         has_new
     }
 
+    /// Adds a future command, which runs after any other command with the same time.
+    pub(super) fn insert(&mut self, at: Instant, command: Command) {
+        let commands = &mut Arc::make_mut(&mut self.plan).commands;
+        commands.insert(commands.partition_point(|(other, _)| *other <= at), (at, command));
+    }
+
     /// Switches to the schedule of `other`, which must agree with this schedule about everything that has already happened. Returns
     /// whether the time of the next action has changed.
     pub(super) fn adopt(&mut self, other: Self) -> bool {

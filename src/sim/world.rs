@@ -412,7 +412,7 @@ impl World {
         is_stopped || self.env.roles.controller().is_some_and(is_partitioned)
     }
 
-    fn finish(&mut self) {
+    pub(crate) fn finish(&mut self) {
         self.is_over = true;
         self.env.emit(ProcessId::World, CausalContext::NONE, WorldFact::RunEnded { turns: self.turns });
     }

@@ -4,7 +4,9 @@
 //! therefore has the same defaults, limits and error messages as a scenario file, and its text can also be run from the command
 //! line.
 
-use crate::builder::table_builders::{ConsumerBuilder, FaultBuilder, ProducerBuilder, TableKeys, TopicBuilder};
+use crate::builder::client_builders::{ConsumerBuilder, ProducerBuilder};
+use crate::builder::fault_builder::FaultBuilder;
+use crate::builder::table_builders::{TableKeys, TopicBuilder};
 use crate::error::ScenarioError;
 use crate::format::tables::{EDITION_MAX, SCENARIO};
 use crate::model::types::Scenario;
@@ -49,8 +51,8 @@ impl Scenario {
 
 impl ScenarioBuilder {
     /// Sets the simulated duration of a run. The default is 10 s.
-    pub fn duration(self, duration: Duration) -> Self {
-        self.with(|keys| keys.set("duration", format_time(duration)))
+    pub fn duration(self, duration: impl Into<Duration>) -> Self {
+        self.with(|keys| keys.set("duration", format_time(duration.into())))
     }
 
     /// Sets the number of brokers, which are named `b1`, `b2` and so on. The default is 3.
@@ -105,6 +107,16 @@ impl ScenarioBuilder {
     /// Requires a check such as `any-ack-durable` to pass, even if the settings do not provide that guarantee.
     pub fn must_hold(self, check: &str) -> Self {
         self.with(|keys| keys.set_nested("expect", "holds", vec![check]))
+    }
+
+    /// Accepts a kind of problem that would otherwise fail the run, such as skipped records.
+    pub fn allow(self, problem: crate::Allowance) -> Self {
+        self.with(|keys| keys.set_nested("expect", "allow", vec![problem.name()]))
+    }
+
+    /// Accepts violations of a built-in check, such as `processed-at-least-once`.
+    pub fn may_violate(self, check: &str) -> Self {
+        self.with(|keys| keys.set_nested("expect", "may-violate", vec![check]))
     }
 
     /// Adds any other scenario keys, written in TOML. When a key is already set, the builder merges tables, extends lists and

@@ -1,11 +1,12 @@
 //! Applies command-line additions to a scenario. Each addition is written into the scenario's text, so that the text alone
 //! reproduces the run.
 
+use crate::model::faults::FaultSpec;
 use toml::de::DeValue;
 use toml::{Spanned, Table};
 
 use crate::error::{ParseResult, ScenarioError, SourceText};
-use crate::format::document::{KeyItem, syntax_error};
+use crate::format::document::{KeyItem, ValidatedTable, syntax_error};
 use crate::format::fault_tables::FAULT;
 use crate::model::types::Scenario;
 use crate::parser::faults::fault;
@@ -30,6 +31,13 @@ impl Scenario {
         let fault =
             item.entries()?.iter().fold(Document::default(), |fault, entry| fault.with(entry.item.key, to_literal(&entry.item)));
         self.with_entries([("faults", fault)])
+    }
+
+    /// Parses the keys of one fault without adding the fault to the scenario.
+    #[doc(hidden)]
+    pub fn read_fault(&self, keys: &Document) -> ParseResult<FaultSpec> {
+        let source = SourceText::new("fault", keys.text());
+        fault(&ValidatedTable::open(source, &keys.root, 0..keys.text().len(), &FAULT)?, &NamesInScope::from_scenario(self))
     }
 
     /// Returns a copy of the scenario with one more pinned choice, written in the syntax of `--choose`.

@@ -42,6 +42,7 @@ pub(crate) const FAULT: TableSpec = TableSpec {
             Shape::Time,
             "With `forget-connections`, forgets each connection after it has been idle for this long.",
         ),
+        optional("reset-connections", Shape::Pair(&Shape::Targets), "Resets the open connections between two sets of processes."),
         optional("restart", Shape::Targets, "Restarts these processes if they are down."),
         optional("pause", Shape::Targets, "Pauses these processes."),
         optional("resume-after", Shape::Time, "The time after which the paused processes resume."),
@@ -207,12 +208,26 @@ pub(crate) const LOSE_FILE: TableSpec = TableSpec {
 
 pub(crate) const CHAOS: TableSpec = TableSpec {
     title: "[chaos]",
-    doc: "Random faults, limited to those that Kafka is designed to tolerate.",
+    doc: "Random faults. Without `overlap`, they are limited to those that Kafka is designed to tolerate.",
     keys: &[
         optional("from", Shape::Time, "The time at which random faults start. Default: 0s."),
         required("until", Shape::Time, "The time by which all random faults have ended."),
-        required("every", Shape::Time, "The mean interval between faults."),
-        required("lasts", Shape::Pair(&Shape::Time), "The minimum and maximum duration of a fault."),
+        optional(
+            "every",
+            Shape::Time,
+            "The mean interval between faults. With `overlap`, the default is the broker session timeout.",
+        ),
+        optional(
+            "lasts",
+            Shape::Pair(&Shape::Time),
+            "The minimum and maximum duration of a fault. With `overlap`, the default follows the timeouts in force.",
+        ),
+        optional(
+            "overlap",
+            Shape::Integer(1, crate::FaultModel::OVERLAP_MAX as i64),
+            "The number of faults that can occur before the cluster has recovered. This limit replaces the protection of disks \
+             and of the quorum, and `aim` then defaults to all events.",
+        ),
         required(
             "kinds",
             Shape::List(&Shape::Keywords(crate::CHAOS_KINDS)),

@@ -282,6 +282,11 @@ pub(crate) const EXPECT: TableSpec = TableSpec {
         optional("holds", CHECK_NAMES, HOLDS),
         optional("counts", Shape::Counts, COUNTS),
         optional("allow", ALLOWANCES, ALLOW),
+        optional(
+            "custom",
+            Shape::List(&Shape::Text),
+            "The checks that a Rust test defines. A run without these checks has no verdict.",
+        ),
     ],
 };
 

@@ -1,452 +1,210 @@
-//! The data types for scripted faults, their targets and triggers, and random faults.
+//! Fault models, which state the faults that a property must survive.
 
-use crate::model::response_fault_model::ResponseFault;
-use crate::model::security_model::SecurityFault;
-use tribunal_model::config::Release;
-use tribunal_model::context::Command;
-use tribunal_model::event::{ApiKey, CrashKind, DiskFault, GroupState};
-use tribunal_model::files::FileName;
-use tribunal_model::ids::{BrokerId, BrokerSet, LogDirectory, PartitionIndex, ProcessId};
-use tribunal_model::time::{Duration, Instant};
+use crate::model::faults::ChaosKind;
+use crate::model::types::Scenario;
+use tribunal_model::config::GroupProtocol;
+use tribunal_model::ids::ProcessId;
+use tribunal_model::time::Duration;
 
-/// A scripted fault.
-#[derive(Clone, Debug, PartialEq)]
-pub struct FaultSpec {
-    pub when: When,
-    pub action: FaultAction,
-    /// The duration of the fault, or `None` if the fault never ends or is instantaneous.
-    pub lasts: Option<Duration>,
-    /// A one-line description, such as `1.284s crash leader(orders-0), restart after 1200ms`. The description is stored in the
-    /// trace.
-    pub text: String,
-    /// The line number of the fault in the scenario file.
-    pub line: u32,
+/// The kinds of fault that occur in a test, and how many of them overlap.
+///
+/// The test states the model, and the configuration under test does not weaken it. For example, a topic with one replica gets the
+/// same power failures as a topic with three. Only the durations depend on the configuration, because a fault matters most if it
+/// ends just before or after a timeout.
+///
+/// ```
+/// use tribunal::{ChaosKind, FaultModel};
+///
+/// let one_outage_at_a_time = FaultModel::new([ChaosKind::Crash, ChaosKind::Power]).overlap(1);
+/// assert_ne!(one_outage_at_a_time, FaultModel::default());
+/// ```
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[must_use]
+pub struct FaultModel {
+    kinds: Option<Vec<ChaosKind>>,
+    overlap: Option<u32>,
+    longest: Option<Duration>,
 }
 
-#[derive(Clone, Debug, PartialEq)]
-pub enum When {
-    At(Instant),
-    /// Fires when the given delay has elapsed after an event. The delay is at least 1 µs.
-    After(Trigger, Duration),
-    /// Fires at the given time and is treated like a random fault (`bounded = true`). The fault is skipped if it would exceed what
-    /// Kafka tolerates, and a server that lost data restarts only when that is safe.
-    Bounded(Instant),
+/// The reason why a fault model cannot be used with a scenario.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct FaultModelError(String);
+
+impl std::fmt::Display for FaultModelError {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(&self.0)
+    }
 }
 
-impl When {
-    /// Returns the time at which the fault fires, or `None` if the fault waits for an event.
-    #[must_use]
-    pub fn time(&self) -> Option<Instant> {
-        match self {
-            Self::At(at) | Self::Bounded(at) => Some(*at),
-            Self::After(..) => None,
+impl std::error::Error for FaultModelError {}
+
+impl FaultModel {
+    /// The kinds in the default model. A kind is left out if the scenario has no process that it can affect.
+    pub const DEFAULT_KINDS: &[ChaosKind] = &[
+        ChaosKind::Crash,
+        ChaosKind::Power,
+        ChaosKind::Pause,
+        ChaosKind::Cut,
+        ChaosKind::BrokerCut,
+        ChaosKind::ConnectionReset,
+        ChaosKind::MessageDelay,
+        ChaosKind::ClientCrash,
+        ChaosKind::ClientPause,
+    ];
+    /// The kinds that occur only if a model lists them.
+    pub const OPTIONAL_KINDS: &[ChaosKind] = &[
+        ChaosKind::ShutDown,
+        ChaosKind::DiskReplaced,
+        ChaosKind::CutOneWay,
+        ChaosKind::Loss,
+        ChaosKind::Delay,
+        ChaosKind::ClientClose,
+        ChaosKind::ProducerCrash,
+    ];
+    /// The number of faults that overlap in random cases unless the model states another number.
+    pub const DEFAULT_OVERLAP: u32 = 2;
+    pub const OVERLAP_MAX: u32 = 8;
+
+    /// Creates a model with exactly these kinds of fault. A test fails if it cannot generate one of them.
+    pub fn new(kinds: impl IntoIterator<Item = ChaosKind>) -> Self {
+        let kinds: std::collections::BTreeSet<_> = kinds.into_iter().collect();
+        Self { kinds: Some(kinds.into_iter().collect()), ..Self::default() }
+    }
+
+    /// Sets the maximum number of faults that overlap, from 1 to 8. A fault counts until the cluster has recovered from it, so
+    /// with 1, every ISR is complete again before the next fault starts.
+    pub fn overlap(self, faults: u32) -> Self {
+        Self { overlap: Some(faults), ..self }
+    }
+
+    /// Sets the duration of the longest fault. The default is twice the longest timeout that detects a failure, which is one of
+    /// `broker.session.timeout.ms`, `replica.lag.time.max.ms`, and the clients' `request.timeout.ms` and `session.timeout.ms`.
+    pub fn lasting_up_to(self, duration: impl Into<Duration>) -> Self {
+        Self { longest: Some(duration.into()), ..self }
+    }
+
+    /// Returns the kinds of fault that the model generates for a scenario.
+    ///
+    /// # Errors
+    ///
+    /// Returns an error if the model has no kind, has an invalid limit, or lists a kind that cannot be generated for the scenario.
+    pub fn kinds_for(&self, scenario: &Scenario) -> Result<Vec<ChaosKind>, FaultModelError> {
+        let error = |message: String| Err(FaultModelError(message));
+        if let Some(overlap) = self.overlap.filter(|overlap| !(1..=Self::OVERLAP_MAX).contains(overlap)) {
+            return error(format!("the overlap of a fault model must be from 1 to {}, but it is {overlap}", Self::OVERLAP_MAX));
         }
-    }
-}
-
-/// An event that a fault waits for, such as `after = "p1 ack 2"`.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Trigger {
-    /// A client performs an action for the `nth` time, counting from 1.
-    Done { client: ProcessId, doing: ClientAction, nth: u32 },
-    /// A consumer is assigned a partition, or the partition is revoked or lost.
-    Given {
-        consumer: ProcessId,
-        topic: String,
-        partition: PartitionIndex,
-        /// Whether to match a revoked or lost partition instead of an assigned partition.
-        is_revoked: bool,
-    },
-    /// The group enters the `Stable` state on its coordinator.
-    GroupStable(String),
-    /// The group enters the given state on its coordinator.
-    GroupIs(String, GroupState),
-    /// A topic contains at least `count` committed records across all of its partitions.
-    Records { topic: String, count: u64 },
-    /// A group reaches a generation or group epoch.
-    GroupEpoch {
-        group: String,
-        /// The minimum generation or epoch that matches.
-        epoch: i32,
-    },
-    /// A broker becomes the leader of a partition in the committed metadata.
-    Leads { broker: BrokerId, topic: String, partition: PartitionIndex },
-    /// A partition has the given ISR in the committed metadata.
-    IsrIs { topic: String, partition: PartitionIndex, isr: BrokerSet },
-    /// A server is elected leader of the metadata quorum.
-    LeadsQuorum(ProcessId),
-    /// A broker is fenced or unfenced in the committed metadata.
-    Fenced { broker: BrokerId, is_fenced: bool },
-}
-
-/// The kinds of client action that a trigger can count.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum ClientAction {
-    /// A producer receives the acknowledgment of a record.
-    Acknowledge,
-    /// A consumer's poll returns records.
-    Poll,
-    /// A consumer's application finishes processing a record.
-    Process,
-    /// A consumer's offset commit succeeds.
-    Commit,
-}
-
-#[derive(Clone, Debug, PartialEq)]
-pub enum FaultAction {
-    /// Kills processes. The processes restart when the fault ends.
-    Crash {
-        targets: Vec<Target>,
-        kind: CrashKind,
-    },
-    /// Starts a controlled shutdown of each target. The fault's duration is the time for which each process stays down.
-    ShutDown {
-        targets: Vec<Target>,
-    },
-    /// Restarts servers one at a time, using controlled shutdowns.
-    RollingRestart {
-        /// The servers, in the order in which they restart.
-        targets: Vec<Target>,
-        /// The delay between restarting one server and shutting down the next server.
-        between: Duration,
-    },
-    /// Restarts processes that are down.
-    Restart {
-        targets: Vec<Target>,
-    },
-    Pause {
-        targets: Vec<Target>,
-    },
-    /// Injects disk failures.
-    Disk {
-        targets: Vec<Target>,
-        fault: DiskFault,
-        /// The affected files, or `None` for all files.
-        file: Option<FileSpec>,
-        /// The number of operations that fail, or `None` if every operation fails until the fault ends.
-        times: Option<u32>,
-        /// The extra latency of a stalled operation.
-        stall: Duration,
-    },
-    /// Deletes files from the disk of a server that is down.
-    LoseFile {
-        target: Target,
-        file: FileSpec,
-    },
-    /// Sends a command to the admin client.
-    #[doc(hidden)]
-    Order(Command),
-    /// Drops all messages between two sets of processes.
-    Cut {
-        from: Vec<Target>,
-        to: Vec<Target>,
-        /// Whether to drop only the messages from the first set of processes to the second set.
-        one_way: bool,
-    },
-    /// Repeatedly breaks and restores the links between two sets of processes.
-    Flap {
-        from: Vec<Target>,
-        to: Vec<Target>,
-        /// Whether to drop only the messages from the first set of processes to the second set.
-        one_way: bool,
-        /// The duration of each outage, which is also the time between outages.
-        every: Duration,
-    },
-    Loss {
-        from: Vec<Target>,
-        to: Vec<Target>,
-        /// The fraction of messages to drop, in parts per million.
-        ppm: u32,
-        /// The kind of message to affect, or `None` for all messages.
-        only: Option<MessageSpec>,
-    },
-    Delay {
-        from: Vec<Target>,
-        to: Vec<Target>,
-        by: Duration,
-        /// The kind of message to affect, or `None` for all messages.
-        only: Option<MessageSpec>,
-    },
-    /// Delays each message by a random amount.
-    Jitter {
-        from: Vec<Target>,
-        to: Vec<Target>,
-        least: Duration,
-        most: Duration,
-        /// The kind of message to affect, or `None` for all messages.
-        only: Option<MessageSpec>,
-    },
-    /// Delivers requests twice.
-    Duplicate {
-        from: Vec<Target>,
-        to: Vec<Target>,
-        /// The fraction of requests to duplicate, in parts per million.
-        ppm: u32,
-        /// The kind of message to affect, or `None` for all messages.
-        only: Option<MessageSpec>,
-    },
-    /// Moves a process's wall clock forward or backward.
-    ClockJump {
-        target: Target,
-        by_us: i64,
-    },
-    /// Changes the rate of a process's clocks.
-    ClockDrift {
-        target: Target,
-        /// The drift in parts per million. A positive value makes the clocks run fast.
-        ppm: i32,
-    },
-    /// Injects a fault into the responses that clients receive.
-    Answer(ResponseFault),
-    /// Revokes a permission, changes a password or renews certificates.
-    Security(SecurityFault),
-    /// Changes the `group.protocol` of consumers to the other protocol. The change takes effect when a consumer restarts.
-    SwitchProtocol {
-        targets: Vec<Target>,
-    },
-    /// Like [`FaultAction::RollingRestart`], but each server restarts with another Kafka release.
-    Upgrade {
-        targets: Vec<Target>,
-        between: Duration,
-        release: Release,
-    },
-    /// Silently drops all traffic of existing connections, as a NAT or a load balancer does after it has lost their state. New
-    /// connections work.
-    ForgetConnections {
-        from: Vec<Target>,
-        to: Vec<Target>,
-        /// The time without traffic after which a connection is forgotten, or `None` to forget every open connection once.
-        idle: Option<Duration>,
-    },
-    /// Limits the total size of the files on each target's disk. A write that exceeds the limit fails.
-    DiskCapacity {
-        targets: Vec<Target>,
-        bytes: u64,
-    },
-}
-
-impl FaultAction {
-    #[must_use]
-    pub fn is_security_fault(&self) -> bool {
-        matches!(self, Self::Security(_))
-    }
-}
-
-/// Selects the requests or the responses of one API.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct MessageSpec {
-    pub api: ApiKey,
-    /// Whether to select the responses instead of the requests.
-    pub is_response: bool,
-}
-
-/// Selects files on a server's disk.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum FileSpec {
-    /// The segments of a partition, written as `orders-0`. For `lose-file`, the partition's entire directory is selected.
-    Partition(String, PartitionIndex),
-    /// The files of one kind in a partition's directory, written as `orders-0/index`.
-    InPartition(String, PartitionIndex, FileKind),
-    /// All files with the given name, such as `quorum-state`.
-    Named(FileName),
-    /// An entire log directory, written as `d1`.
-    Directory(LogDirectory),
-}
-
-/// A kind of file, identified by its name or extension in Kafka.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum FileKind {
-    /// Log segments, written as `log`.
-    Segment,
-    /// Offset indexes, written as `index`.
-    OffsetIndex,
-    /// Time indexes, written as `timeindex`.
-    TimeIndex,
-    Named(FileName),
-}
-
-/// The target of a fault.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Target {
-    Process(ProcessId),
-    /// The processes that have this role when the fault fires.
-    Role(Role),
-}
-
-/// A role, such as partition leader, which is resolved to processes using the latest committed metadata.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Role {
-    /// `leader(orders-0)` selects the partition's leader.
-    Leader(String, PartitionIndex),
-    /// `follower(orders-0)` selects the in-sync follower with the lowest broker ID.
-    Follower(String, PartitionIndex),
-    /// `followers(orders-0)` selects all replicas except the leader.
-    Followers(String, PartitionIndex),
-    /// `controller` selects the active controller, which is the most recent leader of the metadata quorum.
-    Controller,
-    /// `controllers` selects all servers with the controller role, including standbys.
-    Controllers,
-    /// `voters-but-leader` selects all voters of the metadata quorum except its leader.
-    VotersButLeader,
-    /// `rack(A)` selects the servers in the rack.
-    Rack(String),
-    /// `coordinator(g1)` selects the broker that leads the group's partition of the offsets topic.
-    Coordinator(String),
-    /// `transaction-coordinator(job-0)` selects the broker that leads the transactional ID's partition of the transaction state
-    /// topic. The role selects no process until a producer has used the ID.
-    TransactionCoordinator(String),
-    /// `owner(g1 orders-0)` selects the group member that was most recently assigned the partition.
-    Owner(String, String, PartitionIndex),
-    /// `members(g1)` selects the consumers of a group. If a table defines several consumers with `count`, the table's ID selects
-    /// all of those consumers.
-    Clients(Vec<ProcessId>),
-    /// `west` or `region(west)` selects the processes in a region or cluster, excluding processes that the fault cannot affect.
-    Region(Vec<ProcessId>),
-}
-
-impl Role {
-    /// Returns whether the role selects servers rather than clients.
-    #[must_use]
-    pub fn selects_servers(&self) -> bool {
-        !matches!(self, Self::Clients(_) | Self::Owner(..))
-    }
-
-    /// Returns whether the role can select several processes.
-    #[must_use]
-    pub fn selects_multiple(&self) -> bool {
-        match self {
-            Self::Followers(..)
-            | Self::Controllers
-            | Self::VotersButLeader
-            | Self::Rack(_)
-            | Self::Clients(_)
-            | Self::Region(_) => true,
-            Self::Leader(..)
-            | Self::Follower(..)
-            | Self::Controller
-            | Self::Coordinator(_)
-            | Self::TransactionCoordinator(_)
-            | Self::Owner(..) => false,
+        if self.longest.is_some_and(|longest| longest < Duration::from_millis(1) || longest > Duration::from_secs(86_400)) {
+            return error("the longest fault of a model must last from 1ms to one day".to_owned());
         }
-    }
-}
-
-/// The configuration of random faults. Only faults that Kafka is designed to tolerate are generated.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Chaos {
-    /// The earliest time at which a fault can fire.
-    pub from: Instant,
-    /// The time by which every fault has ended.
-    pub until: Instant,
-    /// The mean interval between faults.
-    pub every: Duration,
-    /// The minimum duration of a fault.
-    pub lasts_min: Duration,
-    /// The maximum duration of a fault.
-    pub lasts_max: Duration,
-    /// The kinds of fault to choose from. A kind that is listed twice is chosen twice as often.
-    pub kinds: Vec<ChaosKind>,
-}
-
-/// A kind of random fault.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum ChaosKind {
-    Crash,
-    /// A power failure.
-    Power,
-    DiskReplaced,
-    Pause,
-    /// A process is partitioned from some or all of the other processes.
-    Cut,
-    CutOneWay,
-    Loss,
-    Delay,
-    Duplicate,
-    ClockJump,
-    ClockDrift,
-    /// A controlled shutdown followed by a restart.
-    ShutDown,
-    WriteFails,
-    ReadFails,
-    SyncFails,
-    /// Disk syncs that report success without persisting any data.
-    SyncLies,
-    ShortRead,
-    BitRot,
-    MisdirectedWrite,
-    Full,
-    Stalls,
-    Reassign,
-    /// A preferred leader election.
-    Elect,
-    /// A voter is added to or removed from the metadata quorum.
-    Voter,
-    ClientCrash,
-    ClientPause,
-    /// A consumer is closed and then restarted.
-    ClientClose,
-    /// A brief network partition that lasts at most two seconds, even if other faults last longer.
-    Glitch,
-    /// A link that repeatedly goes down and comes back up.
-    Flap,
-    /// A random delay for each message.
-    Jitter,
-    /// A topic is deleted and then recreated.
-    RecreateTopic,
-    AddPartitions,
-    /// A topic's configuration is changed.
-    ChangeSetting,
-    /// A permission is revoked and then restored.
-    ChangeAcl,
-    DeleteRecords,
-    /// The members of a group are closed, and the group's offsets are reset before the members restart.
-    ResetOffsets,
-    /// A group member is closed and restarts with the other `group.protocol`.
-    ChangeProtocol,
-}
-
-impl FaultAction {
-    /// Returns the `from` and `to` targets of a link fault.
-    #[doc(hidden)]
-    pub fn sides(&self) -> Option<(&[Target], &[Target])> {
-        match self {
-            Self::Cut { from, to, .. }
-            | Self::Loss { from, to, .. }
-            | Self::Delay { from, to, .. }
-            | Self::Flap { from, to, .. }
-            | Self::Jitter { from, to, .. }
-            | Self::ForgetConnections { from, to, .. }
-            | Self::Duplicate { from, to, .. } => Some((from, to)),
-            _ => None,
-        }
-    }
-
-    /// Returns the targets whose processes this action affects directly. The list is empty for a link fault.
-    #[doc(hidden)]
-    pub fn victims(&self) -> &[Target] {
-        match self {
-            Self::Crash { targets, .. }
-            | Self::ShutDown { targets }
-            | Self::RollingRestart { targets, .. }
-            | Self::Restart { targets }
-            | Self::Pause { targets }
-            | Self::SwitchProtocol { targets }
-            | Self::Upgrade { targets, .. }
-            | Self::DiskCapacity { targets, .. }
-            | Self::Disk { targets, .. } => targets,
-            Self::LoseFile { target, .. } | Self::ClockJump { target, .. } | Self::ClockDrift { target, .. } => {
-                std::slice::from_ref(target)
+        let Some(kinds) = &self.kinds else {
+            return Ok(Self::DEFAULT_KINDS.iter().copied().filter(|kind| kind.missing_target(scenario).is_none()).collect());
+        };
+        let supported = [Self::DEFAULT_KINDS, Self::OPTIONAL_KINDS].concat();
+        for kind in kinds {
+            let name = kind.word();
+            if !supported.contains(kind) {
+                let names: Vec<_> = supported.iter().map(|kind| kind.word()).collect();
+                return error(format!("a fault model cannot generate `{name}`: expected one of {}", names.join(", ")));
             }
-            Self::Cut { .. }
-            | Self::Flap { .. }
-            | Self::Loss { .. }
-            | Self::Delay { .. }
-            | Self::Jitter { .. }
-            | Self::ForgetConnections { .. }
-            | Self::Duplicate { .. }
-            | Self::Order(_)
-            | Self::Security(_)
-            | Self::Answer(_) => &[],
+            if let Some(needed) = kind.missing_target(scenario) {
+                return error(format!("`{name}` cannot be generated, because it requires {needed}"));
+            }
+        }
+        if kinds.is_empty() { error("a fault model needs at least one kind of fault".to_owned()) } else { Ok(kinds.clone()) }
+    }
+
+    #[doc(hidden)]
+    pub fn stated_overlap(&self) -> Option<u32> {
+        self.overlap
+    }
+
+    #[doc(hidden)]
+    pub fn stated_duration(&self) -> Option<Duration> {
+        self.longest
+    }
+}
+
+impl ChaosKind {
+    /// Returns the processes that a fault model can hit with this kind of fault. A link fault can also affect their peers.
+    #[doc(hidden)]
+    pub fn victims(self, scenario: &Scenario) -> Vec<ProcessId> {
+        let cluster = &scenario.cluster;
+        let services = scenario.services.iter().map(|service| service.setup.process);
+        let consumers = scenario.consumers.iter().map(|consumer| consumer.setup.process).chain(services);
+        let brokers = cluster.broker_ids().map(ProcessId::Broker);
+        match self {
+            Self::ClientCrash | Self::ClientPause | Self::ClientClose => consumers.collect(),
+            Self::ProducerCrash => scenario.producers.iter().map(|producer| producer.setup.process).collect(),
+            Self::BrokerCut => brokers.filter(|_| cluster.brokers > 1).collect(),
+            // A voter with a new disk stays outside the quorum until an operator replaces it (KIP-853).
+            Self::DiskReplaced => brokers.filter(|broker| !cluster.controllers().contains(broker)).collect(),
+            Self::Cut | Self::CutOneWay | Self::Loss | Self::Delay => cluster.servers().chain(consumers).collect(),
+            _ => cluster.servers().collect(),
+        }
+    }
+
+    /// Names what a scenario lacks for this kind of fault.
+    pub(crate) fn missing_target(self, scenario: &Scenario) -> Option<&'static str> {
+        self.victims(scenario).is_empty().then_some(match self {
+            Self::BrokerCut => "at least two brokers",
+            Self::DiskReplaced => "a broker that is not a controller",
+            Self::ProducerCrash => "a producer",
+            _ => "a consumer or a service",
+        })
+    }
+}
+
+/// The timeouts with which the processes of a scenario detect failures.
+#[derive(Clone, Copy, Debug)]
+#[doc(hidden)]
+#[non_exhaustive]
+pub struct FailureTimeouts {
+    pub broker_session: Duration,
+    pub replica_lag: Duration,
+    /// The longest `request.timeout.ms` of any client.
+    pub request: Duration,
+    /// The longest session timeout of any group member.
+    pub member_session: Duration,
+}
+
+impl FailureTimeouts {
+    /// Returns the duration of a fault that no timeout detects.
+    pub fn brief(self) -> Duration {
+        Duration::from_millis((self.broker_session.min(self.replica_lag).as_millis() / 10).max(1))
+    }
+
+    /// Returns the duration of a fault that every timeout detects.
+    pub fn longest(self) -> Duration {
+        let longest = self.broker_session.max(self.replica_lag).max(self.request).max(self.member_session);
+        longest.plus(longest)
+    }
+}
+
+impl Scenario {
+    /// Returns the fault model of the scenario's `[chaos]` table, if that table sets `overlap`.
+    pub fn fault_model(&self) -> Option<FaultModel> {
+        Some(FaultModel::new(self.chaos.as_ref()?.kinds.iter().copied()).overlap(self.strategy.overlap?))
+    }
+
+    /// Returns the timeouts in force. A timeout of more than ten minutes disables detection in practice, so it counts as ten minutes.
+    #[doc(hidden)]
+    pub fn failure_timeouts(&self) -> FailureTimeouts {
+        let config = &self.cluster.config;
+        let servers = || self.cluster.servers.iter().map(|server| &server.config).chain([config]);
+        let consumers = || self.consumers.iter().map(|consumer| &consumer.setup);
+        let longest =
+            |timeouts: &mut dyn Iterator<Item = Duration>| timeouts.max().unwrap_or_default().min(Duration::from_secs(600));
+        let producers = self.all_producers().map(|(_, config)| config.request_timeout);
+        let mut sessions = consumers().map(|setup| match setup.config.group_protocol {
+            _ if setup.share.is_some() => config.share_session_timeout,
+            GroupProtocol::Consumer => config.group_consumer_session_timeout,
+            GroupProtocol::Classic => setup.config.session_timeout,
+        });
+        FailureTimeouts {
+            broker_session: longest(&mut servers().map(|config| config.broker_session_timeout)),
+            replica_lag: longest(&mut servers().map(|config| config.replica_lag_time_max)),
+            request: longest(&mut producers.chain(consumers().map(|setup| setup.config.request_timeout))),
+            member_session: longest(&mut sessions),
         }
     }
 }

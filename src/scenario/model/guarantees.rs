@@ -55,7 +55,7 @@ impl Scenario {
             exactly_once: self.exactly_once_groups(),
             topic_defaults: self.cluster.topic_defaults.clone(),
             retention_patience: self.retention_grace_period(),
-            named: self.expectation().map(Expectation::listed_checks).unwrap_or_default(),
+            named: self.listed_checks(),
             steady_readers: self.steady_consumers(),
             begins: self.client_start_times(),
         }
@@ -100,6 +100,13 @@ impl Scenario {
     #[must_use]
     pub fn expectation(&self) -> Option<&Expectation> {
         self.expectation_for(&self.settings)
+    }
+
+    /// Returns the checks for which no excuse applies. Other settings may prevent an expected violation, but a check that must hold is
+    /// a requirement with any settings.
+    #[doc(hidden)]
+    pub fn listed_checks(&self) -> BTreeSet<String> {
+        self.expectation().map_or_else(|| self.expect.holds.iter().cloned().collect(), Expectation::listed_checks)
     }
 
     /// Returns the longest time that any broker needs to run three retention checks.

@@ -1,7 +1,7 @@
 //! The data types for a lesson's guide, which pauses a run at points called *stops* to give explanations and ask questions.
 //! `tribunal::guide` locates the stops in a run and computes the answers.
 
-use crate::model::fault_model::When;
+use crate::model::faults::When;
 use tribunal_model::ids::{BrokerId, Offset, ProcessId};
 use tribunal_model::protocol::NamedPartition;
 use tribunal_model::time::Instant;

@@ -26,6 +26,8 @@ pub struct SearchStrategy {
     pub tail: Tail,
     /// The number of times that a seed can halve the duration of the faults and the interval between them (`speedup`).
     pub halvings: u32,
+    /// The number of faults that can overlap (`overlap`). This limit replaces the limits that keep faults within Kafka's tolerance.
+    pub overlap: Option<u32>,
     /// Whether a seed has already shortened the run or its faults.
     #[doc(hidden)]
     pub is_drawn: bool,

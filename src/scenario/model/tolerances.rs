@@ -36,6 +36,8 @@ impl Scenario {
         let mut tolerances = Tolerances::default();
         tolerances.has_scripted_disk_loss =
             data_loss::servers_at_risk(self).iter().any(|server| matches!(server, ProcessId::Broker(_)));
+        // A fault model does not protect any disk.
+        tolerances.has_scripted_disk_loss |= self.strategy.overlap.is_some();
         // A scenario that chooses its own `heal-time`, or that expects to miss it, has stated the deadline.
         let mut expected = self.expectation().into_iter().flat_map(|expectation| &expectation.violated);
         if self.heal_time != default_heal_time(self.profile) || expected.any(|check| LIVENESS_CHECKS.contains(&check.as_str())) {

@@ -1,7 +1,7 @@
 //! Matches the events of a run against triggers such as `p1 ack 2`. Triggers determine when faults fire and when a lesson's guide
 //! pauses the run.
 
-use crate::model::fault_model::{ClientAction, Trigger};
+use crate::model::faults::{ClientAction, Trigger};
 use tribunal_model::event::{ClientFact, ControllerFact, Fact, GroupFact, GroupState, LogFact, RaftFact, ReplicaFact};
 use tribunal_model::ids::{Offset, PartitionIndex, ProcessId, TopicId, TopicPartition};
 use tribunal_model::sorted::{SortedMap, SortedSet};

@@ -1,7 +1,7 @@
 //! A parsed scenario, with all defaults filled in.
 
 use crate::model::allowance::Allowance;
-use crate::model::fault_model::{Chaos, FaultSpec};
+use crate::model::faults::{Chaos, FaultSpec};
 use crate::model::geography::Geography;
 use crate::model::guide_model::GuideStepSpec;
 use crate::model::releases::MixedReleases;

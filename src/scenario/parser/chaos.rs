@@ -1,9 +1,10 @@
 //! Parses `[chaos]`, which configures random faults.
 
+use crate::FaultModel;
 use crate::error::ParseResult;
 use crate::format::document::{KeyItem, ValidatedTable};
 use crate::format::fault_tables::{CHAOS, SPEEDUP_MAX};
-use crate::model::fault_model::{Chaos, ChaosKind};
+use crate::model::faults::{Chaos, ChaosKind};
 use crate::model::strategy::{CriticalEvent, SearchStrategy, Tail};
 use crate::model::types::Scenario;
 use crate::parser::scope::NamesInScope;
@@ -67,6 +68,10 @@ chaos_kinds! {
     DeleteRecords "delete-records"
     ResetOffsets "reset-offsets"
     ChangeProtocol "change-protocol"
+    BrokerCut "cut-brokers"
+    ConnectionReset "reset-connections"
+    MessageDelay "delay-message"
+    ProducerCrash "producer-crash"
 }
 
 /// The parsed contents of `[chaos]`.
@@ -93,17 +98,23 @@ pub(crate) fn chaos(root: &ValidatedTable<'_>, scope: &NamesInScope) -> ParseRes
     if from >= until {
         return Err(table.required("until").error("`until` must be later than `from`"));
     }
-    let item = table.required("every");
-    let interval = item.time()?;
-    if interval == Duration::ZERO {
-        return Err(item.error("`every` must be greater than zero"));
+    let has_overlap = table.get("overlap").is_some();
+    if let Some(key) = ["every", "lasts"].into_iter().find(|key| !has_overlap && table.get(key).is_none()) {
+        return Err(table.error(format!("[chaos] requires `{key}`")).help("set `overlap` to derive it from the timeouts in force"));
     }
-    let (min_duration, max_duration) = time_range(&table.required("lasts"))?;
+    if let Some(item) = table.get("protect").filter(|_| has_overlap) {
+        return Err(item.error("`protect` and `overlap` are mutually exclusive"));
+    }
+    // `complete_chaos` sets the defaults, which depend on the rest of the scenario.
+    let interval = table.get_or("every", Duration::ZERO, |item| match item.time()? {
+        Duration::ZERO => Err(item.error("`every` must be greater than zero")),
+        interval => Ok(interval),
+    })?;
+    let (min_duration, max_duration) = table.get_or("lasts", Default::default(), time_range)?;
     let item = table.required("kinds");
     let mut kinds = Vec::new();
     for token in item.items()? {
-        let index = CHAOS_KINDS.iter().position(|kind| *kind == token.raw_text());
-        let kind = index.and_then(|index| KINDS.get(index).copied());
+        let kind = ChaosKind::from_word(token.raw_text());
         let suggestion = nearest(token.raw_text(), CHAOS_KINDS.iter().copied()).unwrap_or_default();
         kinds.push(
             kind.ok_or_else(|| token.error(format!("unknown fault kind `{}` (did you mean `{suggestion}`?)", token.raw_text())))?,
@@ -137,7 +148,9 @@ fn strategy(table: &ValidatedTable<'_>, kinds: &[ChaosKind]) -> ParseResult<Sear
         factor if factor.is_power_of_two() => Ok(factor.ilog2()),
         _ => Err(item.error("`speedup` must be a power of two").help("the valid values are 1, 2, 4, 8, 16, 32 and 64")),
     })?;
-    let aim = table.get_or("aim", Vec::new(), |item| {
+    let overlap = table.get_or("overlap", None, |item| item.number(1, FaultModel::OVERLAP_MAX.into()).map(Some))?;
+    let is_aimed = overlap.is_some() && !kinds.iter().all(|kind| kind.is_operator_action());
+    let aim = table.get_or("aim", if is_aimed { CriticalEvent::ALL.to_vec() } else { Vec::new() }, |item| {
         let tokens = item.items()?;
         if !tokens.is_empty() && kinds.iter().all(|kind| kind.is_operator_action()) {
             let valid: Vec<_> = KINDS.iter().filter(|kind| !kind.is_operator_action()).map(|kind| kind.word()).collect();
@@ -147,11 +160,35 @@ fn strategy(table: &ValidatedTable<'_>, kinds: &[ChaosKind]) -> ParseResult<Sear
         let is_listed = |event: &&CriticalEvent| tokens.iter().any(|token| ["all", event.word()].contains(&token.raw_text()));
         Ok(CriticalEvent::ALL.iter().filter(is_listed).copied().collect())
     })?;
-    Ok(SearchStrategy { slows_messages, has_late_requests, has_stale_members, aim, tail, halvings, ..SearchStrategy::default() })
+    Ok(SearchStrategy {
+        slows_messages,
+        has_late_requests,
+        has_stale_members,
+        aim,
+        tail,
+        halvings,
+        overlap,
+        ..SearchStrategy::default()
+    })
+}
+
+/// Derives the missing times of `[chaos]` from the scenario's timeouts, and verifies that each kind of fault can be generated.
+pub(crate) fn complete_chaos(root: &ValidatedTable<'_>, scenario: &mut Scenario) -> ParseResult<()> {
+    let timeouts = scenario.failure_timeouts();
+    if let Some((item, chaos)) = root.get("chaos").zip(scenario.chaos.as_mut()) {
+        let table = item.table(&CHAOS)?;
+        if table.get("every").is_none() {
+            chaos.every = timeouts.broker_session;
+        }
+        if table.get("lasts").is_none() {
+            (chaos.lasts_min, chaos.lasts_max) = (timeouts.brief(), timeouts.longest());
+        }
+    }
+    check_targets(root, scenario)
 }
 
 /// Returns an error if `[chaos]` enables a fault for which the scenario lacks a topic, group, permission or broker.
-pub(crate) fn check_operator_actions(root: &ValidatedTable<'_>, scenario: &Scenario) -> ParseResult<()> {
+fn check_targets(root: &ValidatedTable<'_>, scenario: &Scenario) -> ParseResult<()> {
     let Some((item, chaos)) = root.get("chaos").zip(scenario.chaos.as_ref()) else { return Ok(()) };
     let has_group =
         scenario.consumers.iter().any(|consumer| !consumer.setup.subscribe.is_empty() || consumer.setup.pattern.is_some());
@@ -171,7 +208,8 @@ pub(crate) fn check_operator_actions(root: &ValidatedTable<'_>, scenario: &Scena
         ChaosKind::ResetOffsets | ChaosKind::ChangeProtocol if !has_group => Some("a consumer that subscribes as a group member"),
         ChaosKind::ChangeProtocol => (!scenario.cluster.has_consumer_protocol()).then_some("a Kafka release that supports KIP-848"),
         ChaosKind::ChangeAcl => (!has_acl).then_some("a user with `acls` in [[users]]"),
-        _ => None,
+        ChaosKind::BrokerCut | ChaosKind::ProducerCrash => kind.missing_target(scenario),
+        _ => scenario.strategy.overlap.and(kind.missing_target(scenario)),
     };
     for (token, kind) in item.table(&CHAOS)?.required("kinds").items()?.iter().zip(&chaos.kinds) {
         if let Some(needed) = missing(*kind) {
@@ -184,6 +222,12 @@ pub(crate) fn check_operator_actions(root: &ValidatedTable<'_>, scenario: &Scena
 }
 
 impl ChaosKind {
+    /// Returns the kind that has this name in the `kinds` list of `[chaos]`.
+    #[must_use]
+    pub fn from_word(word: &str) -> Option<Self> {
+        KINDS.iter().copied().find(|kind| kind.word() == word)
+    }
+
     /// Returns whether this kind is an action of an operator, which has no single process as its target.
     #[doc(hidden)]
     pub fn is_operator_action(self) -> bool {

@@ -3,7 +3,7 @@
 use crate::error::ParseResult;
 use crate::format::document::KeyItem;
 use crate::format::fault_tables::{DISK_FAULT, LOSE_FILE, TIMES_MAX};
-use crate::model::fault_model::{FaultAction, FileKind, FileSpec};
+use crate::model::faults::{FaultAction, FileKind, FileSpec};
 use crate::parser::scope::NamesInScope;
 use crate::parser::target::{allowed_targets, target, target_list, targets_text};
 use crate::parser::units;

@@ -60,7 +60,10 @@ fn sorted(settings: &[(String, String)]) -> Vec<&(String, String)> {
 pub(crate) fn expectation(item: Option<&KeyItem<'_>>) -> ParseResult<Expectation> {
     let Some(item) = item else { return Ok(Expectation::default()) };
     let table = item.table(&EXPECT)?;
-    let expectation = parse_check_lists(&table)?;
+    let mut expectation = parse_check_lists(&table)?;
+    for name in table.get_or("custom", Vec::new(), KeyItem::items)? {
+        expectation.holds.push(name.text()?.to_owned());
+    }
     table.assert_all_read();
     Ok(expectation)
 }

@@ -11,10 +11,10 @@ use crate::error::{LineCounter, ParseResult, ScenarioError};
 use crate::fault_kinds::{Bounds, Ending, FAULT_KINDS, FaultKind};
 use crate::format::document::{KeyItem, ValidatedTable};
 use crate::format::fault_tables::{CLOCK_JUMP, DRIFT, DRIFT_MAX, FAULT};
-use crate::model::fault_model::{FaultAction, FaultSpec, Role, Target, When};
+use crate::model::faults::{FaultAction, FaultSpec, Role, Target, When};
 use crate::parser::admin::command;
 use crate::parser::disk_faults::{disk, lose_file};
-use crate::parser::links::{delay, forget_connections, loss_or_duplicate, network_partition};
+use crate::parser::links::{delay, forget_connections, loss_or_duplicate, network_partition, reset_connections};
 use crate::parser::releases::rolling_upgrade;
 use crate::parser::response_faults::response_fault;
 use crate::parser::scope::NamesInScope;
@@ -172,6 +172,7 @@ fn read_action(item: &KeyItem<'_>, between: Duration, scope: &NamesInScope) -> P
         "pause" => (FaultAction::Pause { targets: targets()? }, describe("pause")?),
         "loss" | "duplicate" => loss_or_duplicate(item, scope)?,
         "delay" => delay(item, scope)?,
+        "reset-connections" => reset_connections(item, scope)?,
         "response" => response_fault(item, scope)?,
         "clock-jump" => clock_jump(item, scope)?,
         "clock-drift" => clock_drift(item, scope)?,

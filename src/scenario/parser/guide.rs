@@ -8,7 +8,7 @@ use crate::changes::settings::KeyValue;
 use crate::error::ParseResult;
 use crate::format::document::{KeyItem, ValidatedTable};
 use crate::format::shape::{Shape, TableSpec, optional, required};
-use crate::model::fault_model::When;
+use crate::model::faults::When;
 use crate::model::guide_model::{GuideStepSpec, QuestionSpec};
 use crate::model::lesson_model::FlowSpec;
 use crate::parser::lesson::{LAYERS, PARTITIONS, flow};

@@ -1,10 +1,10 @@
-//! Parses the network faults in `[[faults]]`: `network_partition`, `loss`, `delay` and `duplicate`. The descriptions of these faults are stored
+//! Parses the network faults in `[[faults]]`: `cut`, `loss`, `delay` and `duplicate`. The descriptions of these faults are stored
 //! in the trace and therefore affect the trace hash.
 
 use crate::error::ParseResult;
 use crate::format::document::{KeyItem, ValidatedTable};
 use crate::format::fault_tables::{LINK_DELAY, LINK_PERCENT};
-use crate::model::fault_model::{FaultAction, MessageSpec, Role, Target};
+use crate::model::faults::{FaultAction, MessageSpec, Role, Target};
 use crate::parser::messages::api_by_name;
 use crate::parser::scope::NamesInScope;
 use crate::parser::target::{allowed_targets, target_list, targets_text};
@@ -46,7 +46,14 @@ pub(crate) fn forget_connections(
     Ok((FaultAction::ForgetConnections { from, to, idle }, format!("forget the connections {from_text} | {to_text}{when}")))
 }
 
-/// Parses a `network_partition` fault, which is a network partition. If the partition is intermittent, `flap` is the duration of each outage.
+pub(crate) fn reset_connections(item: &KeyItem<'_>, scope: &NamesInScope) -> ParseResult<(FaultAction, String)> {
+    let items = item.items()?;
+    let [from, to] = &items[..] else { return Err(item.error("`reset-connections` must be a list of two sides")) };
+    let Sides { from, to, from_text, to_text } = sides(item, from, to, scope)?;
+    Ok((FaultAction::ResetConnections { from, to }, format!("reset the connections {from_text} | {to_text}")))
+}
+
+/// Parses a `cut` fault, which is a network partition. If the partition is intermittent, `flap` is the duration of each outage.
 pub(crate) fn network_partition(
     item: &KeyItem<'_>,
     one_way: bool,

@@ -21,7 +21,7 @@ use crate::model::security_model::TokenSpec;
 use crate::model::tolerances::default_heal_time;
 use crate::model::types::{Expectation, Functions, Scenario, ScenarioKind};
 use crate::parser::admin::{admin, ignored_keys, max_partition_counts};
-use crate::parser::chaos::{ParsedChaos, chaos, check_operator_actions};
+use crate::parser::chaos::{ParsedChaos, chaos, complete_chaos};
 use crate::parser::client_names::{ADMIN_ID, ClientNames};
 use crate::parser::clients::ClientParser;
 use crate::parser::cluster::{cluster, servers, variants};
@@ -75,6 +75,11 @@ impl Scenario {
     pub fn load(path: &Path) -> Result<Self, ScenarioError> {
         let file = ScenarioFile::load(path)?;
         Self::read(&file.text, &file.name)
+    }
+
+    /// Like [`Scenario::load`], but accepts any type of path.
+    pub fn from_file(path: impl AsRef<Path>) -> Result<Self, ScenarioError> {
+        Self::load(path.as_ref())
     }
 
     /// Returns a copy of the scenario with additional settings in the syntax of `--set KEY=VALUE`. A key is a `[variants]` key, a
@@ -302,7 +307,7 @@ fn assemble(root: &ValidatedTable<'_>, settings: &Settings<'_>) -> ParseResult<S
     let services = services(root, &scope, variants)?;
     let expect = expectation(root.get("expect").as_ref())?;
     let ParsedChaos { chaos, protects_single_replicas: spares_single_copies, is_swarm, strategy } = chaos(root, &scope)?;
-    let scenario = Scenario {
+    let mut scenario = Scenario {
         name: name(root)?,
         kind: kind(root, &expect)?,
         story: root.get_or("story", String::new(), |item| Ok(item.text()?.to_owned()))?,
@@ -346,7 +351,7 @@ fn assemble(root: &ValidatedTable<'_>, settings: &Settings<'_>) -> ParseResult<S
         file: String::new(),
         settings: Vec::new(),
     };
-    check_operator_actions(root, &scenario)?;
+    complete_chaos(root, &mut scenario)?;
     // The guide is parsed last, so that errors affecting the run are reported first.
     with_guide(scenario, root, &scope, !settings.is_empty())
 }

@@ -5,7 +5,7 @@ use crate::error::ParseResult;
 use crate::format::document::{KeyItem, ValidatedTable};
 use crate::format::fault_tables::UPGRADE;
 use crate::format::tables::SERVER;
-use crate::model::fault_model::{FaultAction, Target};
+use crate::model::faults::{FaultAction, Target};
 use crate::model::releases::MixedReleases;
 use crate::parser::scope::NamesInScope;
 use crate::parser::target::{allowed_targets, target_list, targets_text};

@@ -3,7 +3,7 @@
 
 use crate::error::ParseResult;
 use crate::format::document::KeyItem;
-use crate::model::fault_model::FaultAction;
+use crate::model::faults::FaultAction;
 use crate::model::response_fault_model::{ResponseFault, ResponseFaultEffect};
 use crate::parser::scope::NamesInScope;
 use crate::parser::units;

@@ -8,7 +8,7 @@ use crate::error::{ParseResult, ScenarioError};
 use crate::format::client_tables::{CONSUMER, PRODUCER, SERVICE};
 use crate::format::document::{KeyItem, ValidatedTable};
 use crate::format::security_tables::{CERTIFICATE, USER};
-use crate::model::fault_model::FaultAction;
+use crate::model::faults::FaultAction;
 use crate::model::security_model::{Holder, Security, SecurityFault, TokenSpec, UserSpec, Validity};
 use crate::parser::client_names::names_of;
 use crate::parser::scope::NamesInScope;

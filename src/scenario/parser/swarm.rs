@@ -7,7 +7,7 @@
 //!
 //! Invariant: an omitted client keeps its process ID, so the random choices of the other clients do not change.
 
-use crate::model::fault_model::ChaosKind;
+use crate::model::faults::ChaosKind;
 use crate::model::types::{ConsumerSpec, ProducerSpec, Scenario};
 use crate::parser::vary::splitmix64;
 use tribunal_model::time::{Duration, Instant};

@@ -3,7 +3,7 @@
 use crate::error::ParseResult;
 use crate::fault_kinds::{AllowedTargets, FaultKind};
 use crate::format::document::KeyItem;
-use crate::model::fault_model::{Role, Target};
+use crate::model::faults::{Role, Target};
 use crate::parser::locations::{resolve_location, strip_cluster_prefix};
 use crate::parser::scope::NamesInScope;
 use tribunal_model::config::nearest;

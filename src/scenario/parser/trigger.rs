@@ -2,7 +2,7 @@
 
 use crate::error::ParseResult;
 use crate::format::document::KeyItem;
-use crate::model::fault_model::{ClientAction, Trigger};
+use crate::model::faults::{ClientAction, Trigger};
 use crate::parser::scope::NamesInScope;
 use tribunal_model::event::GroupState;
 use tribunal_model::ids::{BrokerId, BrokerSet, ProcessId};

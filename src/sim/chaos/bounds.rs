@@ -38,7 +38,8 @@
 //! **Consumers.** Any number of consumers may crash, pause or close.
 //!
 //! Invariant: every check must pass within these limits, except for the data loss that `protect = "none"` allows. To exceed these
-//! limits, a scenario must list its faults explicitly in `[[faults]]`, without `bounded = true`.
+//! limits, a scenario must list its faults explicitly in `[[faults]]`, without `bounded = true`, or state a fault model
+//! with `overlap`.
 
 use super::RandomFaults;
 use crate::process::{ProcessIndex, RandomDiskFault, Slot, Slots};
@@ -75,6 +76,11 @@ impl Bounds<'_> {
         let slot = &self.slots[index];
         let is_available = slot.is_up && slot.pauses == 0 && slot.pending_crash.is_none() && slot.shutdown_faults.is_empty();
         let is_healthy = is_available && slot.disk_fault.is_none() && slot.suspected_loss.is_none();
+        let plan = &self.setup.chaos_plan;
+        if plan.overlap.is_some() || matches!(kind, ChaosKind::BrokerCut | ChaosKind::ProducerCrash) {
+            let is_victim = !kind.is_operator_action() && plan.victims.get(&kind).is_none_or(|victims| victims.contains(&slot.id));
+            return is_victim && is_available && !(targets_clocks(kind) && slot.clock_fault.is_some());
+        }
         if targets_consumers(kind) {
             return is_available && self.setup.is_consumer(index);
         }
@@ -88,6 +94,7 @@ impl Bounds<'_> {
             // Any number of links may fail, because lost messages never cause Kafka to lose an acknowledged record.
             ChaosKind::Cut | ChaosKind::CutOneWay | ChaosKind::Glitch | ChaosKind::Flap => true,
             ChaosKind::Loss | ChaosKind::Delay | ChaosKind::Jitter | ChaosKind::Duplicate => true,
+            ChaosKind::ConnectionReset | ChaosKind::MessageDelay => true,
             ChaosKind::Pause | ChaosKind::ShutDown => is_available && self.quorum_survives_without(index),
             ChaosKind::Crash | ChaosKind::Power => {
                 is_available && self.quorum_survives_without(index) && self.may_stop_uncleanly(index)

@@ -27,7 +27,9 @@ pub(super) fn describe(setup: &Setup, name: &str, action: &FaultAction) -> Strin
         | FaultAction::Pause { targets }
         | FaultAction::Disk { targets, .. } => format!("{name} {}", names(targets)),
         FaultAction::LoseFile { target, .. } => format!("{name} {}", names(std::slice::from_ref(target))),
-        FaultAction::ForgetConnections { from, to, .. } => format!("{name} {} | {}", names(from), names(to)),
+        FaultAction::ForgetConnections { from, to, .. } | FaultAction::ResetConnections { from, to } => {
+            format!("{name} {} | {}", names(from), names(to))
+        }
         FaultAction::Order(command) => describe_admin_command(setup, name, command),
         FaultAction::Cut { from, to, one_way } => {
             format!("{name} {} {} {}", names(from), if *one_way { "->" } else { "|" }, names(to))

@@ -7,6 +7,7 @@ use super::describe::describe;
 use crate::process::ProcessIndex;
 use tribunal_model::choice::{ChoiceKind, Choices, Distribution, Subject};
 use tribunal_model::event::{CrashKind, DiskFault};
+use tribunal_model::ids::ProcessId;
 use tribunal_model::time::{Duration, Instant};
 use tribunal_scenario::{Chaos, ChaosKind, FaultAction, FaultSpec, Target, When};
 
@@ -86,7 +87,9 @@ impl FaultGenerator<'_> {
         let now = self.bounds.now;
         // An instantaneous action has no duration, but it still gets an end event like every other fault.
         let (duration, span) = match action {
-            FaultAction::Order(_) | FaultAction::SwitchProtocol { .. } => (Duration::ZERO, String::new()),
+            FaultAction::Order(_) | FaultAction::SwitchProtocol { .. } | FaultAction::ResetConnections { .. } => {
+                (Duration::ZERO, String::new())
+            }
             FaultAction::ShutDown { .. } => (duration, format!(", back after {duration}")),
             _ => (duration, format!(", for {duration}")),
         };
@@ -105,7 +108,11 @@ impl FaultGenerator<'_> {
     }
 
     pub(super) fn sample_duration(&mut self, chaos: &Chaos, kind: ChaosKind) -> Duration {
-        let durations = if kind == ChaosKind::Glitch { GLITCH } else { chaos.lasts_min..=chaos.lasts_max };
+        let durations = match kind {
+            ChaosKind::Glitch => GLITCH,
+            ChaosKind::MessageDelay => DELAY,
+            _ => chaos.lasts_min..=chaos.lasts_max,
+        };
         self.range_duration(kind as u64 * 2, durations).min(chaos.until.since(self.bounds.now))
     }
 
@@ -115,12 +122,25 @@ impl FaultGenerator<'_> {
         let from = vec![target.clone()];
         let intensity_id = kind as u64 * 2 + 1;
         Some(match kind {
-            ChaosKind::Crash | ChaosKind::ClientCrash => FaultAction::Crash { targets: from, kind: CrashKind::Process },
+            ChaosKind::Crash | ChaosKind::ClientCrash | ChaosKind::ProducerCrash => {
+                FaultAction::Crash { targets: from, kind: CrashKind::Process }
+            }
             ChaosKind::Power => FaultAction::Crash { targets: from, kind: CrashKind::Power },
             ChaosKind::DiskReplaced => FaultAction::Crash { targets: from, kind: CrashKind::DiskReplaced },
             ChaosKind::Pause | ChaosKind::ClientPause => FaultAction::Pause { targets: from },
             ChaosKind::ShutDown | ChaosKind::ClientClose => FaultAction::ShutDown { targets: from },
             ChaosKind::Cut | ChaosKind::Glitch => FaultAction::Cut { from, to: self.sample_peers(victim, kind), one_way: false },
+            ChaosKind::BrokerCut => {
+                let others = self.bounds.setup.indexes().filter(|index| *index != victim).map(|index| self.bounds.id(index));
+                let to = others.filter(|process| matches!(process, ProcessId::Broker(_))).map(Target::Process).collect();
+                FaultAction::Cut { from, to, one_way: false }
+            }
+            ChaosKind::ConnectionReset => FaultAction::ResetConnections { from, to: self.sample_peers(victim, kind) },
+            ChaosKind::MessageDelay => {
+                let peer = self.bounds.slots[victim].last_sender.filter(|peer| *peer != victim)?;
+                let to = vec![Target::Process(self.bounds.id(peer))];
+                FaultAction::Delay { from, to, by: self.bounds.setup.chaos_plan.message_delay, only: None }
+            }
             ChaosKind::Flap => {
                 let interval = self.range_duration(intensity_id, FLAP);
                 FaultAction::Flap { from, to: self.sample_peers(victim, kind), one_way: false, every: interval }

@@ -27,6 +27,7 @@ mod plan;
 mod slow_messages;
 mod targeting;
 
+use super::faults::shutdown::has_recovered;
 use std::sync::Arc;
 use tribunal_model::sorted::SortedMap;
 
@@ -63,6 +64,8 @@ pub(super) struct RandomFaults {
     /// response. Such a record can still be committed after its controller has crashed or resigned.
     uncommitted: SortedMap<BrokerId, (LeaderEpoch, Offset)>,
     targeting: Targeting,
+    /// The number of faults since the cluster last recovered.
+    overlapping: u32,
     /// The indexes of the kinds of message that this seed slows, or an empty list before the first delay.
     slowed_kinds: Vec<usize>,
     /// The second steps of operator actions, by their numbers in [`RandomTask::FollowUp`].
@@ -182,6 +185,15 @@ impl RandomFaults {
         if task == RandomTask::Next && self.targeting.defers_fault(env) {
             return None;
         }
+        if let Some(overlap) = setup.chaos_plan.overlap {
+            // A server that is down now has not started yet or has halted, so waiting for it would prevent all further faults.
+            if !faults.has_active() && slots.iter().all(|slot| !slot.is_up || has_recovered(slot, env)) {
+                self.overlapping = 0;
+            }
+            if self.overlapping >= overlap && !matches!(task, RandomTask::FollowUp(_)) {
+                return None;
+            }
+        }
         if task == RandomTask::Slow && self.slowed_kinds.is_empty() {
             self.slowed_kinds = slow_messages::pick_kinds(setup.chaos_plan.message_kinds.len(), &mut env.choices);
         }
@@ -206,6 +218,7 @@ impl RandomFaults {
                     env.schedule_fault(follow_up.at, FaultTask::Random(RandomTask::FollowUp(self.follow_ups.len())));
                     self.follow_ups.push(Arc::new(follow_up));
                 }
+                self.overlapping += 1;
                 let text = spec.text.clone().into();
                 let fault = faults.add_random(spec);
                 env.emit(ProcessId::World, CausalContext::NONE, FaultFact::FaultDrawn { fault, text });

@@ -15,6 +15,12 @@ use tribunal_scenario::{ChaosKind, ConsumerSpec, CriticalEvent, ProcessingGuaran
 pub(crate) struct ChaosPlan {
     /// Whether `RandomFaults::observe` needs the events of the run.
     pub watches_events: bool,
+    /// The number of faults that can overlap, if the scenario states a fault model.
+    pub overlap: Option<u32>,
+    /// The possible targets of each kind of fault in a fault model.
+    pub(super) victims: BTreeMap<ChaosKind, Vec<ProcessId>>,
+    /// The delay that makes a request time out.
+    pub(super) message_delay: tribunal_model::time::Duration,
     pub(super) targeted_events: Vec<CriticalEvent>,
     /// The kinds of message that can be slowed, or an empty list if `slow-messages` is not set.
     pub(super) message_kinds: Vec<MessageKind>,
@@ -40,9 +46,12 @@ pub(super) struct PlannedGroup {
 impl ChaosPlan {
     pub fn new(scenario: &Scenario) -> Self {
         let Some(chaos) = &scenario.chaos else { return Self::default() };
-        let strategy = &scenario.strategy;
+        let (strategy, timeouts) = (&scenario.strategy, scenario.failure_timeouts());
         Self {
             watches_events: !strategy.aim.is_empty() || chaos.kinds.contains(&ChaosKind::DeleteRecords),
+            overlap: strategy.overlap,
+            victims: chaos.kinds.iter().map(|kind| (*kind, kind.victims(scenario))).collect(),
+            message_delay: timeouts.request.plus(timeouts.broker_session),
             targeted_events: strategy.aim.clone(),
             message_kinds: if strategy.slows_messages { message_kinds(scenario) } else { Vec::new() },
             late: LatePlan::new(scenario),

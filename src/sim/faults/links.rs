@@ -37,6 +37,8 @@ pub(crate) enum LinkEffect {
     Duplicate(u32),
     /// Forgets each connection that has been idle for the given time, or every open connection once (see `transport::idle_connections`).
     Forget(Option<Duration>),
+    /// Resets every open connection once.
+    Reset,
 }
 
 /// The active link faults, which are shared between clones of the simulation.
@@ -116,7 +118,7 @@ impl LinkFaults {
             // ties go to the first fault.
             let max_probability = |old: Option<(FaultIndex, u32)>, ppm| old.filter(|(_, old)| *old >= ppm).or(Some((*fault, ppm)));
             match *effect {
-                LinkEffect::Partition | LinkEffect::Forget(_) => {}
+                LinkEffect::Partition | LinkEffect::Forget(_) | LinkEffect::Reset => {}
                 LinkEffect::Loss(ppm) => faults.loss = max_probability(faults.loss, ppm),
                 LinkEffect::Duplicate(ppm) => faults.duplicate = max_probability(faults.duplicate, ppm),
                 LinkEffect::Delay(delay, jitter) => {

@@ -162,7 +162,14 @@ impl Faults {
 
     /// Returns whether a random fault, or a scripted fault with `bounded = true`, has been injected.
     pub(super) fn has_injected_bounded(&self, env: &SimEnv) -> bool {
-        self.records.iter().any(|(fault, record)| record.injected_at.is_some() && env.is_bounded(*fault))
+        self.records.iter().any(|(fault, record)| record.injected_at.is_some() && (is_random(*fault) || env.is_bounded(*fault)))
+    }
+
+    /// Returns whether a fault has fired and is going to end by itself.
+    pub(super) fn has_active(&self) -> bool {
+        let is_rolling = |action: &FaultAction| matches!(action, FaultAction::RollingRestart { .. } | FaultAction::Upgrade { .. });
+        let mut active = self.records.values().filter(|record| record.injected_at.is_some() && !record.has_ended);
+        active.any(|record| record.spec.lasts.is_some() || is_rolling(&record.spec.action))
     }
 
     pub(super) fn scripted(&self) -> Vec<FaultSpec> {

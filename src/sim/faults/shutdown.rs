@@ -62,7 +62,7 @@ impl RollingRestart {
 }
 
 /// Returns whether a restarted server has recovered in all of its roles.
-fn has_recovered(slot: &Slot, env: &SimEnv) -> bool {
+pub(crate) fn has_recovered(slot: &Slot, env: &SimEnv) -> bool {
     let is_controller_ready = slot.is_in_quorum || !env.setup.controllers.contains(&slot.id);
     let is_broker_ready = match slot.id {
         ProcessId::Broker(broker) => slot.is_unfenced && env.roles.is_in_sync(broker),

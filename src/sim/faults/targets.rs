@@ -67,6 +67,7 @@ impl TargetResolver<'_> {
             }
             FaultAction::Duplicate { from, to, ppm, only: filter } => (from, to, false, LinkEffect::Duplicate(*ppm), *filter),
             FaultAction::ForgetConnections { from, to, idle } => (from, to, true, LinkEffect::Forget(*idle), None),
+            FaultAction::ResetConnections { from, to } => (from, to, true, LinkEffect::Reset, None),
             _ => return None,
         };
         let (from, to) = (self.resolve_all(from), self.resolve_all(to));

@@ -2,6 +2,7 @@
 
 use super::{HostKind, Observer, RunOptions, RunSummary, plain, summary};
 use crate::world::World;
+use tribunal_model::event::Event;
 use tribunal_model::ids::Step;
 use tribunal_model::time::Instant;
 use tribunal_scenario::Scenario;
@@ -49,6 +50,42 @@ impl Session {
         // Faults and lost messages can emit events after the last state machine step.
         self.world.drain(observe);
         !self.world.is_over()
+    }
+
+    /// Like [`Session::run_to_time`], but stops after any turn in which `observe` returned `true` for an event. Returns whether the
+    /// run was stopped in that way.
+    #[doc(hidden)]
+    pub fn run_until(&mut self, at: Instant, observe: &mut dyn FnMut(&Event) -> bool) -> bool {
+        let mut is_stopped = false;
+        loop {
+            let mut next = self.world.begin_by(at);
+            if let Some(turn) = &mut next {
+                self.world.step(turn);
+                self.world.end_in_place(turn);
+            }
+            self.world.drain(&mut |event, _| is_stopped |= observe(event));
+            if is_stopped || next.is_none() {
+                return is_stopped;
+            }
+        }
+    }
+
+    /// Clones the session. Unlike `clone`, this method is always compiled with this crate's optimization.
+    #[doc(hidden)]
+    #[inline(never)]
+    #[must_use]
+    pub fn fork(&self) -> Self {
+        self.clone()
+    }
+
+    /// Ends the run now, as if this were the scenario's duration.
+    #[doc(hidden)]
+    pub fn stop(mut self, observe: Observer<'_>) -> RunSummary {
+        if !self.world.is_over() {
+            self.world.finish();
+        }
+        self.world.drain(observe);
+        self.summary()
     }
 
     pub fn run_to_end(&mut self, observe: Observer<'_>) -> RunSummary {

@@ -20,9 +20,7 @@ use tribunal_model::time::CausalContext;
 impl Transport {
     /// Forgets every connection that is established between the two sides of a fault.
     pub(super) fn drop_open_connections(&mut self, link_fault: &LinkFault, causal_context: CausalContext, env: &mut SimEnv) {
-        let affected = self.network.iter().filter(|conn| conn.is_open && link_fault.applies_to(conn.client, conn.server));
-        let numbers: Vec<_> = affected.map(|conn| conn.number).filter(|number| !self.attempts.contains_key(number)).collect();
-        for number in numbers {
+        for number in self.open_connections(link_fault) {
             self.silently_drop(number, link_fault.fault, causal_context, env);
         }
     }

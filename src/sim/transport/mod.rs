@@ -33,7 +33,7 @@ use super::faults::links::{LinkEffect, LinkFault, LinkFaults};
 use super::process::ProcessIndex;
 use tribunal_model::choice::{ChoiceKind, Distribution, Subject};
 use tribunal_model::context::{Message, Outgoing};
-use tribunal_model::event::{ConnectionNumber, DropReason, FaultFact, FaultIndex, GroupId, MemberId, Purpose};
+use tribunal_model::event::{CloseReason, ConnectionNumber, DropReason, FaultFact, FaultIndex, GroupId, MemberId, Purpose};
 use tribunal_model::ids::{ProcessId, Step};
 use tribunal_model::security::Peer;
 use tribunal_model::time::{CausalContext, Duration};
@@ -118,6 +118,24 @@ impl Transport {
         self.network.has_pending_requests(broker, Purpose::Heartbeat)
     }
 
+    /// Returns whether a message is waiting for a retransmission or for its connection.
+    pub fn has_blocked_messages(&self) -> bool {
+        !self.retransmissions.is_empty() || !self.attempts.is_empty()
+    }
+
+    /// Returns the established connections between the two sides of a fault.
+    fn open_connections(&self, link_fault: &LinkFault) -> Vec<ConnectionNumber> {
+        let affected = self.network.iter().filter(|conn| conn.is_open && link_fault.applies_to(conn.client, conn.server));
+        affected.map(|conn| conn.number).filter(|number| !self.attempts.contains_key(number)).collect()
+    }
+
+    fn reset_open_connections(&mut self, link_fault: &LinkFault, cause: Step, env: &mut SimEnv) {
+        for connection in self.open_connections(link_fault) {
+            self.close_by_server(connection, cause, CloseReason::Reset, env);
+            env.add_impact(Some(link_fault.fault), |impact| impact.dropped += 1);
+        }
+    }
+
     pub fn links(&self) -> &LinkFaults {
         &self.links
     }
@@ -138,6 +156,9 @@ impl Transport {
         self.may_drop_connections |= matches!(link_fault.effect, LinkEffect::Forget(_));
         if link_fault.effect == LinkEffect::Forget(None) {
             return self.drop_open_connections(&link_fault, causal_context, env);
+        }
+        if link_fault.effect == LinkEffect::Reset {
+            return self.reset_open_connections(&link_fault, causal_context.cause, env);
         }
         self.links.begin(link_fault);
     }

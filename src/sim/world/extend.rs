@@ -12,7 +12,9 @@ use crate::inputs::WorldInput;
 use crate::process::ProcessIndex;
 use crate::script::Script;
 use crate::setup::Setup;
+use tribunal_model::context::{Command, NewRecord};
 use tribunal_model::event::FaultIndex;
+use tribunal_model::ids::ProcessId;
 use tribunal_model::time::Instant;
 use tribunal_scenario::{FaultSpec, Scenario, When, run_text};
 
@@ -72,6 +74,19 @@ impl World {
             }
         }
         self.env.setup = setup;
+    }
+
+    /// Makes a producer send a record at the future time `at`, as if the record were the last entry in its `send` list.
+    #[doc(hidden)]
+    pub fn add_send(&mut self, producer: ProcessId, at: Instant, record: NewRecord) {
+        assert!(at > self.env.now, "anything added to a running simulation must be scheduled in the future");
+        let index = self.env.index_of(producer);
+        let Some(script) = self.scripts.get_mut(index.as_usize()) else { return };
+        let is_next = script.next_time().is_none_or(|next| at < next) && !script.is_before_start();
+        script.insert(at, Command::Send(record));
+        if is_next {
+            self.set_script_timer(index);
+        }
     }
 
     /// Ends a fault at time `at`, as if the scenario had specified that end time from the start.

@@ -166,6 +166,7 @@ impl World {
             | FaultAction::Delay { .. }
             | FaultAction::Jitter { .. }
             | FaultAction::ForgetConnections { .. }
+            | FaultAction::ResetConnections { .. }
             | FaultAction::Duplicate { .. } => {}
         }
     }

@@ -2,7 +2,7 @@
 
 use super::World;
 use crate::disk::SimDisk;
-use crate::process::Process;
+use crate::process::{Process, Slot};
 use crate::report::FaultEffect;
 use crate::transport::InFlightMessage;
 use tribunal_kafka::node::Node;
@@ -82,6 +82,16 @@ impl World {
     #[must_use]
     pub fn is_unfenced(&self, broker: BrokerId) -> bool {
         self.env.roles.is_unfenced(broker)
+    }
+
+    /// Returns whether every temporary fault has ended, no message is blocked, and every running broker is unfenced.
+    #[doc(hidden)]
+    pub fn is_healed(&self) -> bool {
+        let is_unfenced = |slot: &Slot| match slot.id {
+            ProcessId::Broker(broker) if slot.is_up => slot.is_unfenced && self.is_unfenced(broker),
+            _ => true,
+        };
+        !self.faults.has_active() && !self.transport.has_blocked_messages() && self.slots.iter().all(is_unfenced)
     }
 
     /// Returns the pinned choices that the run has not used.

@@ -1,0 +1,467 @@
+//! The data types for scripted faults, their targets and triggers, and random faults.
+
+use crate::model::response_fault_model::ResponseFault;
+use crate::model::security_model::SecurityFault;
+use tribunal_model::config::Release;
+use tribunal_model::context::Command;
+use tribunal_model::event::{ApiKey, CrashKind, DiskFault, GroupState};
+use tribunal_model::files::FileName;
+use tribunal_model::ids::{BrokerId, BrokerSet, LogDirectory, PartitionIndex, ProcessId};
+use tribunal_model::time::{Duration, Instant};
+
+/// A scripted fault.
+#[derive(Clone, Debug, PartialEq)]
+pub struct FaultSpec {
+    pub when: When,
+    pub action: FaultAction,
+    /// The duration of the fault, or `None` if the fault never ends or is instantaneous.
+    pub lasts: Option<Duration>,
+    /// A one-line description, such as `1.284s crash leader(orders-0), restart after 1200ms`. The description is stored in the
+    /// trace.
+    pub text: String,
+    /// The line number of the fault in the scenario file.
+    pub line: u32,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub enum When {
+    At(Instant),
+    /// Fires when the given delay has elapsed after an event. The delay is at least 1 µs.
+    After(Trigger, Duration),
+    /// Fires at the given time and is treated like a random fault (`bounded = true`). The fault is skipped if it would exceed what
+    /// Kafka tolerates, and a server that lost data restarts only when that is safe.
+    Bounded(Instant),
+}
+
+impl When {
+    /// Returns the time at which the fault fires, or `None` if the fault waits for an event.
+    #[must_use]
+    pub fn time(&self) -> Option<Instant> {
+        match self {
+            Self::At(at) | Self::Bounded(at) => Some(*at),
+            Self::After(..) => None,
+        }
+    }
+}
+
+/// An event that a fault waits for, such as `after = "p1 ack 2"`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Trigger {
+    /// A client performs an action for the `nth` time, counting from 1.
+    Done { client: ProcessId, doing: ClientAction, nth: u32 },
+    /// A consumer is assigned a partition, or the partition is revoked or lost.
+    Given {
+        consumer: ProcessId,
+        topic: String,
+        partition: PartitionIndex,
+        /// Whether to match a revoked or lost partition instead of an assigned partition.
+        is_revoked: bool,
+    },
+    /// The group enters the `Stable` state on its coordinator.
+    GroupStable(String),
+    /// The group enters the given state on its coordinator.
+    GroupIs(String, GroupState),
+    /// A topic contains at least `count` committed records across all of its partitions.
+    Records { topic: String, count: u64 },
+    /// A group reaches a generation or group epoch.
+    GroupEpoch {
+        group: String,
+        /// The minimum generation or epoch that matches.
+        epoch: i32,
+    },
+    /// A broker becomes the leader of a partition in the committed metadata.
+    Leads { broker: BrokerId, topic: String, partition: PartitionIndex },
+    /// A partition has the given ISR in the committed metadata.
+    IsrIs { topic: String, partition: PartitionIndex, isr: BrokerSet },
+    /// A server is elected leader of the metadata quorum.
+    LeadsQuorum(ProcessId),
+    /// A broker is fenced or unfenced in the committed metadata.
+    Fenced { broker: BrokerId, is_fenced: bool },
+}
+
+/// The kinds of client action that a trigger can count.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ClientAction {
+    /// A producer receives the acknowledgment of a record.
+    Acknowledge,
+    /// A consumer's poll returns records.
+    Poll,
+    /// A consumer's application finishes processing a record.
+    Process,
+    /// A consumer's offset commit succeeds.
+    Commit,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub enum FaultAction {
+    /// Kills processes. The processes restart when the fault ends.
+    Crash {
+        targets: Vec<Target>,
+        kind: CrashKind,
+    },
+    /// Starts a controlled shutdown of each target. The fault's duration is the time for which each process stays down.
+    ShutDown {
+        targets: Vec<Target>,
+    },
+    /// Restarts servers one at a time, using controlled shutdowns.
+    RollingRestart {
+        /// The servers, in the order in which they restart.
+        targets: Vec<Target>,
+        /// The delay between restarting one server and shutting down the next server.
+        between: Duration,
+    },
+    /// Restarts processes that are down.
+    Restart {
+        targets: Vec<Target>,
+    },
+    Pause {
+        targets: Vec<Target>,
+    },
+    /// Injects disk failures.
+    Disk {
+        targets: Vec<Target>,
+        fault: DiskFault,
+        /// The affected files, or `None` for all files.
+        file: Option<FileSpec>,
+        /// The number of operations that fail, or `None` if every operation fails until the fault ends.
+        times: Option<u32>,
+        /// The extra latency of a stalled operation.
+        stall: Duration,
+    },
+    /// Deletes files from the disk of a server that is down.
+    LoseFile {
+        target: Target,
+        file: FileSpec,
+    },
+    /// Sends a command to the admin client.
+    #[doc(hidden)]
+    Order(Command),
+    /// Drops all messages between two sets of processes.
+    Cut {
+        from: Vec<Target>,
+        to: Vec<Target>,
+        /// Whether to drop only the messages from the first set of processes to the second set.
+        one_way: bool,
+    },
+    /// Repeatedly breaks and restores the links between two sets of processes.
+    Flap {
+        from: Vec<Target>,
+        to: Vec<Target>,
+        /// Whether to drop only the messages from the first set of processes to the second set.
+        one_way: bool,
+        /// The duration of each outage, which is also the time between outages.
+        every: Duration,
+    },
+    Loss {
+        from: Vec<Target>,
+        to: Vec<Target>,
+        /// The fraction of messages to drop, in parts per million.
+        ppm: u32,
+        /// The kind of message to affect, or `None` for all messages.
+        only: Option<MessageSpec>,
+    },
+    Delay {
+        from: Vec<Target>,
+        to: Vec<Target>,
+        by: Duration,
+        /// The kind of message to affect, or `None` for all messages.
+        only: Option<MessageSpec>,
+    },
+    /// Delays each message by a random amount.
+    Jitter {
+        from: Vec<Target>,
+        to: Vec<Target>,
+        least: Duration,
+        most: Duration,
+        /// The kind of message to affect, or `None` for all messages.
+        only: Option<MessageSpec>,
+    },
+    /// Delivers requests twice.
+    Duplicate {
+        from: Vec<Target>,
+        to: Vec<Target>,
+        /// The fraction of requests to duplicate, in parts per million.
+        ppm: u32,
+        /// The kind of message to affect, or `None` for all messages.
+        only: Option<MessageSpec>,
+    },
+    /// Moves a process's wall clock forward or backward.
+    ClockJump {
+        target: Target,
+        by_us: i64,
+    },
+    /// Changes the rate of a process's clocks.
+    ClockDrift {
+        target: Target,
+        /// The drift in parts per million. A positive value makes the clocks run fast.
+        ppm: i32,
+    },
+    /// Injects a fault into the responses that clients receive.
+    Answer(ResponseFault),
+    /// Revokes a permission, changes a password or renews certificates.
+    Security(SecurityFault),
+    /// Changes the `group.protocol` of consumers to the other protocol. The change takes effect when a consumer restarts.
+    SwitchProtocol {
+        targets: Vec<Target>,
+    },
+    /// Like [`FaultAction::RollingRestart`], but each server restarts with another Kafka release.
+    Upgrade {
+        targets: Vec<Target>,
+        between: Duration,
+        release: Release,
+    },
+    /// Silently drops all traffic of existing connections, as a NAT or a load balancer does after it has lost their state. New
+    /// connections work.
+    ForgetConnections {
+        from: Vec<Target>,
+        to: Vec<Target>,
+        /// The time without traffic after which a connection is forgotten, or `None` to forget every open connection once.
+        idle: Option<Duration>,
+    },
+    /// Limits the total size of the files on each target's disk. A write that exceeds the limit fails.
+    DiskCapacity {
+        targets: Vec<Target>,
+        bytes: u64,
+    },
+    /// Resets every open connection between two sets of processes. Requests that the server has not read yet are lost.
+    ResetConnections {
+        from: Vec<Target>,
+        to: Vec<Target>,
+    },
+}
+
+impl FaultAction {
+    #[must_use]
+    pub fn is_security_fault(&self) -> bool {
+        matches!(self, Self::Security(_))
+    }
+}
+
+/// Selects the requests or the responses of one API.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct MessageSpec {
+    pub api: ApiKey,
+    /// Whether to select the responses instead of the requests.
+    pub is_response: bool,
+}
+
+/// Selects files on a server's disk.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum FileSpec {
+    /// The segments of a partition, written as `orders-0`. For `lose-file`, the partition's entire directory is selected.
+    Partition(String, PartitionIndex),
+    /// The files of one kind in a partition's directory, written as `orders-0/index`.
+    InPartition(String, PartitionIndex, FileKind),
+    /// All files with the given name, such as `quorum-state`.
+    Named(FileName),
+    /// An entire log directory, written as `d1`.
+    Directory(LogDirectory),
+}
+
+/// A kind of file, identified by its name or extension in Kafka.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum FileKind {
+    /// Log segments, written as `log`.
+    Segment,
+    /// Offset indexes, written as `index`.
+    OffsetIndex,
+    /// Time indexes, written as `timeindex`.
+    TimeIndex,
+    Named(FileName),
+}
+
+/// The target of a fault.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Target {
+    Process(ProcessId),
+    /// The processes that have this role when the fault fires.
+    Role(Role),
+}
+
+/// A role, such as partition leader, which is resolved to processes using the latest committed metadata.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Role {
+    /// `leader(orders-0)` selects the partition's leader.
+    Leader(String, PartitionIndex),
+    /// `follower(orders-0)` selects the in-sync follower with the lowest broker ID.
+    Follower(String, PartitionIndex),
+    /// `followers(orders-0)` selects all replicas except the leader.
+    Followers(String, PartitionIndex),
+    /// `controller` selects the active controller, which is the most recent leader of the metadata quorum.
+    Controller,
+    /// `controllers` selects all servers with the controller role, including standbys.
+    Controllers,
+    /// `voters-but-leader` selects all voters of the metadata quorum except its leader.
+    VotersButLeader,
+    /// `rack(A)` selects the servers in the rack.
+    Rack(String),
+    /// `coordinator(g1)` selects the broker that leads the group's partition of the offsets topic.
+    Coordinator(String),
+    /// `transaction-coordinator(job-0)` selects the broker that leads the transactional ID's partition of the transaction state
+    /// topic. The role selects no process until a producer has used the ID.
+    TransactionCoordinator(String),
+    /// `owner(g1 orders-0)` selects the group member that was most recently assigned the partition.
+    Owner(String, String, PartitionIndex),
+    /// `members(g1)` selects the consumers of a group. If a table defines several consumers with `count`, the table's ID selects
+    /// all of those consumers.
+    Clients(Vec<ProcessId>),
+    /// `west` or `region(west)` selects the processes in a region or cluster, excluding processes that the fault cannot affect.
+    Region(Vec<ProcessId>),
+}
+
+impl Role {
+    /// Returns whether the role selects servers rather than clients.
+    #[must_use]
+    pub fn selects_servers(&self) -> bool {
+        !matches!(self, Self::Clients(_) | Self::Owner(..))
+    }
+
+    /// Returns whether the role can select several processes.
+    #[must_use]
+    pub fn selects_multiple(&self) -> bool {
+        match self {
+            Self::Followers(..)
+            | Self::Controllers
+            | Self::VotersButLeader
+            | Self::Rack(_)
+            | Self::Clients(_)
+            | Self::Region(_) => true,
+            Self::Leader(..)
+            | Self::Follower(..)
+            | Self::Controller
+            | Self::Coordinator(_)
+            | Self::TransactionCoordinator(_)
+            | Self::Owner(..) => false,
+        }
+    }
+}
+
+/// The configuration of random faults. Unless `[chaos]` sets `overlap`, only faults that Kafka tolerates are generated.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Chaos {
+    /// The earliest time at which a fault can fire.
+    pub from: Instant,
+    /// The time by which every fault has ended.
+    pub until: Instant,
+    /// The mean interval between faults.
+    pub every: Duration,
+    /// The minimum duration of a fault.
+    pub lasts_min: Duration,
+    /// The maximum duration of a fault.
+    pub lasts_max: Duration,
+    /// The kinds of fault to choose from. A kind that is listed twice is chosen twice as often.
+    pub kinds: Vec<ChaosKind>,
+}
+
+/// A kind of random fault.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum ChaosKind {
+    Crash,
+    /// A power failure.
+    Power,
+    DiskReplaced,
+    Pause,
+    /// A process is partitioned from some or all of the other processes.
+    Cut,
+    CutOneWay,
+    Loss,
+    Delay,
+    Duplicate,
+    ClockJump,
+    ClockDrift,
+    /// A controlled shutdown followed by a restart.
+    ShutDown,
+    WriteFails,
+    ReadFails,
+    SyncFails,
+    /// Disk syncs that report success without persisting any data.
+    SyncLies,
+    ShortRead,
+    BitRot,
+    MisdirectedWrite,
+    Full,
+    Stalls,
+    Reassign,
+    /// A preferred leader election.
+    Elect,
+    /// A voter is added to or removed from the metadata quorum.
+    Voter,
+    ClientCrash,
+    ClientPause,
+    /// A consumer is closed and then restarted.
+    ClientClose,
+    /// A brief network partition that lasts at most two seconds, even if other faults last longer.
+    Glitch,
+    /// A link that repeatedly goes down and comes back up.
+    Flap,
+    /// A random delay for each message.
+    Jitter,
+    /// A topic is deleted and then recreated.
+    RecreateTopic,
+    AddPartitions,
+    /// A topic's configuration is changed.
+    ChangeSetting,
+    /// A permission is revoked and then restored.
+    ChangeAcl,
+    DeleteRecords,
+    /// The members of a group are closed, and the group's offsets are reset before the members restart.
+    ResetOffsets,
+    /// A group member is closed and restarts with the other `group.protocol`.
+    ChangeProtocol,
+    /// A broker is partitioned from the other brokers, but still reaches the controllers and the clients.
+    BrokerCut,
+    /// The open connections between two processes are reset.
+    ConnectionReset,
+    /// A message arrives only after its request has timed out.
+    MessageDelay,
+    /// A producer crashes and then restarts.
+    ProducerCrash,
+}
+
+impl FaultAction {
+    /// Returns the `from` and `to` targets of a link fault.
+    #[doc(hidden)]
+    pub fn sides(&self) -> Option<(&[Target], &[Target])> {
+        match self {
+            Self::Cut { from, to, .. }
+            | Self::Loss { from, to, .. }
+            | Self::Delay { from, to, .. }
+            | Self::Flap { from, to, .. }
+            | Self::Jitter { from, to, .. }
+            | Self::ForgetConnections { from, to, .. }
+            | Self::ResetConnections { from, to }
+            | Self::Duplicate { from, to, .. } => Some((from, to)),
+            _ => None,
+        }
+    }
+
+    /// Returns the targets whose processes this action affects directly. The list is empty for a link fault.
+    #[doc(hidden)]
+    pub fn victims(&self) -> &[Target] {
+        match self {
+            Self::Crash { targets, .. }
+            | Self::ShutDown { targets }
+            | Self::RollingRestart { targets, .. }
+            | Self::Restart { targets }
+            | Self::Pause { targets }
+            | Self::SwitchProtocol { targets }
+            | Self::Upgrade { targets, .. }
+            | Self::DiskCapacity { targets, .. }
+            | Self::Disk { targets, .. } => targets,
+            Self::LoseFile { target, .. } | Self::ClockJump { target, .. } | Self::ClockDrift { target, .. } => {
+                std::slice::from_ref(target)
+            }
+            Self::Cut { .. }
+            | Self::Flap { .. }
+            | Self::Loss { .. }
+            | Self::Delay { .. }
+            | Self::Jitter { .. }
+            | Self::ForgetConnections { .. }
+            | Self::ResetConnections { .. }
+            | Self::Duplicate { .. }
+            | Self::Order(_)
+            | Self::Security(_)
+            | Self::Answer(_) => &[],
+        }
+    }
+}
