@@ -39,15 +39,18 @@ pub use tribunal_scenario::encoding;
 pub use tribunal_trace as trace;
 
 #[doc(inline)]
-pub use check::{CLAIMS, CheckInfo, CheckResult, CustomCheck, RunState, Status};
+pub use check::{CLAIMS, CheckInfo, CheckResult, CustomCheck, Record, RunState, Status};
 #[doc(inline)]
 pub use event::{
-    ClientFact, ControllerFact, Event, Fact, FaultFact, GroupFact, LogFact, NetworkFact, RaftFact, ReplicaFact, WorldFact,
+    Acks, ClientFact, ControllerFact, Event, Fact, FaultFact, GroupFact, LogFact, NetworkFact, RaftFact, ReplicaFact, WorldFact,
 };
 #[doc(inline)]
 pub use ids::{BrokerId, Offset, ProcessId, Step, TopicPartition};
 #[doc(inline)]
-pub use scenario::{ConsumerBuilder, FaultBuilder, ProducerBuilder, Scenario, ScenarioBuilder, ScenarioError, TopicBuilder};
+pub use scenario::{
+    ChaosKind, Commit, ConsumerBuilder, FaultBuilder, FaultModel, ProducerBuilder, Scenario, ScenarioBuilder, ScenarioError,
+    TopicBuilder, target,
+};
 #[doc(inline)]
 pub use time::{Duration, Instant};
 #[doc(inline)]
@@ -59,7 +62,7 @@ pub use trial::explore::Plan;
 #[doc(inline)]
 pub use trial::verdict::{FailureReason, Verdict, VerdictStatus};
 #[doc(inline)]
-pub use trial::{Outcome, Trial, run};
+pub use trial::{Outcome, Simulation, Trial, run};
 #[allow(deprecated, reason = "the deprecated names are still exported")]
 pub use trial::{batch::run_seeds_with, run_with};
 #[doc(hidden)]

@@ -4,7 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::Write as _;
-use std::ops::{ControlFlow, Range};
+use std::ops::{ControlFlow, Range, RangeBounds};
 use std::panic::Location;
 use std::sync::Once;
 
@@ -21,7 +21,9 @@ use crate::scenario::{Allowance, FaultAction, FaultSpec, Role, Scenario, Service
 use crate::sim::host::RunOptions;
 use crate::time::{Duration, Instant};
 use crate::trace::Recorder;
+use crate::trial::PanicGuard;
 use crate::trial::batch::{Batch, Failure, FailureKind};
+use crate::trial::explore::seed_range;
 use crate::trial::explore::{Plan, explore};
 use crate::trial::verdict::{FailureReason, Requirements, ServiceCode, Verdict};
 use crate::trial::{Outcome, test_output};
@@ -150,8 +152,8 @@ impl ServiceTrial {
     /// Sets how long the run continues after the scenario ends, so that services can finish their work. The scenario's producers
     /// send no new records during this time. The default is 10 seconds.
     #[must_use]
-    pub fn settling(mut self, time: Duration) -> Self {
-        self.settle_time = time;
+    pub fn settling(mut self, time: impl Into<Duration>) -> Self {
+        self.settle_time = time.into();
         self
     }
 
@@ -165,16 +167,21 @@ impl ServiceTrial {
     /// include a `tribunal watch` command that opens the run's trace at the failure.
     #[must_use]
     #[track_caller]
-    pub fn run_seeds(&self, scenario: &Scenario, seeds: Range<u64>) -> Batch {
-        self.with_traces(scenario, self.evaluate_seeds(scenario, seeds))
+    pub fn run_seeds(&self, scenario: &Scenario, seeds: impl RangeBounds<u64>) -> Batch {
+        self.with_traces(scenario, self.evaluate_seeds(scenario, seed_range(seeds)))
     }
 
     /// Like [`ServiceTrial::run_seeds`], but also runs a custom check. See [`Trial::with_check`](crate::Trial::with_check) for an
     /// example.
     #[must_use]
     #[track_caller]
-    pub fn run_seeds_with<C: CustomCheck>(&self, scenario: &Scenario, seeds: Range<u64>, check: impl Fn() -> C + Sync) -> Batch {
-        self.with_traces(scenario, self.evaluate_seeds_with(scenario, seeds, check))
+    pub fn run_seeds_with<C: CustomCheck>(
+        &self,
+        scenario: &Scenario,
+        seeds: impl RangeBounds<u64>,
+        check: impl Fn() -> C + Sync,
+    ) -> Batch {
+        self.with_traces(scenario, self.evaluate_seeds_with(scenario, seed_range(seeds), || PanicGuard(Box::new(check()))))
     }
 
     /// Like [`ServiceTrial::run_seeds`], but writes no trace files.
@@ -195,7 +202,11 @@ impl ServiceTrial {
     /// Tests the services for determinism by running every seed twice. Each failure identifies the first event that differs between
     /// the two runs. The first differing event shows where a service used an input that the simulator does not control.
     #[must_use]
-    pub fn verify(&self, scenario: &Scenario, seeds: Range<u64>) -> Vec<Failure> {
+    pub fn verify(&self, scenario: &Scenario, seeds: impl RangeBounds<u64>) -> Vec<Failure> {
+        let seeds = seed_range(seeds);
+        if seeds.is_empty() {
+            return vec![Failure::new(seeds.start, "seeds", "the seed range is empty, so nothing was tested")];
+        }
         seeds.filter_map(|seed| self.find_nondeterminism(scenario, seed)).collect()
     }
 
@@ -281,7 +292,7 @@ impl ServiceTrial {
         }
     }
 
-    fn run_one(
+    pub(crate) fn run_one(
         &self,
         original: &Scenario,
         seed: u64,
@@ -312,7 +323,7 @@ impl ServiceTrial {
         let mut outcome = Outcome::from_checks(
             scenario,
             (seed, summary),
-            (checks.clone(), custom_check, client_summary),
+            (checks.clone(), Vec::from_iter(custom_check), client_summary),
             ServiceCode::Provided(&functions),
         );
 
@@ -372,7 +383,7 @@ impl ServiceTrial {
 /// Calls the given closure once per seed, combines the outcomes, and prints the first distinct warnings.
 fn collect_outcomes(seeds: Range<u64>, run_seed: &(dyn Fn(u64) -> ServiceOutcome + Sync)) -> Batch {
     let (mut batch, mut printed) = (Batch::default(), BTreeSet::new());
-    explore(&Plan::from_seeds(seeds), run_seed, |_, run_result| {
+    explore(&Plan::from_seeds(seeds.clone()), run_seed, |_, run_result| {
         // A batch holds no verdicts, so these notes would otherwise be lost.
         let Verdict { warnings, doubts, .. } = &run_result.outcome.verdict;
         for warning in warnings.iter().chain(doubts) {
@@ -386,6 +397,7 @@ fn collect_outcomes(seeds: Range<u64>, run_seed: &(dyn Fn(u64) -> ServiceOutcome
     });
     let untested = batch.take_untested();
     batch.add(&untested);
+    batch.require_seeds(seeds.start);
     batch.sort();
     batch
 }

@@ -1,99 +1,33 @@
 //! Assertions that run a range of seeds and report a failure with the scenario and command that reproduce it.
 
-use std::fmt;
-use std::fs;
-use std::ops::Range;
-use std::panic::Location;
+use std::ops::{Range, RangeBounds};
 
+use super::whole_test::defer_unexercised;
 use crate::check::CustomCheck;
 use crate::scenario::Scenario;
 use crate::trial::batch::{Batch, Failure, FailureKind, run_seeds};
+use crate::trial::explore::seed_range;
 use crate::trial::shrink::{TestOutcome, shrink_by};
 use crate::trial::verdict::Verdict;
-use crate::trial::{Outcome, Trial, test_output};
+use crate::trial::{Outcome, TestFailure, Trial};
 
 /// The total number of events that shrinking may simulate. Simulating this many events takes a few seconds, even in an unoptimized
 /// build.
 const EVENTS_MAX: u64 = 300_000;
 
-/// A failed test, together with the scenario that reproduces the failure.
-///
-/// `Display` and `Debug` print the same report: the check, what went wrong, the scenario if it was shrunk, and a command that
-/// replays the run. Any test function can return this type as its error.
-pub struct TestFailure(Box<Details>);
-
-struct Details {
-    failure: Failure,
-    kind: Option<FailureKind>,
-    failed: u64,
-    seeds: u64,
-    scenario: Scenario,
-    /// Whether the scenario was shrunk, in which case the report includes its text.
-    is_shrunk: bool,
-    command: Option<String>,
-}
-
-impl TestFailure {
-    /// Returns the first failure that was found in the tested seeds.
-    #[must_use]
-    pub fn failure(&self) -> &Failure {
-        &self.0.failure
-    }
-
-    /// Returns a scenario that reproduces the failure and includes the seed. [`assert_passed`] shrinks this scenario before
-    /// reporting it.
-    #[must_use]
-    pub fn scenario(&self) -> &Scenario {
-        &self.0.scenario
-    }
-
-    /// Returns a command that replays the run step by step. Returns `None` if nothing was tested, if a service got stuck, or if the
-    /// file could not be written.
-    #[must_use]
-    pub fn command(&self) -> Option<&str> {
-        self.0.command.as_deref()
-    }
-}
-
-impl fmt::Display for TestFailure {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Details { failure, kind, failed, seeds, scenario, is_shrunk, command } = &*self.0;
-        write!(f, "{}: {}", failure.check, failure.detail)?;
-        if *kind == Some(FailureKind::NothingTested) {
-            return Ok(());
-        }
-        let count = format!("{failed} of {seeds} seeds failed, starting with seed {}", failure.seed);
-        let command = command.as_ref().map(|command| format!("\n  {command}")).unwrap_or_default();
-        if *is_shrunk {
-            let text = scenario.text.trim_end();
-            write!(f, "\n{count}. This shrunk scenario reproduces the failure:\n\n{text}\n\nTo replay the run:{command}")?;
-        } else {
-            // The replay command must not be at the end of the message, because proptest appends a period to the message.
-            write!(f, "{command}\n{count}")?;
-        }
-        Ok(())
-    }
-}
-
-impl fmt::Debug for TestFailure {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{self}")
-    }
-}
-
-impl std::error::Error for TestFailure {}
-
 /// A function that runs a scenario with a range of seeds.
 pub(super) type Evaluator<'a> = dyn Fn(&Scenario, Range<u64>) -> Batch + Sync + 'a;
 
 /// A function that runs a scenario with the scenario's own seed and keeps the trace.
-type RecordingRun<'a> = dyn Fn(&Scenario) -> Outcome + 'a;
+pub(super) type RecordingRun<'a> = dyn Fn(&Scenario) -> Outcome + 'a;
 
 /// The subject of an assertion: Kafka's guarantees, a custom check or a service.
 pub(super) struct Subject<'a> {
     pub evaluate: &'a Evaluator<'a>,
-    /// Captures the trace of a run that includes a service. A scenario file alone cannot reproduce such a run.
-    pub trace: Option<&'a RecordingRun<'a>>,
+    pub trace: &'a RecordingRun<'a>,
+    pub is_service: bool,
+    /// The name of the custom check, if there is one.
+    pub custom_name: Option<&'static str>,
 }
 
 /// The way in which a test reports its result.
@@ -113,8 +47,8 @@ impl Subject<'_> {
     pub fn test(&self, scenario: &Scenario, seeds: Range<u64>, mode: Mode) -> Result<(), TestFailure> {
         let first = seeds.start;
         let mut batch = (self.evaluate)(scenario, seeds);
-        if batch.seeds == 0 {
-            batch.add_untested(first, "seeds", "the seed range is empty");
+        if mode == Mode::Check {
+            defer_unexercised(&mut batch, scenario, self.custom_name);
         }
         if mode == Mode::Assert && batch.failed == 0 {
             let verdict = Verdict::from_batch(&batch);
@@ -125,34 +59,29 @@ impl Subject<'_> {
                 eprintln!("{}", verdict.conclusion());
             }
         }
-        let (seeds, failed) = (batch.seeds, batch.failed);
         let Some((failure, kind)) = batch.failures_with_kinds().next() else { return Ok(()) };
-        let mut details = Details {
-            failure: failure.clone(),
-            kind: kind.cloned(),
-            failed,
-            seeds,
-            scenario: scenario.clone(),
-            is_shrunk: false,
-            command: None,
-        };
-        if kind.is_none_or(FailureKind::can_be_rerun) {
-            let shrunk = (mode != Mode::Check && !kind.is_some_and(FailureKind::is_error_in_test))
-                .then(|| self.shrink(scenario, failure, kind))
-                .flatten();
-            details.is_shrunk = shrunk.is_some();
-            // The scenario's text alone must reproduce the run. A scenario that cannot be expressed as text is left unchanged.
-            let with_seed = || scenario.with_settings_in_text()?.with_seed(details.failure.seed);
-            details.scenario = shrunk.or_else(|| with_seed().ok()).unwrap_or(details.scenario);
-            details.command = self.write(&details.scenario, &details.failure, Location::caller());
+        let runs = format!("{} of {} seeds failed, starting with seed {}", batch.failed, batch.seeds, failure.seed);
+        let report =
+            |scenario| TestFailure::new(failure.clone(), (kind != Some(&FailureKind::NothingTested)).then_some(runs), scenario);
+        if !kind.is_none_or(FailureKind::can_be_rerun) {
+            return Err(report(scenario.clone()));
         }
-        Err(TestFailure(Box::new(details)))
+        let can_shrink = mode != Mode::Check && !kind.is_some_and(FailureKind::is_error_in_test);
+        let report = match can_shrink.then(|| self.shrink(scenario, failure, kind)).flatten() {
+            Some(shrunk) => report(shrunk).showing_scenario(true),
+            None => {
+                // The scenario's text alone must reproduce the run. A scenario that cannot be expressed as text keeps its text.
+                let in_text = scenario.with_settings_in_text().and_then(|scenario| scenario.with_seed(failure.seed));
+                report(in_text.unwrap_or_else(|_| Scenario { seed: failure.seed, ..scenario.clone() }))
+            }
+        };
+        Err(report.with_replay(self.trace))
     }
 
     /// Shrinks the scenario so that it still fails the same check with the same kind of failure. Returns `None` if the run is not
     /// reproducible. `ServiceTrial::verify` can diagnose that problem.
     fn shrink(&self, scenario: &Scenario, failure: &Failure, kind: Option<&FailureKind>) -> Option<Scenario> {
-        let (evaluate, is_service) = (self.evaluate, self.trace.is_some());
+        let (evaluate, is_service) = (self.evaluate, self.is_service);
         let run = |scenario: &Scenario| {
             let batch = evaluate(scenario, scenario.seed..scenario.seed.saturating_add(1));
             let found = batch.failures_with_kinds().find(|(other, other_kind)| other.check == failure.check && *other_kind == kind);
@@ -179,18 +108,6 @@ impl Subject<'_> {
         };
         shrink_by(scenario, failure.seed, EVENTS_MAX, &test).ok().map(|shrunk| shrunk.scenario)
     }
-
-    /// Writes the scenario to a file, along with a trace if the scenario alone cannot reproduce the run. Returns the command that
-    /// replays the run.
-    fn write(&self, scenario: &Scenario, failure: &Failure, caller: &Location<'_>) -> Option<String> {
-        let file = test_output::file(caller, failure.check, "toml")?;
-        fs::write(&file, &scenario.text).ok()?;
-        let Some(record) = self.trace else { return Some(test_output::watch_command(&file, None)) };
-        let (file, outcome) = (file.with_extension("trace"), record(scenario));
-        outcome.trace?.write(&file).ok()?;
-        let step = outcome.verdict.failures.iter().find(|reason| reason.check == failure.check).and_then(|reason| reason.step);
-        Some(test_output::watch_command(&file, step))
-    }
 }
 
 /// Checks Kafka's guarantees for a range of seeds. The batch also fails if no record was acknowledged or read, because then no
@@ -204,7 +121,24 @@ fn check_guarantees(scenario: &Scenario, seeds: Range<u64>) -> Batch {
     batch
 }
 
-const GUARANTEES: Subject<'static> = Subject { evaluate: &check_guarantees, trace: None };
+const GUARANTEES: Subject<'static> = Subject {
+    evaluate: &check_guarantees,
+    trace: &|scenario| crate::run(scenario, scenario.seed),
+    is_service: false,
+    custom_name: None,
+};
+
+#[track_caller]
+fn test_with<C: CustomCheck>(
+    scenario: &Scenario,
+    seeds: Range<u64>,
+    mode: Mode,
+    check: &(impl Fn() -> C + Sync),
+) -> Result<(), TestFailure> {
+    let evaluate = |scenario: &Scenario, seeds: Range<u64>| Trial::new(scenario).with_check(check).run_seeds(seeds);
+    let trace = |scenario: &Scenario| Trial::new(scenario).with_check(check).run(scenario.seed);
+    Subject { evaluate: &evaluate, trace: &trace, is_service: false, custom_name: Some(check().name()) }.test(scenario, seeds, mode)
+}
 
 /// Runs a scenario with every seed in `seeds` and checks Kafka's guarantees.
 ///
@@ -216,8 +150,8 @@ const GUARANTEES: Subject<'static> = Subject { evaluate: &check_guarantees, trac
 /// Returns the first failure if a guarantee is violated, the scenario's expectation is not met, or nothing was tested. The error
 /// includes a command that replays the failing run.
 #[track_caller]
-pub fn check_seeds(scenario: &Scenario, seeds: Range<u64>) -> Result<(), TestFailure> {
-    GUARANTEES.test(scenario, seeds, Mode::Check)
+pub fn check_seeds(scenario: &Scenario, seeds: impl RangeBounds<u64>) -> Result<(), TestFailure> {
+    GUARANTEES.test(scenario, seed_range(seeds), Mode::Check)
 }
 
 /// Like [`check_seeds`], but also runs a custom check.
@@ -225,15 +159,14 @@ pub fn check_seeds(scenario: &Scenario, seeds: Range<u64>) -> Result<(), TestFai
 /// # Errors
 ///
 /// Returns an error in the same cases as [`check_seeds`]. Also returns an error if the custom check is violated or if no run
-/// exercises it.
+/// exercises it. With the strategies of this module, that is decided for the [whole test](super::whole_test).
 #[track_caller]
 pub fn check_seeds_with<C: CustomCheck>(
     scenario: &Scenario,
-    seeds: Range<u64>,
+    seeds: impl RangeBounds<u64>,
     check: impl Fn() -> C + Sync,
 ) -> Result<(), TestFailure> {
-    let evaluate = |scenario: &Scenario, seeds: Range<u64>| Trial::new(scenario).with_check(&check).run_seeds(seeds);
-    Subject { evaluate: &evaluate, trace: None }.test(scenario, seeds, Mode::Check)
+    test_with(scenario, seed_range(seeds), Mode::Check, &check)
 }
 
 /// Runs a scenario with every seed in `seeds` on all cores, and panics with a shrunk scenario if a run fails.
@@ -261,8 +194,8 @@ pub fn check_seeds_with<C: CustomCheck>(
 ///
 /// Panics if [`check_seeds`] would return an error, or if every run has a [doubt](crate::Verdict::doubts).
 #[track_caller]
-pub fn assert_passed(scenario: &Scenario, seeds: Range<u64>) {
-    assert_ok(GUARANTEES.test(scenario, seeds, Mode::Assert));
+pub fn assert_passed(scenario: &Scenario, seeds: impl RangeBounds<u64>) {
+    assert_ok(GUARANTEES.test(scenario, seed_range(seeds), Mode::Assert));
 }
 
 /// Like [`assert_passed`], but also runs a custom check.
@@ -271,9 +204,8 @@ pub fn assert_passed(scenario: &Scenario, seeds: Range<u64>) {
 ///
 /// Panics if [`check_seeds_with`] would return an error.
 #[track_caller]
-pub fn assert_passed_with<C: CustomCheck>(scenario: &Scenario, seeds: Range<u64>, check: impl Fn() -> C + Sync) {
-    let evaluate = |scenario: &Scenario, seeds: Range<u64>| Trial::new(scenario).with_check(&check).run_seeds(seeds);
-    assert_ok(Subject { evaluate: &evaluate, trace: None }.test(scenario, seeds, Mode::Assert));
+pub fn assert_passed_with<C: CustomCheck>(scenario: &Scenario, seeds: impl RangeBounds<u64>, check: impl Fn() -> C + Sync) {
+    assert_ok(test_with(scenario, seed_range(seeds), Mode::Assert, &check));
 }
 
 #[doc(hidden)]
@@ -285,8 +217,7 @@ pub fn assert_kept(scenario: &Scenario, seeds: Range<u64>) {
 #[doc(hidden)]
 #[track_caller]
 pub fn assert_kept_with<C: CustomCheck>(scenario: &Scenario, seeds: Range<u64>, check: impl Fn() -> C + Sync) {
-    let evaluate = |scenario: &Scenario, seeds: Range<u64>| Trial::new(scenario).with_check(&check).run_seeds(seeds);
-    assert_ok(Subject { evaluate: &evaluate, trace: None }.test(scenario, seeds, Mode::LegacyAssert));
+    assert_ok(test_with(scenario, seeds, Mode::LegacyAssert, &check));
 }
 
 /// Panics with the failure report as the entire message. Using `expect` would add a prefix.

@@ -1,11 +1,12 @@
 //! Strategies that generate clusters and complete scenarios.
 
+use super::whole_test::TestScope;
 use proptest::prelude::*;
 
 use super::faults::{self, KINDS};
 use super::generated::GeneratedScenario;
 use super::workloads;
-use crate::scenario::Scenario;
+use crate::scenario::{ChaosKind, Scenario};
 use crate::time::Duration;
 
 /// The duration of a generated scenario, which is long enough for a fault, the recovery and a second fault.
@@ -74,11 +75,16 @@ impl ClusterParams {
 /// });
 /// ```
 pub fn clusters() -> impl Strategy<Value = GeneratedScenario> + use<> {
-    params_strategy().prop_map(|cluster| GeneratedScenario::new(cluster.build()))
+    let scope = TestScope::default();
+    params_strategy().prop_map(move |cluster| {
+        scope.enter();
+        GeneratedScenario::new(cluster.build())
+    })
 }
 
 /// Generates complete scenarios, each with a cluster, a workload and faults. Use this strategy to test properties that should hold
-/// in any scenario, such as a custom check.
+/// in any scenario, such as a custom check. Kafka survives every generated scenario, so only clusters with
+/// `min.insync.replicas=2` lose power.
 ///
 /// ```
 /// use proptest::prelude::*;
@@ -89,10 +95,15 @@ pub fn clusters() -> impl Strategy<Value = GeneratedScenario> + use<> {
 /// });
 /// ```
 pub fn scenarios() -> impl Strategy<Value = GeneratedScenario> + use<> {
+    let scope = TestScope::default();
     // The cluster, workload and faults are generated independently, so that proptest can shrink one of them without changing the
     // others.
-    (params_strategy(), workloads::params_strategy(), faults::params_strategy()).prop_map(|(cluster, load, faults)| {
+    (params_strategy(), workloads::params_strategy(), faults::params_strategy()).prop_map(move |(cluster, load, faults)| {
+        scope.enter();
         let loaded = workloads::with_load(&cluster.build(), &load);
-        faults::with_faults(&loaded, &KINDS, &faults)
+        let is_replicated =
+            cluster.topics.iter().all(|(_, replicas, has_min_isr_two)| *has_min_isr_two && (*replicas).min(cluster.brokers) > 2);
+        let kinds: Vec<_> = KINDS.into_iter().filter(|kind| is_replicated || *kind != ChaosKind::Power).collect();
+        faults::with_faults(&loaded, &kinds, &faults)
     })
 }

@@ -4,7 +4,7 @@
 //! generated faults therefore follow these rules:
 //!
 //! * Server and link faults never overlap. Each fault starts after the cluster has recovered from the previous fault.
-//! * Power failures occur only if `min.insync.replicas` is at least 2, and they last until the controller has fenced the broker.
+//! * Power failures occur with any configuration, and they last until the controller has fenced the broker.
 //!   Otherwise, a replica that lost its unsynced data could stay in the ISR and become the leader, both here and in Apache Kafka.
 //! * Clients can crash, stop or lose their connections at any time, even during another fault.
 //!
@@ -13,11 +13,12 @@
 
 use std::ops::Range;
 
+use super::whole_test::TestScope;
 use proptest::prelude::*;
 
 use super::generated::GeneratedScenario;
 use crate::ids::ProcessId;
-use crate::protocol::NewTopic;
+
 use crate::scenario::fault_kinds::duration_key;
 use crate::scenario::{ChaosKind, Document, Scenario, When};
 use crate::time::{Duration, Instant};
@@ -47,14 +48,14 @@ const TICK: Duration = Duration(50_000);
 /// The maximum number of partition leaders to target. Faults on additional leaders would not exercise any new behavior.
 const LEADERS_MAX: u32 = 3;
 
-/// Generates copies of `scenario` with zero to four additional faults.
+/// Generates copies of `scenario` with one to four additional faults.
 ///
 /// The faults target the scenario's partition leaders, brokers, controller and clients, and every fault ends before the run does.
 /// If the scenario has services ([`ScenarioBuilder::service`](crate::ScenarioBuilder::service)), client faults target only the
 /// services, and link faults also target the links between them.
 ///
-/// The scenario keeps its existing faults. The generated faults stay within what Kafka tolerates, so the scenario should still pass
-/// [`check_seeds`](super::check_seeds).
+/// The scenario keeps its existing faults. Generated server faults do not overlap, so a topic with three replicas and
+/// `min.insync.replicas=2` survives them. To state which faults overlap, use [`faults_in`](super::faults_in).
 ///
 /// ```
 /// use proptest::prelude::*;
@@ -70,10 +71,11 @@ const LEADERS_MAX: u32 = 3;
 /// # Ok::<(), tribunal::ScenarioError>(())
 /// ```
 pub fn faults_for(scenario: &Scenario) -> impl Strategy<Value = GeneratedScenario> + use<> {
-    faults_of(scenario, &KINDS)
+    let targets = FaultTargets::from_scenario(scenario);
+    faults_of(scenario, &KINDS.into_iter().filter(|kind| !targets.for_kind(*kind).is_empty()).collect::<Vec<_>>())
 }
 
-/// Like [`faults_for`], but generates only the given kinds of faults. A kind is skipped if the scenario has no target for it.
+/// Like [`faults_for`], but generates only the given kinds of faults.
 ///
 /// ```
 /// use proptest::prelude::*;
@@ -93,15 +95,26 @@ pub fn faults_for(scenario: &Scenario) -> impl Strategy<Value = GeneratedScenari
 ///
 /// # Panics
 ///
-/// Panics if this strategy does not support one of the kinds. To inject random faults of any kind, add a `[chaos]` table to the
-/// scenario.
+/// Panics if `kinds` is empty, if this strategy does not support one of the kinds, or if the scenario has no target for one. To
+/// inject random faults of any kind, add a `[chaos]` table to the scenario.
 pub fn faults_of(scenario: &Scenario, kinds: &[ChaosKind]) -> impl Strategy<Value = GeneratedScenario> + use<> {
+    assert!(!kinds.is_empty(), "cannot generate faults without any kind of fault");
+    let targets = FaultTargets::from_scenario(scenario);
     for kind in kinds {
         let supported = || KINDS.map(ChaosKind::word).join(", ");
         assert!(KINDS.contains(kind), "cannot generate faults of kind `{}`: expected one of {}", kind.word(), supported());
+        assert!(
+            !targets.for_kind(*kind).is_empty(),
+            "cannot generate faults of kind `{}`: the scenario has no target for them",
+            kind.word()
+        );
     }
-    let (scenario, kinds) = (scenario.clone(), kinds.to_vec());
-    params_strategy().prop_map(move |samples| with_faults(&scenario, &kinds, &samples))
+    let (scenario, kinds, scope) = (scenario.clone(), kinds.to_vec(), TestScope::default());
+    params_strategy().prop_filter_map("the run has no time left for a generated fault; increase its duration", move |samples| {
+        scope.enter();
+        Some(with_faults(&scenario, &kinds, &samples))
+            .filter(|generated| samples.is_empty() || generated.faults.len() > scenario.faults.len())
+    })
 }
 
 /// A generated fault that is not yet tied to a scenario. The numeric fields are later mapped to a fault kind, a target and times
@@ -119,7 +132,9 @@ pub(super) struct FaultParams {
 pub(super) fn params_strategy() -> impl Strategy<Value = Vec<FaultParams>> + use<> {
     let params = (0..KINDS.len(), 0..16_usize, 0..1000_u64, 0..1000_u64);
     let params = params.prop_map(|(kind, target, at, duration)| FaultParams { kind, target, at, duration });
-    prop::collection::vec(params, 0..=FAULTS_MAX)
+    // Every new case has a fault. Only shrinking tries the scenario without faults.
+    (prop::bool::weighted(1.0), prop::collection::vec(params, 1..=FAULTS_MAX))
+        .prop_map(|(has_faults, faults)| if has_faults { faults } else { Vec::new() })
 }
 
 /// Returns the scenario with the generated faults added. A fault is skipped if it has no target or does not fit into the run.
@@ -167,8 +182,7 @@ fn table(kind: ChaosKind, target: &str, other: &str, time: &Range<Duration>) -> 
 /// two ends of the link. Other faults have a single target and leave the second string empty.
 struct FaultTargets {
     servers: Vec<[String; 2]>,
-    /// The brokers that can lose power without losing acknowledged records.
-    power_off_safe: Vec<[String; 2]>,
+
     brokers: Vec<[String; 2]>,
     links: Vec<[String; 2]>,
     clients: Vec<[String; 2]>,
@@ -212,11 +226,10 @@ impl FaultTargets {
         let services = || scenario.services.iter().map(|service| service.setup.name.clone());
         let calls = services().flat_map(|from| services().map(move |to| [from.clone(), to])).filter(|[from, to]| from != to);
         let links = replicas.chain(calls).chain(clients.iter().map(|client| [client.clone(), reached.clone()]));
-        let is_replicated =
-            !scenario.topics.is_empty() && scenario.topics.iter().all(|topic| min_insync_replicas(scenario, topic) > 1);
+
         Self {
             links: links.collect(),
-            power_off_safe: if is_replicated { without_peer(brokers.clone()) } else { Vec::new() },
+
             brokers: without_peer(brokers),
             servers: without_peer(servers),
             clients: without_peer(clients),
@@ -227,22 +240,12 @@ impl FaultTargets {
     fn for_kind(&self, kind: ChaosKind) -> &[[String; 2]] {
         match kind {
             ChaosKind::Crash | ChaosKind::ShutDown | ChaosKind::Pause | ChaosKind::ClockJump => &self.servers,
-            ChaosKind::Power => &self.power_off_safe,
-            ChaosKind::Stalls => &self.brokers,
+            ChaosKind::Power | ChaosKind::Stalls => &self.brokers,
             ChaosKind::ClientCrash | ChaosKind::ClientPause => &self.clients,
             ChaosKind::ClientClose => &self.closable,
             _ => &self.links,
         }
     }
-}
-
-/// Returns the topic's `min.insync.replicas`, or the cluster default if the topic does not set it.
-fn min_insync_replicas(scenario: &Scenario, topic: &NewTopic) -> i64 {
-    let mut config = scenario.cluster.topic_defaults.clone();
-    for (key, value) in &topic.config {
-        config.set(key, value).expect("the configuration was validated when the scenario was parsed");
-    }
-    i64::from(config.min_insync_replicas)
 }
 
 /// Tracks the times that are available for faults.
@@ -253,6 +256,8 @@ struct FaultSchedule {
     until: Duration,
     /// The broker session timeout. The cluster needs about this long to recover after a fault.
     session: Duration,
+    /// The duration of a fault that every timeout detects.
+    longest: Duration,
     /// The periods already taken by server and link faults, including the recovery after each fault.
     busy: Vec<Range<Duration>>,
 }
@@ -268,6 +273,7 @@ impl FaultSchedule {
             from: Duration(scenario.duration.0 / 10).min(Duration::from_secs(1)),
             until: Duration(scenario.duration.0.saturating_sub(1)),
             session,
+            longest: scenario.failure_timeouts().longest(),
             busy: scripted.map(|(at, duration)| at..at.plus(duration).plus(session)).collect(),
         }
     }
@@ -276,12 +282,13 @@ impl FaultSchedule {
     fn reserve(&mut self, params: &FaultParams, kind: ChaosKind) -> Option<Range<Duration>> {
         let span = self.until.0.checked_sub(self.from.0)?;
         let round_to_tick = |time: u64| Duration(time / TICK.0 * TICK.0);
-        let mut start = round_to_tick(self.from.0 + span * params.at / 1000);
-        let mut duration = round_to_tick(span / 3 * params.duration / 1000).max(Duration(2 * TICK.0));
+
+        let mut duration = round_to_tick(self.longest.0.min(span * 2 / 3) * params.duration / 1000).max(Duration(2 * TICK.0));
         if kind == ChaosKind::Power {
             // Wait for 1.5 session timeouts, because the controller checks for expired sessions only periodically.
-            duration = duration.max(round_to_tick(self.session.0 * 3 / 2));
+            duration = duration.max(round_to_tick((self.session.0 * 3 / 2).min(span)));
         }
+        let mut start = round_to_tick(self.from.0 + span.saturating_sub(duration.0) * params.at / 1000);
         let is_client_fault = matches!(kind, ChaosKind::ClientCrash | ChaosKind::ClientPause | ChaosKind::ClientClose);
         if !is_client_fault {
             self.busy.sort_by_key(|busy| busy.start);

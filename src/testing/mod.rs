@@ -3,8 +3,9 @@
 //! This module provides strategies that generate and shrink scenarios, and assertions that report each failure with a command that
 //! replays it.
 //!
-//! Most tests define a scenario and let proptest search for faults that break it. [`faults_for`] generates faults that target the
-//! scenario's processes and roles. [`check_seeds`] runs a few seeds and returns an error, which `?` passes to proptest:
+//! To test a property of one scenario, [`Trial::check_random`](crate::Trial::check_random) is simpler. Use this module for services,
+//! or to generate the scenario as well. [`faults_in`] generates the faults of a model, and [`faults_for`] generates server faults
+//! that do not overlap. [`check_seeds`] runs a few seeds and returns an error, which `?` passes to proptest:
 //!
 //! ```
 //! use proptest::prelude::*;
@@ -50,7 +51,7 @@
 //!
 //! | module | purpose |
 //! |---|---|
-//! | `faults` | generates the kinds, times and targets of faults |
+//! | `faults`, `model` | generate the kinds, times and targets of faults |
 //! | `clusters`, `workloads` | generate the clusters and clients for [`scenarios`] |
 //! | `assertion` | implements the assertions and their failure reports |
 
@@ -58,21 +59,27 @@ mod assertion;
 mod clusters;
 mod faults;
 mod generated;
+mod model;
 mod runner;
 #[cfg(feature = "service")]
 mod services;
+mod whole_test;
 mod workloads;
 
-pub use assertion::{TestFailure, assert_passed, assert_passed_with, check_seeds, check_seeds_with};
+#[doc(inline)]
+pub use crate::trial::TestFailure;
+pub use assertion::{assert_passed, assert_passed_with, check_seeds, check_seeds_with};
 // Aliases that keep the former names of the assertions working.
 #[doc(hidden)]
-pub use assertion::{TestFailure as NotKept, assert_kept, assert_kept_with, check_seeds as kept, check_seeds_with as kept_with};
+pub use assertion::{assert_kept, assert_kept_with, check_seeds as kept, check_seeds_with as kept_with};
 pub use clusters::{clusters, scenarios};
 pub use faults::{faults_for, faults_of};
 pub use generated::GeneratedScenario;
+pub use model::faults_in;
 pub use runner::config;
+pub use whole_test::whole_test;
 pub use workloads::loads_for;
 
 // These former names remain available for existing programs.
 #[doc(hidden)]
-pub use self::GeneratedScenario as DrawnScenario;
+pub use self::{GeneratedScenario as DrawnScenario, TestFailure as NotKept};

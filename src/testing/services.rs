@@ -1,11 +1,13 @@
 //! Assertions for tests that run services.
 
-use std::ops::Range;
+use std::ops::{Range, RangeBounds};
 
-use super::assertion::{Evaluator, Mode, Subject, TestFailure, assert_ok};
+use super::assertion::{Mode, Subject, assert_ok};
 use crate::check::CustomCheck;
 use crate::scenario::Scenario;
 use crate::service::ServiceTrial;
+use crate::trial::explore::seed_range;
+use crate::trial::{PanicGuard, TestFailure};
 
 impl ServiceTrial {
     /// Runs the services with every seed in `seeds`, like [`ServiceTrial::run_seeds`]. Inside `proptest!`, propagate the error with
@@ -15,9 +17,8 @@ impl ServiceTrial {
     ///
     /// Returns the first failure, including a command that replays the failing run.
     #[track_caller]
-    pub fn check_seeds(&self, scenario: &Scenario, seeds: Range<u64>) -> Result<(), TestFailure> {
-        let evaluate = |scenario: &Scenario, seeds: Range<u64>| self.evaluate_seeds(scenario, seeds);
-        self.test(scenario, seeds, Mode::Check, &evaluate)
+    pub fn check_seeds(&self, scenario: &Scenario, seeds: impl RangeBounds<u64>) -> Result<(), TestFailure> {
+        self.test(scenario, seed_range(seeds), Mode::Check, None)
     }
 
     /// Like [`ServiceTrial::check_seeds`], but also runs a custom check. At least one run must exercise the custom check.
@@ -29,11 +30,10 @@ impl ServiceTrial {
     pub fn check_seeds_with<C: CustomCheck>(
         &self,
         scenario: &Scenario,
-        seeds: Range<u64>,
+        seeds: impl RangeBounds<u64>,
         check: impl Fn() -> C + Sync,
     ) -> Result<(), TestFailure> {
-        let evaluate = |scenario: &Scenario, seeds: Range<u64>| self.evaluate_seeds_with(scenario, seeds, &check);
-        self.test(scenario, seeds, Mode::Check, &evaluate)
+        self.test(scenario, seed_range(seeds), Mode::Check, Some(&|| Box::new(check())))
     }
 
     /// Runs the services with every seed in `seeds`, and panics with a shrunk scenario if a run fails.
@@ -45,9 +45,8 @@ impl ServiceTrial {
     ///
     /// Panics if [`ServiceTrial::check_seeds`] would return an error, or if every run has a [doubt](crate::Verdict::doubts).
     #[track_caller]
-    pub fn assert_passed(&self, scenario: &Scenario, seeds: Range<u64>) {
-        let evaluate = |scenario: &Scenario, seeds: Range<u64>| self.evaluate_seeds(scenario, seeds);
-        assert_ok(self.test(scenario, seeds, Mode::Assert, &evaluate));
+    pub fn assert_passed(&self, scenario: &Scenario, seeds: impl RangeBounds<u64>) {
+        assert_ok(self.test(scenario, seed_range(seeds), Mode::Assert, None));
     }
 
     /// Like [`ServiceTrial::assert_passed`], but also runs a custom check.
@@ -56,16 +55,33 @@ impl ServiceTrial {
     ///
     /// Panics if [`ServiceTrial::check_seeds_with`] would return an error.
     #[track_caller]
-    pub fn assert_passed_with<C: CustomCheck>(&self, scenario: &Scenario, seeds: Range<u64>, check: impl Fn() -> C + Sync) {
-        let evaluate = |scenario: &Scenario, seeds: Range<u64>| self.evaluate_seeds_with(scenario, seeds, &check);
-        assert_ok(self.test(scenario, seeds, Mode::Assert, &evaluate));
+    pub fn assert_passed_with<C: CustomCheck>(
+        &self,
+        scenario: &Scenario,
+        seeds: impl RangeBounds<u64>,
+        check: impl Fn() -> C + Sync,
+    ) {
+        assert_ok(self.test(scenario, seed_range(seeds), Mode::Assert, Some(&|| Box::new(check()))));
     }
 
     #[track_caller]
-    fn test(&self, scenario: &Scenario, seeds: Range<u64>, mode: Mode, evaluate: &Evaluator<'_>) -> Result<(), TestFailure> {
-        // The scenario behaves differently without the service, so the replay command opens a recorded trace.
-        let trace = |scenario: &Scenario| self.run(scenario, scenario.seed).outcome;
-        Subject { evaluate, trace: Some(&trace) }.test(scenario, seeds, mode)
+    fn test<'c>(
+        &self,
+        scenario: &Scenario,
+        seeds: Range<u64>,
+        mode: Mode,
+        check: Option<&(dyn Fn() -> Box<dyn CustomCheck + 'c> + Sync)>,
+    ) -> Result<(), TestFailure> {
+        let evaluate = |scenario: &Scenario, seeds: Range<u64>| match check {
+            Some(check) => self.evaluate_seeds_with(scenario, seeds, || PanicGuard(check())),
+            None => self.evaluate_seeds(scenario, seeds),
+        };
+        let trace = |scenario: &Scenario| {
+            let mut check = check.map(|check| PanicGuard(check()));
+            self.run_one(scenario, scenario.seed, true, check.as_mut().map(|check| check as &mut dyn CustomCheck)).outcome
+        };
+        let custom_name = check.map(|check| check().name());
+        Subject { evaluate: &evaluate, trace: &trace, is_service: true, custom_name }.test(scenario, seeds, mode)
     }
 }
 
@@ -89,13 +105,11 @@ impl ServiceTrial {
 
     #[track_caller]
     pub fn assert_kept(&self, scenario: &Scenario, seeds: Range<u64>) {
-        let evaluate = |scenario: &Scenario, seeds: Range<u64>| self.evaluate_seeds(scenario, seeds);
-        assert_ok(self.test(scenario, seeds, Mode::LegacyAssert, &evaluate));
+        assert_ok(self.test(scenario, seeds, Mode::LegacyAssert, None));
     }
 
     #[track_caller]
     pub fn assert_kept_with<C: CustomCheck>(&self, scenario: &Scenario, seeds: Range<u64>, check: impl Fn() -> C + Sync) {
-        let evaluate = |scenario: &Scenario, seeds: Range<u64>| self.evaluate_seeds_with(scenario, seeds, &check);
-        assert_ok(self.test(scenario, seeds, Mode::LegacyAssert, &evaluate));
+        assert_ok(self.test(scenario, seeds, Mode::LegacyAssert, Some(&|| Box::new(check()))));
     }
 }

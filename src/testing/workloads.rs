@@ -1,5 +1,6 @@
 //! Strategies that generate producers and consumer groups for a cluster.
 
+use super::whole_test::TestScope;
 use proptest::prelude::*;
 
 use super::generated::GeneratedScenario;
@@ -108,6 +109,9 @@ pub(super) fn with_load(scenario: &Scenario, load: &LoadParams) -> GeneratedScen
 /// Panics if the scenario has no topics.
 pub fn loads_for(scenario: &Scenario) -> impl Strategy<Value = GeneratedScenario> + use<> {
     assert!(!scenario.topics.is_empty(), "cannot generate clients, because scenario `{}` has no topics", scenario.name);
-    let scenario = scenario.clone();
-    params_strategy().prop_map(move |load| with_load(&scenario, &load))
+    let (scenario, scope) = (scenario.clone(), TestScope::default());
+    params_strategy().prop_map(move |load| {
+        scope.enter();
+        with_load(&scenario, &load)
+    })
 }

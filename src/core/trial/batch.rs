@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::Range;
+use std::ops::RangeBounds;
 
 use super::verdict::{Allowance, FailureReason};
 use super::{Outcome, Trial};
@@ -179,7 +179,7 @@ impl RunCounts {
 /// Runs a scenario with every seed in `seeds`, using all cores, and returns the combined results. Use [`run`](super::run) to
 /// reproduce a single run.
 #[must_use]
-pub fn run_seeds(scenario: &Scenario, seeds: Range<u64>) -> Batch {
+pub fn run_seeds(scenario: &Scenario, seeds: impl RangeBounds<u64>) -> Batch {
     Trial::new(scenario).run_seeds(seeds)
 }
 
@@ -375,6 +375,14 @@ impl Batch {
         let detail = format!("{reason}, so nothing was tested");
         self.add_failure(Failure { seed: first_seed, check, detail }, FailureKind::NothingTested);
         self.failed = self.failed.max(1);
+    }
+
+    /// Adds a failure if the batch has no run.
+    #[doc(hidden)]
+    pub fn require_seeds(&mut self, first_seed: u64) {
+        if self.seeds == 0 {
+            self.add_untested(first_seed, "seeds", "the seed range is empty");
+        }
     }
 
     /// Removes the parts of the test that some runs did not exercise, and returns a batch with a failure for each part that no run

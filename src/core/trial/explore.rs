@@ -3,7 +3,7 @@
 //! Invariant: a seed's result does not depend on other seeds, the number of threads or thread scheduling. Runs start in ascending
 //! seed order, so stopping at the first failure finds the same lowest failing seed with any number of threads.
 
-use std::ops::{ControlFlow, Range};
+use std::ops::{Bound, ControlFlow, Range, RangeBounds};
 use std::panic::resume_unwind;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::mpsc::sync_channel;
@@ -56,6 +56,27 @@ impl Plan {
     fn seed(&self, number: u64) -> u64 {
         self.seeds.start + self.shard.index + number * self.shard.of.max(1)
     }
+}
+
+/// Converts any range of seeds to a half-open range.
+///
+/// # Panics
+///
+/// Panics if the range has no end or includes `u64::MAX`.
+#[doc(hidden)]
+#[track_caller]
+pub fn seed_range(seeds: impl RangeBounds<u64>) -> Range<u64> {
+    let start = match seeds.start_bound() {
+        Bound::Included(start) => *start,
+        Bound::Excluded(start) => start.saturating_add(1),
+        Bound::Unbounded => 0,
+    };
+    let end = match seeds.end_bound() {
+        Bound::Included(last) => last.checked_add(1),
+        Bound::Excluded(end) => Some(*end),
+        Bound::Unbounded => None,
+    };
+    start..end.expect("a range of seeds must end before u64::MAX, as 0..100 does")
 }
 
 /// Calls `run` in parallel for every seed in `plan`, and passes each result to `on_result` on the calling thread in order of completion.

@@ -6,6 +6,7 @@
 //! |---|---|
 //! | [`batch`] | aggregates the results of many runs |
 //! | [`explore`] | distributes seeds across all cores |
+//! | [`search`] | tests properties under the faults of a model, at random or exhaustively |
 //! | [`verdict`] | decides whether a run passed |
 //! | [`fixes`] | finds settings that would have prevented a loss |
 //! | [`shrink`] | reduces a failing scenario to a minimal example |
@@ -14,10 +15,14 @@
 
 pub mod batch;
 pub mod explore;
+mod failure;
 pub mod fixes;
 mod options;
 pub mod point_of_no_return;
+mod property;
+pub mod search;
 pub mod shrink;
+mod simulation;
 #[doc(hidden)]
 pub mod test_output;
 pub mod verdict;
@@ -26,7 +31,7 @@ pub mod what_if;
 use std::panic::Location;
 
 use crate::check::CheckReport;
-use crate::check::{CheckResult, Checks, ClientSummary, Counts, CustomCheck, CustomCheckRunner, IdleTime, Status};
+use crate::check::{CheckResult, Checks, ClientSummary, Counts, CustomCheckSet, IdleTime, Status};
 use crate::coverage::CoveragePoint;
 use crate::event::Event;
 use crate::scenario::{Expectation, Scenario};
@@ -36,7 +41,12 @@ use verdict::{RunEvidence, ServiceCode, Verdict};
 
 #[allow(deprecated, reason = "the deprecated names are still exported")]
 pub use crate::compat::trial::*;
+pub use failure::TestFailure;
 pub use options::Trial;
+#[doc(hidden)]
+pub use property::PanicGuard;
+pub use property::PropertyResult;
+pub use simulation::{InjectedFault, Simulation};
 
 /// The result of running a scenario with one seed.
 #[derive(Debug)]
@@ -46,8 +56,8 @@ pub struct Outcome {
     pub summary: RunSummary,
     /// A hash of all events in the run.
     pub hash: u64,
-    /// The results of the built-in checks in the order of [`CLAIMS`](crate::check::CLAIMS), followed by the result of the custom
-    /// check, if any.
+    /// The results of the built-in checks in the order of [`CLAIMS`](crate::check::CLAIMS), followed by the results of the custom
+    /// checks.
     pub checks: Vec<CheckResult>,
     pub counts: Counts,
     /// The number of acknowledged records affected by the run's first data loss.
@@ -130,24 +140,20 @@ pub fn run(scenario: &Scenario, seed: u64) -> Outcome {
 fn run_and_evaluate(
     scenario: &Scenario,
     run: &RunOptions,
-    custom_check: Option<&mut dyn CustomCheck>,
+    mut custom_checks: CustomCheckSet<'_>,
     record: &mut dyn FnMut(&Event, &'static Location<'static>),
 ) -> Outcome {
     let sampled = scenario.for_seed(run.seed);
     let mut checks = sampled.checks();
     checks.enable_client_summary();
-    let mut custom_check = custom_check.map(CustomCheckRunner::new);
+
     let mut observe = |event: &Event, source: &'static Location<'static>| {
         record(event, source);
-        match &mut custom_check {
-            Some(custom_check) => custom_check.observe(event, &mut checks),
-            None => checks.observe(event),
-        }
+        custom_checks.observe(event, &mut checks);
     };
     let summary = host::run(scenario, run, &mut observe);
-    let (custom_check, client_summary) =
-        (custom_check.map(|custom_check| custom_check.finish(&checks)), checks.client_summary().unwrap_or_default());
-    Outcome::from_checks(&sampled, (run.seed, summary), (checks, custom_check, client_summary), ServiceCode::Provided(&[]))
+    let (custom_results, client_summary) = (custom_checks.finish(&checks), checks.client_summary().unwrap_or_default());
+    Outcome::from_checks(&sampled, (run.seed, summary), (checks, custom_results, client_summary), ServiceCode::Provided(&[]))
 }
 
 impl Outcome {
@@ -156,13 +162,13 @@ impl Outcome {
     pub fn from_checks(
         scenario: &Scenario,
         (seed, summary): (u64, RunSummary),
-        (checks, custom_check, client_summary): (Checks, Option<CheckResult>, ClientSummary),
+        (checks, custom_results, client_summary): (Checks, Vec<CheckResult>, ClientSummary),
         services: ServiceCode<'_>,
     ) -> Self {
         let (counts, idle_times, names) = (*checks.counts(), checks.idle_times(), checks.names().clone());
         let (lost_records, duplicates) = (checks.lost_records(), checks.duplicate_records());
         let CheckReport { results: mut checks, violations, open_questions, .. } = checks.into_report();
-        checks.extend(custom_check);
+        checks.extend(custom_results);
         let evidence = RunEvidence {
             scenario,
             checks: &checks,

@@ -1,19 +1,45 @@
 //! The [`Trial`] builder, which configures how a scenario is run.
 
 use std::collections::BTreeSet;
-use std::ops::{ControlFlow, Range};
+use std::ops::{ControlFlow, RangeBounds};
 
 use super::batch::Batch;
-use super::explore::{Plan, Shard, explore};
+use super::explore::{Plan, Shard, explore, seed_range};
+use super::property::{PanicGuard, Predicate, PropertyCheck, PropertyResult, Quantifier};
+use super::search::SearchOptions;
+use super::simulation::Simulation;
 use super::{Outcome, run_and_evaluate};
-use crate::check::CustomCheck;
+use crate::check::{CustomCheck, CustomCheckSet, RunState};
 use crate::coverage::Coverage;
 use crate::scenario::Scenario;
 use crate::sim::host::{HostKind, RunOptions};
 use crate::trace::Recorder;
 
-/// A factory that creates a custom check for each run.
-type CheckFactory<'a> = Box<dyn Fn() -> Box<dyn CustomCheck + 'a> + Sync + 'a>;
+/// The definition of a custom check, from which each run creates an instance.
+enum CheckDefinition<'a> {
+    Factory(Box<dyn Fn() -> Box<dyn CustomCheck + 'a> + Sync + 'a>),
+    Property(&'static str, Quantifier, Box<Predicate<'a>>),
+}
+
+/// Creates the custom checks for a run.
+pub(super) trait CheckSource: Sync {
+    fn new_checks(&self) -> CustomCheckSet<'_>;
+}
+
+impl CheckSource for Trial<'_> {
+    fn new_checks(&self) -> CustomCheckSet<'_> {
+        let mut checks = CustomCheckSet::default();
+        for definition in &self.checks {
+            match definition {
+                CheckDefinition::Factory(new_check) => checks.add(Box::new(PanicGuard(new_check()))),
+                CheckDefinition::Property(name, quantifier, predicate) => {
+                    checks.add(Box::new(PropertyCheck { name, quantifier: *quantifier, predicate: &**predicate, cases: 0 }));
+                }
+            }
+        }
+        checks
+    }
+}
 
 /// A builder for running a scenario with options. With the default options, a trial behaves like [`run`](super::run) and
 /// [`run_seeds`](super::batch::run_seeds).
@@ -29,12 +55,13 @@ type CheckFactory<'a> = Box<dyn Fn() -> Box<dyn CustomCheck + 'a> + Sync + 'a>;
 /// ```
 #[must_use]
 pub struct Trial<'a> {
-    scenario: &'a Scenario,
+    pub(super) scenario: &'a Scenario,
     host: HostKind,
     keeps_trace: bool,
     keeps_client_summary: bool,
     is_condensed: bool,
-    new_check: Option<CheckFactory<'a>>,
+    checks: Vec<CheckDefinition<'a>>,
+    pub(super) search: SearchOptions,
 }
 
 impl<'a> Trial<'a> {
@@ -45,7 +72,8 @@ impl<'a> Trial<'a> {
             keeps_trace: true,
             keeps_client_summary: false,
             is_condensed: false,
-            new_check: None,
+            checks: Vec::new(),
+            search: SearchOptions::default(),
         }
     }
 
@@ -78,8 +106,8 @@ impl<'a> Trial<'a> {
 
     /// Adds a custom check. `new_check` creates a fresh instance of the check for each run.
     ///
-    /// The check observes the run as it happens and can see which records are committed. The check's result is the last entry in
-    /// [`Outcome::checks`].
+    /// The check observes the run as it happens and can see which records are committed. The results of all custom checks follow
+    /// those of the built-in checks in [`Outcome::checks`]. A panic in the check counts as a violation.
     ///
     /// ```
     /// use tribunal::{ClientFact, CustomCheck, Duration, Event, Fact, RunState, Scenario, Trial};
@@ -120,22 +148,66 @@ impl<'a> Trial<'a> {
     /// ```
     ///
     /// A batch also fails if none of its runs exercises the custom check, because the check has then tested nothing.
-    pub fn with_check<C: CustomCheck + 'a>(self, new_check: impl Fn() -> C + Sync + 'a) -> Self {
-        Self { new_check: Some(Box::new(move || Box::new(new_check()))), ..self }
+    pub fn with_check<C: CustomCheck + 'a>(mut self, new_check: impl Fn() -> C + Sync + 'a) -> Self {
+        self.checks.push(CheckDefinition::Factory(Box::new(move || Box::new(new_check()))));
+        self
+    }
+
+    /// Adds a property that must hold after every change of a record, a partition or a process.
+    ///
+    /// A test fails if the property never sees a record of the topics that it reads, because it has then tested nothing.
+    pub fn always<R: PropertyResult>(self, name: &'static str, property: impl Fn(RunState<'_>) -> R + Sync + 'a) -> Self {
+        self.with_property(name, Quantifier::Always, Box::new(move |run| property(run).violation()))
+    }
+
+    /// Adds a property that must hold at the end of every run. In [`Trial::check_random`] and [`Trial::check_exhaustive`], a run ends
+    /// when the cluster has recovered, every send has completed and the consumers have caught up.
+    pub fn at_end<R: PropertyResult>(self, name: &'static str, property: impl Fn(RunState<'_>) -> R + Sync + 'a) -> Self {
+        self.with_property(name, Quantifier::AtEnd, Box::new(move |run| property(run).violation()))
+    }
+
+    /// Adds a condition that must be true at some point in at least one run of the test. Use it to verify that the test reaches the
+    /// situation that it is meant for.
+    pub fn sometimes(self, name: &'static str, condition: impl Fn(RunState<'_>) -> bool + Sync + 'a) -> Self {
+        self.with_property(name, Quantifier::Sometimes, Box::new(move |run| condition(run).violation()))
+    }
+
+    fn with_property(mut self, name: &'static str, quantifier: Quantifier, predicate: Box<Predicate<'a>>) -> Self {
+        let is_taken = |other: &CheckDefinition<'_>| matches!(other, CheckDefinition::Property(other, ..) if *other == name);
+        let is_unique = crate::check::check_info(name).is_none() && !self.checks.iter().any(is_taken);
+        assert!(is_unique, "`{name}` is already the name of a built-in check or another property; choose a different name");
+        self.checks.push(CheckDefinition::Property(name, quantifier, predicate));
+        self
+    }
+
+    pub(super) fn check_source(&self) -> Option<&dyn CheckSource> {
+        if self.checks.is_empty() { None } else { Some(self) }
+    }
+
+    /// Starts a run that the caller drives step by step, with this trial's properties and custom checks.
+    pub fn start(&self, seed: u64) -> Simulation<'_> {
+        Simulation::with_checks(self.scenario, seed, self.check_source())
     }
 
     /// Runs the scenario with one seed and evaluates the checks.
     #[must_use]
     pub fn run(&self, seed: u64) -> Outcome {
-        let mut custom_check = self.new_check.as_ref().map(|new_check| new_check());
-        self.run_checked(seed, custom_check.as_deref_mut().map(|custom_check| custom_check as &mut dyn CustomCheck))
+        self.run_with_checks(seed, self.new_checks())
     }
 
     /// Like [`Trial::run`], but uses a custom check instance that the caller provides.
     #[doc(hidden)]
     pub fn run_checked(&self, seed: u64, custom_check: Option<&mut dyn CustomCheck>) -> Outcome {
+        let mut checks = CustomCheckSet::default();
+        if let Some(check) = custom_check {
+            checks.add(Box::new(PanicGuard(check)));
+        }
+        self.run_with_checks(seed, checks)
+    }
+
+    pub(super) fn run_with_checks(&self, seed: u64, custom_checks: CustomCheckSet<'_>) -> Outcome {
         let mut recorder = Recorder::new(self.keeps_trace);
-        let outcome = run_and_evaluate(self.scenario, &self.options(seed), custom_check, &mut |event, source| {
+        let outcome = run_and_evaluate(self.scenario, &self.options(seed), custom_checks, &mut |event, source| {
             recorder.observe(event, source);
         });
         Outcome {
@@ -147,10 +219,14 @@ impl<'a> Trial<'a> {
         }
     }
 
-    /// Runs the scenario with every seed in `seeds`, using all cores, and returns the combined results.
+    /// Runs the scenario with every seed in `seeds`, using all cores, and returns the combined results. An empty range is a
+    /// failure, because it tests nothing.
     #[must_use]
-    pub fn run_seeds(&self, seeds: Range<u64>) -> Batch {
-        self.run_plan(&Plan::from_seeds(seeds), &BTreeSet::new(), &mut |_, _| ControlFlow::Continue(()))
+    pub fn run_seeds(&self, seeds: impl RangeBounds<u64>) -> Batch {
+        let plan = Plan::from_seeds(seed_range(seeds));
+        let mut batch = self.run_plan(&plan, &BTreeSet::new(), &mut |_, _| ControlFlow::Continue(()));
+        batch.require_seeds(plan.seeds.start);
+        batch
     }
 
     /// Runs every seed in `plan` that is not already in `done`.
@@ -187,10 +263,9 @@ impl<'a> Trial<'a> {
     /// Runs one seed of a batch with a client summary and coverage tracking. Batches do not use the event hash, so it is not
     /// computed.
     fn run_in_batch(&self, seed: u64) -> Outcome {
-        let mut custom_check = self.new_check.as_ref().map(|new_check| new_check());
-        let custom_check = custom_check.as_deref_mut().map(|custom_check| custom_check as &mut dyn CustomCheck);
         let mut coverage = Coverage::default();
-        let outcome = run_and_evaluate(self.scenario, &self.options(seed), custom_check, &mut |event, _| coverage.observe(event));
+        let outcome =
+            run_and_evaluate(self.scenario, &self.options(seed), self.new_checks(), &mut |event, _| coverage.observe(event));
         Outcome { marks: coverage.reached().collect(), ..outcome }
     }
 

@@ -117,7 +117,7 @@ fn to_draft(value: Value) -> Option<Draft> {
 }
 
 /// Returns copies of `value` that each contain one change at some nesting level.
-fn variations(value: &Value, removes: bool, simplify: &dyn Fn(&Value) -> Vec<Value>) -> Vec<Value> {
+pub(super) fn variations(value: &Value, removes: bool, simplify: &dyn Fn(&Value) -> Vec<Value>) -> Vec<Value> {
     let mut candidates = Vec::new();
     match value {
         Value::Table(table) => {
@@ -161,7 +161,7 @@ fn variations(value: &Value, removes: bool, simplify: &dyn Fn(&Value) -> Vec<Val
     candidates
 }
 
-fn simpler_values(value: &Value) -> Vec<Value> {
+pub(super) fn simpler_values(value: &Value) -> Vec<Value> {
     match value {
         Value::Integer(number) if *number > 1 => {
             let mut smaller = vec![1, number / 2, number - 1];
@@ -188,7 +188,7 @@ pub(super) fn with_shorter_duration(draft: &Draft) -> Vec<Draft> {
     parts.into_iter().map(|end| truncate_at(draft, end)).collect()
 }
 
-fn time_of(table: &Table, key: &str) -> Option<Duration> {
+pub(super) fn time_of(table: &Table, key: &str) -> Option<Duration> {
     read_time(table.get(key)?.as_str()?).ok()
 }
 

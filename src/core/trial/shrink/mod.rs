@@ -12,14 +12,18 @@
 //! | `edits` | generates the candidate changes |
 //! | `symptom` | decides whether a candidate fails in the same way as the original |
 //! | `search` | tries the candidates in order |
+//! | `schedule` | writes the faults and sends that a search added into a scenario |
+//! | `workload` | shrinks the faults and the workload of a counterexample, but not its settings |
 //! | `custom` | shrinks scenarios that fail a custom test |
 
 mod custom;
 mod draft;
 mod edits;
+mod schedule;
 mod scripted;
 mod search;
 mod symptom;
+mod workload;
 
 use std::fmt;
 use std::ops::ControlFlow;
@@ -28,8 +32,10 @@ use toml::Value;
 
 pub use self::custom::{Test, TestOutcome, shrink_by};
 use self::draft::Draft;
+pub(super) use self::schedule::{AddedFault, AddedSend, Schedule, with_custom_check};
 use self::search::{BUDGET, Measurement, Search};
 use self::symptom::{RunConfig, Symptom};
+pub(super) use self::workload::shrink_workload;
 use super::Trial;
 use super::batch::{COUNTS, Failure};
 use super::explore::Plan;

@@ -28,7 +28,8 @@ pub(super) fn with_scripted_faults(draft: &Draft, scenario: &Scenario) -> Option
     let names: BTreeMap<ProcessId, String> = scenario.processes().into_iter().collect();
     let name = |process: ProcessId| names.get(&process).cloned().unwrap_or_else(|| process.to_string());
     for fault in RandomEvents::collect(scenario).faults {
-        let table = scripted(&fault, &name)?.to_table()?;
+        let table =
+            scripted(&fault, &name)?.with_some("bounded", scenario.strategy.overlap.is_none().then_some(true)).to_table()?;
         draft.list("faults").push(table.into());
     }
     Some(draft)
@@ -44,7 +45,7 @@ fn side(targets: &[Target], name: &dyn Fn(ProcessId) -> String) -> Literal {
 }
 
 /// Converts a fault to a scenario table. Returns `None` if the scenario format cannot express the fault.
-fn scripted(fault: &FaultSpec, name: &dyn Fn(ProcessId) -> String) -> Option<Document> {
+pub(super) fn scripted(fault: &FaultSpec, name: &dyn Fn(ProcessId) -> String) -> Option<Document> {
     let link = |from: &[Target], to: &[Target], only: &Option<MessageSpec>| {
         Document::from_entry("from", side(from, name)).with("to", side(to, name)).concat(only.map(message_keys).unwrap_or_default())
     };
@@ -57,6 +58,9 @@ fn scripted(fault: &FaultSpec, name: &dyn Fn(ProcessId) -> String) -> Option<Doc
         FaultAction::ShutDown { targets } => Document::from_entry("shutdown", side(targets, name)),
         FaultAction::Pause { targets } => Document::from_entry("pause", side(targets, name)),
         FaultAction::Cut { from, to, one_way } => cut(from, to).with_some("one-way", one_way.then_some(true)),
+        FaultAction::ResetConnections { from, to } => {
+            Document::from_entry("reset-connections", vec![side(from, name), side(to, name)])
+        }
         FaultAction::Flap { from, to, every, .. } => cut(from, to).with("flap-every", *every),
         FaultAction::Loss { from, to, ppm, only } => {
             Document::from_entry("loss", link(from, to, only).with("percent", ppm / PERCENT))
@@ -84,7 +88,7 @@ fn scripted(fault: &FaultSpec, name: &dyn Fn(ProcessId) -> String) -> Option<Doc
         FaultAction::Order(command) => Document::from_entry("admin", admin_command_text(command)?),
         _ => return None,
     };
-    let fields = action.with("at", fault.when.time()?.since(Instant::ZERO)).with("bounded", true);
+    let fields = action.with("at", fault.when.time()?.since(Instant::ZERO));
     Some(match duration_key(&fields) {
         Some(key) => fields.with_some(key, fault.lasts),
         None => fields,

@@ -186,7 +186,7 @@ impl<'a> Search<'a> {
     }
 
     /// Applies an edit to the whole list, then to halves, quarters and so on down to single elements.
-    fn sweep_halves(&mut self, list: &str, change: &dyn Fn(&Draft, &str, usize) -> Vec<Draft>) {
+    pub(super) fn sweep_halves(&mut self, list: &str, change: &dyn Fn(&Draft, &str, usize) -> Vec<Draft>) {
         let mut size = self.best.count(list);
         while size > 0 {
             self.sweep(&|draft| change(draft, list, size));
@@ -211,7 +211,7 @@ impl<'a> Search<'a> {
 
     /// Tries every edit of one kind in order. After an edit is accepted, the candidate scenarios are regenerated and the search
     /// resumes at the same index.
-    fn sweep(&mut self, changes: &dyn Fn(&Draft) -> Vec<Draft>) {
+    pub(super) fn sweep(&mut self, changes: &dyn Fn(&Draft) -> Vec<Draft>) {
         let mut done = 0;
         while !self.is_stopped {
             let candidates = changes(&self.best).into_iter().skip(done);

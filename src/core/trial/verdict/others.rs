@@ -12,7 +12,7 @@ impl Verdict {
     #[must_use]
     pub fn from_batch(batch: &Batch) -> Self {
         let mut verdict = Self::default();
-        if batch.seeds == 0 {
+        if batch.seeds == 0 && batch.failures.is_empty() {
             verdict.failures.push(FailureReason::new(
                 "seeds",
                 FailureKind::NothingTested,

@@ -89,7 +89,7 @@ impl Verdict {
         let expectation = scenario.expectation();
         let mut verdict = Self { subject: format!("{}{alternative}", scenario.name), ..Self::default() };
         (verdict.violations, verdict.names) = (evidence.violations.to_vec(), evidence.names.clone());
-        verdict.listed_checks = expectation.map(Expectation::listed_checks).unwrap_or_default();
+        verdict.listed_checks = scenario.listed_checks();
         verdict.add_services(evidence);
         verdict.failures.extend(failures(scenario, checks).map(FailureReason::from_check));
         verdict.add_expectation(evidence);
@@ -161,8 +161,12 @@ impl Verdict {
 
     fn add_expectation(&mut self, evidence: &RunEvidence<'_>) {
         let RunEvidence { scenario, checks, counts, .. } = *evidence;
-        let (empty, subject) = (Expectation::default(), self.subject.clone());
-        let expectation = scenario.expectation().unwrap_or(&empty);
+        let (required, subject) =
+            (Expectation { holds: scenario.expect.holds.clone(), ..Expectation::default() }, self.subject.clone());
+        let expectation = scenario.expectation().unwrap_or(&required);
+        for name in expectation.holds.iter().filter(|name| checks.iter().all(|check| check.name != *name)) {
+            self.doubts.push(format!("the check {name} was not evaluated, because only the Rust test that defines it can do that"));
+        }
         for check in checks {
             let is_listed = |names: &[String]| names.iter().any(|name| name == check.name);
             let name = check.name;

@@ -1,0 +1,115 @@
+//! The report of a failed test, and the files that replay the failure.
+
+use std::fmt;
+use std::panic::Location;
+
+use super::batch::Failure;
+use super::shrink::with_custom_check;
+use super::{Outcome, test_output};
+use crate::check::check_info;
+use crate::escape::shown;
+use crate::scenario::Scenario;
+
+/// A failed test, together with the scenario that reproduces the failure.
+///
+/// `Display` and `Debug` print the same report: the check, what went wrong, the scenario if it was shrunk, and a command that
+/// replays the run. Any test function can return this type as its error.
+pub struct TestFailure(Box<Details>);
+
+struct Details {
+    failure: Failure,
+    /// A sentence without a period that says which runs failed, or `None` if nothing was tested.
+    runs: Option<String>,
+    scenario: Scenario,
+    /// The words that introduce the scenario's text, if the report includes that text.
+    introduction: Option<&'static str>,
+    command: Option<String>,
+}
+
+impl TestFailure {
+    /// Returns the first failure that was found.
+    #[must_use]
+    pub fn failure(&self) -> &Failure {
+        &self.0.failure
+    }
+
+    /// Returns a scenario that reproduces the failure and includes the seed.
+    #[must_use]
+    pub fn scenario(&self) -> &Scenario {
+        &self.0.scenario
+    }
+
+    /// Returns a command that replays the run step by step. Returns `None` if nothing was tested, if a service got stuck, or if the
+    /// file could not be written.
+    #[must_use]
+    pub fn command(&self) -> Option<&str> {
+        self.0.command.as_deref()
+    }
+}
+
+#[doc(hidden)]
+impl TestFailure {
+    /// Creates a report without a replay command. `runs` says which runs failed, and is `None` if nothing was tested.
+    pub fn new(failure: Failure, runs: Option<String>, scenario: Scenario) -> Self {
+        Self(Box::new(Details { failure, runs, scenario, introduction: None, command: None }))
+    }
+
+    /// Includes the scenario's text in the report.
+    pub fn showing_scenario(mut self, is_shrunk: bool) -> Self {
+        self.0.introduction = Some(if is_shrunk { "This shrunk scenario" } else { "This scenario" });
+        self
+    }
+
+    /// Saves the scenario and the trace of its run, and adds the command that opens the trace at the failure. `run` must apply the
+    /// test's custom checks and services.
+    #[track_caller]
+    pub fn with_replay(mut self, run: &dyn Fn(&Scenario) -> Outcome) -> Self {
+        let Details { failure, scenario, command, .. } = &mut *self.0;
+        let mut outcome = run(scenario);
+        let reason = outcome.verdict.failures.iter().find(|reason| reason.check == failure.check).cloned();
+        match &reason {
+            Some(reason) => failure.detail.clone_from(&reason.detail),
+            None => failure.detail += " (the failure did not occur again in a replay, so the test may not be deterministic)",
+        }
+        if check_info(failure.check).is_none()
+            && outcome.check(failure.check).is_some()
+            && let Some(marked) = with_custom_check(scenario, failure)
+        {
+            *scenario = marked;
+            outcome = run(scenario);
+        }
+        let step = reason.and_then(|reason| reason.step).or(outcome.events().last().map(|event| event.step));
+        if let Some((file, trace)) = test_output::file(Location::caller(), failure.check, "trace").zip(outcome.trace)
+            && std::fs::write(file.with_extension("toml"), &scenario.text).is_ok()
+            && trace.write(&file).is_ok()
+        {
+            *command = Some(test_output::watch_command(&file, step));
+        }
+        self
+    }
+}
+
+impl fmt::Display for TestFailure {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Details { failure, runs, scenario, introduction, command } = &*self.0;
+        write!(f, "{}: {}", failure.check, shown(&failure.detail))?;
+        let Some(count) = runs else { return Ok(()) };
+        let command = command.as_ref().map(|command| format!("\n  {command}")).unwrap_or_default();
+        if let Some(introduction) = introduction {
+            let text = scenario.text.trim_end();
+            write!(f, "\n{count}. {introduction} reproduces the failure:\n\n{text}\n\nTo replay the run:{command}")?;
+        } else {
+            // The replay command must not be at the end of the message, because proptest appends a period to the message.
+            write!(f, "{command}\n{count}")?;
+        }
+        Ok(())
+    }
+}
+
+impl fmt::Debug for TestFailure {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{self}")
+    }
+}
+
+impl std::error::Error for TestFailure {}

@@ -1,0 +1,134 @@
+//! Properties, which are custom checks that are written as closures.
+
+use crate::check::{CustomCheck, RunState};
+use crate::event::{Event, Fact, ReplicaFact};
+use crate::sim::assertion::catch_assertion;
+
+/// The value that a property returns: a `bool`, a `Result` whose error describes the violation, or `()` if the property uses
+/// `assert!`.
+pub trait PropertyResult {
+    /// Returns the description of the violation, or `None` if the property holds.
+    fn violation(self) -> Option<String>;
+}
+
+impl PropertyResult for bool {
+    fn violation(self) -> Option<String> {
+        (!self).then(|| "the property is false".to_owned())
+    }
+}
+
+impl PropertyResult for () {
+    fn violation(self) -> Option<String> {
+        None
+    }
+}
+
+impl<E: std::fmt::Display> PropertyResult for Result<(), E> {
+    fn violation(self) -> Option<String> {
+        self.err().map(|error| error.to_string())
+    }
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Quantifier {
+    Always,
+    Sometimes,
+    AtEnd,
+}
+
+pub(super) type Predicate<'a> = dyn Fn(RunState<'_>) -> Option<String> + Sync + 'a;
+
+/// A property during one run.
+#[derive(Clone)]
+pub(super) struct PropertyCheck<'a> {
+    pub(super) name: &'static str,
+    pub(super) quantifier: Quantifier,
+    pub(super) predicate: &'a Predicate<'a>,
+    pub(super) cases: u64,
+}
+
+impl PropertyCheck<'_> {
+    fn evaluate(&mut self, state: RunState<'_>) -> Result<(), String> {
+        state.take_is_vacuous();
+        let mut violation = None;
+        guarded(|| {
+            violation = (self.predicate)(state);
+            Ok(())
+        })?;
+        self.cases += u64::from(violation.is_none() && !state.take_is_vacuous());
+        violation.filter(|_| self.quantifier != Quantifier::Sometimes).map_or(Ok(()), Err)
+    }
+}
+
+impl CustomCheck for PropertyCheck<'_> {
+    fn name(&self) -> &'static str {
+        self.name
+    }
+
+    fn after(&mut self, event: &Event, state: RunState<'_>) -> Result<(), String> {
+        match (self.quantifier, &event.fact) {
+            (Quantifier::AtEnd, _) => Ok(()),
+            (Quantifier::Sometimes, _) if self.cases > 0 => Ok(()),
+            // These frequent events change neither records nor partitions.
+            (
+                _,
+                Fact::Network(_) | Fact::Replica(ReplicaFact::FollowerProgressed { .. } | ReplicaFact::HighWatermarkLearned { .. }),
+            ) => Ok(()),
+            _ => self.evaluate(state),
+        }
+    }
+
+    fn end(&mut self, state: RunState<'_>) -> Result<(), String> {
+        self.evaluate(state)
+    }
+
+    fn cases(&self) -> u64 {
+        self.cases
+    }
+
+    fn fork<'a>(&self) -> Option<Box<dyn CustomCheck + 'a>>
+    where
+        Self: 'a,
+    {
+        Some(Box::new(self.clone()))
+    }
+}
+
+/// Turns a panic in a custom check into a violation, so that the failure has a seed and a step like any other.
+#[doc(hidden)]
+pub struct PanicGuard<C>(pub C);
+
+fn guarded(evaluate: impl FnOnce() -> Result<(), String>) -> Result<(), String> {
+    let mut result = Ok(());
+    catch_assertion(|| result = evaluate()).map_err(|panic| format!("the check panicked: {panic}"))?;
+    result
+}
+
+impl<C: std::ops::DerefMut<Target: CustomCheck>> CustomCheck for PanicGuard<C> {
+    fn name(&self) -> &'static str {
+        self.0.name()
+    }
+
+    fn before(&mut self, event: &Event, state: RunState<'_>) -> Result<(), String> {
+        guarded(|| self.0.before(event, state))
+    }
+
+    fn after(&mut self, event: &Event, state: RunState<'_>) -> Result<(), String> {
+        guarded(|| self.0.after(event, state))
+    }
+
+    fn end(&mut self, state: RunState<'_>) -> Result<(), String> {
+        guarded(|| self.0.end(state))
+    }
+
+    fn cases(&self) -> u64 {
+        self.0.cases()
+    }
+
+    fn fork<'a>(&self) -> Option<Box<dyn CustomCheck + 'a>>
+    where
+        Self: 'a,
+    {
+        Some(Box::new(PanicGuard(self.0.fork()?)))
+    }
+}

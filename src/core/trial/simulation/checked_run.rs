@@ -1,0 +1,176 @@
+//! A run with its checks, which can be forked and which ends when the cluster has settled.
+
+use std::sync::Arc;
+
+use super::consumers::ConsumerProgress;
+use super::driver::Driver;
+use super::setup::RunSetup;
+use crate::check::{Checks, CustomCheckSet, RunState};
+use crate::event::{CrashKind, Event};
+use crate::scenario::FaultAction;
+use crate::time::{Duration, Instant};
+use crate::trial::Outcome;
+use crate::trial::options::CheckSource;
+use crate::trial::shrink::Schedule;
+use crate::trial::verdict::{FailureReason, ServiceCode};
+
+/// The shortest interval at which a run tests whether the cluster has settled.
+const INTERVAL_MIN: Duration = Duration::from_millis(50);
+
+pub(in crate::trial) struct CheckedRun<'a> {
+    pub driver: Driver,
+    pub source: Option<&'a dyn CheckSource>,
+    checks: Checks,
+    custom: CustomCheckSet<'a>,
+    consumers: ConsumerProgress,
+    /// All events so far, if a custom check cannot be copied and must therefore see them again after a fork.
+    history: Option<Vec<Event>>,
+    destroys_disks: bool,
+}
+
+/// The result of a run and the faults that were added to it.
+pub(in crate::trial) struct FinishedRun {
+    pub outcome: Outcome,
+    pub schedule: Schedule,
+}
+
+impl FinishedRun {
+    /// Returns the failures of this run, without those that only the test as a whole can decide.
+    pub fn violations(&self) -> impl Iterator<Item = &FailureReason> {
+        self.outcome.verdict.failures.iter().filter(|failure| !failure.depends_on_seed && !failure.kind.is_error_in_test())
+    }
+}
+
+impl<'a> CheckedRun<'a> {
+    pub fn new(setup: Arc<RunSetup>, source: Option<&'a dyn CheckSource>) -> Self {
+        let mut checks = setup.scenario.checks();
+        // Without consumers, the checks find everything that the client summary would.
+        if !setup.scenario.consumers.is_empty() {
+            checks.enable_client_summary();
+        }
+        let custom = source.map(CheckSource::new_checks).unwrap_or_default();
+        let history = custom.fork().is_none().then(Vec::new);
+        Self {
+            driver: Driver::new(setup),
+            source,
+            checks,
+            custom,
+            consumers: ConsumerProgress::default(),
+            history,
+            destroys_disks: false,
+        }
+    }
+
+    /// Also collects the records and the client summary. The run must not have started.
+    pub fn with_details(mut self) -> Self {
+        self.checks.enable_client_summary();
+        self.checks.enable_records();
+        self
+    }
+
+    pub fn fork(&self) -> Self {
+        let custom = self.custom.fork().unwrap_or_else(|| {
+            let (mut custom, mut checks) =
+                (self.source.map(CheckSource::new_checks).unwrap_or_default(), self.driver.setup.scenario.checks());
+            self.history.iter().flatten().for_each(|event| custom.observe(event, &mut checks));
+            custom
+        });
+        let (consumers, history) = (self.consumers.clone(), self.history.clone());
+        Self { driver: self.driver.fork(), checks: self.checks.fork(), custom, consumers, history, ..*self }
+    }
+
+    pub fn state(&self) -> RunState<'_> {
+        self.checks.state()
+    }
+
+    pub fn advance(&mut self, end: Instant) {
+        self.advance_until(end, None);
+    }
+
+    /// Advances the run to `end`, or until `condition` is true. Returns whether the condition became true.
+    pub fn advance_until(&mut self, end: Instant, condition: Option<&dyn Fn(RunState<'_>) -> bool>) -> bool {
+        self.announce_disk_loss();
+        let Self { driver, checks, custom, consumers, history, .. } = self;
+        driver.advance(end, &mut |event| {
+            custom.observe(event, checks);
+            consumers.observe(event);
+            if let Some(history) = history {
+                history.push(event.clone());
+            }
+            matches!(condition, Some(condition) if condition(checks.state()))
+        })
+    }
+
+    /// Informs the checks about an added fault that can destroy synced data, as the scenario of the replay does.
+    fn announce_disk_loss(&mut self) {
+        let last = self.driver.schedule.faults.last().map(|fault| &fault.spec.action);
+        if !self.destroys_disks
+            && matches!(last, Some(FaultAction::Crash { kind: CrashKind::DiskReplaced, .. } | FaultAction::Disk { .. }))
+        {
+            let mut tolerances = self.driver.setup.scenario.tolerances();
+            (tolerances.has_scripted_disk_loss, self.destroys_disks) = (true, true);
+            self.checks.set_tolerances(tolerances);
+        }
+    }
+
+    /// Advances the run until the cluster has recovered from its faults, although the workload may continue.
+    pub fn recover(&mut self) -> bool {
+        let timeouts = self.driver.setup.timeouts;
+        self.wait(Instant::ZERO, &|run| run.driver.session.world().is_healed() && run.checks.has_recovered(timeouts.broker_session))
+    }
+
+    /// Advances the run at least to `min_end`, and then until nothing is left to do. Returns `false` if that does not happen before
+    /// the deadlines of the liveness checks.
+    pub fn settle(&mut self, min_end: Instant) -> bool {
+        let min_end = min_end.max(self.driver.setup.last_scheduled);
+        self.wait(min_end, &|run| {
+            let Driver { setup, session, busy_until, .. } = &run.driver;
+            let latest_step = run.driver.latest_step();
+            let idle = run.driver.now().since(latest_step.unwrap_or_default().max(*busy_until).max(setup.last_scheduled));
+            // A client or a blocked message that has had no effect for `heal-time` is not going to have one.
+            let is_finished = || {
+                latest_step.is_some() && session.world().is_healed() && run.consumers.have_caught_up(&setup.scenario, run.state())
+            };
+            idle >= setup.quiet_time
+                && (idle > setup.scenario.heal_time.plus(setup.timeouts.longest()) || is_finished())
+                && run.checks.is_settled()
+        })
+    }
+
+    fn wait(&mut self, min_end: Instant, is_done: &dyn Fn(&Self) -> bool) -> bool {
+        let setup = Arc::clone(&self.driver.setup);
+        let (start, interval) = (self.driver.now().max(min_end), setup.timeouts.brief().max(INTERVAL_MIN));
+        while !self.driver.is_over() {
+            let next = self.driver.now().max(start).max(self.driver.busy_until).plus(interval);
+            // A round time is easier to read in the `duration` of a counterexample.
+            self.advance(Instant(next.0.next_multiple_of(10_000)));
+            if self.driver.has_active_fault() {
+                continue;
+            }
+            if is_done(self) {
+                return true;
+            }
+            if self.driver.now().since(start.max(self.driver.busy_until))
+                > setup.recovery_limit.plus(setup.timeouts.longest()).plus(setup.quiet_time)
+            {
+                break;
+            }
+        }
+        false
+    }
+
+    /// Ends the run now and evaluates it.
+    pub fn finish(self) -> FinishedRun {
+        let Self { driver, mut checks, mut custom, .. } = self;
+        let schedule = Schedule { end: driver.now(), ..driver.schedule };
+        let summary = driver.session.stop(&mut |event, _| custom.observe(event, &mut checks));
+        let (custom, client_summary) = (custom.finish(&checks), checks.client_summary().unwrap_or_default());
+        let outcome = Outcome::from_checks(
+            &driver.setup.scenario,
+            (schedule.seed, summary),
+            (checks, custom, client_summary),
+            ServiceCode::Provided(&[]),
+        );
+        FinishedRun { outcome, schedule }
+    }
+}

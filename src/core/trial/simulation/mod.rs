@@ -1,0 +1,224 @@
+//! A cluster that a test drives step by step. The searches in [`search`](super::search) use the same parts.
+
+pub(super) mod checked_run;
+mod consumers;
+pub(super) mod driver;
+pub(super) mod setup;
+pub(super) mod steps;
+
+use std::sync::Arc;
+
+use self::checked_run::CheckedRun;
+use self::driver::TICK;
+use self::setup::RunSetup;
+use super::TestFailure;
+use super::batch::Failure;
+use super::options::CheckSource;
+use super::search::report_failure;
+use super::shrink::{AddedSend, Schedule};
+use crate::check::RunState;
+use crate::scenario::fault_kinds::missing_duration_key;
+use crate::scenario::{FaultAction, FaultBuilder, Scenario};
+use crate::time::{Duration, Instant};
+
+/// A run that a test drives step by step: inject a fault, advance the time, fork the run and assert on its state.
+///
+/// The scenario's workload ends at its duration, but the simulation continues for as long as the test advances it.
+/// [`Trial::start`](super::Trial::start) creates a simulation that also evaluates properties.
+///
+/// ```
+/// use std::time::Duration;
+/// use tribunal::target::leader;
+/// use tribunal::{Scenario, Simulation};
+///
+/// let shop = Scenario::builder("shop").topic("orders", |topic| topic.replication_factor(3)).producer("till", "orders", |till| till);
+/// let mut cluster = Simulation::new(&shop.build()?, 1);
+/// cluster.advance(Duration::from_secs(1));
+/// cluster.send("till", "bob", "one book");
+/// cluster.advance_until(Duration::from_secs(1), |run| run.acknowledged("orders").count() == 1);
+///
+/// let mut outage = cluster.fork();
+/// let crash = outage.inject(|fault| fault.crash(&leader("orders", 0)));
+/// outage.advance(Duration::from_secs(2));
+/// assert_ne!(outage.state().leader("orders", 0), cluster.state().leader("orders", 0));
+/// outage.heal(crash);
+/// outage.settle();
+/// assert_eq!(outage.state().stored("orders").count(), 1);
+/// outage.check()?;
+/// # Ok::<(), Box<dyn std::error::Error>>(())
+/// ```
+#[must_use]
+pub struct Simulation<'a>(CheckedRun<'a>);
+
+/// A fault that was injected into a [`Simulation`]. The value is also valid in later forks.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct InjectedFault(usize);
+
+impl<'a> Simulation<'a> {
+    /// Creates a run at time zero, before the cluster has started.
+    pub fn new(scenario: &Scenario, seed: u64) -> Self {
+        Self::with_checks(scenario, seed, None)
+    }
+
+    pub(super) fn with_checks(scenario: &Scenario, seed: u64, source: Option<&'a dyn CheckSource>) -> Self {
+        Self(CheckedRun::new(Arc::new(RunSetup::new(scenario, seed)), source).with_details())
+    }
+
+    /// Returns the simulated time since the start of the run.
+    #[must_use]
+    pub fn elapsed(&self) -> std::time::Duration {
+        self.0.driver.now().since(Instant::ZERO).into()
+    }
+
+    #[must_use]
+    pub fn state(&self) -> RunState<'_> {
+        self.0.state()
+    }
+
+    /// Returns an independent copy, which behaves like this run until the test treats the two differently.
+    pub fn fork(&self) -> Self {
+        Self(self.0.fork())
+    }
+
+    pub fn advance(&mut self, time: impl Into<Duration>) {
+        self.0.advance(self.0.driver.now().plus(time.into()));
+    }
+
+    /// Advances the run until `condition` is true. The process that made it true finishes handling its current input.
+    ///
+    /// # Panics
+    ///
+    /// Panics with a replay command if the condition is not true within `limit`.
+    #[track_caller]
+    pub fn advance_until(&mut self, limit: impl Into<Duration>, condition: impl Fn(RunState<'_>) -> bool) {
+        let limit = limit.into();
+        if !condition(self.state()) && !self.0.advance_until(self.0.driver.now().plus(limit), Some(&condition)) {
+            self.fail("advance-until", &format!("the condition was still false after {limit}"));
+        }
+    }
+
+    /// Advances the run until the workload has ended, the cluster has recovered and the consumers have caught up.
+    ///
+    /// # Panics
+    ///
+    /// Panics with a replay command if the cluster does not settle, for example because a fault has not been healed.
+    #[track_caller]
+    pub fn settle(&mut self) {
+        if !self.0.settle(Instant::ZERO) {
+            self.fail("settle", "the cluster did not settle within the time that its timeouts allow");
+        }
+    }
+
+    /// Injects a fault now. A fault without a duration lasts until [`Simulation::heal`] ends it.
+    ///
+    /// # Panics
+    ///
+    /// Panics if the fault is invalid, has its own start time or matches no process.
+    #[track_caller]
+    pub fn inject(&mut self, define: impl FnOnce(FaultBuilder) -> FaultBuilder) -> InjectedFault {
+        let driver = &mut self.0.driver;
+        let parsed = FaultBuilder::document(define).and_then(|keys| {
+            assert!(!keys.has("at") && !keys.has("after"), "an injected fault starts now, so it cannot have `at` or `after`");
+            let keys = keys.with("at", driver.now().plus(TICK).since(Instant::ZERO));
+            let complete = keys.clone().with_some("heal", missing_duration_key(&keys).map(|_| "never"));
+            Ok((driver.setup.scenario.read_fault(&complete)?, keys))
+        });
+        let (spec, keys) = match parsed {
+            Ok(parsed) => parsed,
+            Err(error) => panic!("the fault is invalid: {error}"),
+        };
+        let has_target = !driver.session.world().targets().has_no_target(&spec.action);
+        assert!(has_target, "the fault `{}` matches no process now; advance the run until its target exists", spec.text);
+        let index = driver.add_fault(spec, Some(keys));
+        self.advance(TICK);
+        InjectedFault(index)
+    }
+
+    /// Ends a fault now, which restarts or resumes its processes or repairs its links.
+    ///
+    /// # Panics
+    ///
+    /// Panics if the fault has its own duration, is instantaneous or has been healed. To end a shutdown, inject a restart.
+    #[track_caller]
+    pub fn heal(&mut self, InjectedFault(index): InjectedFault) {
+        let fault =
+            self.0.driver.schedule.faults.get(index).filter(|fault| !matches!(fault.spec.action, FaultAction::ShutDown { .. }));
+        let can_end = fault.and_then(|fault| crate::scenario::fault_kinds::duration_key(fault.keys.as_deref()?)).is_some();
+        assert!(
+            can_end && self.0.driver.end_fault(index, TICK),
+            "this fault cannot be healed, because it is a shutdown or already has an end"
+        );
+        self.advance(TICK);
+    }
+
+    /// Makes one of the scenario's producers send a record now.
+    ///
+    /// # Panics
+    ///
+    /// Panics if the scenario has no such producer, or if the producer is transactional or was defined with `count`.
+    #[track_caller]
+    pub fn send(&mut self, producer: &str, key: &str, value: &str) {
+        let driver = &mut self.0.driver;
+        let Some(process) = driver.setup.senders().find(|spec| spec.setup.name == producer).map(|spec| spec.setup.process) else {
+            panic!("the scenario has no producer `{producer}` that has its own table and does not use transactions");
+        };
+        driver.send(AddedSend {
+            producer: process,
+            at: driver.now().plus(TICK),
+            key: key.to_owned(),
+            value: value.to_owned(),
+            partition: None,
+        });
+        self.advance(TICK);
+    }
+
+    /// Evaluates the built-in checks and the properties as if the run ended now. The run can continue afterward.
+    ///
+    /// # Errors
+    ///
+    /// Returns the first violation, with a scenario and a command that replay the run.
+    #[track_caller]
+    pub fn check(&self) -> Result<(), TestFailure> {
+        let run = self.0.fork().finish();
+        let Some(reason) = run.violations().next() else { return Ok(()) };
+        let failure = Failure::new(run.schedule.seed, reason.check, &reason.detail);
+        Err(report_failure(failure, self.describe(), (self.scenario(), false), self.0.source))
+    }
+
+    /// Like [`Simulation::check`], but ends the run and also fails if a property or a required check was never exercised.
+    ///
+    /// # Errors
+    ///
+    /// Returns the first reason why the run did not pass.
+    #[track_caller]
+    pub fn finish(self) -> Result<(), TestFailure> {
+        self.check()?;
+        let outcome = self.0.fork().finish().outcome;
+        let Some(reason) = outcome.verdict.failures.first() else { return Ok(()) };
+        Err(TestFailure::new(Failure::new(outcome.seed, reason.check, &reason.detail), None, self.scenario()))
+    }
+
+    /// Returns a scenario that repeats this run with all of its faults and sends. Save its `text` for `tribunal watch`.
+    ///
+    /// # Panics
+    ///
+    /// Panics if the run exceeds a limit of the scenario format.
+    #[must_use]
+    pub fn scenario(&self) -> Scenario {
+        let driver = &self.0.driver;
+        let schedule = Schedule { end: driver.now().plus(TICK), ..driver.schedule.clone() };
+        schedule.add_to(&driver.setup.original).expect("the run should be within the limits of the scenario format")
+    }
+
+    fn describe(&self) -> String {
+        format!("The simulation had reached {}", self.0.driver.now())
+    }
+
+    #[track_caller]
+    fn fail(&self, name: &'static str, detail: &str) -> ! {
+        let scenario = self.scenario();
+        let failure = Failure::new(scenario.seed, name, detail);
+        let run = |scenario: &Scenario| super::Trial::new(scenario).at_end(name, |_| Err(detail)).run(scenario.seed);
+        panic!("{}", TestFailure::new(failure, Some(self.describe()), scenario).with_replay(&run));
+    }
+}

@@ -1,0 +1,89 @@
+//! Prepares a scenario for a run whose end is not known in advance.
+
+use crate::ids::ProcessId;
+use crate::scenario::{DURATION_MAX, FailureTimeouts, ProducerSpec, Scenario};
+use crate::time::{Duration, Instant};
+
+/// The checks that are evaluated only after the cluster has been quiet for `heal-time`.
+const LIVENESS_CHECKS: [&str; 4] = ["converges", "transactions-complete", "stable-offset-advances", "share-completes"];
+/// The time by which the liveness checks can postpone their evaluation.
+const POSTPONEMENT: Duration = Duration::from_secs(4);
+
+/// The values that all forks of a run share.
+pub(in crate::trial) struct RunSetup {
+    pub original: Scenario,
+    /// The scenario with the seed's settings and without an end. The workload still ends at the original duration.
+    pub scenario: Scenario,
+    pub seed: u64,
+    pub timeouts: FailureTimeouts,
+    /// The time of the last send, command, start or fault that the scenario schedules.
+    pub last_scheduled: Instant,
+    /// The time without a protocol step after which no retry or commit is still pending.
+    pub quiet_time: Duration,
+    /// The time after the last fault by which the liveness checks have reached a result.
+    pub recovery_limit: Duration,
+    /// The producers that can send additional records. Transactional producers and tables with `count` cannot.
+    senders: Vec<ProcessId>,
+}
+
+impl RunSetup {
+    pub fn new(original: &Scenario, seed: u64) -> Self {
+        let mut scenario = Scenario { vary: Vec::new(), ..original.for_seed(seed).into_owned() };
+        scenario.chaos = scenario.chaos.filter(|_| original.chaos.is_some());
+        let (end, never) = (Instant(scenario.duration.0), Instant(DURATION_MAX.0));
+        let last_scheduled = last_scheduled(&scenario);
+        scenario.duration = DURATION_MAX;
+        // A disabled client starts at the end of the run.
+        let producers = scenario.producers.iter_mut().map(|producer| &mut producer.start);
+        for start in
+            producers.chain(scenario.consumers.iter_mut().map(|consumer| &mut consumer.start)).filter(|start| **start >= end)
+        {
+            *start = never;
+        }
+        let timeouts = scenario.failure_timeouts();
+        let consumers = scenario.consumers.iter().map(|consumer| &consumer.setup).map(|setup| {
+            let commit = if setup.config.enable_auto_commit { setup.config.auto_commit_interval } else { Duration::ZERO };
+            commit.plus(setup.config.retry_backoff_max).plus(setup.application.per_poll)
+        });
+        let needs_quiet_period = scenario.listed_checks().iter().any(|check| LIVENESS_CHECKS.contains(&check.as_str()));
+        let quiet_period = needs_quiet_period.then_some(scenario.heal_time.plus(POSTPONEMENT));
+        let quiet_time = consumers.chain(quiet_period).fold(timeouts.brief(), Duration::max);
+        let recovery_limit = scenario.heal_time.plus(scenario.heal_time.max(scenario.tolerances().longest())).plus(POSTPONEMENT);
+        let is_numbered = |name: &str| name.rsplit_once('-').is_some_and(|(_, number)| number.parse::<u32>().is_ok());
+        let has_table = |name: &String| {
+            !is_numbered(name) || original.document().is_some_and(|keys| keys.names("producers", "id").contains(name))
+        };
+        let senders = scenario.producers.iter().map(|producer| &producer.setup);
+        let senders = senders
+            .filter(|setup| setup.config.transactional_id.is_none() && has_table(&setup.name))
+            .map(|setup| setup.process)
+            .collect();
+        Self { original: original.clone(), scenario, seed, timeouts, last_scheduled, quiet_time, recovery_limit, senders }
+    }
+
+    /// Returns the end of the scenario's own duration.
+    pub fn planned_end(&self) -> Instant {
+        Instant(self.original.duration.0)
+    }
+
+    pub fn senders(&self) -> impl Iterator<Item = &ProducerSpec> {
+        self.scenario.producers.iter().filter(|producer| self.senders.contains(&producer.setup.process))
+    }
+}
+
+fn last_scheduled(scenario: &Scenario) -> Instant {
+    let mut times: Vec<Instant> = scenario.admin_commands.iter().map(|(at, _)| *at).collect();
+    let end = Instant(scenario.duration.0);
+    for producer in scenario.producers.iter().filter(|producer| producer.start < end) {
+        times.extend(
+            producer.commands().iter().map(|(at, _)| *at).chain([producer.start]).chain(producer.load.map(|load| load.until)),
+        );
+    }
+    for consumer in scenario.consumers.iter().filter(|consumer| consumer.start < end) {
+        times.extend(consumer.commands.iter().map(|(at, _)| *at).chain([consumer.start]));
+    }
+    times.extend(scenario.cluster.servers.iter().map(|server| server.start).filter(|start| *start < end));
+    times.extend(scenario.faults.iter().filter_map(|fault| Some(fault.when.time()?.plus(fault.lasts.unwrap_or_default()))));
+    times.extend(scenario.chaos.iter().map(|chaos| chaos.until));
+    times.into_iter().max().unwrap_or_default()
+}

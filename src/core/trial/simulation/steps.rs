@@ -1,0 +1,122 @@
+//! Finds the protocol steps of a run.
+//!
+//! Each event declares whether it is a step. This module omits the steps that depend on context: those before the first client has
+//! done anything, the replication of internal topics, and commits that repeat an offset. An idle cluster therefore has no steps.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use crate::event::{ApiKey, ClientFact, CommitFacts, ControllerFact, Event, Fact, GroupFact, GroupId, MessageFacts, NetworkFact};
+use crate::event::{PartitionFacts, Purpose, StepScope, TopicFacts, is_internal};
+use crate::ids::{Offset, ProcessId, TopicId, TopicPartition};
+use crate::scenario::MessageSpec;
+use crate::time::Instant;
+
+#[derive(Clone, Debug)]
+pub(in crate::trial) struct ProtocolStep {
+    pub at: Instant,
+    /// The process that took the step, or [`ProcessId::World`] for a point at which a fault can hit any process.
+    pub process: ProcessId,
+    /// The receiver of the step's message, or else the sender of the message that caused the step.
+    pub peer: Option<ProcessId>,
+    pub message: Option<MessageSpec>,
+    /// The metadata of the step's partition at that time.
+    pub partition: Option<Arc<PartitionFacts>>,
+    pub is_acknowledgment: bool,
+    tag: u16,
+}
+
+impl ProtocolStep {
+    pub fn anywhere(at: Instant) -> Self {
+        Self { at, process: ProcessId::World, peer: None, message: None, partition: None, is_acknowledgment: false, tag: 0 }
+    }
+
+    /// Returns a value that is equal for steps of the same type.
+    pub fn class(&self) -> (u16, Option<(u8, bool)>) {
+        (self.tag, self.message.map(|message| (message.api as u8, message.is_response)))
+    }
+}
+
+#[derive(Clone, Default)]
+pub(super) struct StepTracker {
+    /// The steps so far, if they are being recorded.
+    pub recorded: Option<Vec<ProtocolStep>>,
+    /// The time and the process of the latest step.
+    pub latest: Option<(Instant, ProcessId)>,
+    /// The topics, except for Kafka's internal topics.
+    pub topics: BTreeMap<TopicId, Arc<TopicFacts>>,
+    pub partitions: BTreeMap<TopicPartition, Arc<PartitionFacts>>,
+    /// The time, the receiver and the sender of the latest delivery.
+    delivery: Option<(Instant, ProcessId, ProcessId)>,
+    /// The latest commit of each consumer, and whether it differs from the previous commit.
+    commits: BTreeMap<ProcessId, (Arc<CommitFacts>, bool)>,
+    offsets: BTreeMap<(GroupId, TopicPartition), Offset>,
+}
+
+impl StepTracker {
+    pub fn observe(&mut self, event: &Event) {
+        let mut scope = match &event.fact {
+            Fact::Network(NetworkFact::MessageDelivered { from, .. }) => {
+                return self.delivery = Some((event.at, event.process, *from));
+            }
+            fact => fact.step_scope(),
+        };
+        match &event.fact {
+            Fact::Network(NetworkFact::MessageSent { to, message }) => {
+                scope = self.message_scope(event, *to, message).unwrap_or(scope)
+            }
+            Fact::Controller(ControllerFact::TopicCreated { topic }) if !is_internal(&topic.name) => {
+                self.topics.insert(topic.id, Arc::clone(topic));
+            }
+            Fact::Controller(ControllerFact::PartitionChanged { partition, now }) if self.topics.contains_key(&partition.topic) => {
+                self.partitions.insert(*partition, Arc::clone(now));
+            }
+            Fact::Client(ClientFact::CommitInvoked { commit }) => {
+                let is_new = self.commits.get(&event.process).is_none_or(|(previous, _)| previous.offsets != commit.offsets);
+                self.commits.insert(event.process, (Arc::clone(commit), is_new));
+            }
+            Fact::Group(GroupFact::OffsetCommitted { group, partition, offset, .. }) => {
+                scope = (self.offsets.insert((group.clone(), *partition), *offset) != Some(*offset)).into();
+            }
+            _ => {}
+        }
+        match scope {
+            StepScope::Cluster => self.add(event, None),
+            StepScope::Partition(partition) if self.topics.contains_key(&partition.topic) => self.add(event, Some(partition)),
+            _ => {}
+        }
+    }
+
+    /// Returns the scope of a message for which earlier events decide whether it is a step.
+    fn message_scope(&self, event: &Event, to: ProcessId, message: &MessageFacts) -> Option<StepScope> {
+        match (message.api, message.purpose, message.is_response) {
+            (ApiKey::OffsetCommit, _, is_response) => {
+                let (_, is_new) = self.commits.get(if is_response { &to } else { &event.process })?;
+                (!is_new).then_some(StepScope::NoStep)
+            }
+            // A follower's next fetch acknowledges the records that it has just appended.
+            (ApiKey::Fetch, Purpose::Fetcher, false) if self.latest == Some((event.at, event.process)) => Some(StepScope::Cluster),
+            _ => None,
+        }
+    }
+
+    fn add(&mut self, event: &Event, partition: Option<TopicPartition>) {
+        let (at, process) = (event.at, event.process);
+        if self.latest.is_none() && !matches!(process, ProcessId::Client(_)) {
+            return;
+        }
+        self.latest = Some((at, process));
+        let Some(steps) = &mut self.recorded else { return };
+        let (peer, message) = match &event.fact {
+            Fact::Network(NetworkFact::MessageSent { to, message }) => {
+                (Some(*to), Some(MessageSpec { api: message.api, is_response: message.is_response }))
+            }
+            _ => {
+                (self.delivery.filter(|(time, receiver, _)| (*time, *receiver) == (at, process)).map(|(_, _, sender)| sender), None)
+            }
+        };
+        let partition = partition.and_then(|partition| self.partitions.get(&partition)).cloned();
+        let is_acknowledgment = matches!(event.fact, Fact::Client(ClientFact::SendAcknowledged { .. }));
+        steps.push(ProtocolStep { at, process, peer, message, partition, is_acknowledgment, tag: event.fact.tag() });
+    }
+}
