@@ -15,6 +15,7 @@
 mod bugs;
 mod configurations;
 mod implementations;
+mod properties;
 mod settings;
 
 use std::collections::BTreeMap;
@@ -49,7 +50,7 @@ struct Tally {
 
 fn main() -> Result<(), String> {
     let mut pairs: Vec<Pair> =
-        [implementations::pairs(), settings::pairs(), configurations::pairs()].into_iter().flatten().collect();
+        [implementations::pairs(), settings::pairs(), configurations::pairs(), properties::pairs()].into_iter().flatten().collect();
     let (mut attempts, mut first_seed) = (200_u64, 0_u64);
     // Cargo passes `--bench` to every benchmark.
     for argument in std::env::args().skip(1).filter(|argument| !argument.starts_with("--")) {

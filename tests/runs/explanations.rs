@@ -75,3 +75,15 @@ fn suggested_upgrade_names_kafka_release_and_replaces_old_setting() {
     let command = verdict.fix_command().expect("the fix has a command");
     assert!(command.ends_with("--set elr=on") && !command.contains("elr=off"), "{command}");
 }
+
+#[test]
+fn power_failure_of_last_in_sync_replica_is_not_blamed_on_the_election() {
+    let scenario = parse_valid(include_str!("../data/counterexamples/all-lost.toml"));
+    let outcome = tribunal::run(&scenario, 0);
+    let explanation = format!("{:?}", outcome.explain(outcome.check("any-ack-durable").expect("the check exists")));
+    assert!(
+        explanation.contains("last in-sync replica lost power") && explanation.contains("min.insync.replicas=2"),
+        "{explanation}"
+    );
+    assert!(outcome.verdict.doubts.is_empty(), "{}", outcome.verdict);
+}

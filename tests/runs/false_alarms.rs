@@ -133,3 +133,21 @@ fn leaderless_partition_does_not_hide_group_that_never_converges() {
     let check = outcome.check("converges").expect("the check exists");
     assert!(check.status == Status::Violated && check.detail.contains("group"), "{check:?}");
 }
+
+#[test]
+fn only_isr_member_may_lose_data_if_an_eligible_leader_has_it() {
+    for (min_isr, expected) in [(2, Status::Ok), (1, Status::Violated)] {
+        let outcome = run(&format!(
+            r#"duration = "14s"
+            cluster = {{ brokers = 3 }}
+            topics = [{{ name = "t", assignment = [[1, 2, 3]], config = {{ "min.insync.replicas" = {min_isr} }} }}]
+            producers = [{{ id = "p", topic = "t", load = {{ until = "3s", rate = 5 }} }}]
+            faults = [
+                {{ at = "2s", cut = ["b1", ["b2", "b3"]], heal-after = "6s" }},
+                {{ at = "7.5s", power-off = "b1", restart-after = "50ms" }},
+            ]
+            expect = {{ holds = ["any-ack-durable"] }}"#
+        ));
+        assert_eq!(status(&outcome, "any-ack-durable"), expected);
+    }
+}

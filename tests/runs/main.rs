@@ -34,6 +34,7 @@ mod older_releases;
 mod older_transactions;
 mod outages;
 mod point_of_no_return;
+mod properties;
 mod quotas;
 mod readme;
 mod record_history;

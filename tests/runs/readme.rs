@@ -1,13 +1,16 @@
 //! The example test shown in the README. The book's tests verify that the README matches this file.
 
+use tribunal::{Acks, FaultModel, Scenario, Trial};
+
 #[test]
-fn a_power_failure_loses_no_acknowledged_record() -> Result<(), tribunal::ScenarioError> {
-    let seconds = tribunal::Duration::from_secs;
-    let scenario = tribunal::Scenario::builder("orders")
-        .topic("orders", |topic| topic.replication_factor(3).config("min.insync.replicas", 2))
-        .producer("shop", "orders", |producer| producer.config("acks", "all").records_per_second(100))
-        .fault(|fault| fault.at(seconds(2)).power_off("leader(orders-0)").restart_after(seconds(1)))
-        .must_hold("any-ack-durable");
-    assert_eq!(tribunal::run_seeds(&scenario.build()?, 0..20).failures, []);
+fn no_acknowledged_record_is_lost() -> Result<(), Box<dyn std::error::Error>> {
+    let shop = Scenario::builder("shop")
+        .topic("orders", |topic| topic.replication_factor(3).min_insync_replicas(2))
+        .producer("till", "orders", |till| till.acks(Acks::All).records_per_second(10))
+        .build()?;
+    Trial::new(&shop)
+        .at_end("durable", |run| run.acknowledged("orders").all(|record| run.times_stored(record) > 0))
+        .cases(50)
+        .check_random(&FaultModel::default())?;
     Ok(())
 }

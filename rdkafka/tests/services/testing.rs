@@ -128,7 +128,8 @@ fn assertion_prints_shrunk_scenario_and_command() {
     assert!(shrunk.faults.len() <= 2 && shrunk.producers.len() == 1 && shrunk.consumers.is_empty(), "{text}");
     let outcome = tribunal::run(&shrunk, shrunk.seed);
     assert_eq!(outcome.check("any-ack-durable").map(|check| check.status), Some(Status::Violated));
-    assert_eq!(std::fs::read_to_string(command).expect("the file is there").trim_end(), text);
+    let (trace, _) = command.split_once(" --at ").expect("the command has a step");
+    assert_eq!(std::fs::read_to_string(trace.replace(".trace", ".toml")).expect("the file is there").trim_end(), text);
 }
 
 /// A check that fails if the group consumes a record from the second partition.
@@ -157,7 +158,7 @@ impl CustomCheck for OnePartition {
 fn shrinks_custom_check_failure() {
     let message = panic_message(|| testing::assert_passed_with(&orders(), 0..3, OnePartition::default));
     assert!(message.starts_with("one partition/only: 1 was read\n3 of 3 seeds failed, starting with seed 0."), "{message}");
-    assert!(message.ends_with("-one-partition-only.toml"), "{message}");
+    assert!(message.contains("-one-partition-only.trace --at "), "{message}");
     let failure = testing::check_seeds_with(&orders(), 4..6, OnePartition::default).expect_err("it fails");
     assert_eq!((failure.failure().seed, failure.scenario().seed), (4, 4));
     assert!(failure.to_string().lines().count() < 6, "proptest prints the scenario: {failure}");

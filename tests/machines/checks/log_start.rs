@@ -101,3 +101,13 @@ fn empty_log_may_recover_at_any_offset() {
     assert_eq!(cluster.violated(), NO_VIOLATIONS);
     assert_eq!(kept.violated(), ["recovery-prefix"], "two records were in it");
 }
+
+#[test]
+fn truncation_must_lower_log_start_to_the_high_watermark() {
+    let mut cluster = Cluster::new();
+    (0..3).for_each(|_| _ = cluster.store(&[value(0, 1)]));
+    set_log_start(&mut cluster, 3, 3);
+    cluster.push(b(3), ReplicaFact::HighWatermarkLearned { partition: ORDERS, old: Offset(3), new: Offset(1) });
+    cluster.push(b(3), LogFact::LogStartAdvanced { partition: ORDERS, old: Offset(3), new: Offset(2) });
+    assert!(cluster.violated().contains(&"offset-bounds"));
+}

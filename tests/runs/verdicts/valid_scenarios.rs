@@ -198,17 +198,25 @@ fn is_damaged_by_loss(outcome: &Outcome) -> bool {
     has_loss && verdict.failures.iter().all(|failure| EFFECTS_OF_LOSS.contains(&failure.check))
 }
 
+/// Returns whether a broker stopped for good before the share state topic was created, which then cannot get enough replicas.
+fn lacks_broker_for_share_state(scenario: &tribunal::Scenario, outcome: &Outcome) -> bool {
+    let is_unavailable = outcome.account.as_ref().is_some_and(|summary| summary.missing_share_state.is_some());
+    let has_permanent_fault = scenario.faults.iter().any(|fault| fault.lasts.is_none());
+    is_unavailable && has_permanent_fault && outcome.verdict.failures.iter().all(|failure| failure.check == "records")
+}
+
 #[test]
 fn valid_scenarios_raise_no_false_alarm() {
     let cases = cases(40, 1_000);
     let (mut alarms, mut undecided, mut damaged) = (Vec::new(), Vec::new(), 0);
     for case in cases.clone() {
         let text = Generator::scenario(case);
-        let outcome = Trial::new(&parse_valid(&text)).keep_trace(false).run(case);
+        let scenario = parse_valid(&text);
+        let outcome = Trial::new(&scenario).keep_trace(false).with_client_summary().run(case);
         let failure = outcome.verdict.failures.first().map(|failure| &failure.detail);
         match outcome.verdict.status() {
             VerdictStatus::Passed => continue,
-            VerdictStatus::Failed if is_damaged_by_loss(&outcome) => {
+            VerdictStatus::Failed if is_damaged_by_loss(&outcome) || lacks_broker_for_share_state(&scenario, &outcome) => {
                 damaged += 1;
                 continue;
             }

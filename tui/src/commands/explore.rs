@@ -4,6 +4,7 @@ use std::path::PathBuf;
 
 use clap::Args;
 use tribunal::trial::explore::{Plan, Shard};
+use tribunal::{ChaosKind, FaultModel, Scenario};
 use tribunal_console::files::{CommandPaths, OutputKind};
 use tribunal_console::problem::{ExitVerdict, Problem};
 use tribunal_console::search::report::RerunCommand;
@@ -22,6 +23,13 @@ pub(crate) struct Explore {
     /// `--time`.
     #[arg(long, value_name = "A..B", value_parser = seeds)]
     seeds: Option<std::ops::Range<u64>>,
+    /// Instead of running many seeds, inject every combination of up to this many faults at the protocol steps of one run.
+    #[arg(long, value_name = "FAULTS", conflicts_with_all = ["seeds", "marks"])]
+    exhaustive: Option<u32>,
+    /// The kinds of fault for `--exhaustive`, such as crash,power-off. Defaults to the scenario's fault model, or else to the default
+    /// model.
+    #[arg(long, value_name = "KINDS", requires = "exhaustive", value_delimiter = ',', value_parser = fault_kind)]
+    fault_kinds: Vec<ChaosKind>,
     /// Stop starting new runs after this much time, such as 10m.
     #[arg(long, value_name = "TIME", value_parser = humantime::parse_duration)]
     time: Option<std::time::Duration>,
@@ -72,8 +80,23 @@ impl Explore {
             marks: self.marks,
             json: self.json,
         };
-        search.execute(&paths)
+        match self.exhaustive {
+            Some(depth) => search.execute_exhaustive(&self.fault_model(&search.scenario), depth),
+            None => search.execute(&paths),
+        }
     }
+
+    fn fault_model(&self, scenario: &Scenario) -> FaultModel {
+        if self.fault_kinds.is_empty() {
+            return scenario.fault_model().unwrap_or_default();
+        }
+        FaultModel::new(self.fault_kinds.iter().copied()).overlap(scenario.strategy.overlap.unwrap_or(FaultModel::OVERLAP_MAX))
+    }
+}
+
+fn fault_kind(name: &str) -> Result<ChaosKind, String> {
+    let names: Vec<_> = FaultModel::DEFAULT_KINDS.iter().chain(FaultModel::OPTIONAL_KINDS).map(|kind| kind.word()).collect();
+    ChaosKind::from_word(name).ok_or_else(|| format!("expected one of {}", names.join(", ")))
 }
 
 /// Parses a shard written as `I/N`, where `I` is zero-based.

@@ -31,6 +31,9 @@ pub(crate) struct Merge {
 
 impl Merge {
     pub(crate) fn execute(&self) -> Result<ExitVerdict, Problem> {
+        if let Some(verdict) = tribunal_console::search::exhaustive::merge(&self.files, self.json)? {
+            return Ok(verdict);
+        }
         let (mut runs, mut notes) = (CombinedRuns::default(), Vec::new());
         let files = self.read_files(&mut runs, &mut notes)?;
         let Some(ResultsInfo { head, revision, .. }) = files.first() else {

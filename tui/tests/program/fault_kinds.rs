@@ -29,7 +29,7 @@ fn example(kind: &FaultKind, client: &str) -> Document {
         "power-off" | "replace-disk" | "shutdown" => "'b3'",
         "pause" | "renew-certificate" => "'b2'",
         "rolling-restart" => "true",
-        "cut" | "forget-connections" => "['CLIENT', ['b1']]",
+        "cut" | "forget-connections" | "reset-connections" => "['CLIENT', ['b1']]",
         "loss" | "duplicate" => "{ from = 'CLIENT', to = 'b1', percent = 5 }",
         "delay" => "{ to = 'CLIENT', from = 'b1', by = '5ms' }",
         "response" => "'Produce=drop,times=always,client=CLIENT'",

@@ -8,6 +8,7 @@ mod binary;
 mod book;
 mod command_line;
 mod control_api;
+mod exhaustive;
 mod fault_kinds;
 mod files;
 mod former_names;

@@ -21,7 +21,7 @@ use crate::stopwatch::Stopwatch;
 const INTERVAL_US: u64 = 1_000_000;
 /// The maximum length of a line in bytes. The limit is high enough for one second of results, even if every run reports a failure
 /// message of a few hundred characters.
-const LINE_MAX: u64 = 64 << 20;
+pub(super) const LINE_MAX: u64 = 64 << 20;
 
 /// The first line of a results file.
 #[derive(Serialize, Deserialize)]
@@ -48,16 +48,9 @@ impl ResultsFile {
     pub fn open(path: &Path, header: &ResultsHeader) -> Result<Self, Problem> {
         let name = path.display();
         let io_error = |error: io::Error| Problem::new(format!("cannot write {name}: {error}"));
-        // A pipe or a device has no earlier results, and reading from it could block forever.
-        let is_regular = path.is_file() || !path.exists();
-        let mut file = File::options().read(is_regular).write(true).create(true).truncate(false).open(path).map_err(io_error)?;
-        // Some network file systems do not support locks, and a search must still work there.
-        if is_regular && matches!(file.try_lock(), Err(TryLockError::WouldBlock)) {
-            let help = "wait for that search to finish, or give each search a separate file and combine them with `tribunal merge`";
-            return Err(Problem::with_help(format!("another search is writing to {name}"), help));
-        }
+        let (mut file, has_results) = open_locked(path)?;
         let mut previous = CombinedRuns::default();
-        if is_regular && file.metadata().map_err(io_error)?.len() > 0 {
+        if has_results {
             let info = read_from(&file, path, &mut previous)?;
             if !info.head.is_same_search(header) || info.head.shard != header.shard {
                 let help = "choose a different file, or delete the existing file";
@@ -72,7 +65,7 @@ impl ResultsFile {
                 return replace(path, &text).map_err(io_error).and_then(|()| Self::open(path, header));
             }
             check_revision(path, info.revision)?;
-            end_last_line(&mut file, &info).map_err(io_error)?;
+            end_last_line(&mut file, info.incomplete_bytes).map_err(io_error)?;
         } else {
             let first = FirstLine { header: header.clone(), revision: Some(REVISION) };
             let line = serde_json::to_string(&first).map_err(|error| Problem::new(error.to_string()))?;
@@ -108,6 +101,22 @@ impl ResultsFile {
     }
 }
 
+/// Opens or creates a results file and locks it. Also returns whether the file has any content.
+pub(super) fn open_locked(path: &Path) -> Result<(File, bool), Problem> {
+    let name = path.display();
+    let io_error = |error: io::Error| Problem::new(format!("cannot write {name}: {error}"));
+    // A pipe or a device has no earlier results, and reading from it could block forever.
+    let is_regular = path.is_file() || !path.exists();
+    let file = File::options().read(is_regular).write(true).create(true).truncate(false).open(path).map_err(io_error)?;
+    // Some network file systems do not support locks, and a search must still work there.
+    if is_regular && matches!(file.try_lock(), Err(TryLockError::WouldBlock)) {
+        let help = "wait for that search to finish, or give each search a separate file and combine them with `tribunal merge`";
+        return Err(Problem::with_help(format!("another search is writing to {name}"), help));
+    }
+    let has_results = is_regular && file.metadata().map_err(io_error)?.len() > 0;
+    Ok((file, has_results))
+}
+
 /// Returns an error if another simulator revision began the search, because its seeds now stand for different runs.
 fn check_revision(path: &Path, revision: Option<u32>) -> Result<(), Problem> {
     let name = path.display();
@@ -125,8 +134,8 @@ fn check_revision(path: &Path, revision: Option<u32>) -> Result<(), Problem> {
 }
 
 /// Positions a UTF-8 file at the start of a new line after its last complete line.
-fn end_last_line(file: &mut File, info: &ResultsInfo) -> io::Result<()> {
-    file.set_len(file.metadata()?.len().saturating_sub(info.incomplete_bytes))?;
+pub(super) fn end_last_line(file: &mut File, incomplete_bytes: u64) -> io::Result<()> {
+    file.set_len(file.metadata()?.len().saturating_sub(incomplete_bytes))?;
     let mut last = [0];
     file.seek(SeekFrom::End(-1))?;
     file.read_exact(&mut last)?;

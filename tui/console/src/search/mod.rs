@@ -2,8 +2,10 @@
 //!
 //! `run` executes a search, and `report` formats the results as text. `results` formats them as JSON, including the lines of the
 //! files that `tribunal merge` combines. `file` writes and resumes those files, and `combined` adds up their lines.
+//! `exhaustive` does the same for a search of every schedule of faults.
 
 pub mod combined;
+pub mod exhaustive;
 pub mod file;
 pub mod missing;
 pub mod report;

@@ -1,0 +1,88 @@
+//! Prints the result of an exhaustive search and saves its counterexamples.
+
+use std::io;
+use std::path::Path;
+
+use serde_json::json;
+use tribunal::VerdictStatus;
+use tribunal::event::counted;
+use tribunal::scenario::Scenario;
+use tribunal::trial::explore::Shard;
+use tribunal::trial::search::{ExhaustiveReport, Finding, grouped};
+
+use crate::files::{create, quoted};
+use crate::output::{self, escape_line};
+use crate::problem::{ExitVerdict, Problem};
+
+pub(super) struct ReportOptions<'a> {
+    pub name: &'a str,
+    pub shard: Shard,
+    /// The directory for shrunk counterexamples. Without it, the counterexamples are saved as they are in the current directory.
+    pub shrink: Option<&'a Path>,
+    pub json: bool,
+}
+
+impl ReportOptions<'_> {
+    pub fn print(&self, report: &ExhaustiveReport) -> Result<ExitVerdict, Problem> {
+        let (totals, space, (status, conclusion)) = (report.totals(), report.space(), report.verdict(self.shard));
+        let (mut failures, mut lines) = (Vec::new(), Vec::new());
+        for (check, finding) in &totals.findings {
+            let Finding { runs, faults, detail, scenario, .. } = finding;
+            lines.push(format!(
+                "{check} failed in {} of the schedules. The simplest has {}:",
+                grouped(*runs),
+                counted(*faults, "fault")
+            ));
+            let example = Scenario::read(scenario, "counterexample.toml").ok();
+            lines.extend(example.iter().flat_map(|example| &example.faults).map(|fault| format!("  {}", fault.text)));
+            let command = self
+                .shrink
+                .and_then(|_| finding.shrink(check))
+                .or(example)
+                .ok_or_else(|| io::Error::other("it is not a valid scenario"));
+            let command = command.and_then(|example| self.save(&example, check));
+            let replay = command.as_ref().map_or_else(|error| format!("The counterexample was not saved: {error}"), Clone::clone);
+            lines.extend([format!("  Result: {detail}"), format!("  {replay}"), String::new()]);
+            failures.push(json!({ "check": check, "schedules": runs, "faults": faults, "detail": detail, "text": scenario, "command": command.ok() }));
+        }
+        if self.json {
+            let object = json!({
+                "scenario": self.name,
+                "depth": space.depth,
+                "overlap": space.overlap,
+                "kinds": space.kinds.iter().map(|kind| kind.word()).collect::<Vec<_>>(),
+                "seed": space.seed,
+                "branches": space.branches,
+                "missing_branches": report.missing_branches(self.shard),
+                "schedules": totals.runs,
+                "events": totals.events,
+                "failed": totals.failed,
+                "unsettled": totals.unsettled,
+                "schedules_with_loss": totals.losses,
+                "tolerated": totals.tolerated,
+                "failures": failures,
+                "verdict": { "status": status.as_str(), "conclusion": conclusion },
+            });
+            output::line(&object.to_string())?;
+        } else {
+            let advice = "To see a schedule that loses a record, add holds = [\"any-ack-durable\"] to [expect].";
+            lines.extend((totals.losses > 0).then(|| advice.to_owned()).into_iter().chain([conclusion]));
+            lines.iter().try_for_each(|line| output::line(&escape_line(line)))?;
+        }
+        Ok(if status == VerdictStatus::Failed { ExitVerdict::NotMet } else { ExitVerdict::Met })
+    }
+
+    /// Saves a counterexample without replacing any file, and returns the command that opens it at the violation.
+    fn save(&self, example: &Scenario, check: &str) -> io::Result<String> {
+        // The name of the check may come from a results file, so it must not be able to select a directory.
+        let name = format!("{}-{}", example.name, check.replace(|ch: char| !ch.is_ascii_alphanumeric(), "-"));
+        self.shrink.map_or(Ok(()), std::fs::create_dir_all)?;
+        let stem = self.shrink.unwrap_or(Path::new("")).join(name).display().to_string();
+        let existing =
+            Some(format!("{stem}.toml")).filter(|file| std::fs::read_to_string(file).is_ok_and(|text| text == example.text));
+        let file = existing.map_or_else(|| create(&stem, &example.text), Ok)?;
+        let failures = tribunal::Trial::new(example).keep_trace(false).run(example.seed).verdict.failures;
+        let step = failures.iter().find(|failure| failure.check == check).and_then(|failure| failure.step);
+        Ok(format!("tribunal watch {}{}", quoted(&file), step.map(|step| format!(" --at {}", step.0)).unwrap_or_default()))
+    }
+}
