@@ -151,3 +151,17 @@ fn only_isr_member_may_lose_data_if_an_eligible_leader_has_it() {
         assert_eq!(status(&outcome, "any-ack-durable"), expected);
     }
 }
+
+/// The uncleanly elected b1 keeps a record from epoch 0, while the deposed b2 still commits its records from epoch 1.
+#[test]
+fn unclean_election_explains_loss_of_the_more_recent_record() {
+    let scenario = tribunal_tests::parse_valid(include_str!("../data/counterexamples/deposed-leader.toml"));
+    let verdict = tribunal::run(&scenario, 0).verdict;
+    assert!(
+        verdict.failures.is_empty() && verdict.violations.iter().any(|violation| violation.kind.0 == "overwritten"),
+        "{verdict}"
+    );
+    // With KIP-101 alone, the logs also stay different, which the election does not explain.
+    let diverging = scenario.with_settings(&[("truncation".to_owned(), "kip-101".to_owned())]).expect("the setting is valid");
+    assert_eq!(status(&tribunal::run(&diverging, 0), "strong-isr"), Status::Violated);
+}

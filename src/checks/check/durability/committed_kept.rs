@@ -82,9 +82,11 @@ impl CommittedKept {
             "{name} committed a different record at {}, although a record was already committed at that offset",
             ctx.names.location(ledger.partition, offset)
         );
-        // Of the two records, the one from the earlier epoch is lost.
+        // The lost record is the one that the newest leader lacks. After an unclean election, it can be the more recent one.
+        let kept = ledger.newest_leader.and_then(|(leader, _)| ledger.epoch_at(ledger.replica(leader)?, offset));
         let replacement = ledger.replica(ctx.event.process).and_then(|replica| ledger.epoch_at(replica, offset));
-        let epoch = ledger.committed_epoch(offset).into_iter().chain(replacement).min();
+        let epoch =
+            ledger.committed_epoch(offset).into_iter().chain(replacement).min_by_key(|epoch| (Some(*epoch) == kept, *epoch));
         let detection = Detection::new(ViolationKind("overwritten"), Some(ledger.position(offset)), detail);
         self.finding.report(ctx, detection.for_process(ctx.event.process).written_in(epoch));
     }
