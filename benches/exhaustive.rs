@@ -14,26 +14,28 @@ use tribunal::trial::search::{ExhaustiveReport, SearchTotals};
 use tribunal::{FaultModel, Plan, Scenario, Trial};
 
 const REPLICAS: &str = include_str!("../examples/exhaustive/replicas.toml");
+const UNCLEAN: &str = include_str!("../examples/exhaustive/unclean.toml");
 const GROUP: &str = include_str!("../examples/exhaustive/group.toml");
 
 /// Each defect is a list of settings for a scenario. An unclean election needs `min.insync.replicas=1`, which loses records in a
 /// power failure anyway, so that defect is searched without power failures.
 const DEFECTS: &[(&str, &str)] = &[
-    ("producer.p.acks=1", REPLICAS),
+    ("producer.p.acks=1 producer.p.retries=0", REPLICAS),
     ("producer.p.enable.idempotence=false", REPLICAS),
     ("topic.t.min.insync.replicas=1", REPLICAS),
     ("topic.t.unclean.leader.election.enable=true topic.t.min.insync.replicas=1", REPLICAS),
     ("truncation=high-watermark", REPLICAS),
-    ("truncation=kip-101", REPLICAS),
+    ("truncation=kip-101", UNCLEAN),
     ("epoch-fencing=off", REPLICAS),
     ("isr-join-rule=high-watermark", REPLICAS),
     ("hw-isr=committed", REPLICAS),
     ("isr-eligibility=any", REPLICAS),
     ("isr-eligibility=not-fenced", REPLICAS),
     ("elr=off", REPLICAS),
+    ("topic.t.replication-factor=1 topic.t.min.insync.replicas=1", REPLICAS),
     ("consumer.c1.processing.commit=before", GROUP),
     ("consumer.c1.auto.offset.reset=latest consumer.c2.auto.offset.reset=latest", GROUP),
-    ("min.insync.replicas=1", GROUP),
+    ("consumer.c1.processing.commit=auto consumer.c1.processing.hands-over=true consumer.c1.processing.per-record=600ms", GROUP),
     ("commit-fencing=off", GROUP),
     ("sync-timer=off", GROUP),
 ];

@@ -43,6 +43,8 @@
 //! |---|---|
 //! | run one seed and inspect its events | [`run`] |
 //! | run many seeds on all cores and collect the failures | [`run_seeds`] |
+//! | test a property under random faults, or under every combination of a few faults | [`Trial::check_random`], [`Trial::check_exhaustive`] |
+//! | inject faults, advance the time and fork a run step by step | [`Simulation`] |
 //! | add a custom check, collect a client summary, select a host or shard the seeds | [`Trial`] |
 //! | test your async Rust service inside the simulation | the [`service`](mod@service) module (feature `service`) |
 //! | generate scenarios with proptest and shrink failures | the [`testing`] module (feature `testing`) |

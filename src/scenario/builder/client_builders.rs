@@ -174,6 +174,11 @@ impl ConsumerBuilder {
         Self(self.0.set_nested("processing", "per-record", time.into()))
     }
 
+    /// Sets whether a worker thread processes the records while the consumer keeps polling.
+    pub fn worker_thread(self, is_used: bool) -> Self {
+        Self(self.0.set_nested("processing", "hands-over", is_used))
+    }
+
     /// Sets when the consumer commits its offsets.
     pub fn commit(self, commit: Commit) -> Self {
         let mode = match commit {

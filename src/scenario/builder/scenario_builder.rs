@@ -14,8 +14,8 @@ use crate::parser::units::format_time;
 use crate::value::Document;
 use tribunal_model::time::Duration;
 
-/// Builds a [`Scenario`], which consists of a cluster, its clients and its faults. The defaults match the file format. A scenario
-/// file must specify the number of brokers and the duration, but the builder defaults to three brokers and 10 s of simulated time.
+/// Builds a [`Scenario`], which consists of a cluster, its clients and its faults. The defaults are those of edition 2.
+/// A scenario file must specify the number of brokers and the duration, but the builder defaults to three brokers and 10 s.
 ///
 /// Processes, roles and events use the same syntax as in a scenario file, such as `b1`, `leader(orders-0)` and `p1 ack 2`. All
 /// validation happens in [`build`](Self::build).

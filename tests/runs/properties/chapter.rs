@@ -59,7 +59,8 @@ fn isolated_leader_loses_records_only_if_it_crashes() -> Result<(), TestFailure>
 fn false_properties_have_the_counterexamples_of_the_chapter() {
     let (unreplicated, retrying) = (shop(|till| till.acks(Acks::Leader)), shop(|till| till.acks(Acks::All).idempotence(false)));
     for trial in [durable(&unreplicated), ordered(&retrying)] {
-        let failure = trial.save_regressions(false).check_random(&FaultModel::default()).expect_err("the property is false");
+        let failure =
+            trial.save_regressions(false).check_random(&FaultModel::default().overlap(1)).expect_err("the property is false");
         let file = format!("{}/data/counterexamples/{}.toml", env!("CARGO_MANIFEST_DIR"), failure.failure().check);
         if std::env::var_os("UPDATE_GOLDENFILES").is_some() {
             std::fs::write(&file, &failure.scenario().text).expect("the directory exists");

@@ -112,7 +112,7 @@ fn counterexample_of_every_kind_replays_the_same_run() {
 
 #[test]
 fn simulation_becomes_a_scenario_with_the_same_run() {
-    let mut cluster = Simulation::new(&shop(|till| till.acks(Acks::Leader)), 3);
+    let mut cluster = Simulation::new(&shop(|till| till.acks(Acks::All)), 3);
     assert!(panic_message(|| cluster.inject(|fault| fault.crash(&leader("orders", 0)))).contains("matches no process"));
     cluster.advance(Duration::from_secs(1));
     let pause = cluster.inject(|fault| fault.pause(&leader("orders", 0)));
@@ -128,6 +128,10 @@ fn simulation_becomes_a_scenario_with_the_same_run() {
 
 #[test]
 fn records_show_aborted_transactions_and_the_input_of_each_output() {
+    [Commit::InTransaction, Commit::AfterProcessing, Commit::Auto].into_iter().for_each(check_pipeline);
+}
+
+fn check_pipeline(commit: Commit) {
     let pipeline = Scenario::builder("pipeline")
         .duration(Duration::from_secs(3))
         .topic("in", |topic| topic)
@@ -135,7 +139,7 @@ fn records_show_aborted_transactions_and_the_input_of_each_output() {
         .producer("till", "in", |till| till.records_per_second(20).transactions("till", Duration::from_millis(200)).abort_every(3))
         .consumer("job", |job| {
             let job = job.group("jobs").subscribe(["in"]).read_from_earliest().isolation_level(IsolationLevel::ReadCommitted);
-            job.commit(Commit::InTransaction).writes_to("out", |producer| producer)
+            job.commit(commit).writes_to("out", |producer| producer)
         });
     let mut cluster = Simulation::new(&pipeline.build().expect("the scenario is valid"), 1);
     cluster.settle();

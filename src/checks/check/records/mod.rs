@@ -30,8 +30,7 @@ pub(super) struct RecordHistory {
     histories: Vec<SendHistory>,
     by_id: SortedMap<(ProcessId, SendId), usize>,
     by_content: SortedMap<(TopicPartition, Digest), Vec<usize>>,
-    /// The number of the input record for each send of a consumer's application.
-    inputs: SortedMap<(ProcessId, SendId), usize>,
+
     flags: QueryFlags,
 }
 
@@ -40,7 +39,6 @@ struct SendHistory {
     appends: Vec<Record>,
     is_acknowledged: bool,
     times_processed: usize,
-    input: Option<usize>,
 }
 
 impl RecordHistory {
@@ -56,7 +54,6 @@ impl RecordHistory {
             // A restarted client reuses the IDs of its sends.
             Fact::World(fact) if fact.is_end_of_process() => {
                 self.by_id.retain(|(process, _), _| *process != event.process);
-                self.inputs.retain(|(process, _), _| *process != event.process);
             }
             _ => {}
         }
@@ -70,7 +67,7 @@ impl RecordHistory {
                 let number = self.sent.len();
                 self.by_id.insert((process, *send), number);
                 self.by_content.entry((*partition, record.digest)).or_default().push(number);
-                self.histories.push(SendHistory { input: self.inputs.remove(&(process, *send)), ..SendHistory::default() });
+                self.histories.push(SendHistory::default());
                 let (producer, topic) =
                     (state.names.process(process).into_owned(), state.names.topic(partition.topic).into_owned());
                 let send = Arc::new(SendCall { number, producer, topic, content: Arc::clone(record) });
@@ -88,14 +85,7 @@ impl RecordHistory {
                 let number = self.by_id.remove(&(process, *send))?;
                 self.failed.push(Record { at, ..self.sent.get(number)?.clone() });
             }
-            ClientFact::ResultSent { source, offset, send, .. } => {
-                let input = self.appended.get(&(*source, *offset))?.last()?.number();
-                // A send that waits for metadata is reported only when it has a partition.
-                match self.by_id.get(&(process, *send)) {
-                    Some(number) => self.histories.get_mut(*number)?.input = Some(input),
-                    None => _ = self.inputs.insert((process, *send), input),
-                }
-            }
+
             ClientFact::PollReturned { poll } => {
                 for read in &poll.records {
                     self.received.extend(self.consumed(event, state, (poll.partition, read.offset), Some(read.digest)));

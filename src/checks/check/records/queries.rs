@@ -91,9 +91,16 @@ impl<'a> RunState<'a> {
             .count()
     }
 
-    /// Returns the record that a consumer was processing when it sent `output`.
+    /// Returns the record that a simulated consumer was processing when it sent `output`, unless `output` is a tombstone.
     pub fn input_of(self, output: &Record) -> Option<&'a Record> {
-        self.history().sent.get(self.send_history(output)?.input?)
+        // Only transactions have an event that links the two records, but every output value ends with the position of its input.
+        let value = str::from_utf8(output.value_bytes()?).ok()?;
+        let (source, offset) = value.rsplit_once(" record ")?;
+        let offset = Some(offset.parse().ok()?);
+        let mut polled =
+            self.history().received.iter().filter(|input| input.offset() == offset && input.consumer() == Some(output.producer()));
+        let sent_at = self.history().sent.get(output.number())?.at;
+        polled.rfind(|input| input.at <= sent_at && source.ends_with(&format!("from {}-{}", input.topic(), input.partition())))
     }
 
     /// Returns a partition's leader according to the committed metadata.

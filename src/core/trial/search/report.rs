@@ -96,7 +96,7 @@ impl ExhaustiveReport {
     pub fn verdict(&self, shard: Shard) -> (VerdictStatus, String) {
         let (totals, missing, faults) = (self.totals(), self.missing_branches(shard).len(), self.space.describe());
         let runs = format!("{} {}", grouped(totals.runs), if totals.runs == 1 { "schedule" } else { "schedules" });
-        let unfinished = format!("{} of {} did not finish", counted(missing, "branch"), self.space.branches);
+        let unfinished = format!("{missing} of {} did not finish", counted(self.space.branches, "branch"));
         if totals.failed > 0 {
             let checks = totals.findings.keys().map(String::as_str).collect::<Vec<_>>().join(", ");
             let rest = if missing > 0 { format!(", and {unfinished}") } else { String::new() };

@@ -26,7 +26,7 @@ impl ConsumerProgress {
         match (&event.fact, event.process) {
             (Fact::Client(fact), process) => self.0.entry(process).or_default().observe(fact),
             (Fact::World(WorldFact::ProcessStarted { .. }), client @ ProcessId::Client(_)) => {
-                _ = self.0.insert(client, Progress::default())
+                _ = self.0.insert(client, Progress::default());
             }
             (Fact::World(fact), process) if fact.is_end_of_process() => _ = self.0.remove(&process),
             _ => {}
@@ -67,7 +67,7 @@ impl Progress {
                 self.unprocessed += poll.records.len();
             }
             ClientFact::RecordProcessed { .. } | ClientFact::RecordGivenUp { .. } => {
-                self.unprocessed = self.unprocessed.saturating_sub(1)
+                self.unprocessed = self.unprocessed.saturating_sub(1);
             }
             ClientFact::CommitInvoked { .. } | ClientFact::TransactionCalled { .. } => self.is_calling_coordinator = true,
             ClientFact::CommitAnswered { .. }

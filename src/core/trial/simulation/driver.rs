@@ -209,7 +209,7 @@ impl Driver {
                 (true, Until::Fenced(_) | Until::IsrShrunk) => self.waiting.push(next(Until::Acknowledged)),
                 (true, Until::MemberRemoved) => self.waiting.push(next(Until::GroupStable)),
                 (true, Until::ControllerElected | Until::Acknowledged | Until::GroupStable) => {
-                    _ = self.end_fault(fault.index, timeouts.brief())
+                    _ = self.end_fault(fault.index, timeouts.brief());
                 }
             }
         }

@@ -1,6 +1,6 @@
 //! Finds the protocol steps of a run.
 //!
-//! Each event declares whether it is a step. This module omits the steps that depend on context: those before the first client has
+//! Each event declares whether it is a step. This module applies the context, and omits the steps before the first client has
 //! done anything, the replication of internal topics, and commits that repeat an offset. An idle cluster therefore has no steps.
 
 use std::collections::BTreeMap;
@@ -63,7 +63,7 @@ impl StepTracker {
         };
         match &event.fact {
             Fact::Network(NetworkFact::MessageSent { to, message }) => {
-                scope = self.message_scope(event, *to, message).unwrap_or(scope)
+                scope = self.message_scope(event, *to, message).unwrap_or(scope);
             }
             Fact::Controller(ControllerFact::TopicCreated { topic }) if !is_internal(&topic.name) => {
                 self.topics.insert(topic.id, Arc::clone(topic));
@@ -74,6 +74,9 @@ impl StepTracker {
             Fact::Client(ClientFact::CommitInvoked { commit }) => {
                 let is_new = self.commits.get(&event.process).is_none_or(|(previous, _)| previous.offsets != commit.offsets);
                 self.commits.insert(event.process, (Arc::clone(commit), is_new));
+            }
+            Fact::Client(ClientFact::CommitAnswered { code: None, .. }) => {
+                scope = self.commits.get(&event.process).is_some_and(|(_, is_new)| *is_new).into();
             }
             Fact::Group(GroupFact::OffsetCommitted { group, partition, offset, .. }) => {
                 scope = (self.offsets.insert((group.clone(), *partition), *offset) != Some(*offset)).into();
