@@ -123,7 +123,7 @@ fn check_guarantees(scenario: &Scenario, seeds: Range<u64>) -> Batch {
 
 const GUARANTEES: Subject<'static> = Subject {
     evaluate: &check_guarantees,
-    trace: &|scenario| crate::run(scenario, scenario.seed),
+    trace: &|scenario| crate::trial::run(scenario, scenario.seed),
     is_service: false,
     custom_name: None,
 };

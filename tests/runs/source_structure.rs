@@ -65,7 +65,11 @@ fn module_imports_only_from_lower_layers() {
 
 #[test]
 fn only_runtime_modules_use_threads_and_system_clocks() {
-    let uses = uses_of(&["std::thread", "std::time::", "madsim::", "SystemTime"], SOURCE, HOSTS);
+    let patterns = ["std::thread", "std::time::", "madsim::", "SystemTime"];
+    let mut uses = uses_of(&patterns, SOURCE, HOSTS);
+    // These two items neither read a clock nor start a thread.
+    let without_harmless = |line: &str| line.replace("std::time::Duration", "").replace("std::thread::panicking", "");
+    uses.retain(|line| patterns.iter().any(|pattern| without_harmless(line).contains(pattern)));
     assert!(uses.is_empty(), "only hosts may use these:\n{}", uses.join("\n"));
 }
 

@@ -3,6 +3,7 @@
 #![allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "the benchmark measures real time")]
 
 mod set_1;
+mod set_2;
 
 use std::cell::OnceCell;
 use std::time::Instant;
@@ -29,18 +30,20 @@ fn refutation(property: &Property, is_true: bool) -> Option<String> {
 }
 
 pub fn pairs() -> Vec<Pair> {
-    let subject = |property: &'static Property, is_true| {
+    let subject = |set: &str, property: &'static Property, is_true| {
         // A test chooses its own cases, so every attempt has the same result.
         let result = OnceCell::new();
         Subject {
-            name: property.name.to_owned(),
+            name: format!("{set}/{}", property.name),
             attempt: Box::new(move |_| result.get_or_init(|| refutation(property, is_true)).clone()),
         }
     };
-    let pair = |property| Pair {
-        family: "property tests",
-        unsafe_subject: subject(property, false),
-        safe_subject: subject(property, true),
-    };
-    set_1::PROPERTIES.iter().map(pair).collect()
+    let mut pairs = Vec::new();
+    for (set, properties) in [("properties-1", set_1::PROPERTIES), ("properties-2", set_2::PROPERTIES)] {
+        for property in properties {
+            let [unsafe_subject, safe_subject] = [false, true].map(|is_true| subject(set, property, is_true));
+            pairs.push(Pair { family: "property tests", unsafe_subject, safe_subject });
+        }
+    }
+    pairs
 }

@@ -20,11 +20,15 @@ pub fn file(caller: &Location<'_>, name: &str, extension: &str) -> Option<PathBu
     let directory = target.map_or_else(std::env::temp_dir, Into::into).join("tribunal");
     std::fs::create_dir_all(&directory).ok()?;
     let source = Path::new(caller.file()).file_stem().unwrap_or_default().to_string_lossy();
-    // The test harness names each thread after its test. The line alone is ambiguous if several tests call the same function.
-    let thread = std::thread::current();
-    let test = thread.name().filter(|name| *name != "main").map(|name| format!("-{name}")).unwrap_or_default();
+    // The line alone is ambiguous if several tests call the same function.
+    let test = test_name().map(|name| format!("-{name}")).unwrap_or_default();
     let test = format!("{source}-{}{test}", caller.line());
     Some(directory.join(format!("{}-{}.{extension}", sanitize(&test), sanitize(name))))
+}
+
+/// Returns the name of the running test, after which the test harness names the thread.
+pub(super) fn test_name() -> Option<String> {
+    std::thread::current().name().filter(|name| *name != "main").map(str::to_owned)
 }
 
 /// Replaces the characters that are not safe in a file name. If the text is too long, its end is kept.

@@ -161,7 +161,9 @@ fn first_failure(name: &str, holds: bool, cases: u32) -> Option<(u32, TestFailur
     let (strategy, mut runner) = (testing::faults_in(&base, &FaultModel::default()), TestRunner::new(testing::config(1)));
     (1..=cases).find_map(|case| {
         let scenario = strategy.new_tree(&mut runner).expect("the strategy has no filter").current();
-        assert!((1..=2).contains(&scenario.faults.len()), "{scenario:?}");
+        let faults =
+            scenario.faults.iter().filter(|fault| !matches!(fault.action, tribunal::scenario::FaultAction::Restart { .. }));
+        assert!((1..=2).contains(&faults.count()), "{scenario:?}");
         Some((case, check(&scenario).err()?))
     })
 }

@@ -152,3 +152,10 @@ fn check_pipeline(commit: Commit) {
     );
     assert!(run.processed("in").all(|record| record.group() == Some("jobs") && run.times_processed(record) == 1));
 }
+
+#[test]
+fn broker_that_halts_during_registration_is_restarted() {
+    let impatient = parse_valid(&REPLICAS.replace("= 600000", "= 400"));
+    let trial = Trial::new(&impatient).at_end("full-isr", |run| run.isr("t", 0).is_some_and(|isr| isr.len() == 3));
+    trial.check_exhaustive(&FaultModel::new([ChaosKind::Crash]), 1).expect("every broker returns");
+}

@@ -64,7 +64,8 @@ impl Trial<'_> {
         let scenario = Scenario { functions: self.scenario.functions, ..scenario };
         let shrunk = self.search.shrinks.then(|| shrink(&scenario, check, source)).flatten();
         let custom = self.new_checks().names();
-        let mut names = custom.into_iter().chain(crate::CLAIMS.iter().map(|info| info.name)).chain(crate::trial::verdict::RULES);
+        let mut names =
+            custom.into_iter().chain(crate::check::CLAIMS.iter().map(|info| info.name)).chain(crate::trial::verdict::RULES);
         let failure = Failure::new(scenario.seed, names.find(|name| name == check).unwrap_or("search"), &finding.detail);
         report_failure(failure, runs, shrunk.map_or((scenario, false), |shrunk| (shrunk, true)), source)
     }

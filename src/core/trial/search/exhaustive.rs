@@ -192,7 +192,7 @@ impl<'a> ExhaustiveSearch<'a> {
     }
 
     fn is_leaf(&self, run: &CheckedRun<'_>) -> bool {
-        run.driver.schedule.faults.len() >= self.space.depth as usize
+        run.driver.schedule.fault_count() >= self.space.depth as usize
     }
 
     /// Runs a schedule until the cluster has settled, and returns the faults that can extend the schedule.

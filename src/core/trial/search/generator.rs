@@ -145,10 +145,7 @@ impl<'a> Generator<'a> {
             1 => Length::Fixed(Duration::from_millis(1 + self.random.below(self.menu.longest.as_millis()))),
             _ => self.long(),
         };
-        // A broker halts if it cannot register for long, and nothing in the model would restart it.
-        let is_long_controller_fault =
-            matches!(victim, ProcessId::Controller(_)) && length != Length::Fixed(self.menu.timeouts.brief());
-        let length = if is_long_controller_fault { Length::UntilDetected } else { length };
+
         Some((*kind, self.menu.process_fault(*kind, victim, step.at, length)))
     }
 

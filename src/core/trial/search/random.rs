@@ -43,8 +43,8 @@ impl RandomCases {
         Generator::new(menu, steps, self.overlap(), case).inject(&mut run, 1);
         let mut schedule = run.driver.schedule.clone();
         schedule.end = run.driver.now().max(setup.planned_end()).plus(setup.timeouts.longest());
-        schedule.faults =
-            schedule.faults.into_iter().enumerate().filter(|(index, _)| is_kept(*index)).map(|(_, fault)| fault).collect();
+        let mut indexes = 0..;
+        schedule.faults.retain(|fault| fault.is_restart() || indexes.next().is_some_and(is_kept));
         schedule.add_to(&setup.original)
     }
 

@@ -6,6 +6,8 @@ use std::path::{Path, PathBuf};
 
 use super::SearchError;
 
+/// The name of a test that runs on the main thread. Such a test shares its cases with all tests in its file.
+const UNNAMED: &str = "main";
 const HEADER: &str = "# Each line has the seed of a case that once failed, and the name of its test. The test runs these cases first.\n\
                       # Add this file to version control.\n";
 
@@ -30,14 +32,16 @@ impl Regressions {
             .filter(|_| std::env::var_os("PROPTEST_DISABLE_FAILURE_PERSISTENCE").is_none())?;
         let file =
             Path::new(&package).join("proptest-regressions").join(Path::new(caller.file()).file_name()?).with_extension("cases");
-        // The test harness names each thread after its test.
-        Some(Self { file, test: std::thread::current().name().unwrap_or("main").to_owned() })
+        Some(Self { file, test: crate::trial::test_output::test_name().unwrap_or_else(|| UNNAMED.to_owned()) })
     }
 
     pub fn seeds(&self) -> Vec<u64> {
         let text = std::fs::read_to_string(&self.file).unwrap_or_default();
         let entries = text.lines().filter_map(|line| line.trim().split_once(' '));
-        entries.filter(|(_, test)| *test == self.test).filter_map(|(seed, _)| seed.parse().ok()).collect()
+        entries
+            .filter(|(_, test)| [self.test.as_str(), UNNAMED].contains(test) || self.test == UNNAMED)
+            .filter_map(|(seed, _)| seed.parse().ok())
+            .collect()
     }
 
     pub fn save(&self, seed: u64) -> std::io::Result<()> {

@@ -42,9 +42,9 @@ impl SearchTotals {
         let mut failed = BTreeSet::new();
         for failure in run.violations().filter(|failure| failed.insert(failure.check)) {
             let finding = self.findings.entry(failure.check.to_owned()).or_default();
-            if finding.runs == 0 || schedule.faults.len() < finding.faults {
+            if finding.runs == 0 || schedule.fault_count() < finding.faults {
                 let scenario = schedule.add_to(base).map(|scenario| scenario.text).unwrap_or_default();
-                *finding = Finding { faults: schedule.faults.len(), detail: failure.detail.clone(), scenario, ..*finding };
+                *finding = Finding { faults: schedule.fault_count(), detail: failure.detail.clone(), scenario, ..*finding };
             }
             finding.runs += 1;
         }

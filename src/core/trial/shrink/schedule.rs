@@ -11,7 +11,7 @@ use super::draft::Draft;
 use super::scripted::scripted;
 use crate::ids::{PartitionIndex, ProcessId};
 use crate::scenario::fault_kinds::{duration_key, missing_duration_key};
-use crate::scenario::{Document, FaultSpec, Scenario, format_time};
+use crate::scenario::{Document, FaultAction, FaultSpec, Scenario, format_time};
 use crate::time::{Duration, Instant};
 use crate::trial::batch::Failure;
 
@@ -42,7 +42,18 @@ pub(in crate::trial) struct AddedSend {
     pub partition: Option<PartitionIndex>,
 }
 
+impl AddedFault {
+    pub fn is_restart(&self) -> bool {
+        matches!(self.spec.action, FaultAction::Restart { .. })
+    }
+}
+
 impl Schedule {
+    /// Returns the number of faults, without the restarts of halted brokers.
+    pub fn fault_count(&self) -> usize {
+        self.faults.iter().filter(|fault| !fault.is_restart()).count()
+    }
+
     /// Returns the scenario that replays the run, or `None` if the scenario format cannot express it.
     pub fn add_to(&self, base: &Scenario) -> Option<Scenario> {
         let mut draft = Draft::for_seed(base, self.seed)?;

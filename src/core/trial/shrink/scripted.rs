@@ -56,6 +56,7 @@ pub(super) fn scripted(fault: &FaultSpec, name: &dyn Fn(ProcessId) -> String) ->
         FaultAction::Crash { targets, kind: CrashKind::DiskReplaced } => Document::from_entry("replace-disk", side(targets, name)),
         FaultAction::Crash { targets, .. } => Document::from_entry("crash", side(targets, name)),
         FaultAction::ShutDown { targets } => Document::from_entry("shutdown", side(targets, name)),
+        FaultAction::Restart { targets } => Document::from_entry("restart", side(targets, name)),
         FaultAction::Pause { targets } => Document::from_entry("pause", side(targets, name)),
         FaultAction::Cut { from, to, one_way } => cut(from, to).with_some("one-way", one_way.then_some(true)),
         FaultAction::ResetConnections { from, to } => {

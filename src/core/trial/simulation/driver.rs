@@ -6,10 +6,12 @@ use std::sync::Arc;
 
 use super::setup::RunSetup;
 use super::steps::{ProtocolStep, StepTracker};
+use crate::broker::REGISTRATION_TIMED_OUT;
 use crate::context::NewRecord;
+use crate::event::WorldFact;
 use crate::event::{ClientFact, ControllerFact, Event, Fact, GroupFact, GroupState, NetworkFact, RaftFact, ReplicaFact, ShareFact};
 use crate::ids::{BrokerId, LeaderEpoch, ProcessId, TopicPartition};
-use crate::scenario::{Document, FaultAction, FaultSpec, When};
+use crate::scenario::{Document, FaultAction, FaultSpec, Target, When};
 use crate::sim::host::{RunOptions, Session};
 use crate::time::{Duration, Instant};
 use crate::trial::shrink::{AddedFault, AddedSend, Schedule};
@@ -18,6 +20,7 @@ use crate::trial::shrink::{AddedFault, AddedSend, Schedule};
 pub(in crate::trial) const TICK: Duration = Duration(1);
 /// The maximum number of additional records in a run. The limit stops a cluster that elects leaders forever from growing its logs.
 const PROBES_MAX: usize = 64;
+const RESTARTS_MAX: usize = 16;
 
 /// The state that ends a fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -58,6 +61,8 @@ pub(in crate::trial) struct Driver {
     pub schedule: Schedule,
     /// Whether a producer sends a record to each new leader.
     pub sends_probes: bool,
+    /// Whether a broker restarts after its registration has timed out. Otherwise, a temporary fault would become permanent.
+    pub restarts_brokers: bool,
     /// The time until which the added faults and sends have a direct effect.
     pub busy_until: Instant,
     steps: StepTracker,
@@ -73,6 +78,7 @@ impl Driver {
             session,
             schedule,
             sends_probes: false,
+            restarts_brokers: true,
             busy_until: Instant::ZERO,
             steps: StepTracker::default(),
             waiting: Vec::new(),
@@ -165,7 +171,7 @@ impl Driver {
         let first_fault = self.setup.scenario.faults.len();
         loop {
             let target = self.waiting.iter().map(|waiting| waiting.deadline).fold(end, Instant::min);
-            let (mut is_stopped, mut epochs) = (false, Vec::new());
+            let (mut is_stopped, mut epochs, mut halted) = (false, Vec::new(), None);
             let Self { session, steps, waiting, sends_probes, .. } = self;
             let is_interrupted = session.run_until(target, &mut |event| {
                 is_stopped |= observe(event);
@@ -175,6 +181,9 @@ impl Driver {
                     Fact::Replica(ReplicaFact::BecameLeader { partition, epoch, .. }) if *sends_probes && epoch.0 > 0 => {
                         epochs.push((*partition, *epoch));
                         must_react = true;
+                    }
+                    Fact::World(WorldFact::ProcessHalted { why, .. }) if why.as_str() == REGISTRATION_TIMED_OUT => {
+                        (halted, must_react) = (Some(event.process), true);
                     }
                     fact => {
                         for fault in
@@ -188,12 +197,27 @@ impl Driver {
                 is_stopped || must_react
             });
             self.update_waiting_faults();
+            if let Some(broker) = halted.filter(|_| self.restarts_brokers && !self.is_over()) {
+                self.restart(broker);
+            }
             for (partition, epoch) in epochs {
                 self.send_probe(partition, epoch);
             }
             if is_stopped || self.is_over() || (!is_interrupted && target == end) {
                 return is_stopped;
             }
+        }
+    }
+
+    /// Restarts a broker as its service manager would, unless the scenario is about to do so.
+    fn restart(&mut self, broker: ProcessId) {
+        let (now, action) = (self.now(), FaultAction::Restart { targets: vec![Target::Process(broker)] });
+        let is_soon = |at: Instant| now < at && at.since(now) <= self.setup.timeouts.broker_session;
+        let is_planned =
+            self.setup.scenario.faults.iter().any(|fault| fault.action == action && fault.when.time().is_some_and(is_soon));
+        // A broker that can never register would otherwise keep the run going forever.
+        if !is_planned && self.schedule.faults.len() - self.schedule.fault_count() < RESTARTS_MAX {
+            self.inject(PlannedFault { at: now.plus(self.setup.timeouts.brief()), action, lasts: None, until: None });
         }
     }
 

@@ -61,7 +61,9 @@ impl<'a> Simulation<'a> {
     }
 
     pub(super) fn with_checks(scenario: &Scenario, seed: u64, source: Option<&'a dyn CheckSource>) -> Self {
-        Self(CheckedRun::new(Arc::new(RunSetup::new(scenario, seed)), source).with_details())
+        let mut run = CheckedRun::new(Arc::new(RunSetup::new(scenario, seed)), source).with_details();
+        run.driver.restarts_brokers = false;
+        Self(run)
     }
 
     /// Returns the simulated time since the start of the run.
