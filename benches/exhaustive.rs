@@ -18,7 +18,7 @@ const UNCLEAN: &str = include_str!("../examples/exhaustive/unclean.toml");
 const GROUP: &str = include_str!("../examples/exhaustive/group.toml");
 
 /// Each defect is a list of settings for a scenario. An unclean election needs `min.insync.replicas=1`, which loses records in a
-/// power failure anyway, so that defect is searched without power failures.
+/// power failure anyway, so the scenarios with such elections are searched without power failures.
 const DEFECTS: &[(&str, &str)] = &[
     ("producer.p.acks=1 producer.p.retries=0", REPLICAS),
     ("producer.p.enable.idempotence=false", REPLICAS),
@@ -35,7 +35,11 @@ const DEFECTS: &[(&str, &str)] = &[
     ("topic.t.replication-factor=1 topic.t.min.insync.replicas=1", REPLICAS),
     ("consumer.c1.processing.commit=before", GROUP),
     ("consumer.c1.auto.offset.reset=latest consumer.c2.auto.offset.reset=latest", GROUP),
-    ("consumer.c1.processing.commit=auto consumer.c1.processing.hands-over=true consumer.c1.processing.per-record=600ms", GROUP),
+    (
+        "consumer.c1.processing.commit=auto consumer.c1.processing.hands-over=true consumer.c1.processing.per-record=150ms \
+         consumer.c1.auto.commit.interval.ms=50",
+        GROUP,
+    ),
     ("commit-fencing=off", GROUP),
     ("sync-timer=off", GROUP),
 ];
@@ -71,7 +75,7 @@ fn defects(word: &str) -> Result<(), Box<dyn Error>> {
     for (settings, text) in DEFECTS.iter().filter(|(settings, _)| settings.contains(word)) {
         let scenario = with_settings(text, settings)?;
         let mut kinds = FaultModel::default().kinds_for(&scenario)?;
-        kinds.retain(|kind| kind.word() != "power-off" || !settings.contains("unclean"));
+        kinds.retain(|kind| kind.word() != "power-off" || !(settings.contains("unclean") || *text == UNCLEAN));
         let totals = search(&Trial::new(&scenario), &FaultModel::new(kinds), |totals| totals.failed > 0)?;
         let found = totals.findings.iter().min_by_key(|(_, finding)| finding.faults);
         let result = found.map_or_else(|| "MISSED".to_owned(), |(check, finding)| format!("{check} at depth {}", finding.faults));

@@ -5,7 +5,8 @@
 //! single ISR change is hit as often as hundreds of appends.
 //!
 //! Independent faults rarely combine into the situation in which replication matters most. One in three bursts therefore first
-//! shrinks the ISR of a partition, and then stops its leader after an acknowledgment.
+//! shrinks the ISR of a partition, and then stops its leader while the ISR is smallest. That partition can also be the one that
+//! stores the offsets of a group.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -90,13 +91,15 @@ impl<'a> Generator<'a> {
         let overlap = u64::from(self.overlap);
         let is_focused = overlap > 1 && self.random.one_in(3);
         let count = if !is_focused && self.random.one_in(4) { 1 + self.random.below(overlap) } else { overlap };
+        let hits_offsets = is_focused && self.baseline.iter().any(|step| step.is_commit) && self.random.one_in(2);
         for remaining in (0..count).rev() {
             let steps = self.look_ahead(&run.driver);
             for attempt in 0..ATTEMPTS {
                 let steps = steps.get(steps.partition_point(|step| step.at < run.driver.now())..).unwrap_or_default();
+                let in_focus = steps.iter().filter(|step| step.is_commit == hits_offsets && leader(step).is_some());
                 let generated = match (is_focused && attempt == 0, remaining) {
-                    (true, 0) => self.stop_leader(steps),
-                    (true, _) => self.shrink_isr(steps),
+                    (true, 0) => self.stop_leader(&in_focus.collect::<Vec<_>>()),
+                    (true, _) => self.shrink_isr(&in_focus.collect::<Vec<_>>()),
                     (false, _) => self.any_fault(steps),
                 };
                 let Some((kind, fault)) = generated else { continue };
@@ -153,8 +156,8 @@ impl<'a> Generator<'a> {
         if self.random.one_in(2) { Length::Fixed(self.menu.longest) } else { Length::UntilDetected }
     }
 
-    fn shrink_isr(&mut self, steps: &[ProtocolStep]) -> Option<(ChaosKind, PlannedFault)> {
-        let step = self.random.step(steps.iter().filter(|step| isr_size(step) > Some(1)))?;
+    fn shrink_isr(&mut self, steps: &[&ProtocolStep]) -> Option<(ChaosKind, PlannedFault)> {
+        let step = self.random.step(steps.iter().copied().filter(|step| isr_size(step) > Some(1)))?;
         let can_isolate = self.menu.kinds.iter().any(|(kind, _)| *kind == ChaosKind::BrokerCut);
         let (kind, victim) = if can_isolate && !self.random.one_in(3) {
             (ChaosKind::BrokerCut, leader(step)?)
@@ -165,17 +168,20 @@ impl<'a> Generator<'a> {
         Some((kind, self.menu.process_fault(kind, victim, step.at, self.long())))
     }
 
-    fn stop_leader(&mut self, steps: &[ProtocolStep]) -> Option<(ChaosKind, PlannedFault)> {
-        let acknowledgments = || steps.iter().filter(|step| step.is_acknowledgment && leader(step).is_some());
-        let smallest = acknowledgments().filter_map(isr_size).min();
-        let step = self.random.pick(acknowledgments().filter(|step| isr_size(step) == smallest))?;
+    fn stop_leader(&mut self, steps: &[&ProtocolStep]) -> Option<(ChaosKind, PlannedFault)> {
+        // Below `min.insync.replicas`, nothing is acknowledged, but the leader can still lose its earlier records.
+        let safety = |step: &ProtocolStep| (isr_size(step), !step.is_acknowledgment);
+        let lowest = steps.iter().copied().map(safety).min()?;
+        let step = self.random.pick(steps.iter().copied().filter(|step| safety(step) == lowest))?;
         let kind = self.outage_of(leader(step)?)?;
         Some((kind, self.menu.process_fault(kind, leader(step)?, step.at, self.long())))
     }
 
     fn outage_of(&mut self, broker: ProcessId) -> Option<ChaosKind> {
         let kinds = self.menu.kinds.iter().filter(|(kind, victims)| OUTAGES.contains(kind) && victims.contains(&broker));
-        self.random.pick(kinds.map(|(kind, _)| *kind))
+        // The kinds that lose data are three times as likely, because the others all have the same effect on replication.
+        let weight = |kind: ChaosKind| if matches!(kind, ChaosKind::Power | ChaosKind::DiskReplaced) { 3 } else { 1 };
+        self.random.pick(kinds.flat_map(|(kind, _)| std::iter::repeat_n(*kind, weight(*kind))))
     }
 }
 

@@ -7,7 +7,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use crate::event::{ApiKey, ClientFact, CommitFacts, ControllerFact, Event, Fact, GroupFact, GroupId, MessageFacts, NetworkFact};
+use crate::event::{OFFSETS_TOPIC, offsets_partition};
 use crate::event::{PartitionFacts, Purpose, StepScope, TopicFacts, is_internal};
+use crate::ids::PartitionIndex;
 use crate::ids::{Offset, ProcessId, TopicId, TopicPartition};
 use crate::scenario::MessageSpec;
 use crate::time::Instant;
@@ -20,15 +22,26 @@ pub(in crate::trial) struct ProtocolStep {
     /// The receiver of the step's message, or else the sender of the message that caused the step.
     pub peer: Option<ProcessId>,
     pub message: Option<MessageSpec>,
-    /// The metadata of the step's partition at that time.
+    /// The metadata of the step's partition at that time. For a successful commit, this is the partition that stores the offsets.
     pub partition: Option<Arc<PartitionFacts>>,
+    /// Whether a client learns that its record or its commit is stored.
     pub is_acknowledgment: bool,
+    pub is_commit: bool,
     tag: u16,
 }
 
 impl ProtocolStep {
     pub fn anywhere(at: Instant) -> Self {
-        Self { at, process: ProcessId::World, peer: None, message: None, partition: None, is_acknowledgment: false, tag: 0 }
+        Self {
+            at,
+            process: ProcessId::World,
+            peer: None,
+            message: None,
+            partition: None,
+            is_acknowledgment: false,
+            is_commit: false,
+            tag: 0,
+        }
     }
 
     /// Returns a value that is equal for steps of the same type.
@@ -46,6 +59,8 @@ pub(super) struct StepTracker {
     /// The topics, except for Kafka's internal topics.
     pub topics: BTreeMap<TopicId, Arc<TopicFacts>>,
     pub partitions: BTreeMap<TopicPartition, Arc<PartitionFacts>>,
+    offsets_topic: Option<Arc<TopicFacts>>,
+    offsets_partitions: BTreeMap<PartitionIndex, Arc<PartitionFacts>>,
     /// The time, the receiver and the sender of the latest delivery.
     delivery: Option<(Instant, ProcessId, ProcessId)>,
     /// The latest commit of each consumer, and whether it differs from the previous commit.
@@ -70,6 +85,14 @@ impl StepTracker {
             }
             Fact::Controller(ControllerFact::PartitionChanged { partition, now }) if self.topics.contains_key(&partition.topic) => {
                 self.partitions.insert(*partition, Arc::clone(now));
+            }
+            Fact::Controller(ControllerFact::TopicCreated { topic }) if topic.name == OFFSETS_TOPIC => {
+                self.offsets_topic = Some(Arc::clone(topic));
+            }
+            Fact::Controller(ControllerFact::PartitionChanged { partition, now })
+                if self.offsets_topic.as_ref().is_some_and(|topic| topic.id == partition.topic) =>
+            {
+                self.offsets_partitions.insert(partition.partition, Arc::clone(now));
             }
             Fact::Client(ClientFact::CommitInvoked { commit }) => {
                 let is_new = self.commits.get(&event.process).is_none_or(|(previous, _)| previous.offsets != commit.offsets);
@@ -118,8 +141,22 @@ impl StepTracker {
                 (self.delivery.filter(|(time, receiver, _)| (*time, *receiver) == (at, process)).map(|(_, _, sender)| sender), None)
             }
         };
-        let partition = partition.and_then(|partition| self.partitions.get(&partition)).cloned();
-        let is_acknowledgment = matches!(event.fact, Fact::Client(ClientFact::SendAcknowledged { .. }));
-        steps.push(ProtocolStep { at, process, peer, message, partition, is_acknowledgment, tag: event.fact.tag() });
+        let (partition, is_commit) = match (&event.fact, &self.offsets_topic) {
+            (Fact::Client(ClientFact::CommitAnswered { commit, .. }), Some(topic)) => {
+                (self.offsets_partitions.get(&offsets_partition(&commit.group, topic.partitions)), true)
+            }
+            _ => (partition.and_then(|partition| self.partitions.get(&partition)), false),
+        };
+        let is_acknowledgment = is_commit || matches!(event.fact, Fact::Client(ClientFact::SendAcknowledged { .. }));
+        steps.push(ProtocolStep {
+            at,
+            process,
+            peer,
+            message,
+            partition: partition.cloned(),
+            is_acknowledgment,
+            is_commit,
+            tag: event.fact.tag(),
+        });
     }
 }
