@@ -5,6 +5,7 @@
 mod set_1;
 mod set_2;
 mod set_3;
+mod set_4;
 
 use std::cell::OnceCell;
 use std::time::Instant;
@@ -40,9 +41,12 @@ pub fn pairs() -> Vec<Pair> {
         }
     };
     let mut pairs = Vec::new();
-    for (set, properties) in
-        [("properties-1", set_1::PROPERTIES), ("properties-2", set_2::PROPERTIES), ("properties-3", set_3::PROPERTIES)]
-    {
+    for (set, properties) in [
+        ("properties-1", set_1::PROPERTIES),
+        ("properties-2", set_2::PROPERTIES),
+        ("properties-3", set_3::PROPERTIES),
+        ("properties-4", set_4::PROPERTIES),
+    ] {
         for property in properties {
             let [unsafe_subject, safe_subject] = [false, true].map(|is_true| subject(set, property, is_true));
             pairs.push(Pair { family: "property tests", unsafe_subject, safe_subject });

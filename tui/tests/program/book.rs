@@ -170,7 +170,7 @@ fn pages_use_every_generated_excerpt_and_no_unknown_excerpt() {
 #[test]
 fn anchors_are_defined_and_used() {
     let mut anchors = BTreeMap::new();
-    let directories = ["src", "examples/service"];
+    let directories = ["src", "examples/service", "tests/runs/properties"];
     for file in directories.iter().flat_map(|directory| files_below(&root().join(directory), "rs")) {
         let text = fs::read_to_string(&file).expect("a source file is text");
         let name = file.strip_prefix(root()).expect("it lies below the root").to_string_lossy().replace('\\', "/");
