@@ -187,6 +187,7 @@ fn check_directory(directory: &Path) -> io::Result<()> {
 
 /// Copies a file to the first unused name of the form `NAME.1`, unless such a file already has the same contents.
 /// The note about the copy calls the file by its `description`.
+#[cfg_attr(target_family = "wasm", allow(unused_variables, reason = "a web page has no standard error for the note"))]
 pub fn keep_copy(path: &Path, description: &str) -> io::Result<()> {
     let length = fs::metadata(path)?.len();
     for number in 1..u32::MAX {
@@ -194,6 +195,7 @@ pub fn keep_copy(path: &Path, description: &str) -> io::Result<()> {
         match fs::symlink_metadata(&copy) {
             Err(_) => {
                 fs::copy(path, &copy)?;
+                #[cfg(not(target_family = "wasm"))]
                 crate::output::note(&format!(
                     "note: the {description} is kept as {}",
                     crate::output::escape_line(&copy.to_string_lossy())
