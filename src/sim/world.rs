@@ -252,6 +252,7 @@ impl World {
         let Some(input) = turn.input.take() else { return };
         let disk = Arc::make_mut(&mut self.slots[turn.index].disk);
         let mut context = Context::new(turn.step_info, disk, &mut self.env.choices, &mut turn.out);
+        context.set_edition(self.env.setup.edition);
         match &input {
             Input::Message(Message::Request { from: client @ ProcessId::Client(_), reply_to, .. }) => {
                 let name = || self.env.setup.name_at(self.env.setup.index_of(*client));

@@ -132,6 +132,7 @@ pub struct Context<'a> {
     disk_failures: Vec<(LogDirectory, StorageError)>,
     client_id: &'a str,
     throttle_time: Duration,
+    edition: u32,
 }
 
 impl<'a> Context<'a> {
@@ -139,7 +140,18 @@ impl<'a> Context<'a> {
     #[inline]
     pub fn new(step_info: StepInfo, disk: &'a mut dyn Disk, choices: &'a mut Choices, out: &'a mut Outbox) -> Self {
         disk.set_wall(step_info.wall);
-        Self { step_info, disk, choices, out, disk_failures: Vec::new(), client_id: "", throttle_time: Duration::ZERO }
+        Self { step_info, disk, choices, out, disk_failures: Vec::new(), client_id: "", throttle_time: Duration::ZERO, edition: 1 }
+    }
+
+    /// Sets the edition of the scenario. The default is 1.
+    pub fn set_edition(&mut self, edition: u32) {
+        self.edition = edition;
+    }
+
+    /// Returns the edition of the scenario. A correction that would change existing runs applies only from a later edition.
+    #[must_use]
+    pub fn edition(&self) -> u32 {
+        self.edition
     }
 
     /// Returns the id of the current process.

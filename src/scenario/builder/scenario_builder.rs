@@ -8,7 +8,7 @@ use crate::builder::client_builders::{ConsumerBuilder, ProducerBuilder};
 use crate::builder::fault_builder::FaultBuilder;
 use crate::builder::table_builders::{TableKeys, TopicBuilder};
 use crate::error::ScenarioError;
-use crate::format::tables::{EDITION_MAX, SCENARIO};
+use crate::format::tables::SCENARIO;
 use crate::model::types::Scenario;
 use crate::parser::units::format_time;
 use crate::value::Document;
@@ -43,13 +43,19 @@ pub struct ScenarioBuilder {
 impl Scenario {
     /// Returns a builder for a scenario. The name may contain lowercase letters, digits and `-`.
     pub fn builder(name: &str) -> ScenarioBuilder {
-        let keys = TableKeys::default().set("name", name).set("edition", EDITION_MAX);
+        let keys = TableKeys::default().set("name", name).set("edition", 2);
         let builder = ScenarioBuilder { name: name.to_owned(), keys };
         builder.duration(Duration::from_secs(10)).brokers(3)
     }
 }
 
 impl ScenarioBuilder {
+    /// Sets the edition of the scenario format. The default is 2, so that existing tests keep their runs. Edition 3 uses Kafka's
+    /// timeouts and clocks, and skips idle time.
+    pub fn edition(self, edition: u32) -> Self {
+        self.with(|keys| keys.set("edition", i64::from(edition)))
+    }
+
     /// Sets the simulated duration of a run. The default is 10 s.
     pub fn duration(self, duration: impl Into<Duration>) -> Self {
         self.with(|keys| keys.set("duration", format_time(duration.into())))

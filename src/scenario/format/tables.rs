@@ -20,7 +20,7 @@ const VOTERS_MAX: i64 = 7;
 pub(crate) const NAME: Shape = Shape::Text;
 const TIMES: Shape = Shape::Pair(&Shape::Time);
 /// The latest edition of the scenario format.
-pub(crate) const EDITION_MAX: i64 = 2;
+pub(crate) const EDITION_MAX: i64 = 3;
 const COUNTS: &str = "The expected counts, such as { elections = \"<= 2\" }.";
 const CHECK_NAMES: Shape = Shape::List(&Shape::Keywords(CHECKS));
 const ALLOWANCES: Shape = Shape::List(&Shape::Keywords(&crate::Allowance::NAMES));
@@ -51,8 +51,8 @@ pub(crate) const SCENARIO: TableSpec = TableSpec {
         optional(
             "edition",
             Shape::Integer(1, EDITION_MAX),
-            "The edition of the file format. In edition 2, producers are idempotent by default, as in Kafka. In edition \
-             1, which is the default for older files, producers must enable idempotence explicitly.",
+            "The edition of the file format. Use 3 for new files, because it follows Kafka most closely. Files of earlier \
+             editions keep their runs. Default: 1.",
         ),
         optional("kind", Shape::Keywords(crate::KINDS), "The purpose of the scenario. Default: `story`."),
         optional("story", Shape::Text, "A description of what happens, in one or two sentences."),
@@ -64,7 +64,7 @@ pub(crate) const SCENARIO: TableSpec = TableSpec {
             "profile",
             Shape::Keywords(&["fast", "kafka"]),
             "The set of default configuration values. The `fast` profile divides timeouts and intervals by ten and uses \
-             tiny log segments. The `kafka` profile uses Kafka's defaults. Default: `fast`.",
+             tiny log segments. The `kafka` profile uses Kafka's defaults. Default: `kafka`, or `fast` before edition 3.",
         ),
         optional(
             "randomness",

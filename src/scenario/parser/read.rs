@@ -261,10 +261,16 @@ fn has_transactions(root: &ValidatedTable<'_>, settings: &Settings<'_>) -> bool 
     root.has_nested(enables) || settings.has(enables)
 }
 
+/// Parses the edition and the profile, whose default depends on the edition.
+fn edition_and_profile(root: &ValidatedTable<'_>) -> ParseResult<(u32, Profile)> {
+    let edition = root.get_or("edition", 1, |item| item.number(1, EDITION_MAX))?;
+    let default = if edition >= 3 { Profile::Kafka } else { Profile::Fast };
+    Ok((edition, root.get_or("profile", default, |item| Profile::parse(item.text()?).map_err(|reason| item.error(reason)))?))
+}
+
 /// Parses the parts of a scenario in dependency order.
 fn assemble(root: &ValidatedTable<'_>, settings: &Settings<'_>) -> ParseResult<Scenario> {
-    let profile =
-        root.get_or("profile", Profile::Fast, |item| Profile::parse(item.text()?).map_err(|reason| item.error(reason)))?;
+    let (edition, profile) = edition_and_profile(root)?;
     let duration = duration(root)?;
     let end = Instant::ZERO.plus(duration);
     let (mut cluster, mut no_effect) = cluster(root, profile, settings)?;
@@ -296,7 +302,7 @@ fn assemble(root: &ValidatedTable<'_>, settings: &Settings<'_>) -> ParseResult<S
     // Parse `[[servers]]` only after all names have been collected, because its tables refer to servers by name.
     cluster.servers = servers(root, &cluster, &scope, &mut no_effect)?;
     let variants = variants(root, cluster.release, settings)?;
-    let edition = root.get_or("edition", 1, |item| item.number(1, EDITION_MAX))?;
+
     let releases = releases(root, &scope, settings)?;
     let (release, mixed) = (cluster.release, &releases);
     let mut client_parser =
