@@ -4,9 +4,10 @@
 use std::sync::Arc;
 
 use super::GRACE_PERIOD;
+use super::append_times::{AppendTimes, TimestampRegression};
 use crate::check::shared::ledger::{Ledger, PartitionLedger};
 use crate::check::shared::state::SharedState;
-use tribunal_model::event::{ControllerFact, Event, Fact, FaultFact, FaultIndex, NetworkFact, WorldFact, is_internal};
+use tribunal_model::event::{ControllerFact, Event, Fact, FaultFact, FaultIndex, LogFact, NetworkFact, WorldFact, is_internal};
 use tribunal_model::ids::{BrokerId, BrokerSet, ProcessId, TopicPartition};
 use tribunal_model::sorted::{SortedMap, StableSort};
 use tribunal_model::time::{Duration, Instant};
@@ -45,10 +46,13 @@ pub struct Health {
     /// leaders when it unfences a broker, so these partitions do not recover without an operator.
     pub leaderless: Vec<String>,
     pub expired_certificates: Vec<ExpiredCertificate>,
+    /// The partitions whose LogAppendTime timestamps go back.
+    pub timestamp_regressions: Vec<TimestampRegression>,
 }
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct HealthTracker {
+    append_times: AppendTimes,
     out_of_sync_since: SortedMap<TopicPartition, Vec<(BrokerId, Instant)>>,
     /// The brokers that are unfenced and are not shutting down.
     serving: BrokerSet,
@@ -78,6 +82,9 @@ impl HealthTracker {
             Fact::Network(NetworkFact::CertificateRefused { peer, holder, .. }) => {
                 self.expired.get_mut(holder).into_iter().for_each(|(_, rejections)| *rejections += 1);
                 self.rejected.insert((event.process, *peer), (Arc::clone(holder), event.at));
+            }
+            Fact::Log(LogFact::RecordsAppended { partition, batch }) => {
+                self.append_times.append(event.process, *partition, batch, state)
             }
             Fact::World(fact) => self.observe_world(event, fact),
             _ => {}
@@ -155,6 +162,7 @@ impl HealthTracker {
             rejections: *rejections,
         };
         Health {
+            timestamp_regressions: self.append_times.report(),
             out_of_sync,
             leaderless: ledgers.iter().filter(is_stuck).map(|ledger| state.names.partition(ledger.partition)).collect(),
             expired_certificates: self.expired.iter().map(certificate).collect(),

@@ -13,6 +13,7 @@
 //! covers those records.
 
 mod activity;
+mod append_times;
 pub mod applications;
 mod calls;
 mod external;
@@ -51,6 +52,7 @@ use tribunal_model::time::{Duration, Instant};
 use writes::WriteTracker;
 
 pub use activity::{Activity, AdminResult, ClientHalt};
+pub use append_times::TimestampRegression;
 pub use health::{ExpiredCertificate, Health, OutOfSync};
 pub use lag::{LagEndpoint, TopicLag};
 pub use shares::ShareGroupSummary;

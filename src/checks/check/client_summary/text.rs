@@ -5,7 +5,7 @@ use std::fmt;
 
 use super::{
     CallSummary, ClientSummary, ConsumerSummary, ExpiredCertificate, MissingRecords, OutOfSync, ProducerSummary, SkippedRecords,
-    Span, TopicLag, TopicSummary, TransactionCounts, UnwritableTopic,
+    Span, TimestampRegression, TopicLag, TopicSummary, TransactionCounts, UnwritableTopic,
 };
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::keys::escaped;
@@ -95,7 +95,11 @@ impl ClientSummary {
                 format!("share.coordinator.state.topic.replication.factor ({factor}) exceeds the number of brokers ({brokers})");
             (SHARE_STATE_TOPIC.to_owned(), format!("{setting}, so share groups receive no records"))
         });
-        unwritable.chain(share_state).chain(out_of_sync).chain(certificates).chain(tokens).collect()
+        let regressions = self.health.timestamp_regressions.iter().map(|TimestampRegression { partition, offset, by, broker }| {
+            let (by, offset) = (format_seconds(*by), offset.0);
+            (partition.clone(), format!("LogAppendTime timestamps go back by {by} at offset {offset}, which {broker} appended"))
+        });
+        unwritable.chain(share_state).chain(out_of_sync).chain(certificates).chain(tokens).chain(regressions).collect()
     }
 
     /// Returns the longest period during which a client made no progress, with a description of the wait. Returns `None` if that

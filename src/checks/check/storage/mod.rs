@@ -20,6 +20,7 @@ use crate::check::shared::replica_log::ComparedRecord;
 use clocks::Clocks;
 use config_history::ConfigHistories;
 use key_chains::KeyChains;
+use tribunal_model::config::TimestampType;
 use tribunal_model::event::{ConfigFacts, Event, TopicFacts, WorldFact};
 use tribunal_model::ids::{Offset, TopicId, TopicPartition};
 use tribunal_model::sorted::{SortedMap, SortedSet};
@@ -39,6 +40,11 @@ impl RetentionState {
     /// Creates the state for a run with the given broker defaults.
     pub(super) fn new(guarantees: &Guarantees) -> Self {
         Self { configs: ConfigHistories::new(&guarantees.topic_defaults), ..Self::default() }
+    }
+
+    /// Returns whether the leaders of a topic set the timestamps of its records.
+    pub(super) fn has_log_append_time(&self, topic: TopicId) -> bool {
+        self.configs.current(topic).is_some_and(|config| config.message_timestamp_type == TimestampType::LogAppendTime)
     }
 
     pub(super) fn create(&mut self, facts: &TopicFacts) {

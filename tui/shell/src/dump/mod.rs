@@ -162,9 +162,10 @@ pub(crate) fn batch(batch: &BatchDump, record_format: Option<&RecordFormat<'_>>)
         Compression::Lz4 => "lz4",
         Compression::Zstd => "zstd",
     };
+    let timestamp_type = header.attributes.timestamp_type().word();
     let mut text = format!(
         "baseOffset: {} lastOffset: {} count: {} baseSequence: {} lastSequence: {} producerId: {} producerEpoch: {} partitionLeaderEpoch: {} \
-         isTransactional: {} isControl: {} deleteHorizonMs: {} position: {} CreateTime: {} size: {} magic: 2 \
+         isTransactional: {} isControl: {} deleteHorizonMs: {} position: {} {timestamp_type}: {} size: {} magic: 2 \
          compresscodec: {codec} crc: {} isvalid: {}{}\n",
         header.base_offset.0,
         header.last_offset().0,
@@ -195,7 +196,7 @@ pub(crate) fn batch(batch: &BatchDump, record_format: Option<&RecordFormat<'_>>)
     {
         let index = record.offset.0.saturating_sub(header.base_offset.0);
         let sequence = or_minus_one(sequence.map(|first| first.saturating_add(index)));
-        text += &format_record(record, &sequence, header.attributes.is_control(), record_format);
+        text += &format_record(record, timestamp_type, &sequence, header.attributes.is_control(), record_format);
     }
     text
 }
@@ -219,7 +220,13 @@ impl<'n> RecordFormat<'n> {
     }
 }
 
-fn format_record(record: &Record, sequence: &str, is_control: bool, record_format: &RecordFormat<'_>) -> String {
+fn format_record(
+    record: &Record,
+    timestamp_type: &str,
+    sequence: &str,
+    is_control: bool,
+    record_format: &RecordFormat<'_>,
+) -> String {
     let record_format = match record_format {
         _ if is_control => match ControlRecord::decode(record) {
             Ok(ControlRecord::Commit { coordinator_epoch }) => marker(record, sequence, "COMMIT", coordinator_epoch),
@@ -232,7 +239,7 @@ fn format_record(record: &Record, sequence: &str, is_control: bool, record_forma
         }
         RecordFormat::Records(keys, names) => key_and_value(record, sequence, *keys, names),
     };
-    format!("| offset: {} CreateTime: {} {}\n", record.offset.0, record.timestamp.0, one_line(record_format))
+    format!("| offset: {} {timestamp_type}: {} {}\n", record.offset.0, record.timestamp.0, one_line(record_format))
 }
 
 /// Formats a transaction marker.
