@@ -16,8 +16,27 @@ pub(crate) const SYNTAX: &str = "Injects a fault into the responses that brokers
  rejects the request. You can append these options, separated by commas: from=2 (start at the second \
  request), times=3 or times=always (default: once), client=ID, topic=orders or orders-0, and group=ID.";
 
-/// The name and API key of each API that supports response faults. The list contains every API that external clients can call
-/// except ApiVersions, which clients need in order to connect.
+/// Returns the name and API key of each API that supports response faults. The list contains every API that external clients can
+/// call except ApiVersions, which clients need in order to connect.
+#[doc(hidden)]
+pub fn response_fault_apis() -> impl Iterator<Item = (&'static str, u8)> + Clone {
+    RESPONSE_FAULT_APIS.into_iter().chain(MORE_APIS)
+}
+
+const MORE_APIS: [(&str, u8); 8] = [
+    ("AlterClientQuotas", 49),
+    ("ShareGroupHeartbeat", 76),
+    ("ShareGroupDescribe", 77),
+    ("ShareFetch", 78),
+    ("ShareAcknowledge", 79),
+    ("DescribeShareGroupOffsets", 90),
+    ("AlterShareGroupOffsets", 91),
+    ("DeleteShareGroupOffsets", 92),
+];
+const SHARE_WITH_TOPICS: &[&str] = &["ShareFetch", "ShareAcknowledge"];
+const SHARE_WITH_GROUP: &[&str] = &["ShareGroupHeartbeat", "ShareFetch", "ShareAcknowledge"];
+
+/// The first part of [`response_fault_apis`]. The length of this array is part of the public API.
 #[doc(hidden)]
 pub const RESPONSE_FAULT_APIS: [(&str, u8); 52] = [
     ("Produce", 0),
@@ -147,10 +166,10 @@ impl ResponseFault {
                 Some(("from", value)) => spec.from = count(value)?,
                 Some(("client", value)) if !value.is_empty() => spec.clients = vec![value.to_owned()],
                 Some(("topic", value)) if !value.is_empty() => {
-                    spec.topic = Some(validate_filter(api, "topic", value, &WITH_TOPICS)?);
+                    spec.topic = Some(validate_filter(api, "topic", value, &[&WITH_TOPICS, SHARE_WITH_TOPICS].concat())?);
                 }
                 Some(("group", value)) if !value.is_empty() => {
-                    spec.group = Some(validate_filter(api, "group", value, &WITH_GROUP)?);
+                    spec.group = Some(validate_filter(api, "group", value, &[&WITH_GROUP, SHARE_WITH_GROUP].concat())?);
                 }
                 _ => {
                     let help = "expected from=2 (start at the second request), times=3, times=always, client=ID, topic=orders, \
@@ -170,8 +189,8 @@ impl ResponseFault {
 }
 
 fn parse_api(text: &str) -> Result<(&'static str, u8), SyntaxError> {
-    let names = || RESPONSE_FAULT_APIS.iter().map(|(name, _)| *name);
-    let found = RESPONSE_FAULT_APIS.iter().find(|(name, _)| name.eq_ignore_ascii_case(text)).copied();
+    let names = || response_fault_apis().map(|(name, _)| name);
+    let found = response_fault_apis().find(|(name, _)| name.eq_ignore_ascii_case(text));
     found.ok_or_else(|| {
         let help = nearest(text, names()).map(|suggestion| format!("did you mean `{suggestion}`?"));
         let help = help.unwrap_or_else(|| format!("the supported APIs are {}", names().collect::<Vec<_>>().join(", ")));
