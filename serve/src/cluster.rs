@@ -92,6 +92,11 @@ impl<'w> ClusterView<'w> {
         })
     }
 
+    /// Returns the value of a broker key that takes effect from edition 3, if Kafka's bounds apply to the cluster.
+    pub fn extra_setting(&self, key: &str) -> Option<String> {
+        self.world.extra_config(ProcessId::Broker(self.broker_id)).filter(|config| config.has_kafka_timing)?.get(key)
+    }
+
     /// Returns the time against which the broker checks tokens, which is the real time plus the broker's clock skew. The simulated
     /// clocks are unsuitable, because they can be seconds ahead of the clock on which a client bases its tokens and its refreshes.
     pub fn token_clock(&self) -> Timestamp {

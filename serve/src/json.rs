@@ -30,7 +30,7 @@ pub fn of_verdict(verdict: &Verdict) -> Value {
         "failures": reasons(&verdict.failures),
         "allowed": reasons(&verdict.allowed),
         "doubts": verdict.doubts,
-        "warnings": verdict.warnings,
+        "warnings": verdict.all_warnings().collect::<Vec<_>>(),
         "not_tested": verdict.not_tested,
         "violations": verdict.violations.iter().map(|violation| of_violation(violation, &verdict.names)).collect::<Value>(),
     })
@@ -172,7 +172,11 @@ fn health_json(health: &Health) -> Value {
     let certificates = health.expired_certificates.iter().map(|certificate| {
         json!({ "holder": certificate.holder, "at_us": certificate.at.0, "rejected_connections": certificate.rejections })
     });
+    let regressions = health.timestamp_regressions.iter().map(|regression| {
+        json!({ "partition": regression.partition, "offset": regression.offset.0, "by_us": regression.by.0, "broker": regression.broker })
+    });
     json!({
+        "timestamp_regressions": regressions.collect::<Vec<_>>(),
         "out_of_sync": out_of_sync.collect::<Vec<_>>(),
         "leaderless": health.leaderless,
         "expired_certificates": certificates.collect::<Vec<_>>(),

@@ -14,6 +14,7 @@
 //! | `changes` | Applies `--set`, `--fault`, `--choose` and the settings in `[[rules]]`. |
 //! | `value` | Contains [`Document`], in which programs build scenarios and faults without formatting TOML. |
 //! | `edit` | Reads and edits the nested values of a [`Document`]. |
+//! | `editions` | Warns about the differences from Kafka that a later edition corrects. |
 //! | `builder` | Contains the builder. |
 //!
 //! Clients always use the same Kafka release as the cluster. Mixed releases are not modeled.
@@ -21,6 +22,7 @@
 mod builder;
 mod changes;
 mod edit;
+mod editions;
 mod embedded;
 #[doc(hidden)]
 pub mod encoding;
@@ -91,7 +93,7 @@ pub use parser::expect::CHECKS;
 pub use parser::pair::ScenarioFile;
 #[doc(hidden)]
 pub use parser::read::{BYTES_MAX, DURATION_MAX};
-pub use parser::response_faults::{RESPONSE_FAULT_APIS, WITH_GROUP, WITH_TOPICS};
+pub use parser::response_faults::{RESPONSE_FAULT_APIS, WITH_GROUP, WITH_TOPICS, response_fault_apis};
 pub use parser::security::is_user_name;
 pub use parser::swarm::Omissions;
 pub use tribunal_model::protocol::NewTopic;

@@ -42,6 +42,8 @@ pub enum WorldInput {
     LogIn { connection: ConnectionNumber, identity: Arc<Identity>, login: Option<Authentication> },
     /// A call to `set_client_id`.
     ClientId { connection: ConnectionNumber, id: String },
+    /// A call to `use_kafka_group_errors`.
+    KafkaGroupErrors,
 }
 
 /// The inputs recorded since the host last collected them, or `None` if recording is disabled.
@@ -94,4 +96,5 @@ tagged_union!(WorldInput, "input", {
     9 Call { connection, api },
     10 LogIn { connection, identity, login },
     11 ClientId { connection, id },
+    12 KafkaGroupErrors,
 });

@@ -30,6 +30,7 @@ pub mod assertion;
 mod chaos;
 #[doc(hidden)]
 pub mod clock;
+mod corrections;
 #[doc(hidden)]
 pub mod disk;
 mod env;

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use super::chaos::ChaosPlan;
 use super::clock::Clock;
+use super::corrections::CorrectionSetup;
 use super::latencies::Latencies;
 use super::process::{Process, ProcessIndex, ProcessSetup, Slot, Slots};
 use super::script::{Script, ScriptPlan};
@@ -50,6 +51,7 @@ pub(super) struct Setup {
     pub protects_single_replicas: bool,
     functions: Functions,
     pub installer: ReleaseInstaller,
+    pub corrections: CorrectionSetup,
     /// Whether a client overrides `connections.max.idle.ms`.
     pub has_idle_limits: bool,
     default_idle_limit: Duration,
@@ -95,6 +97,7 @@ impl Setup {
         Self {
             has_idle_limits: limits.flatten().any(|limit| limit != default_idle_limit),
             default_idle_limit,
+            corrections: CorrectionSetup::new(scenario),
             installer: ReleaseInstaller::new(scenario),
             latencies: Latencies::new(scenario, &racks),
             processes,
@@ -225,7 +228,8 @@ impl Setup {
     pub(super) fn build(&self, slot: &Slot) -> Process {
         let mut setup = self.process(slot.index).setup.clone();
         if let (ProcessSetup::Node(node), Some(release)) = (&mut setup, slot.release) {
-            let NodeSetup { config, variants, .. } = Arc::make_mut(node);
+            let NodeSetup { config, variants, topic_defaults, .. } = Arc::make_mut(node);
+            self.installer.install_topic_defaults(release, topic_defaults);
             self.installer.install(release, slot.id, config, variants);
         }
         if let (ProcessSetup::Consumer(consumer), true) = (&mut setup, slot.is_protocol_switched) {

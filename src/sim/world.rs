@@ -70,6 +70,8 @@ pub struct World {
     scripts: Vec<Script>,
     startup: Startup,
     owns_processes: bool,
+    /// Whether group coordinators select their errors as Kafka does (see [`World::use_kafka_group_errors`]).
+    has_kafka_group_errors: bool,
     process_changes: Vec<ProcessChange>,
     turns: u64,
     is_over: bool,
@@ -152,6 +154,7 @@ impl World {
             scripts: setup.scripts(),
             startup: Startup::new(scenario),
             owns_processes,
+            has_kafka_group_errors: scenario.edition >= 3,
             process_changes: Vec::new(),
             turns: 0,
             is_over: false,
@@ -260,6 +263,7 @@ impl World {
             }
             _ => context.set_throttle_time(turn.throttle),
         }
+        context.set_corrections(self.env.setup.corrections.for_process(turn.index, self.has_kafka_group_errors));
         let outcome = catch_assertion(|| {
             process.step(input, &mut context);
             // Read the deadlines inside the closure that catches panics, because a failed assertion leaves the state machine in an

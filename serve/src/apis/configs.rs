@@ -177,13 +177,14 @@ fn validate_group_config(
     {
         return Some((ErrorCode::InvalidConfig, reason));
     }
-    // The simulator does not model the bounds for other types of groups, so Kafka's defaults apply.
+    // Kafka's defaults apply to the bounds that the simulator does not model.
     let rejected = changes.iter().filter(|(key, _)| !key.starts_with("share.")).find_map(|(key, value)| {
         let value: i64 = value.as_deref()?.trim().parse().ok()?;
         let (protocol, rest) = key.split_once('.')?;
         let bound = |bound_name: &str| -> Option<(String, i64)> {
             let name = format!("group.{protocol}.{bound_name}.{rest}");
-            let limit = definitions::find(Owner::Broker, &name)?.default?.parse().ok()?;
+            let default = definitions::find(Owner::Broker, &name)?.default?;
+            let limit = cluster.extra_setting(&name).as_deref().unwrap_or(default).parse().ok()?;
             Some((name, limit))
         };
         let low = bound("min").filter(|(_, low)| value < *low).map(|(name, _)| ("greater", name));

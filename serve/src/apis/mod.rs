@@ -183,7 +183,7 @@ fn by_topic<K: PartialEq, T>(items: impl Iterator<Item = (K, T)>) -> Vec<(K, Vec
 
 #[cfg(test)]
 mod tests {
-    use tribunal::scenario::RESPONSE_FAULT_APIS;
+    use tribunal::scenario::response_fault_apis;
     use tribunal_wire::NAMES;
 
     use super::*;
@@ -191,13 +191,11 @@ mod tests {
 
     #[test]
     fn every_api_supports_response_faults() {
-        // AlterClientQuotas (49) and the share group APIs are missing, because the length of `RESPONSE_FAULT_APIS` is part of its public
-        // type.
-        let served = SERVED
-            .iter()
-            .filter(|key| ![49, 76, 77, 78, 79, 90, 91, 92, versions::KEY, sasl::HANDSHAKE, sasl::AUTHENTICATE].contains(key));
+        let served = SERVED.iter().filter(|key| ![versions::KEY, sasl::HANDSHAKE, sasl::AUTHENTICATE].contains(key));
         let served: Vec<(&str, i16)> =
             served.filter_map(|key| NAMES.iter().find(|(known, _)| known == key).map(|(key, name)| (*name, *key))).collect();
-        assert_eq!(RESPONSE_FAULT_APIS.map(|(name, key)| (name, i16::from(key))).to_vec(), served);
+        let mut supported: Vec<_> = response_fault_apis().map(|(name, key)| (name, i16::from(key))).collect();
+        supported.sort_by_key(|(_, key)| *key);
+        assert_eq!(supported, served);
     }
 }

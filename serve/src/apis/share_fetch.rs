@@ -126,6 +126,7 @@ pub(super) fn fetch(request: fetch::ShareFetchRequest, call: &ClientCall<'_>) ->
             fetch::ShareFetchableTopicResponse { topic_id, partitions, ..Default::default() }
         });
         let body = fetch::ShareFetchResponse {
+            throttle_time_ms: cluster.throttle_ms,
             error_code: error_to_wire(sim_response.error),
             acquisition_lock_timeout_ms: millis(sim_response.lock_duration),
             responses: topics.collect(),

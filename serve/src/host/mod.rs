@@ -370,6 +370,7 @@ impl Host {
             return Ok(());
         };
         if connection.number.is_none() {
+            world.use_kafka_group_errors();
             let number = world.connect(*process, ProcessId::Broker(connection.broker));
             connection.number = Some(number);
             (connection.client, connection.client_id) = (*process, client.clone().into());

@@ -189,3 +189,21 @@ fn connect_worker_cannot_join_consumer_group() {
     assert_eq!(join("consumer"), 0);
     assert_eq!(join("connect"), code::INCONSISTENT_GROUP_PROTOCOL);
 }
+
+/// Real clients get Kafka's errors in every edition.
+#[test]
+fn empty_group_id_can_store_offsets_but_cannot_have_members() {
+    let cluster = Cluster::from_scenario("name = 'old'\nduration = '1h'\ncluster = { brokers = 3 }");
+    cluster.create_topic("orders", 1);
+    assert_eq!(fetch_offset(&mut cluster.connect(1), 7, "packers").0, code::NOT_COORDINATOR);
+    let mut coordinator = cluster.coordinator(0, "");
+    retry(|| {
+        let _: OffsetCommitResponse = coordinator.send(8, 7, &OffsetCommitRequest { group_id: String::new(), ..commit(0) });
+        let (error, partition) = fetch_offset(&mut coordinator, 7, "");
+        (error == 0 && partition.committed_offset == 0).then_some(())
+    });
+    let joined: JoinGroupResponse = coordinator.send(11, 5, &join_request("", Bytes::new()));
+    assert_eq!(joined.error_code, tribunal::error::ErrorCode::InvalidGroupId.number());
+    let request = ConsumerGroupHeartbeatRequest { group_id: String::new(), ..heartbeat(Some(Vec::new()), "a", 0) };
+    assert_eq!(coordinator.send::<ConsumerGroupHeartbeatResponse>(68, 1, &request).error_code, code::INVALID_REQUEST);
+}

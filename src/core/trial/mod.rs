@@ -212,7 +212,7 @@ impl Outcome {
                 failure.summary
             )
         });
-        Self { met: verdict.met(), warnings: verdict.warnings.iter().cloned().chain(not_binding).collect(), verdict, ..self }
+        Self { met: verdict.met(), warnings: verdict.all_warnings().cloned().chain(not_binding).collect(), verdict, ..self }
     }
 }
 

@@ -8,7 +8,7 @@ use crate::choice::{ChoiceKind, Pin, Subject};
 use crate::config::Profile;
 use crate::event::{ApiKey, Event, Fact, Names, NetworkFact, event_at};
 use crate::ids::{ProcessId, Step};
-use crate::scenario::{Document, Literal, RESPONSE_FAULT_APIS, Scenario, ScenarioError, format_time};
+use crate::scenario::{Document, Literal, Scenario, ScenarioError, format_time, response_fault_apis};
 use crate::time::Duration;
 use crate::trace::View;
 use crate::trace::view::ProcessState;
@@ -213,7 +213,7 @@ fn response_changes(events: &[Event], names: &Names, sent: Step) -> Vec<Change> 
     let Some(event) = event_at(events, sent) else { return Vec::new() };
     let Fact::Network(NetworkFact::MessageSent { to, message }) = &event.fact else { return Vec::new() };
     let client = if message.is_response { *to } else { event.process };
-    let api = RESPONSE_FAULT_APIS.iter().find(|(_, number)| *number == message.api as u8);
+    let api = response_fault_apis().find(|(_, number)| *number == message.api as u8);
     let (Some((api, _)), ProcessId::Client(_)) = (api, client) else { return Vec::new() };
     // The `origin` field of a response's event holds the step at which the request was sent.
     let Some(request) = event_at(events, if message.is_response { event.trail.origin } else { sent }) else { return Vec::new() };

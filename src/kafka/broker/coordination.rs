@@ -43,8 +43,8 @@ impl Broker {
             CoordinatorType::Group => (OFFSETS_TOPIC, ErrorCode::InvalidGroupId),
             CoordinatorType::Transaction => (TRANSACTIONS_TOPIC, ErrorCode::InvalidRequest),
         };
-        // Kafka differs: Kafka returns a coordinator even for an empty group ID, and that coordinator then rejects every request.
-        if id.is_empty() {
+        // Kafka differs: Kafka returns a coordinator even for an empty transactional ID, and that coordinator rejects every request.
+        if id.is_empty() && !(key_type == CoordinatorType::Group && cx.corrections().has_kafka_group_errors) {
             return Err(empty_id_error);
         }
         if internal_topic(name, &self.core.image).is_none() {

@@ -159,6 +159,10 @@ impl Lifecycle {
             // A broker that has never been unfenced leads no partitions, so there is no leadership to transfer.
             LifecycleState::Starting | LifecycleState::CatchingUp | LifecycleState::Recovered => return LifecycleAction::ShutDown,
             LifecycleState::ShuttingDown => {}
+            // The broker still closes its logs cleanly, but its partitions have no leader until its session expires.
+            LifecycleState::Running if cx.corrections().server.is_some_and(|config| !config.controlled_shutdown) => {
+                return LifecycleAction::ShutDown;
+            }
             LifecycleState::Running => {
                 self.state = LifecycleState::ShuttingDown;
                 let timeout = Duration(core.setup.config.broker_heartbeat_interval.0.saturating_mul(SHUTDOWN_INTERVALS));

@@ -3,7 +3,8 @@
 //! The broker measures each rate over a sliding window of 11 samples of one second. If a request takes the rate above the quota,
 //! the broker computes how long the client must pause for the rate to return to the quota. The broker sends this throttle time in
 //! the response and reads no further request from the connection in the meantime (KIP-219). A throttled Produce request is still
-//! appended. A throttled Fetch request gets an empty response, and its bytes do not count.
+//! appended. A throttled Fetch request gets an empty response, and its bytes do not count. From edition 3, ShareFetch requests
+//! count toward the same quota. The records that a throttled ShareFetch request has acquired stay locked until their locks expire.
 //!
 //! The most specific quota applies (KIP-55). All clients with the same values for the components of the quota's entity share one
 //! rate. For example, a user's quota is shared by all of the user's clients, and the default client quota applies to each client
@@ -90,7 +91,10 @@ impl Rate {
 impl Quotas {
     /// Starts metering a client's request if a quota applies to it.
     pub(super) fn start_metering(&mut self, reply_to: ReplyTo, request: &mut Request, image: &MetadataImage, cx: &mut Context<'_>) {
-        let api = request.api();
+        let api = match request.api() {
+            ApiKey::ShareFetch if cx.edition() >= 3 => ApiKey::Fetch,
+            api => api,
+        };
         let is_metered = matches!(api, ApiKey::Produce | ApiKey::Fetch) && matches!(reply_to.client, ProcessId::Client(_));
         if !is_metered || image.quota_entities().next().is_none() {
             return;
@@ -98,6 +102,8 @@ impl Quotas {
         let user = cx.peer().map_or(ANONYMOUS, |peer| peer.identity.user());
         let Some((key, bytes_per_second)) = find_quota(api, user, cx.client_id(), image) else { return };
         let mut metered = MeteredRequest { key, bytes_per_second, bytes: 0 };
+        // A response that is larger than a whole window of the quota would always be throttled.
+        let window = u32::try_from(bytes_per_second.saturating_mul(SAMPLES - 1)).unwrap_or(u32::MAX);
         match request {
             Request::Produce(produce) => {
                 metered.bytes = size(produce.partitions.iter().map(|item| item.batch.len()));
@@ -105,11 +111,8 @@ impl Quotas {
                     return self.charge(reply_to, &metered, cx);
                 }
             }
-            // A response that is larger than a whole window of the quota would always be throttled.
-            Request::Fetch(fetch) => {
-                let window = bytes_per_second.saturating_mul(SAMPLES - 1);
-                fetch.max_bytes = fetch.max_bytes.min(u32::try_from(window).unwrap_or(u32::MAX));
-            }
+            Request::Fetch(fetch) => fetch.max_bytes = fetch.max_bytes.min(window),
+            Request::ShareFetch(fetch) => fetch.max_bytes = fetch.max_bytes.min(window),
             _ => {}
         }
         self.in_progress.insert(reply_to.connection, metered);
@@ -125,6 +128,8 @@ impl Quotas {
         for (reply_to, response) in cx.replies() {
             let Some(mut metered) = self.in_progress.remove(&reply_to.connection) else { continue };
             if let Response::Fetch(fetched) = response {
+                metered.bytes = size(fetched.partitions.iter().map(|item| item.batches.iter().map(Bytes::len).sum()));
+            } else if let Response::ShareFetch(fetched) = response {
                 metered.bytes = size(fetched.partitions.iter().map(|item| item.batches.iter().map(Bytes::len).sum()));
             }
             completed.push((reply_to, metered));
@@ -144,6 +149,11 @@ impl Quotas {
         cx.amend_reply(reply_to, |response| {
             if let Response::Fetch(fetched) = response {
                 fetched.partitions.clear();
+            } else if let Response::ShareFetch(fetched) = response {
+                // Kafka differs: Kafka also omits the results of the acknowledgments, although it has applied them.
+                for partition in &mut fetched.partitions {
+                    (partition.batches, partition.acquired) = (Vec::new(), Vec::new());
+                }
             }
         });
         cx.mute(reply_to, throttle);

@@ -265,8 +265,15 @@ impl Sender {
     pub(super) fn handle_timer(&mut self, timer: ClientTimer, cx: &mut Context<'_>) {
         match timer {
             ClientTimer::Request(broker) => {
-                cx.close(ProcessId::Broker(broker), self.connections.purpose());
-                self.handle_disconnect(broker, ErrorCode::RequestTimedOut, cx);
+                let (server, purpose) = (ProcessId::Broker(broker), self.connections.purpose());
+                // A request that is still waiting for its connection does not count as an attempt.
+                let is_unsent = cx.edition() >= 3 && cx.is_connecting(server, purpose);
+                cx.close(server, purpose);
+                if is_unsent {
+                    self.handle_connect_failure(broker, cx);
+                } else {
+                    self.handle_disconnect(broker, ErrorCode::RequestTimedOut, cx);
+                }
             }
             ClientTimer::Reconnect(broker) => self.connections.reconnect(broker),
             ClientTimer::Partition(number) => self.update_readiness(QueueId::from_number(number), cx),
@@ -318,6 +325,9 @@ impl Sender {
                 if let Some(batch) = self.accumulator.batch(key) {
                     batch.attempts = batch.attempts.saturating_sub(1);
                     self.accumulator.reenqueue(key);
+                }
+                if let Some(sequences) = self.sequences.as_mut().filter(|_| cx.edition() >= 3) {
+                    sequences.release_unsent(queue, key, &mut self.accumulator);
                 }
                 self.update_readiness(queue, cx);
             }

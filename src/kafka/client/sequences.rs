@@ -6,7 +6,7 @@
 //! If a batch fails permanently, it can leave a gap in the sequence numbers. The producer then bumps its epoch, which restarts the
 //! sequence numbers at 0 (KIP-360).
 //!
-//! Invariant: a retried batch keeps its sequence numbers. Batches are renumbered only after an epoch bump or, within a transaction,
+//! Invariant: a transmitted batch keeps its sequence numbers. It is renumbered only after an epoch bump or, within a transaction,
 //! to fill the gap left by a rejected batch.
 //!
 //! Source: Kafka's `TransactionManager` and `TxnPartitionEntry`.
@@ -138,6 +138,28 @@ impl Sequences {
         batch.set_producer(ProducerFacts { id: identity.id, epoch: identity.epoch, base_sequence: sequences.next });
         sequences.next = sequences.next.plus(batch.record_count());
         sequences.unfinished.push(key);
+    }
+
+    /// Takes back the sequence numbers of a batch whose first request was never transmitted. Call this method for the newest batch
+    /// first.
+    ///
+    /// Kafka numbers a batch only when the connection is ready, so a batch that expires during an outage leaves no gap. The
+    /// simulator numbers a batch before it connects.
+    pub(super) fn release_unsent(&mut self, partition: QueueId, key: BatchKey, accumulator: &mut Accumulator) {
+        let Some(sequences) = self.partitions.get_mut(&partition) else { return };
+        let Some(batch) = accumulator.batch(key) else {
+            // The batch expired during the connection attempt, so new batches must wait for an epoch bump.
+            sequences.unresolved.get_or_insert(sequences.next);
+            return;
+        };
+        let records = batch.record_count();
+        let is_newest = batch.producer.is_some_and(|producer| producer.base_sequence.plus(records) == sequences.next);
+        // The parts of a split batch have the sequence numbers of a batch that was transmitted.
+        if batch.attempts == 0 && !batch.is_split && is_newest && sequences.unfinished.pop_if(|last| *last == key).is_some() {
+            batch.producer = None;
+            sequences.next = sequences.next.minus(records);
+        }
+        accumulator.sort_queue(partition, &sequences.unfinished);
     }
 
     /// Returns a partition's unfinished batches in sequence order.

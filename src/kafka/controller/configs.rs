@@ -21,7 +21,7 @@ use super::image::set_topic_default;
 use super::records::{ConfigRecord, MetadataRecord};
 use super::server::Controller;
 use crate::handler::Handler;
-use tribunal_model::config::{ConfigError, GroupTimings, Lookup, Owner, Synonym, TopicConfig, known};
+use tribunal_model::config::{ConfigError, ExtraBrokerConfig, GroupTimings, Lookup, Owner, Synonym, TopicConfig, known};
 use tribunal_model::context::{Context, ReplyTo};
 use tribunal_model::error::ErrorCode;
 use tribunal_model::protocol::{ConfigChange, ConfigResource, IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse};
@@ -39,8 +39,18 @@ const DYNAMIC_KEYS: [&str; 5] = [
 ];
 
 impl Handler<IncrementalAlterConfigsRequest> for Controller {
-    fn handle(&mut self, request: IncrementalAlterConfigsRequest, reply_to: ReplyTo, cx: &mut Context<'_>) {
-        let items = decide_changes(&self.decision_context(), &request);
+    fn handle(&mut self, mut request: IncrementalAlterConfigsRequest, reply_to: ReplyTo, cx: &mut Context<'_>) {
+        if cx.edition() >= 3 {
+            request.changes.iter_mut().for_each(use_standard_spelling);
+        }
+        let mut items = decide_changes(&self.decision_context(), &request);
+        if let Some(server) = cx.corrections().server.filter(|server| server.has_kafka_timing) {
+            for (change, item) in request.changes.iter().zip(&mut items) {
+                if item.result.is_ok() && !is_within_bounds(&self.decision_context(), server, &change.resource, &request) {
+                    item.result = Err(ErrorCode::InvalidConfig);
+                }
+            }
+        }
         // Kafka writes no record if a topic already has the value, so the topic keeps its eligible leader replicas.
         let is_unchanged = |change: &ConfigChange| {
             let current = self.image().config_of(&change.resource).find(|(key, _)| *key == change.key).map(|(_, value)| value);
@@ -54,6 +64,38 @@ impl Handler<IncrementalAlterConfigsRequest> for Controller {
             let records = elr::clear(self.image(), &changed);
             self.write(records, None, cx);
         }
+    }
+}
+
+fn use_standard_spelling(change: &mut ConfigChange) {
+    let owner = if matches!(change.resource, ConfigResource::Topic(_)) { Owner::Topic } else { Owner::Broker };
+    change.value = change.value.as_deref().map(|value| owner.standard_spelling(&change.key, value));
+}
+
+/// Returns whether a resource meets Kafka's constraints between keys after the request's changes.
+fn is_within_bounds(
+    context: &DecisionContext<'_>,
+    server: &ExtraBrokerConfig,
+    resource: &ConfigResource,
+    request: &IncrementalAlterConfigsRequest,
+) -> bool {
+    let changes = || request.changes.iter().filter(|change| change.resource == *resource);
+    let unchanged = context.image.config_of(resource).filter(|(key, _)| changes().all(|change| change.key != *key));
+    let values: Vec<_> =
+        unchanged.chain(changes().filter_map(|change| Some((change.key.as_str(), change.value.as_deref()?)))).collect();
+    match resource {
+        ConfigResource::Group(_) => {
+            let timings = GroupTimings::new(&context.setup.config, values.iter().copied());
+            timings.heartbeat_interval < timings.session_timeout
+                && values.iter().all(|(key, value)| server.allows_group_value(key, value))
+        }
+        ConfigResource::Topic(_) => {
+            let mut config = context.topic_defaults();
+            values.iter().for_each(|(key, value)| _ = config.set(key, value));
+            config.min_compaction_lag <= config.max_compaction_lag
+        }
+        ConfigResource::Broker(_) | ConfigResource::Cluster => !values.contains(&("log.retention.ms", "0")),
+        ConfigResource::Quota(_) => true,
     }
 }
 
@@ -130,7 +172,6 @@ fn validate_change(context: &DecisionContext<'_>, change: &ConfigChange) -> Resu
     }
 }
 
-/// Kafka differs: Kafka also enforces bounds on the values for consumer groups, such as `group.consumer.min.session.timeout.ms`.
 fn validate_group_key(key: &str, value: Option<&str>) -> Result<(), ErrorCode> {
     if known::GROUP.contains(&key) {
         return Ok(());

@@ -136,6 +136,9 @@ impl GroupCoordinator {
     /// Describes a group that uses the given protocol. Returns GROUP_ID_NOT_FOUND if the group does not exist. As in Kafka,
     /// GROUP_ID_NOT_FOUND is also returned if the group uses a different protocol. Errors from `shard_of` are propagated.
     fn describe(&mut self, id: &GroupId, kind: GroupKind, ctx: &CoordinatorContext<'_, '_>) -> Result<DescribedGroup, ErrorCode> {
+        if kind != GroupKind::Classic {
+            super::errors::require_id(id)?;
+        }
         let shard_id = self.shard_of(id, ctx)?;
         let shard = self.shard_mut(shard_id);
         let Some(group) = shard.groups.get(id) else {

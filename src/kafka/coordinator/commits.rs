@@ -94,6 +94,7 @@ impl TryHandler<OffsetDeleteRequest> for GroupCoordinator {
             return Err(ErrorCode::GroupIdNotFound);
         }
         let (group, offsets) = (shard.groups.get(&request.group), shard.offsets.get(&request.group));
+        super::errors::validate_offset_deletion(group, ctx)?;
         let is_subscribed = |topic: &str| group.is_some_and(|group| group.is_subscribed_to(topic));
         let (mut deleted, mut results) = (Vec::new(), Vec::new());
         for named in &request.partitions {

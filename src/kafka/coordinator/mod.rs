@@ -36,6 +36,7 @@ mod admin;
 pub mod assignor;
 mod commits;
 pub mod context;
+mod errors;
 pub mod group;
 mod migration;
 pub mod offsets;

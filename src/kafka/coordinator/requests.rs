@@ -10,6 +10,7 @@ use std::sync::Arc;
 
 use super::GroupCoordinator;
 use super::context::CoordinatorContext;
+use super::errors;
 use super::group::classic::{ClassicGroup, ClassicOutcome};
 use super::group::consumer::{ConsumerGroup, Decision, JOIN_GROUP_MEMBER_EPOCH};
 use super::migration::{classic_group_from, snapshot_classic_group};
@@ -64,9 +65,11 @@ impl GroupCoordinator {
     /// Handles a request from a group member or an operator. Each request receives one response, either immediately or after the
     /// records that it depends on are committed.
     pub fn handle(&mut self, request: &Request, reply_to: ReplyTo, ctx: &mut CoordinatorContext<'_, '_>) {
-        let result = dispatch!(GroupCoordinator: request => self.try_handle(request, reply_to, ctx));
+        let result = errors::validate(request, ctx)
+            .and_then(|()| dispatch!(GroupCoordinator: request => self.try_handle(request, reply_to, ctx)));
         if let Err(code) = result {
-            ctx.reply(reply_to, request.refused(code));
+            let response = errors::response(request, code, ctx);
+            ctx.reply(reply_to, response);
         }
     }
 

@@ -43,6 +43,7 @@ impl GroupCoordinator {
         reply_to: ReplyTo,
         ctx: &mut CoordinatorContext<'_, '_>,
     ) -> Result<(), ErrorCode> {
+        super::errors::require_id(&request.group)?;
         let shard_id = self.shard_of(&request.group, ctx)?;
         // Since KIP-447, a producer cannot commit offsets on behalf of a consumer that has lost its partitions. Earlier versions
         // relied on producer fencing alone, which required a separate `transactional.id` for each input partition.

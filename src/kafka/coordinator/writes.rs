@@ -123,13 +123,14 @@ impl GroupCoordinator {
 
     /// Returns the partition of `__consumer_offsets` that stores a group, provided that this broker serves it.
     ///
-    /// Fails with INVALID_GROUP_ID if the group ID is empty. Fails with COORDINATOR_NOT_AVAILABLE, NOT_COORDINATOR or
-    /// COORDINATOR_LOAD_IN_PROGRESS if this broker cannot serve the partition.
+    /// Fails with NOT_COORDINATOR or COORDINATOR_LOAD_IN_PROGRESS if this broker cannot serve the partition. Unless the rules in
+    /// `errors` apply, an empty group ID and a missing `__consumer_offsets` topic have separate errors.
     pub(super) fn shard_of(&self, group: &GroupId, ctx: &CoordinatorContext<'_, '_>) -> Result<TopicPartition, ErrorCode> {
-        if group.is_empty() {
-            return Err(ErrorCode::InvalidGroupId);
+        if !ctx.corrections().has_kafka_group_errors {
+            super::errors::require_id(group)?;
+            ctx.offsets_topic.ok_or(ErrorCode::CoordinatorNotAvailable)?;
         }
-        let (topic, partitions) = ctx.offsets_topic.ok_or(ErrorCode::CoordinatorNotAvailable)?;
+        let (topic, partitions) = ctx.offsets_topic.ok_or(ErrorCode::NotCoordinator)?;
         let partition = Self::partition_for(group, partitions);
         self.runtime.ensure_active(partition).map(|()| TopicPartition::new(topic, partition))
     }

@@ -110,7 +110,7 @@ impl QuorumMember {
             RoleState::Candidate(tally) => self.vote_requests(tally, false),
             RoleState::Leader(leader) => self.begin_quorum_epoch_requests(leader),
             RoleState::Resigned(resigned) => self.end_quorum_epoch_requests(resigned),
-            RoleState::Unattached(_) | RoleState::Follower(_) => self.fetch_request().into_iter().collect(),
+            RoleState::Unattached(_) | RoleState::Follower(_) => self.fetch_request(cx).into_iter().collect(),
         };
         for (peer, request) in requests {
             if self.peers.is_ready(peer) {

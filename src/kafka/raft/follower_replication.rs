@@ -10,9 +10,8 @@
 //!
 //! See KIP-595, KIP-630 and Kafka's `KafkaRaftClient.handleFetchResponse`.
 //!
-//! Kafka differs: the simulated leader holds a fetch for up to a quarter of `controller.quorum.fetch.timeout.ms`. Kafka holds a
-//! fetch for up to 500 ms, and its default fetch timeout is 2 s. The simulator's `fast` profile shortens both the maximum fetch
-//! wait and the fetch timeout.
+//! Kafka differs: in the `fast` profile and before edition 3, the leader holds a fetch for up to a quarter of
+//! `controller.quorum.fetch.timeout.ms` instead of 500 ms.
 
 use super::download::{DownloadStep, SnapshotDownload};
 use super::interface::RaftNotification;
@@ -28,7 +27,7 @@ use tribunal_model::protocol::{FetchResponse, FetchSnapshotResponse, FetchedPart
 impl QuorumMember {
     /// Builds the next fetch request, which normally goes to the leader. An observer that does not know or cannot reach the leader
     /// fetches from a voter instead.
-    pub(super) fn fetch_request(&self) -> Option<(ProcessId, Request)> {
+    pub(super) fn fetch_request(&self, cx: &Context<'_>) -> Option<(ProcessId, Request)> {
         let (server, download) = match &self.role {
             // An observer can discover the new leader from any voter. A voter keeps retrying its current leader until the fetch
             // timeout triggers an election.
@@ -53,7 +52,7 @@ impl QuorumMember {
             return Some((server, download.request(max_bytes, self.state.epoch).into()));
         }
         let replica = ReplicaState { broker: node_id_of(self.local_key.voter), epoch: None, directory: self.local_key.directory };
-        Some((server, self.log.next_fetch(replica, self.state.epoch, &self.setup.config)))
+        Some((server, self.log.next_fetch(replica, self.state.epoch, &self.setup.config, cx)))
     }
 
     /// Returns the next voter that is not in backoff. The leader is always considered, because the local log may not yet list the

@@ -170,7 +170,7 @@ impl MetadataLog {
     }
 
     /// Builds the next Fetch request, which starts at the local log end offset.
-    pub(super) fn next_fetch(&self, replica: ReplicaState, epoch: LeaderEpoch, config: &BrokerConfig) -> Request {
+    pub(super) fn next_fetch(&self, replica: ReplicaState, epoch: LeaderEpoch, config: &BrokerConfig, cx: &Context<'_>) -> Request {
         let (last_fetched_epoch, fetch_offset) = self.last_epoch_and_end();
         let max_bytes = config.quorum_fetch_max_bytes;
         let partitions = vec![FetchPartition {
@@ -181,7 +181,10 @@ impl MetadataLog {
             log_start_offset: self.start,
             partition_max_bytes: max_bytes,
         }];
-        let (max_wait, isolation) = (Duration(config.quorum_fetch_timeout.0 / 4), IsolationLevel::ReadUncommitted);
+        // Kafka's wait is fixed (`KafkaRaftClient.MAX_FETCH_WAIT_MS`).
+        let is_fixed = cx.corrections().server.is_some_and(|server| server.has_kafka_timing);
+        let max_wait = if is_fixed { Duration::from_millis(500) } else { Duration(config.quorum_fetch_timeout.0 / 4) };
+        let isolation = IsolationLevel::ReadUncommitted;
         FetchRequest { replica: Some(replica), rack: None, isolation, max_wait, min_bytes: 1, max_bytes, partitions }.into()
     }
 

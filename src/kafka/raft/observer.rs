@@ -14,9 +14,7 @@
 //!
 //! See KIP-595 (observers) and Kafka's `KafkaRaftClient`.
 //!
-//! Kafka differs: the simulated leader holds an observer's fetch for up to a quarter of `controller.quorum.fetch.timeout.ms`. Kafka
-//! holds a fetch for up to 500 ms, and its default fetch timeout is 2 s. The simulator's `fast` profile shortens both the maximum
-//! fetch wait and the fetch timeout. If the local log is unreadable, the simulated broker deletes it and fetches it again. A Kafka
+//! Kafka differs: if the local log is unreadable, the simulated broker deletes it and fetches it again. A Kafka
 //! broker with an unreadable metadata log cannot start until an operator deletes the log's files.
 
 use std::sync::Arc;
@@ -276,7 +274,7 @@ impl Observer {
         let replica = ReplicaState { broker: self.setup.me, epoch: None, directory: None };
         let request: Request = match &self.download {
             Some(download) => download.request(self.setup.config.quorum_fetch_snapshot_max_bytes, self.quorum.epoch).into(),
-            None => log.next_fetch(replica, self.quorum.epoch, &self.setup.config),
+            None => log.next_fetch(replica, self.quorum.epoch, &self.setup.config, cx),
         };
         let server = self.next_server();
         let correlation = self.next_correlation;

@@ -8,6 +8,7 @@
 mod broker;
 mod consumer;
 mod declare;
+mod extra;
 mod group;
 #[doc(hidden)]
 pub mod known;
@@ -19,6 +20,7 @@ mod profile;
 mod range;
 mod release;
 mod share;
+mod spelling;
 mod topic;
 mod value;
 mod variants;
@@ -26,6 +28,8 @@ mod variants;
 pub use broker::BrokerConfig;
 pub use consumer::ConsumerConfig;
 pub use declare::{ConfigError, Key};
+#[doc(hidden)]
+pub use extra::ExtraBrokerConfig;
 pub use group::GroupTimings;
 pub use lookup::{Hint, Lookup, Owner, SYNONYMS, Synonym};
 pub use nearest::nearest;

@@ -6,6 +6,7 @@
 //! Only `sim/disk` implements [`Disk`] with actual storage. The context's [`Disk`] implementation only counts the calls and
 //! forwards them to the simulated disk.
 
+mod corrections;
 mod input;
 mod outbox;
 mod peer;
@@ -25,6 +26,7 @@ use crate::ids::{CorrelationId, Incarnation, LogDirectory, ProcessId, Step};
 use crate::protocol::{Request, Response};
 use crate::time::{CausalContext, Duration, Instant, Timestamp};
 
+pub use corrections::Corrections;
 pub use input::{
     Command, ConsumedOffsets, ConsumerCommand, GroupAdminCommand, Input, Message, NewRecord, ReplyTo, SeekTo,
     TransactionAdminCommand,
@@ -130,6 +132,7 @@ pub struct Context<'a> {
     choices: &'a mut Choices,
     out: &'a mut Outbox,
     disk_failures: Vec<(LogDirectory, StorageError)>,
+    corrections: Corrections<'a>,
     client_id: &'a str,
     throttle_time: Duration,
     edition: u32,
@@ -140,7 +143,17 @@ impl<'a> Context<'a> {
     #[inline]
     pub fn new(step_info: StepInfo, disk: &'a mut dyn Disk, choices: &'a mut Choices, out: &'a mut Outbox) -> Self {
         disk.set_wall(step_info.wall);
-        Self { step_info, disk, choices, out, disk_failures: Vec::new(), client_id: "", throttle_time: Duration::ZERO, edition: 1 }
+        Self {
+            step_info,
+            disk,
+            choices,
+            out,
+            disk_failures: Vec::new(),
+            corrections: Corrections::default(),
+            client_id: "",
+            throttle_time: Duration::ZERO,
+            edition: 1,
+        }
     }
 
     /// Sets the edition of the scenario. The default is 1.

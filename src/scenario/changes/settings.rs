@@ -10,6 +10,7 @@ use crate::format::document::{KeyItem, TableEntry, ValidatedTable};
 use crate::format::security_tables::USER;
 use crate::format::tables::VARIANTS;
 use crate::parser::client_names::COUNT_MAX;
+use crate::parser::kafka_rules::is_timestamp_difference;
 use tribunal_model::config::known::is_listener_key;
 use tribunal_model::config::{ConfigError, Hint, Lookup, Owner, Synonym, nearest};
 
@@ -204,6 +205,7 @@ fn resolve_scope<'a>(setting: &KeyValue<'a>, owner_names: &[(Owner, Vec<String>)
     }
     if let Lookup::Unknown(hint) = Owner::Broker.lookup(&setting.key)
         && !is_listener_key(&setting.key)
+        && !is_timestamp_difference(Owner::Broker, &setting.key)
     {
         return Err(no_such_setting(setting, hint));
     }
@@ -266,11 +268,14 @@ pub(crate) fn configure<'a>(
     let file_entry_count = pairs.len();
     // Apply the `--set` overrides after the values from the file, because the last value of a configuration key wins.
     pairs.extend(settings);
+    for pair in &mut pairs {
+        pair.value = owner.standard_spelling(&pair.key, &pair.value);
+    }
     let mut ignored_keys: Vec<String> = Vec::new();
     let mut defaults = Vec::new();
     for pair in &pairs {
         let is_for_listener = owner == Owner::Broker && is_listener_key(&pair.key);
-        match if is_for_listener { Lookup::Known } else { owner.lookup(&pair.key) } {
+        match if is_for_listener || is_timestamp_difference(owner, &pair.key) { Lookup::Known } else { owner.lookup(&pair.key) } {
             Lookup::Modelled(_) => {
                 owner.check_range(&pair.key, &pair.value).map_err(|reason| invalid_value(pair, &reason))?;
                 set(&pair.key, &pair.value).map_err(|error| pair.value_error(error.to_string()))?;
@@ -300,7 +305,7 @@ fn invalid_value(pair: &KeyValue<'_>, reason: &str) -> ScenarioError {
 }
 
 fn in_topic_units(synonym: &Synonym, pair: &KeyValue<'_>) -> ParseResult<String> {
-    if synonym.factor == 1 {
+    if synonym.factor == 1 || pair.value == "-1" {
         return Ok(pair.value.clone());
     }
     let number = pair.value.parse::<u64>().ok().and_then(|number| number.checked_mul(synonym.factor));

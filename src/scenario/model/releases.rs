@@ -5,11 +5,14 @@
 //! other difference between releases belongs to the binary, so it applies to each process separately.
 
 use crate::Scenario;
-use tribunal_model::config::{BrokerConfig, Owner, Release, TransactionRules, Variants};
+use tribunal_model::config::{BrokerConfig, ExtraBrokerConfig, Owner, Release, TopicConfig, TransactionRules, Variants};
 use tribunal_model::ids::ProcessId;
 
 /// The variants that depend on `metadata.version`, `kraft.version` or `eligible.leader.replicas.version`.
 const CLUSTER_WIDE: [&str; 5] = ["isr-eligibility", "elr", "isr-shrink-epoch", "voter-uuid", "voter-changes"];
+
+/// The server key of the only topic default that differs between releases.
+pub(crate) const FUTURE_TIMESTAMP_LIMIT: &str = "log.message.timestamp.after.max.ms";
 
 /// The releases of individual servers, and the settings that no release overrides.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -23,6 +26,10 @@ pub struct MixedReleases {
     /// The server configuration keys that the scenario sets, either for one server or for all servers.
     #[doc(hidden)]
     pub explicit_keys: Vec<(Option<ProcessId>, String)>,
+    /// The additional configuration of individual servers, followed by that of all other servers.
+    pub(crate) extra_configs: Vec<(Option<ProcessId>, ExtraBrokerConfig)>,
+    /// The reason why Kafka would reject the settings of a scenario whose edition accepts them.
+    pub(crate) invalid_setting: Option<String>,
 }
 
 impl MixedReleases {
@@ -42,7 +49,20 @@ impl MixedReleases {
     }
 }
 
+/// Returns whether `release` no longer supports the `metadata.version` of `cluster`. Kafka 4.0 requires at least 3.3
+/// (`MetadataVersion.MINIMUM_VERSION`).
+pub(crate) fn is_too_new(release: Release, cluster: Release) -> bool {
+    release.major >= 4 && cluster < Release { major: 3, minor: 3 }
+}
+
 impl Scenario {
+    /// Returns the additional configuration of a server, or `None` before edition 3.
+    #[doc(hidden)]
+    pub fn extra_config(&self, server: ProcessId) -> Option<&ExtraBrokerConfig> {
+        let found = self.releases.extra_configs.iter().find(|(scope, _)| scope.is_none_or(|scope| scope == server));
+        found.map(|(_, config)| config).filter(|_| self.edition >= 3)
+    }
+
     /// Returns the release that determines the cluster's `metadata.version`. No server can start with an older release.
     #[doc(hidden)]
     pub fn cluster_release(&self) -> Release {
@@ -67,17 +87,40 @@ impl Scenario {
 pub struct ReleaseInstaller {
     releases: MixedReleases,
     profile: tribunal_model::config::Profile,
+    edition: u32,
     pub cluster_release: Release,
 }
 
 impl ReleaseInstaller {
     pub fn new(scenario: &Scenario) -> Self {
-        Self { releases: scenario.releases.clone(), profile: scenario.profile, cluster_release: scenario.cluster_release() }
+        Self {
+            releases: scenario.releases.clone(),
+            profile: scenario.profile,
+            edition: scenario.edition,
+            cluster_release: scenario.cluster_release(),
+        }
     }
 
     /// Returns the release that a server starts with, or `None` if the server follows the cluster.
     pub fn first_release(&self, server: ProcessId) -> Option<Release> {
         self.releases.servers.iter().find(|(other, _)| *other == server).map(|(_, release)| *release)
+    }
+
+    /// Returns whether a server with `release` supports the cluster's `metadata.version`.
+    pub fn can_start(&self, release: Release) -> bool {
+        release >= self.cluster_release && !(self.edition >= 3 && is_too_new(release, self.cluster_release))
+    }
+
+    /// Applies the topic defaults in which `release` differs from the cluster's release. Does nothing before edition 3.
+    pub fn install_topic_defaults(&self, release: Release, defaults: &mut TopicConfig) {
+        if self.edition < 3 || self.releases.explicit_keys.iter().any(|(_, key)| key == FUTURE_TIMESTAMP_LIMIT) {
+            return;
+        }
+        for (key, value) in release.defaults(Owner::Topic, self.profile) {
+            if self.cluster_release.defaults(Owner::Topic, self.profile).all(|former| former != (key, value)) {
+                defaults.set(key, value).expect("a test verifies that every release default is valid");
+            }
+        }
     }
 
     /// Replaces the defaults and the behavior of the cluster's release with those of `release`.

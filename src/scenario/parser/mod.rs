@@ -13,6 +13,7 @@ pub(super) mod disk_faults;
 pub(super) mod expect;
 pub(super) mod faults;
 pub(super) mod guide;
+pub(super) mod kafka_rules;
 pub(super) mod lesson;
 pub(super) mod links;
 pub(super) mod locations;

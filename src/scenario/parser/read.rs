@@ -302,7 +302,6 @@ fn assemble(root: &ValidatedTable<'_>, settings: &Settings<'_>) -> ParseResult<S
     // Parse `[[servers]]` only after all names have been collected, because its tables refer to servers by name.
     cluster.servers = servers(root, &cluster, &scope, &mut no_effect)?;
     let variants = variants(root, cluster.release, settings)?;
-
     let releases = releases(root, &scope, settings)?;
     let (release, mixed) = (cluster.release, &releases);
     let mut client_parser =
@@ -357,6 +356,7 @@ fn assemble(root: &ValidatedTable<'_>, settings: &Settings<'_>) -> ParseResult<S
         file: String::new(),
         settings: Vec::new(),
     };
+    super::kafka_rules::apply(root, settings, &scope, &mut scenario)?;
     complete_chaos(root, &mut scenario)?;
     // The guide is parsed last, so that errors affecting the run are reported first.
     with_guide(scenario, root, &scope, !settings.is_empty())

@@ -6,7 +6,7 @@ use crate::format::document::{KeyItem, ValidatedTable};
 use crate::format::fault_tables::UPGRADE;
 use crate::format::tables::SERVER;
 use crate::model::faults::{FaultAction, Target};
-use crate::model::releases::MixedReleases;
+use crate::model::releases::{FUTURE_TIMESTAMP_LIMIT, MixedReleases};
 use crate::parser::scope::NamesInScope;
 use crate::parser::target::{allowed_targets, target_list, targets_text};
 use tribunal_model::config::{Owner, Release, Variants};
@@ -39,7 +39,7 @@ pub(crate) fn releases(root: &ValidatedTable<'_>, scope: &NamesInScope, settings
     // scenario that omits it.
     let varies =
         |key: &str| Release::latest().defaults(Owner::Broker, tribunal_model::config::Profile::Kafka).any(|(name, _)| name == key);
-    releases.explicit_keys.retain(|(_, key)| varies(key));
+    releases.explicit_keys.retain(|(_, key)| varies(key) || key == FUTURE_TIMESTAMP_LIMIT);
     Ok(releases)
 }
 

@@ -246,7 +246,7 @@ pub(crate) fn parse_create_topic<'t>(
             _ => {
                 let setting = KeyValue::from_item(item, key, value);
                 configure(Owner::Topic, None, vec![setting], |key, value| check.set(key, value), |_, _| Ok(()))?;
-                topic.config.push((key.to_owned(), value.to_owned()));
+                topic.config.push((key.to_owned(), Owner::Topic.standard_spelling(key, value)));
             }
         }
     }

@@ -4,10 +4,11 @@
 //! the connection's packets in both directions, and neither end is notified. A new connection gets a new entry and works. The
 //! client therefore recovers only when a request times out, and a producer with `acks=0` keeps writing until TCP times out.
 //!
-//! A client avoids an idle timeout if its `connections.max.idle.ms` is shorter, because it then closes the connection first.
+//! A client avoids an idle timeout if its `connections.max.idle.ms` is shorter, because it then closes the connection first. From
+//! edition 3, the same setting on the server has the same effect.
 //!
-//! Kafka differs: Kafka's clients close a connection when `connections.max.idle.ms` expires, whereas a simulated client closes it
-//! when it has the next request to send. The default value applies only in runs in which connections are forgotten.
+//! Kafka differs: Kafka closes a connection when either end's `connections.max.idle.ms` expires, whereas a simulated client closes
+//! it when it has the next request to send. The default values apply only in runs in which connections are forgotten.
 
 use super::Transport;
 use super::network::InFlightMessage;
@@ -21,7 +22,9 @@ impl Transport {
     /// Forgets every connection that is established between the two sides of a fault.
     pub(super) fn drop_open_connections(&mut self, link_fault: &LinkFault, causal_context: CausalContext, env: &mut SimEnv) {
         for number in self.open_connections(link_fault) {
-            self.silently_drop(number, link_fault.fault, causal_context, env);
+            if !self.has_server_closed(number, env) {
+                self.silently_drop(number, link_fault.fault, causal_context, env);
+            }
         }
     }
 
@@ -59,15 +62,27 @@ impl Transport {
         if self.may_drop_connections { self.network.get(number)?.dropped_by } else { None }
     }
 
+    /// Returns whether the server has closed an idle connection while the network could still notify the client.
+    fn has_server_closed(&self, number: ConnectionNumber, env: &SimEnv) -> bool {
+        let Some(connection) = self.network.get(number).filter(|conn| conn.is_idle() && conn.dropped_by.is_none()) else {
+            return false;
+        };
+        let limit = env.setup.corrections.idle_limit(connection.server, self.may_drop_connections);
+        limit.zip(connection.last_used).is_some_and(|(limit, at)| {
+            env.now.since(at) > limit && self.links.expiring_fault(connection.client, connection.server, limit).is_none()
+        })
+    }
+
     /// Closes a simulated client's connection if it has been idle for `connections.max.idle.ms`. Returns whether it was closed.
     #[inline]
     pub(super) fn close_if_idle(&mut self, number: ConnectionNumber, env: &mut SimEnv) -> bool {
-        if !self.may_drop_connections && !env.setup.has_idle_limits {
+        if !self.may_drop_connections && !env.setup.has_idle_limits && !env.setup.corrections.has_idle_limits {
             return false;
         }
         let Some(connection) = self.network.get(number).filter(|conn| conn.is_idle()) else { return false };
         let limit = env.setup.idle_limit(connection.client, connection.purpose, self.may_drop_connections);
-        let has_expired = limit.zip(connection.last_used).is_some_and(|(limit, at)| env.now.since(at) > limit);
+        let has_expired = limit.zip(connection.last_used).is_some_and(|(limit, at)| env.now.since(at) > limit)
+            || self.has_server_closed(number, env);
         if has_expired {
             self.close(number, env);
         }

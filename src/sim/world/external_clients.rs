@@ -19,6 +19,21 @@ impl World {
         self.transport.connect_external(client, server, &self.slots, &mut self.env)
     }
 
+    /// Makes the group coordinators return Kafka's errors in editions 1 and 2 as well, because real clients depend on these errors.
+    /// The call is recorded, so a session that was saved without it keeps its events.
+    #[doc(hidden)]
+    pub fn use_kafka_group_errors(&mut self) {
+        if !std::mem::replace(&mut self.has_kafka_group_errors, true) {
+            self.inputs.record(|| WorldInput::KafkaGroupErrors);
+        }
+    }
+
+    /// Returns the additional configuration of a server, or `None` before edition 3.
+    #[doc(hidden)]
+    pub fn extra_config(&self, server: ProcessId) -> Option<&tribunal_model::config::ExtraBrokerConfig> {
+        self.env.setup.corrections.server(self.env.index_of(server))
+    }
+
     /// Sends a request on an external client's connection. The request is lost if the connection has been closed.
     pub fn send_on(&mut self, connection: ConnectionNumber, correlation: CorrelationId, request: Request) {
         self.inputs.record(|| WorldInput::Send { connection, correlation, request: request.clone() });

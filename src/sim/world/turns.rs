@@ -21,9 +21,9 @@ impl World {
         let process = self.owns_processes.then(|| Arc::new(self.build(index)));
         self.slots[index].start(process, causal_context, &mut self.env);
         self.process_changes.extend((!self.owns_processes).then_some(ProcessChange::Started(index)));
-        // A server cannot read metadata records of a version that is newer than its release (`MetadataVersion.fromFeatureLevel`).
+        // A server can read only the metadata versions that its release supports (`MetadataVersion.fromFeatureLevel`).
         let needed = self.env.setup.installer.cluster_release;
-        if let Some(release) = self.slots[index].release.filter(|release| *release < needed) {
+        if let Some(release) = self.slots[index].release.filter(|release| !self.env.setup.installer.can_start(*release)) {
             self.exit(
                 index,
                 Some(format!("Kafka {release} does not support the cluster's metadata.version {needed}")),

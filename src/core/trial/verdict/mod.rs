@@ -101,6 +101,9 @@ pub struct Verdict {
     pub allowed: Vec<FailureReason>,
     /// Facts that do not fail the run but may be errors, such as a setting that has no effect.
     pub warnings: Vec<String>,
+    /// The differences from Kafka that affect the scenario because of its edition. [`Verdict::strict`] accepts these warnings.
+    #[doc(hidden)]
+    pub edition_warnings: Vec<String>,
     /// The parts of the test that the run did not exercise or that cannot be evaluated.
     pub not_tested: Vec<String>,
     /// The signs that the run tested less than intended, such as a consumer that stopped early. If a run has doubts but no failure,
@@ -161,6 +164,12 @@ impl Verdict {
         (is_met || self.status() == VerdictStatus::Failed).then_some(is_met)
     }
 
+    /// Returns the warnings to display, which include those about the scenario's edition.
+    #[doc(hidden)]
+    pub fn all_warnings(&self) -> impl Iterator<Item = &String> {
+        self.warnings.iter().chain(&self.edition_warnings)
+    }
+
     /// Adds a failure that only the front end can observe, such as an application that exited with an error. The failure is listed
     /// first.
     pub fn fail_first(&mut self, failure: FailureReason) {
@@ -181,7 +190,7 @@ impl fmt::Display for Verdict {
         // A problem is labeled with the name that allows it, because some checks keep a former name for programs.
         let label = |failure: &FailureReason| Allowance::from_name(failure.check).map_or(failure.check, Allowance::name);
         let failures = self.failures.iter().map(|failure| (label(failure), &failure.detail));
-        let warnings = self.warnings.iter().map(|text| ("warning", text));
+        let warnings = self.all_warnings().map(|text| ("warning", text));
         let mut lines = failures.chain(warnings).chain(self.not_tested.iter().map(|text| ("not tested", text)));
         lines.try_for_each(|(label, text)| write!(f, "\n  {label}: {}", escaped(text.as_bytes())))
     }

@@ -278,6 +278,7 @@ impl Verdict {
             known_bugs.extend(violations.iter().map(|violation| format!("{reason} (detected by {})", violation.check)));
         }
         known_bugs.dedup();
+        self.edition_warnings = scenario.edition_warnings();
         self.warnings.extend(known_bugs);
         self.warnings.extend(scenario.notes.iter().cloned());
         self.warnings

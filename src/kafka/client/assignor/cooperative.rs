@@ -9,14 +9,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::owners::owners;
-use super::{Assignment, AssignorMember, sticky};
+use super::{Assignment, AssignorMember, ReplicaRacks, sticky};
 use tribunal_model::event::MemberId;
 use tribunal_model::protocol::NamedPartition;
 
 // ANCHOR: cooperative
 /// Computes the sticky assignment and withholds the partitions that another member must revoke first.
-pub(super) fn assign(members: &[AssignorMember], topics: &BTreeMap<String, u32>) -> Assignment {
-    let mut assignment = sticky::assign(members, topics);
+pub(super) fn assign(members: &[AssignorMember], topics: &BTreeMap<String, u32>, racks: Option<&ReplicaRacks>) -> Assignment {
+    let mut assignment = sticky::assign(members, topics, racks);
     let owners = owners(members);
     let claimed: BTreeSet<&NamedPartition> = members.iter().flat_map(|member| &member.subscription.owned).collect();
     let current_owner = |partition: &NamedPartition| -> Option<&MemberId> {

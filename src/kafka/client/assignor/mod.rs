@@ -10,13 +10,14 @@
 //!
 //! Source: Kafka's `ConsumerPartitionAssignor` and `AbstractPartitionAssignor`; KIP-429.
 //!
-//! This module does not model rack-aware assignment (KIP-881) or custom assignors.
+//! The `racks` module adds rack-aware assignment (KIP-881). Custom assignors are not modeled.
 //!
 //! Tests: `tests/machines/assignors.rs` compares the assignments with those computed by Kafka's client. The golden scripts in
 //! `tests/machines/golden/client` (`group_cooperative_*`, `group_eager_*`) cover a member whose assignment changes.
 
 mod cooperative;
 mod owners;
+mod racks;
 mod range;
 mod round_robin;
 mod sticky;
@@ -24,6 +25,7 @@ mod sticky_general;
 
 use std::collections::BTreeMap;
 
+pub(super) use racks::ReplicaRacks;
 use tribunal_model::config::Strategy;
 use tribunal_model::event::{InstanceId, MemberId};
 use tribunal_model::ids::PartitionIndex;
@@ -76,8 +78,8 @@ pub fn assign(strategy: Strategy, members: &[AssignorMember], topics: &BTreeMap<
     match strategy {
         Strategy::Range => range::assign(members, topics),
         Strategy::RoundRobin => round_robin::assign(members, topics),
-        Strategy::Sticky => sticky::assign(members, topics),
-        Strategy::CooperativeSticky => cooperative::assign(members, topics),
+        Strategy::Sticky => sticky::assign(members, topics, None),
+        Strategy::CooperativeSticky => cooperative::assign(members, topics, None),
     }
 }
 

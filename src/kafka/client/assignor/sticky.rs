@@ -9,11 +9,11 @@ use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use super::owners::{Owners, owners};
-use super::{Assignment, AssignorMember, sticky_general, subscribed_partitions};
+use super::{Assignment, AssignorMember, ReplicaRacks, sticky_general, subscribed_partitions};
 use tribunal_model::protocol::NamedPartition;
 use tribunal_model::sorted::StableSort;
 
-pub(super) fn assign(members: &[AssignorMember], topics: &BTreeMap<String, u32>) -> Assignment {
+pub(super) fn assign(members: &[AssignorMember], topics: &BTreeMap<String, u32>, racks: Option<&ReplicaRacks>) -> Assignment {
     // The members are almost always sorted already, so copy them and their partition lists only if they need sorting.
     let mut members = Cow::Borrowed(members);
     if !members.is_sorted_by_key(|member| &member.member) {
@@ -23,10 +23,10 @@ pub(super) fn assign(members: &[AssignorMember], topics: &BTreeMap<String, u32>)
     let owners = valid_owners(&members, &all_partitions);
     // In most groups all members have the same subscription, so a much cheaper algorithm based on per-member quotas is sufficient
     // (KAFKA-9987).
-    let assigned = if have_equal_subscriptions(&members) {
+    let assigned = if racks.is_none() && have_equal_subscriptions(&members) {
         assign_evenly(members.len(), all_partitions, &owners)
     } else {
-        sticky_general::assignment(&members, all_partitions, &owners)
+        sticky_general::assignment(&members, all_partitions, &owners, racks)
     };
     let sorted = |mut partitions: Vec<NamedPartition>| {
         partitions.stable_sort();

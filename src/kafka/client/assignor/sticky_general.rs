@@ -1,4 +1,4 @@
-//! The sticky assignment algorithm for members with different subscriptions.
+//! The sticky assignment algorithm for members with different subscriptions or racks.
 //!
 //! The algorithm treats assignment as a minimum-cost flow problem, in which partitions move between subscribers along chains of
 //! members. The flow graph has one node per member, plus one extra node. The edges of the extra node represent the load changes of
@@ -6,16 +6,16 @@
 //! negative-cost cycle in this graph. The algorithm moves partitions along negative-cost cycles until no such cycle remains, at
 //! which point the assignment is optimal.
 //!
-//! Invariant: the result minimizes the sum of squared member loads. Among equally balanced assignments, the result moves the fewest
-//! partitions away from their previous owners.
+//! Invariant: the result minimizes the sum of squared member loads. Among equally balanced assignments, the result has the fewest
+//! partitions that are read from another rack, and then moves the fewest partitions away from their previous owners.
 //!
 //! Kafka differs: `AbstractStickyAssignor` greedily moves one partition at a time, so its result can be less balanced or move more
 //! partitions.
 
 use std::collections::BTreeMap;
 
-use super::AssignorMember;
 use super::owners::Owners;
+use super::{AssignorMember, ReplicaRacks};
 use tribunal_model::protocol::NamedPartition;
 use tribunal_model::sorted::StableSort;
 
@@ -42,9 +42,10 @@ pub(super) fn assignment(
     members: &[AssignorMember],
     all_partitions: Vec<NamedPartition>,
     owners: &Owners,
+    racks: Option<&ReplicaRacks>,
 ) -> Vec<Vec<NamedPartition>> {
     let mut items = initial_assignment(members, all_partitions, owners);
-    while let Some(cycle) = find_negative_cycle(&edges(&items, members.len()), members.len() + 1) {
+    while let Some(cycle) = find_negative_cycle(&edges(&items, members, racks), members.len() + 1) {
         for edge in cycle {
             if let Some(item) = edge.item.and_then(|number| items.get_mut(number)) {
                 assert_eq!(item.holder, edge.from, "a partition can only move away from its current holder");
@@ -94,7 +95,13 @@ fn add_load(loads: &mut [u32], index: usize) {
 
 /// Returns the graph's edges: the cheapest partition move between each pair of members, and the edges that represent the cost of
 /// changing each member's load.
-fn edges(items: &[MovablePartition], members: usize) -> Vec<MoveEdge> {
+fn edges(items: &[MovablePartition], group: &[AssignorMember], racks: Option<&ReplicaRacks>) -> Vec<MoveEdge> {
+    let members = group.len();
+    let scale = i64::try_from(items.len()).expect("the partition count fits in an i64") + 1;
+    // One partition in another rack must cost more than moving all of the partitions.
+    let rack_cost = |NamedPartition { topic, partition }: &NamedPartition, index: usize| {
+        scale * i64::from(racks.zip(group.get(index)).is_some_and(|(racks, member)| racks.is_remote(member, topic, *partition)))
+    };
     let mut cheapest: BTreeMap<(usize, usize), MoveEdge> = BTreeMap::new();
     let mut loads = vec![0_u32; members];
     for (number, item) in items.iter().enumerate() {
@@ -103,6 +110,7 @@ fn edges(items: &[MovablePartition], members: usize) -> Vec<MoveEdge> {
         for to in item.subscribers.iter().copied().filter(|to| *to != from) {
             // Moving a partition away from its previous owner costs 1, and moving it back costs -1.
             let cost = i64::from(item.owner == Some(from)) - i64::from(item.owner == Some(to));
+            let cost = cost + rack_cost(&item.partition, to) - rack_cost(&item.partition, from);
             let edge = MoveEdge { from, to, cost, item: Some(number) };
             let best = cheapest.entry((from, to)).or_insert(edge);
             if edge.cost < best.cost {
@@ -110,8 +118,8 @@ fn edges(items: &[MovablePartition], members: usize) -> Vec<MoveEdge> {
             }
         }
     }
-    // An even assignment matters more than stickiness, so any imbalance must cost more than moving all of the partitions.
-    let weight = i64::try_from(items.len()).expect("the partition count fits in an i64") + 1;
+    // An even assignment matters more than racks and stickiness, so any imbalance must cost more than moving all of the partitions.
+    let weight = if racks.is_some() { scale * scale } else { scale };
     let load_edges = loads.into_iter().enumerate().flat_map(|(index, size)| {
         let size = i64::from(size);
         // A member's squared load grows by 2n + 1 when it gains a partition and shrinks by 2n - 1 when it loses a partition.

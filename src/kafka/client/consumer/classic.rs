@@ -12,7 +12,7 @@ use tribunal_model::sorted::SortedMap;
 use super::KafkaConsumer;
 use super::commits::CommitWaiter;
 use super::rebalance::RemovalReason;
-use crate::client::assignor::Assignment;
+use crate::client::assignor::{self, Assignment};
 use crate::client::backoff::RetryKind;
 use crate::client::connection::{ClientTimer, GroupTimer};
 use crate::client::membership::classic::{ClassicMembership, JoinState, RecoveryAction};
@@ -21,7 +21,7 @@ use tribunal_model::context::Context;
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::ClientFact;
 use tribunal_model::ids::BrokerId;
-use tribunal_model::protocol::{JoinGroupResponse, MemberEpoch, NamedPartition, SyncGroupResponse};
+use tribunal_model::protocol::{JoinGroupResponse, MemberEpoch, MetadataResponse, NamedPartition, SyncGroupResponse};
 
 impl KafkaConsumer {
     pub(super) fn classic(&mut self) -> Option<&mut ClassicMembership> {
@@ -162,14 +162,29 @@ impl KafkaConsumer {
                 *partition_count = u32::try_from(count).ok();
             }
         }
-        let assign = self.assign;
+        let (assign, racks) = (self.assign, self.replica_racks.clone());
         let Some(member) = self.classic() else { return };
         if awaits_metadata && subscribed.values().any(Option::is_none) {
             member.state = JoinState::Assigning(Box::new(response), metadata_version);
             return;
         }
-        let assignment = member.compute_assignment(&response, subscribed, assign);
+        let assignment = member.compute_assignment(&response, subscribed, |strategy, members, topics| {
+            let without_racks = assign(strategy, members, topics);
+            // An experiment can replace the assignor. If its result differs from the built-in result, that result applies.
+            let with_racks = racks.assign(strategy, members, topics);
+            with_racks.filter(|_| without_racks == assignor::assign(strategy, members, topics)).unwrap_or(without_racks)
+        });
         self.sync(assignment, cx);
+    }
+
+    /// Stores the racks of the replicas. As in Kafka, only a group leader with a `client.rack` rebalances when they change.
+    pub(super) fn update_replica_racks(&mut self, response: &MetadataResponse, cx: &Context<'_>) {
+        let changed = self.replica_racks.update(response, cx.corrections().racks);
+        if self.setup.config.client_rack.is_some()
+            && let Some(member) = self.classic()
+        {
+            member.invalidate_racks(&changed);
+        }
     }
 
     fn sync(&mut self, assignment: Assignment, cx: &mut Context<'_>) {

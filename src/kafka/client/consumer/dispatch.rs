@@ -43,6 +43,7 @@ impl KafkaConsumer {
         match (sent, response) {
             (ConsumerRequest::Metadata, Response::Metadata(response)) => {
                 self.metadata.apply(from, response, cx);
+                self.update_replica_racks(response, cx);
                 self.on_metadata_update(cx);
             }
             (ConsumerRequest::Fetch(requested), Response::Fetch(response)) => {

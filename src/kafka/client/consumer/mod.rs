@@ -57,7 +57,7 @@ use std::sync::Arc;
 use tribunal_model::sorted::SortedMap;
 
 pub use super::application::consumer_process::Consumer;
-use super::assignor::Assign;
+use super::assignor::{Assign, ReplicaRacks};
 use super::backoff::Backoff;
 use super::connection::{ClientTimer, Connections};
 use super::membership::{GroupRequest, JoinedGroup, ProtocolMember};
@@ -80,6 +80,7 @@ pub(super) struct KafkaConsumer {
     pub(super) setup: Arc<ConsumerSetup>,
     /// The assignor function that the consumer runs when it is the group leader.
     assign: Assign,
+    replica_racks: ReplicaRacks,
     backoff: Backoff,
     metadata: Metadata,
     connections: Connections<ConsumerRequest>,
@@ -133,6 +134,7 @@ impl KafkaConsumer {
         }
         Self {
             assign,
+            replica_racks: ReplicaRacks::default(),
             backoff,
             metadata,
             connections: Connections::new(config.request_timeout, backoff),

@@ -20,7 +20,7 @@ use crate::client::consumer::commits::CommitId;
 use std::collections::BTreeMap;
 use tribunal_model::sorted::SortedMap;
 
-use crate::client::assignor::{Assign, Assignment, AssignorMember, is_cooperative};
+use crate::client::assignor::{Assignment, AssignorMember, is_cooperative};
 use tribunal_model::config::{ConsumerConfig, Strategy};
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::MemberId;
@@ -144,6 +144,16 @@ impl ClassicMembership {
             self.joined_topics != subscribed || assigned_topics.any(|(topic, count)| partitions_of(topic) != *count);
     }
 
+    /// Makes the group leader rejoin if it has assigned one of the topics, whose replicas are now in other racks (KIP-881).
+    pub(in crate::client) fn invalidate_racks(&mut self, topics: &[String]) {
+        for topic in topics {
+            // Without the partition count, the topic counts as changed as soon as the current rebalance is complete.
+            if let Some(count) = self.assigned_topics.as_mut().and_then(|assigned| assigned.get_mut(topic)) {
+                *count = None;
+            }
+        }
+    }
+
     /// Builds a JoinGroup request with one subscription for each configured assignor.
     pub(in crate::client) fn join(
         &mut self,
@@ -208,7 +218,7 @@ impl ClassicMembership {
         &mut self,
         response: &JoinGroupResponse,
         subscribed: SortedMap<String, Option<u32>>,
-        assign: Assign,
+        assign: impl Fn(Strategy, &[AssignorMember], &BTreeMap<String, u32>) -> Assignment,
     ) -> Assignment {
         let topics: BTreeMap<String, u32> = subscribed.iter().filter_map(|(name, count)| Some((name.clone(), (*count)?))).collect();
         let member = |(member, instance, subscription): &(MemberId, _, Subscription)| AssignorMember {

@@ -110,6 +110,7 @@ impl ShareConsumer {
             let records = u32::try_from(poll.records.len()).unwrap_or(u32::MAX);
             cx.emit(ShareFact::ShareRecordsPolled { group: self.share.group.clone(), records });
             self.application.current = Some(poll);
+            self.restart_poll_timer(cx);
             self.schedule_renewal(cx);
             self.start_work(cx);
         }
@@ -137,6 +138,7 @@ impl ShareConsumer {
         let Some(Delivery { partition, offset, count: delivery_count, content }) = poll.records.pop_front() else {
             let (broker, pending_acks) = (poll.broker, std::mem::take(&mut poll.pending_acks));
             self.application.current = None;
+            self.restart_poll_timer(cx);
             self.timers.cancel(RENEW_TIMER);
             return self.acknowledge(broker, pending_acks, cx);
         };
@@ -151,6 +153,7 @@ impl ShareConsumer {
             FailureAction::Reject => poll.pending_acks.push((partition, offset, AcknowledgeType::Reject)),
             FailureAction::Restart => {
                 self.application = ShareApplication::default();
+                self.restart_poll_timer(cx);
                 self.timers.cancel(RENEW_TIMER);
                 // The leaders release the records when the connections close.
                 for broker in self.sessions.keys().copied().collect::<Vec<_>>() {
@@ -172,6 +175,8 @@ impl ShareConsumer {
         let renewals = poll.records.iter().map(|record| (record.partition, record.offset, AcknowledgeType::Renew));
         let (broker, acknowledgments) = (poll.broker, poll.pending_acks.drain(..).chain(renewals).collect());
         self.acknowledge(broker, acknowledgments, cx);
+        // A Java application renews its locks by polling.
+        self.restart_poll_timer(cx);
         self.schedule_renewal(cx);
     }
 }

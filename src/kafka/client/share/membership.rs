@@ -8,7 +8,7 @@ use crate::client::connection::{ClientTimer, Connections, GroupTimer};
 use crate::client::membership::Coordinator;
 use tribunal_model::context::Context;
 use tribunal_model::error::ErrorCode;
-use tribunal_model::event::{MemberId, ShareFact};
+use tribunal_model::event::{ClientFact, MemberId, ShareFact};
 use tribunal_model::ids::{BrokerId, TopicPartition};
 use tribunal_model::protocol::{
     CoordinatorType, FindCoordinatorRequest, FindCoordinatorResponse, SHARE_FINAL_EPOCH, SHARE_INITIAL_EPOCH,
@@ -16,6 +16,7 @@ use tribunal_model::protocol::{
 };
 
 const FIND_COORDINATOR_TIMER: ClientTimer = ClientTimer::Group(GroupTimer::FindCoordinator);
+const POLL_TIMER: ClientTimer = ClientTimer::Group(GroupTimer::PollInterval);
 const HEARTBEAT_TIMER: ClientTimer = ClientTimer::Group(GroupTimer::Heartbeat);
 /// The number of characters of the consumer's name in its member ID, which brokers limit to 36 characters.
 const NAME_MAX: usize = 16;
@@ -25,6 +26,8 @@ pub(super) struct Membership {
     pub(super) connections: Connections<()>,
     pub(super) member: MemberId,
     pub(super) assignment: Vec<TopicPartition>,
+    /// Whether the application has not polled for `max.poll.interval.ms`.
+    pub(super) is_poll_overdue: bool,
     coordinator: Coordinator,
     epoch: i32,
     /// Whether the next heartbeat must include the subscription, which makes the coordinator resend the assignment.
@@ -40,6 +43,7 @@ impl Membership {
             connections,
             member: MemberId::default(),
             assignment: Vec::new(),
+            is_poll_overdue: false,
             coordinator: Coordinator::Unknown,
             epoch: SHARE_INITIAL_EPOCH,
             is_full_request: true,
@@ -57,11 +61,27 @@ impl Membership {
 }
 
 impl ShareConsumer {
+    /// Notes that the application has polled. An idle application polls continuously, so only a busy one needs the timer.
+    pub(super) fn restart_poll_timer(&mut self, cx: &Context<'_>) {
+        self.membership.is_poll_overdue = false;
+        if self.application.is_busy() && cx.edition() >= 3 {
+            self.timers.set(POLL_TIMER, cx.mono().plus(self.setup.config.max_poll_interval), cx.causal_context());
+        } else {
+            self.timers.cancel(POLL_TIMER);
+        }
+    }
+
     pub(super) fn send_membership_requests(&mut self, cx: &mut Context<'_>) {
         let is_leaving = self.is_closing_sessions() && self.sessions.is_empty();
         let membership = &mut self.membership;
+        if matches!(membership.coordinator, Coordinator::Known(broker) if membership.connections.in_flight(broker) > 0) {
+            return;
+        }
+        // A member that left because of a late poll rejoins when the application polls again.
+        if membership.epoch == SHARE_FINAL_EPOCH && !membership.is_poll_overdue && !self.is_closing {
+            (membership.epoch, membership.is_full_request) = (SHARE_INITIAL_EPOCH, true);
+        }
         let coordinator = match membership.coordinator {
-            Coordinator::Known(broker) if membership.connections.in_flight(broker) > 0 => return,
             Coordinator::Known(broker) if membership.connections.is_available(broker) && membership.epoch != SHARE_FINAL_EPOCH => {
                 broker
             }
@@ -79,6 +99,10 @@ impl ShareConsumer {
             membership.epoch = SHARE_FINAL_EPOCH;
         } else if self.timers.due(&HEARTBEAT_TIMER).is_some() {
             return;
+        } else if membership.is_poll_overdue {
+            // The share sessions stay open, so the member keeps its records until their locks expire.
+            cx.emit(ClientFact::PollOverdue { group: self.share.group.clone() });
+            (membership.epoch, membership.assignment) = (SHARE_FINAL_EPOCH, Vec::new());
         }
         let request = ShareGroupHeartbeatRequest {
             group: self.share.group.clone(),

@@ -5,13 +5,12 @@
 //! records of one poll and then polls again, which sends the acknowledgments.
 //!
 //! Heartbeats continue while the application is busy, so a slow application stays in the group. Its locks expire instead, unless
-//! the application renews them.
+//! the application renews them. From edition 3, the consumer leaves the group if the application does not poll for
+//! `max.poll.interval.ms`, and rejoins at the next poll.
 //!
 //! Source: Kafka's `ShareConsumerImpl`, `ShareConsumeRequestManager` and `ShareHeartbeatRequestManager`.
 //!
 //! Kafka differs: a poll returns the records of one ShareFetch response, and a failed acknowledgment is never retried.
-//!
-//! Not modeled: `max.poll.interval.ms`.
 //!
 //! Tests: `tests/runs/share_groups.rs`.
 
@@ -166,6 +165,7 @@ impl ShareConsumer {
                 ClientTimer::Reconnect(broker) => self.connections.reconnect(broker),
                 ClientTimer::Group(GroupTimer::Request(broker)) => self.disconnect(broker, Purpose::Coordinator, cx),
                 ClientTimer::Group(GroupTimer::Reconnect(broker)) => self.membership.connections.reconnect(broker),
+                ClientTimer::Group(GroupTimer::PollInterval) => self.membership.is_poll_overdue = true,
                 ClientTimer::Application(ApplicationTimer::Processed) => self.finish_work(cx),
                 ClientTimer::Application(ApplicationTimer::Renew) => self.renew_locks(cx),
                 // The other timers end a backoff or an interval, so the request that they delayed is sent at the end of the step.

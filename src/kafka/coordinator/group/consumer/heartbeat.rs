@@ -160,7 +160,7 @@ impl ConsumerGroup {
 }
 
 /// Validates the fields of a heartbeat. Returns INVALID_REQUEST or UNSUPPORTED_ASSIGNOR if the request is invalid.
-fn validate(request: &ConsumerGroupHeartbeatRequest, environment: Environment<'_>) -> Result<(), ErrorCode> {
+pub(crate) fn validate(request: &ConsumerGroupHeartbeatRequest, environment: Environment<'_>) -> Result<(), ErrorCode> {
     let is_empty = |text: &Option<String>| text.as_ref().is_some_and(String::is_empty);
     let has_empty_instance = request.instance.as_ref().is_some_and(|instance| instance.is_empty());
     if request.group.is_empty() || request.member.is_empty() || has_empty_instance || is_empty(&request.rack) {

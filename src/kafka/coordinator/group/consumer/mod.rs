@@ -41,6 +41,7 @@ mod state;
 mod subscribed_topics;
 
 pub use classic_handover::{ClassicHandover, HandoverMember};
+pub(crate) use heartbeat::validate as validate_heartbeat;
 pub use member::{
     ClassicMemberMetadata, CurrentAssignment, JOIN_GROUP_MEMBER_EPOCH, LEAVE_GROUP_MEMBER_EPOCH, LEAVE_GROUP_STATIC_MEMBER_EPOCH,
     Member, MemberMetadata, MemberState,
