@@ -24,6 +24,6 @@ pub fn print_problems(verdict: &Verdict) -> Result<(), Problem> {
 
 /// Prints the warnings and the parts that were not tested.
 pub fn print_notes(verdict: &Verdict) -> Result<(), Problem> {
-    verdict.warnings.iter().try_for_each(|warning| output::line(&format!("warning: {}", escape_line(warning))))?;
+    verdict.all_warnings().try_for_each(|warning| output::line(&format!("warning: {}", escape_line(warning))))?;
     verdict.not_tested.iter().try_for_each(|part| output::line(&format!("Not tested: {}", escape_line(part))))
 }

@@ -141,19 +141,21 @@ fn stalls_and_duplicates_are_reported_with_their_fixes() {
 
 #[test]
 fn unapplied_setting_prevents_a_pass_until_it_is_accepted() {
-    let directory = cluster(&format!("{STANDARD}controlled.shutdown.enable=false"), "");
+    let directory = cluster(&format!("{STANDARD}transaction.partition.verification.enable=false"), "");
     assert_eq!(directory.run("import s.properties -o saved.toml").0, 0);
     directory.write(
         "own.toml",
         "name = 'own'\nduration = '1s'\ntopics = [{ name = 't', replication-factor = 3 }]\n\
-        cluster = { brokers = 3, config = { 'controlled.shutdown.enable' = false } }",
+        cluster = { brokers = 3, config = { 'transaction.partition.verification.enable' = false } }",
     );
     for (file, location) in [("s.properties", "s.properties:6"), ("saved.toml", "s.properties:6"), ("own.toml", "own.toml")] {
-        for (accepted, expected, label) in [("other", 1, "\nINCOMPLETE: "), ("controlled.shutdown.enable", 0, "\nPASSED: ")] {
+        for (accepted, expected, label) in
+            [("other", 1, "\nINCOMPLETE: "), ("transaction.partition.verification.enable", 0, "\nPASSED: ")]
+        {
             let (status, printed) =
                 directory.run(&format!("audit {file} --only broker-crash --runs 3 --no-fixes --fail-on loss --accept {accepted}"));
             assert!(status == expected && printed.contains(label), "{printed}");
-            assert!(printed.contains(&format!("{location}: `controlled.shutdown.enable`")), "{printed}");
+            assert!(printed.contains(&format!("{location}: `transaction.partition.verification.enable`")), "{printed}");
         }
     }
 }

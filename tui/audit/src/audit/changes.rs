@@ -69,7 +69,11 @@ impl Candidates<'_> {
         let (cluster, latest) = (&self.cluster.scenario.cluster, Release::latest());
         let upgrade = change(
             format!("upgrade to Kafka {latest}"),
-            "The upgrade needs a rolling restart, and a cluster with ZooKeeper must migrate to KRaft first.",
+            if cluster.release.is_some_and(|release| release < Release { major: 3, minor: 3 }) {
+                "The cluster must first upgrade to Kafka 3.9 and raise its metadata.version, or migrate from ZooKeeper to KRaft."
+            } else {
+                "The upgrade needs a rolling restart, and a cluster with ZooKeeper must migrate to KRaft first."
+            },
             setting_if(cluster.release.is_some_and(|release| release < latest), "kafka", latest),
         );
         let overridden =

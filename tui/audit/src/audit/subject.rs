@@ -109,7 +109,7 @@ impl Subject {
             assumptions.push(format!("The audit leaves out these parts of the scenario: {}.", omitted.join(", ")));
         }
         let (gaps, defects, sources) =
-            (inputs::gaps(&table, &scenario.file), inputs::defects(&table), inputs::sources(&table, scenario));
+            (inputs::gaps(&table, &scenario.file, scenario.edition), inputs::defects(&table), inputs::sources(&table, scenario));
         table.edit_existing_table("audit", |audit| audit.retain(|key| key == "ephemeral-storage"));
         table.retain_tables("consumers", |consumer| !consumer.has("share-group"));
         let is_configured = |consumer: &Document| {

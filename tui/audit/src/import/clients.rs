@@ -83,7 +83,8 @@ fn distinct_clients(owner: Owner, inventory: &Inventory, notes: &mut Notes) -> R
     let mut seen = BTreeSet::new();
     for client in inventory.all_clients().filter(|client| client.owner == owner) {
         let ClientFile { location, config, commit, .. } = &*client;
-        let client_settings = settings::accept(owner, config, notes)?;
+        let mut client_settings = settings::accept(owner, config, notes)?;
+        adapt_to_java_consumer(&mut client_settings, notes);
         let values: Vec<_> = client_settings.iter().map(|(name, setting)| (*name, setting.canonical.clone())).collect();
         let client_id = last_entry(config, "client.id")
             .filter(|entry| placeholder_in(&entry.value).is_none())
@@ -107,6 +108,25 @@ fn distinct_clients(owner: Owner, inventory: &Inventory, notes: &mut Notes) -> R
         });
     }
     Ok(clients)
+}
+
+/// Removes or changes the settings that a member of a consumer group rejects in Java. The file may belong to a share consumer or to
+/// another library.
+fn adapt_to_java_consumer(settings: &mut Settings, notes: &mut Notes) {
+    let is_classic = settings.get("group.protocol").is_none_or(|protocol| protocol.canonical == "classic");
+    settings.retain(|name, setting| {
+        let is_rejected = name.starts_with("share.") || (is_classic && *name == "group.remote.assignor");
+        if is_rejected {
+            let location = &setting.entry.location;
+            notes.assume(format!(
+                "{location}: `{name}` is left out, because the Java consumer rejects it with this group protocol."
+            ));
+        }
+        !is_rejected
+    });
+    if let Some(instance) = settings.get_mut("group.instance.id") {
+        instance.entry.value = instance.entry.value.split('.').map(sanitize_name).collect::<Vec<_>>().join(".");
+    }
 }
 
 /// Returns whether a `client.id` can name a simulated client. Short words could be the names of servers or roles.

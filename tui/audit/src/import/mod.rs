@@ -20,7 +20,7 @@ mod variables;
 
 use std::path::PathBuf;
 
-use tribunal::config::{Owner, Release};
+use tribunal::config::{ExtraBrokerConfig, Owner, Release};
 use tribunal::scenario::{Document, Scenario};
 use tribunal_console::problem::Problem;
 
@@ -56,7 +56,7 @@ pub fn import(files: &[PathBuf], options: &ImportOptions) -> Result<Imported, Pr
     let topics = topics::resolve(&inventory, &cluster, &mut notes)?;
     let clients = clients::to_toml(&inventory, &topics, &mut notes)?;
     let text = format!(
-        "{}\nname = \"imported\"\nedition = 2\nprofile = \"kafka\"                      # Kafka's real timeouts\nduration = \"3min\"\n\n\
+        "{}\nname = \"imported\"\nedition = 3\nprofile = \"kafka\"                      # Kafka's real timeouts\nduration = \"3min\"\n\n\
          {}{}{clients}{}{}",
         notes.as_comment(),
         cluster.to_toml(),
@@ -74,9 +74,14 @@ pub fn import(files: &[PathBuf], options: &ImportOptions) -> Result<Imported, Pr
 }
 
 /// Returns the gaps in a `config` table of a scenario, which can contain keys that the simulator accepts but does not model.
-pub(crate) fn unmodeled_settings(owner: Owner, config: &Document, file: &str) -> Vec<Gap> {
+pub(crate) fn unmodeled_settings(owner: Owner, config: &Document, file: &str, edition: u32) -> Vec<Gap> {
     let mut notes = Notes::default();
-    for (key, value) in config.entries().filter(|(key, _)| owner.keys().iter().all(|known| known.name != *key)) {
+    let is_modeled = |key: &str| {
+        owner.keys().iter().any(|known| known.name == key)
+            || (edition >= 3 && ExtraBrokerConfig::has_key(key))
+            || key.ends_with("message.timestamp.difference.max.ms")
+    };
+    for (key, value) in config.entries().filter(|(key, _)| !is_modeled(key)) {
         let value = value.as_str().map_or_else(|| value.sorted_text(), str::to_owned);
         settings::unmodeled::report(owner, &Entry::new(key, &value, Location::outside_files(file)), &mut notes);
     }

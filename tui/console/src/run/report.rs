@@ -91,7 +91,7 @@ impl RunReport<'_> {
             printer.text(Color::Faint, &format!("{events}, hash {hash:016x}, seed {seed:#x}, version {PROGRAM}"))?;
         }
         self.print_excuses()?;
-        for warning in &outcome.verdict.warnings {
+        for warning in outcome.verdict.all_warnings() {
             printer.row(Color::Warning, "warning: ", &output::escape_line(warning))?;
         }
         for part in &outcome.verdict.not_tested {

@@ -109,8 +109,9 @@ fn reports_gaps() {
     let offsets =
         "Topic: __consumer_offsets PartitionCount: 1 ReplicationFactor: 2 Configs:;Topic: __consumer_offsets Partition: 0";
     for (input, expected) in [
-        ("node.id=1;controlled.shutdown.enable=false", "controlled.shutdown.enable"),
-        ("node.id=1;controlled.shutdown.enable=false;controlled.shutdown.enable=true;num.io.threads=1;min.isr=2", ""),
+        ("node.id=1;controlled.shutdown.enable=false;connections.max.idle.ms=1000", ""),
+        ("node.id=1;max.connections=1", "max.connections"),
+        ("node.id=1;max.connections=1;max.connections=1000;num.io.threads=1;min.isr=2", ""),
         ("node.id=1;broker.rack=a", "broker.rack"),
         ("node.id=1 | node.id=2", "brokers"),
         ("node.id=1;controller.quorum.voters=${VOTERS}", "controller.quorum.voters"),

@@ -5,7 +5,9 @@ pub(super) mod weakest;
 
 use std::collections::BTreeMap;
 
-use tribunal::config::{BrokerConfig, ConfigError, ConsumerConfig, Owner, ProducerConfig, Profile, TopicConfig, known};
+use tribunal::config::{
+    BrokerConfig, ConfigError, ConsumerConfig, ExtraBrokerConfig, Key, Owner, ProducerConfig, Profile, TopicConfig, known,
+};
 use tribunal_console::problem::Problem;
 
 use super::inventory::Entry;
@@ -53,6 +55,11 @@ pub(super) fn add_sources(prefix: &str, settings: &Settings, notes: &mut Notes) 
     }
 }
 
+/// Returns the keys that take effect in an imported scenario.
+fn modeled_keys(owner: Owner) -> impl Iterator<Item = &'static Key> {
+    owner.keys().iter().chain(ExtraBrokerConfig::KEYS.iter().filter(move |_| owner == Owner::Broker))
+}
+
 /// Validates the keys that the simulator models, and lists all other keys as gaps or as having no effect.
 pub(super) fn accept(owner: Owner, entries: &[Entry], notes: &mut Notes) -> Result<Settings, Problem> {
     let latest: BTreeMap<&str, &Entry> = entries.iter().map(|entry| (entry.key.as_str(), entry)).collect();
@@ -61,7 +68,7 @@ pub(super) fn accept(owner: Owner, entries: &[Entry], notes: &mut Notes) -> Resu
         let winner = latest.get(entry.key.as_str()).filter(|winner| !std::ptr::eq(**winner, entry));
         let rank = owner.synonyms().iter().position(|synonym| synonym.server == entry.key);
         let synonym = rank.and_then(|rank| owner.synonyms().get(rank));
-        let name = owner.keys().iter().map(|key| key.name).find(|name| *name == entry.key).or(synonym.map(|synonym| synonym.topic));
+        let name = modeled_keys(owner).map(|key| key.name).find(|name| *name == entry.key).or(synonym.map(|synonym| synonym.topic));
         let is_single_directory = entry.key == "log.dirs" && !entry.value.contains(',');
         let Some(name) = name.filter(|name| !SECURITY_KEYS.contains(name) && !is_single_directory) else {
             if winner.is_none() {
@@ -211,8 +218,10 @@ fn canonical(owner: Owner, key: &str, value: &str) -> Result<String, String> {
             config.set(key, value).map(|()| config.get(key).unwrap_or_default())
         }};
     }
+    let value = &owner.standard_spelling(key, value);
     owner.check_range(key, value)?;
     let parsed = match owner {
+        Owner::Broker if ExtraBrokerConfig::has_key(key) => through!(ExtraBrokerConfig),
         Owner::Broker => through!(BrokerConfig),
         Owner::Topic => through!(TopicConfig),
         Owner::Producer => through!(ProducerConfig),
@@ -249,7 +258,7 @@ pub(super) fn without_defaults(owner: Owner, settings: &mut Settings) {
             .any(|(key, _)| key == name)
     };
     let is_default =
-        |name: &str, value: &str| owner.keys().iter().chain(Owner::Topic.keys()).any(|key| key.name == name && key.kafka == value);
+        |name: &str, value: &str| modeled_keys(owner).chain(Owner::Topic.keys()).any(|key| key.name == name && key.kafka == value);
     settings.retain(|name, setting| varies(name) || name.starts_with("auto.create") || !is_default(name, &setting.canonical));
 }
 

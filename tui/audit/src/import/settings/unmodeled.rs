@@ -35,7 +35,7 @@ const REMOTE_STORAGE: &str = "Remote storage is not simulated. It changes which 
 const PLACEMENT: &str = "Placement constraints and observers are not simulated. They override the replication factor.";
 const CONNECTIONS: &str = "Connection limits are not simulated. A limit this low can disconnect clients or delay a failover.";
 const OLD_FORMAT: &str = "Record formats before 0.11 are not simulated. They have no leader epochs, so replicas can lose records.";
-const TIMESTAMPS: &str = "This limit is not simulated. It can reject records that a producer retries after a failover.";
+const TIMESTAMPS: &str = "This limit is not imported. It can reject records that a producer retries after a failover.";
 const THROTTLE: &str = "This throttle is not simulated. A rate this low delays the recovery from a failure.";
 const DELAY: &str = "This delay is not simulated. It is long enough to extend the pause after a failure.";
 
@@ -43,7 +43,7 @@ const BROKER_RULES: &[Rule] = &[
     (
         "controlled.shutdown.enable",
         Not("true"),
-        "Simulated brokers always transfer leadership before they stop. Without that step, a restart pauses clients as a crash does.",
+        "This setting needs `edition = 3`. Without a controlled shutdown, a restart pauses clients as a crash does.",
     ),
     (
         "transaction.partition.verification.enable",
@@ -68,7 +68,7 @@ const BROKER_RULES: &[Rule] = &[
     ("confluent.log.placement.constraints", Set, PLACEMENT),
     ("confluent.offsets.topic.placement.constraints", Set, PLACEMENT),
     ("confluent.transaction.state.log.placement.constraints", Set, PLACEMENT),
-    ("connections.max.idle.ms", Below(30_000), CONNECTIONS),
+    ("connections.max.idle.ms", Below(30_000), "This setting needs `edition = 3`. A limit this low can disconnect clients."),
     ("max.connections", Below(50), CONNECTIONS),
     ("max.connections.per.ip", Below(10), CONNECTIONS),
     ("max.connection.creation.rate", Below(10), CONNECTIONS),
