@@ -9,6 +9,7 @@
 
 mod client_options;
 mod cluster_definition;
+mod diverged;
 pub mod external_clients;
 mod faults;
 mod limits;
@@ -502,7 +503,7 @@ impl Live {
             self.members.observe(&event);
             self.names.observe(&event);
             if let Some(writer) = &mut self.writer {
-                writer.observe(&event);
+                writer.observe(&event, source);
             }
             if let Some(gateway) = &mut self.gateway {
                 gateway.observe(&event, source);

@@ -4,13 +4,15 @@
 use std::collections::VecDeque;
 use std::fs::File;
 use std::io::{self, Read as _};
+use std::panic::Location;
 use std::path::Path;
 
 use bytes::Bytes;
 use thiserror::Error;
 
+use super::diverged::{ConnectionMap, time_limits};
 use super::external_clients::run_facts;
-use super::session_file::{BYTES_MAX, FORMAT_1, KIND, SessionEntry, event_hash};
+use super::session_file::{BYTES_MAX, FORMAT_1, FORMAT_2, KIND, SessionEntry, event_hash};
 use crate::event::canonical::Field as _;
 use crate::event::{Event, Fact, LogFact, ReplicaFact, RunFacts, WorldFact};
 use crate::ids::Step;
@@ -21,7 +23,7 @@ use crate::sim::world::{LocatedEvent, World};
 use crate::time::Instant;
 use crate::trace::container::{self, CHECKSUM_BYTES, ContainerError, Kind};
 use crate::trace::stream::boundary_events;
-use crate::trace::{PROGRAM, Recorder, Trace};
+use crate::trace::{PROGRAM, Recorder, Source, Trace};
 
 /// An error from reading or replaying a session file.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
@@ -55,7 +57,7 @@ pub struct SessionFile {
 #[derive(Clone, Debug, PartialEq)]
 pub struct Replay {
     /// The trace, in the form that [`Live::save_trace`](super::Live::save_trace) writes. If the replay diverges from the recording,
-    /// the trace continues with this version's behavior for as long as the recorded inputs remain valid.
+    /// the trace continues with this version's responses to the recorded requests.
     pub trace: Trace,
     /// The first step at which the replay differs from the recorded session, if any.
     pub difference: Option<Step>,
@@ -80,14 +82,15 @@ impl SessionFile {
         if bytes != KIND.magic {
             return Err(SessionError::OtherKind);
         }
-        // The size limit includes the scenario text, which is stored after the last input.
-        let bytes_max = BYTES_MAX + scenario::BYTES_MAX + 1_024;
+        // The size limit includes the scenario text and the names from it, which are stored after the last input.
+        let bytes_max = BYTES_MAX + 4 * scenario::BYTES_MAX + 1_024;
         file.take(bytes_max).read_to_end(&mut bytes).map_err(read_error)?;
         if bytes.len() as u64 > bytes_max {
             return Err(SessionError::TooLarge);
         }
         let (kind, decoded) = match container::body(&bytes, KIND) {
             Err(ContainerError::OtherFormat { format: 1, .. }) => (FORMAT_1, container::body(&bytes, FORMAT_1)),
+            Err(ContainerError::OtherFormat { format: 2, .. }) => (FORMAT_2, container::body(&bytes, FORMAT_2)),
             decoded => (KIND, decoded),
         };
         let (writer_version, body) = decoded.map_err(|error| match error {
@@ -112,67 +115,146 @@ impl SessionFile {
         guard.and(outcome).map_err(SessionError::Damaged)
     }
 
+    /// Returns the trace that the file stores, without simulating the session. Returns `None` for a file of an earlier release, which
+    /// stores only the inputs for [`SessionFile::replay`], and [`SessionError::Damaged`] if the events are invalid.
+    pub fn stored_trace(&self) -> Result<Option<Trace>, SessionError> {
+        (self.kind == KIND).then(|| self.read_events()).transpose().map_err(SessionError::Damaged)
+    }
+
     /// Returns the number of events in the recorded session's trace.
     #[must_use]
     pub fn recorded_events(&self) -> u64 {
-        let mut body = &self.body[..];
-        let parts = std::iter::from_fn(|| SessionEntry::take(&mut body).ok());
         // A trace has one more event than its recording, which marks the end of the run.
-        parts.map(|part| if let SessionEntry::Checks(values) = part { values.len() as u64 } else { 0 }).sum::<u64>() + 1
+        self.entries().map(|entry| event_hashes(entry).map_or(0, |hashes| hashes.len() as u64)).sum::<u64>() + 1
+    }
+
+    /// Returns the recorded inputs in order, starting with the scenario.
+    #[doc(hidden)]
+    pub fn inputs(&self) -> impl Iterator<Item = WorldInput> {
+        self.entries().filter_map(|entry| if let SessionEntry::Input(input) = entry { Some(input) } else { None })
+    }
+
+    /// Returns the entries up to the first invalid one.
+    fn entries(&self) -> impl Iterator<Item = SessionEntry> {
+        let mut body = &self.body[..];
+        std::iter::from_fn(move || SessionEntry::take(&mut body).ok())
+    }
+
+    fn read_events(&self) -> Result<Trace, String> {
+        let (mut events, mut sources, mut source_of) = (Vec::new(), Vec::new(), Vec::new());
+        let mut body = &self.body[..];
+        loop {
+            match SessionEntry::take(&mut body).map_err(|error| error.to_string())? {
+                SessionEntry::Source { file, line } => sources.push(Source { file, line }),
+                SessionEntry::Events(bytes) => {
+                    for (event, source) in decode_events(&bytes)? {
+                        if u64::from(event.step.0) != events.len() as u64 {
+                            return Err(format!("event {} is labeled as step {}", events.len(), event.step.0));
+                        }
+                        // The stored source locations replace this placeholder.
+                        events.push((event, Location::caller()));
+                        source_of.push(source);
+                    }
+                }
+                SessionEntry::Run(run) => {
+                    // `RunEnded` has the source location of `RunStarted`.
+                    source_of.extend(source_of.first().copied());
+                    return Ok(Trace { sources, source_of, written_by: self.written_by.clone(), ..build_trace(&events, *run)? });
+                }
+                SessionEntry::End { .. } => return Err("the recording does not end with a valid scenario".to_owned()),
+                SessionEntry::Input(_) | SessionEntry::Checks(_) => {}
+            }
+        }
     }
 
     fn run(&self) -> Result<Replay, String> {
-        let mut body = &self.body[..];
-        let Ok(SessionEntry::Input(WorldInput::New { text, seed })) = SessionEntry::take(&mut body) else {
+        let Some(WorldInput::New { text, seed }) = self.inputs().next() else {
             return Err("the recording does not start with a scenario".to_owned());
         };
-        let scenario = parse_scenario(&text)?;
-        let mut world = World::new(&scenario, seed, &[], true);
-        if self.kind == FORMAT_1 {
-            world.use_format_1_startup(&scenario);
+        let mut replayer = Replayer::new(&text, seed, self.kind)?;
+        let (difference, final_text) = self.compare(&mut replayer)?;
+        if let Some(step) = difference {
+            // The events follow their inputs in the file, so some inputs after the divergence have been applied unchanged.
+            replayer = Replayer::new(&text, seed, self.kind)?;
+            self.apply_diverging(&mut replayer, step);
         }
-        let mut replayer =
-            Replayer { world, text, events: Vec::new(), unchecked: VecDeque::new(), checked: Vec::new(), buffer: Vec::new() };
+        replayer.checked.extend(replayer.unchecked);
+        Ok(Replay { trace: build_trace(&replayer.checked, final_run_facts(&final_text, seed)?)?, difference })
+    }
+
+    /// Applies the inputs until the replay differs from the recording. Returns the step of that difference and the final scenario text.
+    fn compare(&self, replayer: &mut Replayer) -> Result<(Option<Step>, String), String> {
+        let mut body = &self.body[..];
         let mut difference = None;
         // The error of the first input that could not be applied. No further input is applied after such an error.
         let mut invalid = None;
         loop {
             match SessionEntry::take(&mut body).map_err(|error| error.to_string())? {
-                // A Tribunal release that fixes a bug in the simulated cluster produces different events. Even after the replay has
-                // diverged, keep applying the recorded inputs until one of them is no longer valid.
-                SessionEntry::Input(input) if invalid.is_none() => {
-                    // The file stores a four-byte hash for every event. The remaining file size therefore limits the number of
+                SessionEntry::End { text } => {
+                    if let Some(error) = invalid.filter(|_| difference.is_none()) {
+                        return Err(error);
+                    }
+                    return Ok((difference.or(replayer.unchecked.front().map(|(event, _)| event.step)), text));
+                }
+                _ if difference.is_some() => {}
+                SessionEntry::Input(input) if invalid.is_none() && !matches!(input, WorldInput::New { .. }) => {
+                    // The file stores at least four bytes for every event. The remaining file size therefore limits the number of
                     // events, even if an input's count is corrupt.
                     let (mut applied, events_max) = (Ok(()), body.len() / 4 + EXTRA_EVENTS);
                     invalid = catch_assertion(|| applied = replayer.apply_input(input, events_max)).and(applied).err();
                 }
-                SessionEntry::Checks(values) if difference.is_none() => {
-                    let first = values.into_iter().find_map(|value| {
+                entry @ (SessionEntry::Checks(_) | SessionEntry::Events(_)) => {
+                    let first = event_hashes(entry)?.into_iter().find_map(|value| {
                         let has_event = !replayer.unchecked.is_empty();
                         replayer.check(value).err().map(|step| (step, has_event))
                     });
-                    // The hashes follow their inputs, so an input can fail before the divergence that made it invalid is found. If
+                    // The events follow their inputs, so an input can fail before the divergence that made it invalid is found. If
                     // every event up to that input matches the recording, the input itself is corrupt.
                     if let Some(error) = invalid.take_if(|_| first.is_none_or(|(_, has_event)| !has_event)) {
                         return Err(error);
                     }
                     difference = first.map(|(step, _)| step);
                 }
-                SessionEntry::Input(_) | SessionEntry::Checks(_) => {}
-                SessionEntry::End { text } => {
-                    if let Some(error) = invalid.filter(|_| difference.is_none()) {
-                        return Err(error);
-                    }
-                    difference = difference.or(replayer.unchecked.front().map(|(event, _)| event.step));
-                    replayer.checked.extend(replayer.unchecked);
-                    return Ok(Replay { trace: build_trace(&replayer.checked, &text, seed)?, difference });
-                }
-            }
-            if difference.is_some() {
-                replayer.checked.extend(replayer.unchecked.drain(..));
+                SessionEntry::Input(_) | SessionEntry::Source { .. } | SessionEntry::Run(_) => {}
             }
         }
     }
+
+    /// Applies all inputs to a replay that is known to diverge at `divergence`.
+    fn apply_diverging(&self, replayer: &mut Replayer, divergence: Step) {
+        let mut connections = ConnectionMap::new(divergence);
+        let events_max = usize::try_from(2 * self.recorded_events()).unwrap_or(0) + EXTRA_EVENTS;
+        for (input, limit) in self.inputs().zip(time_limits(self.inputs())).skip(1) {
+            replayer.time_limit = limit;
+            // An input that is no longer valid must not hide the later requests, so errors are ignored.
+            let _ = catch_assertion(|| {
+                if let Some(input) = connections.adapt(input, &mut replayer.world) {
+                    let _ = replayer.apply_input(input, events_max);
+                }
+            });
+            replayer.take_events();
+        }
+    }
+}
+
+/// Decodes the contents of [`SessionEntry::Events`].
+fn decode_events(mut bytes: &[u8]) -> Result<Vec<(Event, u16)>, String> {
+    let mut events = Vec::new();
+    while !bytes.is_empty() {
+        let decoded = Event::take(&mut bytes).and_then(|event| Ok((event, u16::take(&mut bytes)?)));
+        events.push(decoded.map_err(|error| error.to_string())?);
+    }
+    Ok(events)
+}
+
+/// Returns the hashes of the events that an entry records.
+fn event_hashes(entry: SessionEntry) -> Result<Vec<u32>, String> {
+    let mut buffer = Vec::new();
+    Ok(match entry {
+        SessionEntry::Checks(hashes) => hashes,
+        SessionEntry::Events(bytes) => decode_events(&bytes)?.iter().map(|(event, _)| event_hash(event, &mut buffer)).collect(),
+        _ => Vec::new(),
+    })
 }
 
 /// The number of extra events that the remaining inputs may produce after a replay has diverged from the recording.
@@ -181,6 +263,8 @@ const EXTRA_EVENTS: usize = 100_000;
 /// A replay in progress.
 struct Replayer {
     world: World,
+    /// The time beyond which the current input must not advance the simulation.
+    time_limit: Instant,
     /// The scenario text at the start of the recording.
     text: String,
     /// A reusable buffer for new events.
@@ -193,6 +277,24 @@ struct Replayer {
 }
 
 impl Replayer {
+    fn new(text: &str, seed: u64, kind: Kind) -> Result<Self, String> {
+        let scenario = parse_scenario(text)?;
+        let mut world = World::new(&scenario, seed, &[], true);
+        if kind == FORMAT_1 {
+            world.use_format_1_startup(&scenario);
+        }
+        let (text, time_limit) = (text.to_owned(), Instant(u64::MAX));
+        Ok(Self {
+            world,
+            time_limit,
+            text,
+            events: Vec::new(),
+            unchecked: VecDeque::new(),
+            checked: Vec::new(),
+            buffer: Vec::new(),
+        })
+    }
+
     /// Applies a recorded input to the simulator. Fails if more than `events_max` events are waiting to be compared with the
     /// recording.
     fn apply_input(&mut self, input: WorldInput, events_max: usize) -> Result<(), String> {
@@ -200,13 +302,16 @@ impl Replayer {
             WorldInput::Entries { count } => {
                 for _ in 0..count {
                     let next = self.world.next_time().ok_or("the simulation ended before the recorded session did")?;
+                    if next > self.time_limit {
+                        break;
+                    }
                     self.advance(next, events_max)?;
                 }
             }
             WorldInput::Until { end, count } => {
                 for _ in 0..count {
                     // Stop if no more work is scheduled before `end`.
-                    if !self.advance(end, events_max)? {
+                    if !self.advance(end.min(self.time_limit), events_max)? {
                         break;
                     }
                 }
@@ -291,9 +396,13 @@ fn parse_scenario(text: &str) -> Result<Scenario, String> {
     Scenario::read(text, "session").map_err(|error: ScenarioError| error.message)
 }
 
-/// Builds a session's trace from its events and its final scenario text.
-fn build_trace(events: &[LocatedEvent], text: &str, seed: u64) -> Result<Trace, String> {
-    let run = run_facts(&parse_scenario(text)?, seed);
+/// Returns the contents of `RunStarted` for a session's final scenario text.
+pub(super) fn final_run_facts(text: &str, seed: u64) -> Result<RunFacts, String> {
+    Ok(run_facts(&parse_scenario(text)?, seed))
+}
+
+/// Builds a session's trace from its events.
+fn build_trace(events: &[LocatedEvent], run: RunFacts) -> Result<Trace, String> {
     let (Some((first, source)), Some((last, _))) = (events.first(), events.last()) else {
         return Err("the recording contains no events".to_owned());
     };

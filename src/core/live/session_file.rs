@@ -1,29 +1,34 @@
 //! Writes session files. A session file stores every external input to a session, so that [`replay`](super::replay) can reproduce
-//! the session.
+//! the session. The file also stores the events, so that any later release can show the session without simulating it.
 //!
 //! The body of the file (see [`container`](crate::trace::container)) is a list of [`SessionEntry`]s. The simulator's inputs appear in
-//! order, followed by the hashes of the events that those inputs caused. The last entry marks the end of the session.
+//! order, followed by the events that those inputs caused. The last entry marks the end of the session.
 
+use std::collections::BTreeMap;
 use std::io;
+use std::panic::Location;
 use std::path::{Path, PathBuf};
 
+use bytes::Bytes;
 use xxhash_rust::xxh64::xxh64;
 
 use super::Live;
-use crate::event::Event;
 use crate::event::canonical::{Field, tagged_union};
+use crate::event::{Event, RunFacts};
 use crate::sim::inputs::WorldInput;
 use crate::sim::world::World;
 use crate::time::Instant;
 use crate::trace::container::{ContainerWriter, Kind};
 use crate::trace::revision;
 
-pub(super) const KIND: Kind = Kind { magic: b"TRIBSESS", format: 2 };
+pub(super) const KIND: Kind = Kind { magic: b"TRIBSESS", format: 3 };
+/// Format 2 stores only the hashes of the events.
+pub(super) const FORMAT_2: Kind = Kind { format: 2, ..KIND };
 /// Format 1 has the same encoding as format 2, but its sessions create their topics without waiting for the brokers.
 pub(super) const FORMAT_1: Kind = Kind { format: 1, ..KIND };
 
 /// The maximum size of a session file's body, in bytes. A replay loads the entire body into memory.
-pub(super) const BYTES_MAX: u64 = 512 << 20;
+pub(super) const BYTES_MAX: u64 = 1_536 << 20;
 
 /// The number of buffered bytes that triggers a write to the file.
 const FLUSH_BYTES: usize = 1 << 16;
@@ -32,15 +37,31 @@ const FLUSH_BYTES: usize = 1 << 16;
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum SessionEntry {
     Input(WorldInput),
-    /// The hashes of the events that the preceding inputs caused, as computed by [`event_hash`].
+    /// In formats 1 and 2, the hashes of the events that the preceding inputs caused, as computed by [`event_hash`].
     Checks(Vec<u32>),
     /// The final scenario text, which includes the names of all clients.
     End {
         text: String,
     },
+    /// The encoded events that the preceding inputs caused, each followed by the index of its `Source`.
+    Events(Bytes),
+    /// The next entry in the table of the source locations that emitted events.
+    Source {
+        file: String,
+        line: u32,
+    },
+    /// The final contents of `RunStarted`, which include the clients and faults that were added during the session.
+    Run(Box<RunFacts>),
 }
 
-tagged_union!(SessionEntry, "part of a session", { 0 Input(input), 1 Checks(values), 2 End { text } });
+tagged_union!(SessionEntry, "part of a session", {
+    0 Input(input),
+    1 Checks(values),
+    2 End { text },
+    3 Events(bytes),
+    4 Source { file, line },
+    5 Run(run),
+});
 
 /// Returns the hash that a replay uses to compare an event with the recorded session. `buffer` is scratch space.
 pub(super) fn event_hash(event: &Event, buffer: &mut Vec<u8>) -> u32 {
@@ -64,10 +85,11 @@ pub(super) struct SessionWriter {
     file: ContainerWriter,
     /// The encoded inputs that have not been written yet.
     inputs: Vec<u8>,
-    /// The event hashes for the inputs that have not been written to the file yet.
-    hashes: Vec<u32>,
-    /// Scratch buffers for encoding an event and for collecting inputs.
-    event: Vec<u8>,
+    /// The encoded events that have not been written yet.
+    events: Vec<u8>,
+    /// The index of each source location, by the location's address.
+    sources: BTreeMap<usize, u16>,
+    /// A scratch buffer for collecting inputs.
     new_inputs: Vec<WorldInput>,
     /// The simulated time up to which the file has been written.
     written_until: Instant,
@@ -82,8 +104,8 @@ impl SessionWriter {
             path: path.to_owned(),
             file: ContainerWriter::create(path, KIND, &revision::writer())?,
             inputs: Vec::new(),
-            hashes: Vec::new(),
-            event: Vec::new(),
+            events: Vec::new(),
+            sources: BTreeMap::new(),
             new_inputs: Vec::new(),
             written_until: Instant::ZERO,
             is_full: false,
@@ -91,10 +113,17 @@ impl SessionWriter {
         })
     }
 
-    pub(super) fn observe(&mut self, event: &Event) {
-        if !self.is_full {
-            self.hashes.push(event_hash(event, &mut self.event));
+    pub(super) fn observe(&mut self, event: &Event, source: &'static Location<'static>) {
+        if self.is_full {
+            return;
         }
+        let next = u16::try_from(self.sources.len()).unwrap_or(u16::MAX);
+        let index = self.sources.entry(std::ptr::from_ref(source).addr()).or_insert_with(|| {
+            SessionEntry::Source { file: source.file().to_owned(), line: source.line() }.put(&mut self.inputs);
+            next
+        });
+        event.put(&mut self.events);
+        index.put(&mut self.events);
     }
 
     /// Collects the simulator's new inputs. The writer must already have observed all events that the new inputs caused.
@@ -104,7 +133,7 @@ impl SessionWriter {
         if world.input_count() > 1 {
             self.encode(world);
         }
-        if self.inputs.len() + 4 * self.hashes.len() >= FLUSH_BYTES {
+        if self.inputs.len() + self.events.len() >= FLUSH_BYTES {
             self.write(world);
         }
     }
@@ -114,11 +143,11 @@ impl SessionWriter {
         self.new_inputs.drain(..).for_each(|input| SessionEntry::Input(input).put(&mut self.inputs));
     }
 
-    /// Writes the buffered inputs together with the hashes of their events. Inputs are never written without their hashes, or vice
+    /// Writes the buffered inputs together with their events. Inputs are never written without their events, or vice
     /// versa, so the file can always be replayed to its end.
     fn write(&mut self, world: &mut World) {
         self.encode(world);
-        SessionEntry::Checks(std::mem::take(&mut self.hashes)).put(&mut self.inputs);
+        SessionEntry::Events(std::mem::take(&mut self.events).into()).put(&mut self.inputs);
         self.is_full |= self.file.length() + self.inputs.len() as u64 > BYTES_MAX;
         if !self.is_full && self.error.is_none() {
             self.error = self.file.write(&self.inputs).err();
@@ -130,10 +159,13 @@ impl SessionWriter {
         }
     }
 
-    fn finish(mut self, world: &mut World, text: String) -> io::Result<RecordingExtent> {
+    fn finish(mut self, world: &mut World, text: String, run: Option<RunFacts>) -> io::Result<RecordingExtent> {
         self.write(world);
         if let Some(error) = self.error {
             return Err(error);
+        }
+        if let Some(run) = run {
+            SessionEntry::Run(Box::new(run)).put(&mut self.inputs);
         }
         SessionEntry::End { text }.put(&mut self.inputs);
         self.file.write(&self.inputs)?;
@@ -151,7 +183,9 @@ impl Live {
     pub fn record_session(&mut self, file: &Path) -> Result<(), String> {
         let mut writer = SessionWriter::create(file).map_err(|error| write_error(file, &error))?;
         let startup_events = self.startup_events.as_ref().expect("recording must start before `Live::open` is called");
-        startup_events.iter().for_each(|(event, _)| writer.observe(event));
+        // The scenario must be the first entry, and observing an event can add an entry for its source location.
+        writer.encode(&mut self.world);
+        startup_events.iter().for_each(|(event, source)| writer.observe(event, source));
         writer.collect_inputs(&mut self.world);
         self.writer = Some(writer);
         Ok(())
@@ -163,7 +197,8 @@ impl Live {
         self.observe_events(&mut |_| false);
         let writer = self.writer.take()?;
         let (path, text) = (writer.path.clone(), crate::scenario::run_text(&self.save()));
-        let finished = writer.finish(&mut self.world, text);
+        let run = super::replay::final_run_facts(&text, self.seed()).ok();
+        let finished = writer.finish(&mut self.world, text, run);
         self.world.stop_recording_inputs();
         Some(finished.map_err(|error| write_error(&path, &error)))
     }

@@ -113,6 +113,28 @@ fn with_checksum(head: &[u8], body: &[u8]) -> Vec<u8> {
 }
 
 #[test]
+fn stored_events_do_not_depend_on_replay() {
+    let (path, _) = record_session("stored");
+    let replayed = SessionFile::read(&path).and_then(|session| session.replay()).expect("the file is a session").trace;
+
+    // Another seed has the same effect as another simulator revision. The seed follows two tags and the scenario's text.
+    let bytes = fs::read(&path).expect("the file was written");
+    let mut rest = &bytes[12..bytes.len() - 8];
+    String::take(&mut rest).expect("the version of the program");
+    let (head, mut body) = (&bytes[..bytes.len() - 8 - rest.len()], rest[8..].to_vec());
+    let text = String::take(&mut &body[2..]).expect("the scenario");
+    body[2 + 8 + text.len()] ^= 1;
+    fs::write(&path, with_checksum(head, &body)).expect("the file is writable");
+
+    let session = SessionFile::read(&path).expect("the checksum is valid");
+    assert!(session.replay().expect("the inputs are valid").difference.is_some());
+    let stored = session.stored_trace().expect("the events are valid").expect("the file stores events");
+    assert_eq!((&stored.events, stored.hash), (&replayed.events, replayed.hash));
+    assert!(stored.events.iter().all(|event| stored.source(event.step) == replayed.source(event.step)));
+    fs::remove_file(path).expect("the file exists");
+}
+
+#[test]
 fn rejects_invalid_session_file() {
     let (path, _) = record_session("refused");
     let bytes = fs::read(&path).expect("it was written");
@@ -130,7 +152,7 @@ fn rejects_invalid_session_file() {
         changed[index] ^= value;
         changed
     };
-    assert!(matches!(read(&changed(8, 64)), Err(SessionError::OtherFormat { format: 66, .. })));
+    assert!(matches!(read(&changed(8, 64)), Err(SessionError::OtherFormat { format: 67, .. })));
     assert!(matches!(read(&changed(bytes.len() / 2, 1)), Err(SessionError::Damaged(_))));
 
     // Test a file body that has a valid checksum but does not contain a valid session.
@@ -143,12 +165,15 @@ fn rejects_invalid_session_file() {
         let mut changed = body.to_vec();
         changed[index] ^= value;
         // The replay must terminate, either with an error or with a trace.
-        let replay = read(&with_checksum(head, &changed)).expect("the checksum is right").replay();
+        let session = read(&with_checksum(head, &changed)).expect("the checksum is right");
+        assert_ne!(session.stored_trace(), Ok(None));
+        let replay = session.replay();
         assert!(replay.is_err() || replay.is_ok_and(|replay| replay.trace.events.len() > 1), "{value} at {index}");
     }
     let hostile = [&[0, 8][..], &u64::MAX.to_le_bytes()].concat();
     for body in [&[][..], &[9], &hostile, &body[..body.len() / 2]] {
-        assert!(read(&with_checksum(head, body)).expect("the checksum is right").replay().is_err());
+        let session = read(&with_checksum(head, body)).expect("the checksum is right");
+        assert!(session.replay().is_err() && session.stored_trace().is_err());
     }
     fs::remove_file(path).expect("it is there");
 }

@@ -8,11 +8,12 @@ use crate::position::find_step;
 use clap::{Args, ValueEnum};
 use tribunal::choice::Randomness;
 use tribunal::config::known;
-use tribunal::event::Event;
+use tribunal::event::{ClientFact, Event, Fact, counted};
 use tribunal::ids::Step;
 use tribunal::live::RecordingExtent;
 use tribunal::live::replay::{Replay, SessionError, SessionFile, is_session_file};
 use tribunal::scenario::{self, Scenario, ScenarioFile, ScenarioKind};
+use tribunal::sim::inputs::WorldInput;
 use tribunal::trace::record_history::{self, RecordId};
 use tribunal::trace::{Names, PROGRAM, REVISION, Trace, TraceError, revision};
 use tribunal::trial::{Outcome, Trial};
@@ -241,19 +242,51 @@ pub fn record_scenario(scenario: Scenario, seed: u64) -> RecordedRun {
     RecordedRun { trace, scenario, outcome: Some(outcome) }
 }
 
-/// Reads a trace file, or replays a session file to obtain its trace.
-pub fn read_trace(path: &Path) -> Result<Trace, Problem> {
-    if is_session_file(path) {
-        let (_, replay) = replay_session(path)?;
-        if let Some(step) = replay.difference {
-            output::note(&format!(
-                "{}: from step {} onward, the replay differs from the recorded session, because this version handles the same \
-                 requests differently (`tribunal replay` shows the first difference)",
-                path.display(),
-                step.0
-            ));
+/// The point from which the trace of a session is no longer the recorded one.
+#[non_exhaustive]
+pub struct Divergence {
+    pub step: Step,
+    pub session: SessionFile,
+}
+
+impl Divergence {
+    /// Describes which parts of the trace are recorded and which are simulated again.
+    pub fn description(&self) -> String {
+        let (mut requests, mut records) = (0_u64, 0_u64);
+        for input in self.session.inputs() {
+            requests += u64::from(matches!(input, WorldInput::Send { .. }));
+            records += u64::from(matches!(input, WorldInput::Tell { fact: Fact::Client(ClientFact::SendInvoked { .. }), .. }));
         }
-        return Ok(replay.trace);
+        format!(
+            "This session stores no events, and its replay differs from step {} onward. The replay includes the {} and {} that the \
+             clients sent, with the recorded result of each send. After that step, the times and the cluster's events come from this \
+             version (`tribunal replay` shows the first difference).",
+            self.step.0,
+            counted(requests, "request"),
+            counted(records, "record")
+        )
+    }
+}
+
+/// Reads a trace file or a session file.
+pub fn read_trace(path: &Path) -> Result<Trace, Problem> {
+    let (trace, divergence) = read_recording(path)?;
+    if let Some(divergence) = divergence {
+        output::note(&format!("{}: {}", path.display(), divergence.description()));
+    }
+    Ok(trace)
+}
+
+/// Like [`read_trace`], but returns a divergence instead of printing it. Only a session without stored events can diverge.
+pub fn read_recording(path: &Path) -> Result<(Trace, Option<Divergence>), Problem> {
+    if is_session_file(path) {
+        let failed = |error| session_problem(path, &error);
+        let session = SessionFile::read(path).map_err(failed)?;
+        if let Some(trace) = session.stored_trace().map_err(failed)? {
+            return Ok((trace, None));
+        }
+        let Replay { trace, difference } = session.replay().map_err(failed)?;
+        return Ok((trace, difference.map(|step| Divergence { step, session })));
     }
     let trace = built_in(path).map_or_else(|| Trace::read(path), |bytes| Trace::from_file_bytes(bytes, &path.to_string_lossy()));
     let trace = trace.map_err(|error| Problem::new(error.to_string()))?;
@@ -266,7 +299,7 @@ pub fn read_trace(path: &Path) -> Result<Trace, Problem> {
             revision::describe_current()
         ));
     }
-    Ok(trace)
+    Ok((trace, None))
 }
 
 /// Returns whether `path` is a trace file or a session file.
@@ -342,16 +375,18 @@ pub fn resolve_exact_step(trace: &Trace, text: &str) -> Result<Step, Problem> {
 
 /// Reads and replays a session file.
 pub fn replay_session(path: &Path) -> Result<(SessionFile, Replay), Problem> {
-    let failed = |error| {
-        let message = format!("{}: {error}", path.display());
-        match error {
-            SessionError::OtherKind => Problem::with_help(message, "record a session by passing --session to `serve` or `test`"),
-            _ => Problem::new(message),
-        }
-    };
+    let failed = |error| session_problem(path, &error);
     let session = SessionFile::read(path).map_err(failed)?;
     let replay = session.replay().map_err(failed)?;
     Ok((session, replay))
+}
+
+fn session_problem(path: &Path, error: &SessionError) -> Problem {
+    let message = format!("{}: {error}", path.display());
+    match error {
+        SessionError::OtherKind => Problem::with_help(message, "record a session by passing --session to `serve` or `test`"),
+        _ => Problem::new(message),
+    }
 }
 
 /// Returns the message that reports where the session was saved.

@@ -6,7 +6,6 @@ use clap::Args;
 use tribunal::Verdict;
 use tribunal::event::counted;
 use tribunal::history::CheckerOptions;
-use tribunal::live::replay::is_session_file;
 use tribunal_console::problem::{ExitVerdict, Problem};
 use tribunal_console::{history, json, output, source, verdict};
 
@@ -35,16 +34,11 @@ impl CheckTrace {
                 "the name of a history file must end in .edn",
             ));
         }
-        let (trace, divergence) = if is_session_file(&self.trace) {
-            let (session, replay) = source::replay_session(&self.trace)?;
-            (replay.trace, replay.difference.map(|step| (step, session.recorded_events())))
-        } else {
-            (source::read_trace(&self.trace)?, None)
-        };
+        let (trace, divergence) = source::read_recording(&self.trace)?;
         let scenario = source::scenario_from_trace(&trace)?;
         let (mut verdict, checks, client_summary) = Verdict::from_trace(&scenario, &trace);
-        if let Some((step, recorded)) = divergence {
-            verdict.add_divergence(step, recorded);
+        if let Some(divergence) = &divergence {
+            verdict.add_divergence(divergence.step, divergence.session.recorded_events());
         }
         if self.json {
             let evaluation =
@@ -53,6 +47,9 @@ impl CheckTrace {
             return Ok((&verdict).into());
         }
         verdict::print_problems(&verdict)?;
+        if let Some(divergence) = &divergence {
+            output::line(&divergence.description())?;
+        }
         for check in &checks {
             let at = check.step.map(|step| format!(" at step {}", step.0)).unwrap_or_default();
             output::line(&format!("{:<14} {}{at} {}", check.label(), check.name, output::escape_line(&check.detail)))?;
