@@ -11,6 +11,7 @@
 //! * [`metrics`] computes Kafka's metrics over the whole run, and [`dashboard`] computes them at one step.
 //! * [`stream`] writes a trace while the run is still in progress.
 //! * [`fold`] decides which events are shown and which are collapsed into summary lines.
+//! * [`excerpt`] retains only the events that a short report needs, and [`fingerprint`] identifies a run in a replay command.
 //!
 //! Invariant: nothing in this module affects a run, and the same events always produce the same hash, texts and views.
 
@@ -22,10 +23,14 @@ pub mod cursor;
 pub mod dashboard;
 mod denials;
 pub mod diff;
+#[doc(hidden)]
+pub mod excerpt;
 mod failure_cause;
 #[doc(hidden)]
 pub mod file;
 pub mod find;
+#[doc(hidden)]
+pub mod fingerprint;
 #[doc(hidden)]
 pub mod fold;
 mod former_names;

@@ -1,6 +1,6 @@
 //! A recorded run, which consists of its events and the source location that emitted each event.
 //!
-//! Invariant: `events[k].step` is `k`.
+//! Invariant: `events[k].step` is `k`, unless the trace holds an [excerpt](crate::excerpt) for a report.
 
 use std::fmt;
 use std::sync::Arc;

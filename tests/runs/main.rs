@@ -15,6 +15,7 @@ mod custom_checks;
 mod determinism;
 mod edition_differences;
 mod encodings;
+mod excerpts;
 mod explanations;
 mod false_alarms;
 mod fault_targets;

@@ -20,6 +20,8 @@ pub mod fixes;
 mod options;
 pub mod point_of_no_return;
 mod property;
+#[doc(hidden)]
+pub mod reporting;
 pub mod search;
 pub mod shrink;
 mod simulation;

@@ -11,9 +11,11 @@ use super::simulation::Simulation;
 use super::{Outcome, run_and_evaluate};
 use crate::check::{CustomCheck, CustomCheckSet, RunState};
 use crate::coverage::Coverage;
+use crate::event::Event;
 use crate::scenario::Scenario;
 use crate::sim::host::{HostKind, RunOptions};
 use crate::trace::Recorder;
+use crate::trace::fingerprint::RunDigest;
 
 /// The definition of a custom check, from which each run creates an instance.
 enum CheckDefinition<'a> {
@@ -206,9 +208,14 @@ impl<'a> Trial<'a> {
     }
 
     pub(super) fn run_with_checks(&self, seed: u64, custom_checks: CustomCheckSet<'_>) -> Outcome {
+        self.run_observed(seed, custom_checks, |_| {})
+    }
+
+    pub(super) fn run_observed(&self, seed: u64, custom_checks: CustomCheckSet<'_>, mut observe: impl FnMut(&Event)) -> Outcome {
         let mut recorder = Recorder::new(self.keeps_trace);
         let outcome = run_and_evaluate(self.scenario, &self.options(seed), custom_checks, &mut |event, source| {
             recorder.observe(event, source);
+            observe(event);
         });
         Outcome {
             hash: recorder.hash(),
@@ -239,22 +246,33 @@ impl<'a> Trial<'a> {
         done: &BTreeSet<u64>,
         after_each: &mut dyn FnMut(&Batch, &Batch) -> ControlFlow<()>,
     ) -> Batch {
+        self.run_plan_with_digests(plan, done, |batch, last, _| after_each(batch, last))
+    }
+
+    /// Like [`Trial::run_plan`], but `after_each` also receives the digest of the run. A failure of the whole search has no digest.
+    #[doc(hidden)]
+    pub fn run_plan_with_digests(
+        &self,
+        plan: &Plan,
+        done: &BTreeSet<u64>,
+        mut after_each: impl FnMut(&Batch, &Batch, Option<RunDigest>) -> ControlFlow<()>,
+    ) -> Batch {
         let mut batch = Batch::default();
         let run_seed = |seed| (!done.contains(&seed)).then(|| self.run_in_batch(seed));
         explore(plan, run_seed, |_, outcome| {
-            let Some(outcome) = outcome else { return ControlFlow::Continue(()) };
+            let Some((outcome, digest)) = outcome else { return ControlFlow::Continue(()) };
             let last = Batch::from_outcome(&outcome);
             batch.add(&last);
             if self.is_condensed {
                 batch.condense();
             }
-            after_each(&batch, &last)
+            after_each(&batch, &last, Some(digest))
         });
         // Other shards and earlier runs of a resumed search may have exercised what these runs did not.
         let untested = batch.take_untested();
         if untested.failed > 0 && done.is_empty() && plan.shard == Shard::WHOLE {
             batch.add(&untested);
-            let _ = after_each(&batch, &untested);
+            let _ = after_each(&batch, &untested, None);
         }
         batch.sort();
         batch
@@ -262,14 +280,16 @@ impl<'a> Trial<'a> {
 
     /// Runs one seed of a batch with a client summary and coverage tracking. Batches do not use the event hash, so it is not
     /// computed.
-    fn run_in_batch(&self, seed: u64) -> Outcome {
-        let mut coverage = Coverage::default();
-        let outcome =
-            run_and_evaluate(self.scenario, &self.options(seed), self.new_checks(), &mut |event, _| coverage.observe(event));
-        Outcome { marks: coverage.reached().collect(), ..outcome }
+    fn run_in_batch(&self, seed: u64) -> (Outcome, RunDigest) {
+        let (mut coverage, mut digest) = (Coverage::default(), RunDigest::default());
+        let outcome = run_and_evaluate(self.scenario, &self.options(seed), self.new_checks(), &mut |event, _| {
+            coverage.observe(event);
+            digest.observe(event);
+        });
+        (Outcome { marks: coverage.reached().collect(), ..outcome }, digest)
     }
 
-    fn options(&self, seed: u64) -> RunOptions {
+    pub(super) fn options(&self, seed: u64) -> RunOptions {
         RunOptions { host: self.host, ..RunOptions::from_seed(seed) }
     }
 }

@@ -125,10 +125,14 @@ impl Event {
     }
 }
 
-/// Returns the event at `step`. `events` must be consecutive, but they need not start at the beginning of the run.
+/// Returns the event at `step`. `events` must be in order. The lookup takes constant time if their steps have no gaps.
 #[must_use]
 pub fn event_at(events: &[Event], step: Step) -> Option<&Event> {
-    events.get(usize::try_from(step.0.checked_sub(events.first()?.step.0)?).ok()?)
+    let index = usize::try_from(step.0.checked_sub(events.first()?.step.0)?).ok()?;
+    match events.get(index) {
+        Some(event) if event.step == step => Some(event),
+        _ => events.get(events.binary_search_by_key(&step, |event| event.step).ok()?),
+    }
 }
 
 /// Splits consecutive events into those before `step` and the rest.

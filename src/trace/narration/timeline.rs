@@ -52,6 +52,11 @@ pub struct FollowedRecord {
 #[must_use]
 #[doc(hidden)]
 pub fn for_run(events: &[Event], names: &Names, violations: &[Step]) -> Vec<TimelineLine> {
+    TimelineBuilder::new(events, names, None).lines(&parts_for_run(events, names, violations))
+}
+
+/// Selects the events and the summaries for [`for_run`].
+pub(crate) fn parts_for_run(events: &[Event], names: &Names, violations: &[Step]) -> Vec<Part> {
     let first_activity = fold::first_activity(events).unwrap_or_default();
     let is_user_partition = |partition: &TopicPartition| !is_internal(&names.topic(partition.topic));
     let is_key_event = |event: &&Event| match &event.fact {
@@ -74,7 +79,7 @@ pub fn for_run(events: &[Event], names: &Names, violations: &[Step]) -> Vec<Time
         // The timeline would still be too long, so show only the events that must always appear.
         parts = pinned.iter().copied().collect::<SortedSet<_>>().into_iter().map(Part::Shown).collect();
     }
-    TimelineBuilder::new(events, names, None).lines(&parts)
+    parts
 }
 
 /// For each error code, returns the first step at which a write was rejected or a send failed with that error. Write errors explain

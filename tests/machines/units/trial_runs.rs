@@ -74,7 +74,7 @@ fn verdict_uses_command_line_name_of_scenario() {
     {
         let outcome = run(&scenario, 2);
         let verdict = outcome.verdict(outcome.check("converges").expect("a check")).to_string();
-        assert!(verdict.lines().any(|line| line.ends_with(command)), "{verdict}");
+        assert!(verdict.contains(&format!("{command} --fingerprint ")), "{verdict}");
     }
 }
 

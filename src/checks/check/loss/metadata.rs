@@ -33,14 +33,19 @@ pub(super) enum MissingRule {
     None,
 }
 
+/// Returns whether a check's result reports the loss of a committed metadata record.
+#[must_use]
+#[doc(hidden)]
+pub fn is_metadata_loss(result: &CheckResult) -> bool {
+    matches!(result.name, "committed-kept" | "leader-completeness")
+        && result.place.is_some_and(|location| location.partition == TopicPartition::METADATA)
+}
+
 impl MetadataLossHistory {
     /// Reconstructs the history of the lost record that a check's result reports. Returns `None` unless the result concerns a
     /// committed metadata record.
     pub(super) fn from_events(events: &[Event], result: &CheckResult) -> Option<Self> {
-        let location = result.place.filter(|location| location.partition == TopicPartition::METADATA)?;
-        if !matches!(result.name, "committed-kept" | "leader-completeness") {
-            return None;
-        }
+        let location = result.place.filter(|_| is_metadata_loss(result))?;
         let (committed, epoch) = events.iter().find_map(|event| match &event.fact {
             Fact::Raft(RaftFact::MetadataCommitted { end, epoch }) if *end > location.offset => Some((event, *epoch)),
             _ => None,

@@ -20,11 +20,14 @@ use advice::capitalized_advice;
 pub use advice::{advice, without_setting};
 use history::{FinalLeader, LossHistory, ReplicasAtAck};
 use metadata::MetadataLossHistory;
+#[doc(hidden)]
+pub use metadata::is_metadata_loss;
 use removal::Removal;
 use tribunal_model::event::{Event, Fact, RunFacts, WorldFact};
 use tribunal_model::ids::{ProcessId, Step};
 use tribunal_model::sorted::StableSort;
 use tribunal_trace::Names;
+use tribunal_trace::fingerprint::Fingerprint;
 use tribunal_trace::narration::join_names;
 use tribunal_trace::narration::timeline::FollowedRecord;
 
@@ -43,6 +46,7 @@ pub struct Explanation {
     fix: Option<Fix>,
     /// The command that repeats the run.
     command: Option<String>,
+    fingerprint: Option<Fingerprint>,
     producer: Option<String>,
     lost_record: Option<LostRecord>,
     suggestions: Vec<Suggestion>,
@@ -189,13 +193,26 @@ impl Explanation {
         self.with_fix(Some(Fix::without_settings(text)))
     }
 
+    /// Adds a fingerprint to the command that repeats the run. The command for a fix has none, because it produces another run.
+    #[must_use]
+    #[doc(hidden)]
+    pub fn with_fingerprint(self, fingerprint: Fingerprint) -> Self {
+        let fix = self.fix.clone();
+        Self { fingerprint: Some(fingerprint), ..self }.with_fix(fix)
+    }
+
+    fn replay_command(&self) -> Option<String> {
+        let command = self.command.as_ref()?;
+        Some(self.fingerprint.as_ref().map_or_else(|| command.clone(), |fingerprint| fingerprint.append_to(command)))
+    }
+
     fn with_fix(mut self, fix: Option<Fix>) -> Self {
         self.fix = fix;
         let ending = [
             ("Cause", self.cause.clone()),
             ("Fix", self.fix.as_ref().map(|fix| fix.text.clone())),
             ("", self.fix_command()),
-            ("Replay", self.command.clone()),
+            ("Replay", self.replay_command()),
         ];
         self.lines.truncate(self.evidence_lines);
         self.lines.extend(ending.into_iter().filter_map(|(label, text)| Some(line(label, &text?))));

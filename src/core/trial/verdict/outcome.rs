@@ -24,7 +24,7 @@ impl Outcome {
             let extension = if is_embedded { "" } else { ".toml" };
             command(&RunFacts { scenario: format!("{}{extension}", run.scenario), ..(**run).clone() })
         });
-        self.explain_with_command(check, rerun_command.as_deref())
+        self.explain_with_fingerprint(check, rerun_command.as_deref())
     }
 
     /// Like [`Outcome::explain`], but takes the command that reproduces the run as an argument.
