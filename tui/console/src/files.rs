@@ -43,10 +43,20 @@ pub fn replace(file: &Path, text: &str) -> io::Result<()> {
 /// Creates `NAME.toml` in the current directory and returns the file name. If that file exists, the function tries `NAME-2.toml`,
 /// `NAME-3.toml` and so on.
 pub fn create(name: &str, text: &str) -> io::Result<String> {
+    create_unless(name, text, |_| false)
+}
+
+/// Like [`create`], but returns an existing file if it already contains `text`.
+pub fn create_or_reuse(name: &str, text: &str) -> io::Result<String> {
+    create_unless(name, text, |file| file.is_file() && fs::read_to_string(file).is_ok_and(|existing| existing == text))
+}
+
+fn create_unless(name: &str, text: &str, is_reusable: impl Fn(&Path) -> bool) -> io::Result<String> {
     for number in 1..1_000_u32 {
         let file = if number == 1 { format!("{name}.toml") } else { format!("{name}-{number}.toml") };
         match File::create_new(&file) {
             Ok(mut new) => return new.write_all(text.as_bytes()).and_then(|()| new.sync_all()).map(|()| file),
+            Err(_) if is_reusable(Path::new(&file)) => return Ok(file),
             Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {}
             Err(error) => return Err(error),
         }

@@ -10,6 +10,8 @@ pub mod catalog;
 #[cfg(not(target_family = "wasm"))]
 pub mod examples;
 pub mod files;
+#[cfg(not(target_family = "wasm"))]
+pub mod fingerprint;
 mod former_names;
 #[cfg(not(target_family = "wasm"))]
 pub mod history;

@@ -6,10 +6,13 @@ use clap::builder::{PossibleValuesParser, TypedValueParser};
 use clap::{Args, ValueEnum};
 use tribunal::scenario::Scenario;
 use tribunal::time::Duration;
+use tribunal::trace::fingerprint::{Fingerprint, RunDigest};
+use tribunal::trial::reporting::scenario_digest;
 use tribunal_audit::audit::report::{Report, as_options};
 use tribunal_audit::audit::{AuditOptions, Damage, Failure, Subject, audit, audit_without_fixes};
 use tribunal_audit::import::{import, is_scenario};
 use tribunal_console::files::{self, CommandPaths, OutputKind, quoted};
+use tribunal_console::fingerprint::ReplayNotice;
 use tribunal_console::problem::{ExitVerdict, Problem};
 use tribunal_console::progress::ProgressBar;
 use tribunal_console::run::printer::Printer;
@@ -70,6 +73,9 @@ pub(crate) struct Audit {
     /// The seed of the run to replay. Defaults to 0.
     #[arg(long, requires = "replay", value_parser = clap::value_parser!(u32))]
     seed: Option<u32>,
+    /// Report whether the replayed run differs from the run with this fingerprint.
+    #[arg(long, requires = "replay")]
+    fingerprint: Option<Fingerprint>,
     /// Write the scenario of the replayed run to this file, for `tribunal watch`.
     #[arg(long, value_name = "FILE", requires = "replay")]
     save: Option<PathBuf>,
@@ -194,13 +200,23 @@ impl Audit {
         let text = subject.scenario_text(&self.settings, failure, seed)?;
         let run = source::record_scenario(Scenario::read(&text, "audit")?, seed);
         let command = format!("{} --replay {} --seed {seed}", self.command(), failure.name());
+        let digest = RunDigest::from_events(&run.trace.events);
         if let Some(outcome) = &run.outcome {
+            if let Some(expected) = &self.fingerprint {
+                let only = if failure == Failure::None { String::new() } else { format!(" --only {}", failure.name()) };
+                let notice = ReplayNotice::new(expected, &run.scenario, (outcome, digest), self.command() + &only);
+                notice.iter().try_for_each(ReplayNotice::print)?;
+            }
             RunReport { scenario: &run.scenario, outcome, command: command.clone(), printer: Printer::stdout() }
                 .print_short(&run.trace, false)?;
         }
         let next = match &self.save {
-            Some(path) => write(path, &text)
-                .map(|()| format!("Step through this run with: tribunal watch {}", quoted(&path.to_string_lossy())))?,
+            Some(path) => {
+                write(path, &text)?;
+                let watch = format!("tribunal watch {}", quoted(&path.to_string_lossy()));
+                let fingerprint = Fingerprint::new(scenario_digest(&run.scenario), seed, digest);
+                format!("Step through this run with: {}", fingerprint.append_to(&watch))
+            }
             None => "To step through this run, add --save run.toml and then use: tribunal watch run.toml".to_owned(),
         };
         output::print(&format!("\n{}\n", output::escape_line(&next)))

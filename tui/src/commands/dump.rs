@@ -13,6 +13,7 @@ use tribunal::sim::disk::SimDisk;
 use tribunal::sim::world::World;
 use tribunal::time::Instant;
 use tribunal::trace::Names;
+use tribunal_console::fingerprint::FingerprintOption;
 use tribunal_console::output;
 use tribunal_console::problem::{ExitVerdict, Problem};
 use tribunal_console::source::{self, RecordedRun, ScenarioOptions};
@@ -23,6 +24,8 @@ use tribunal_shell::dump as print;
 pub(crate) struct Dump {
     #[command(flatten)]
     options: ScenarioOptions,
+    #[command(flatten)]
+    fingerprint: FingerprintOption,
     /// The step (`412`) or time (`1.284s`) at which to read the disk. The dump shows the disk after the process has finished
     /// handling the input of that step.
     #[arg(long, value_name = "STEP|TIME")]
@@ -45,6 +48,7 @@ struct ServerState {
 impl Dump {
     pub(crate) fn execute(&self) -> Result<ExitVerdict, Problem> {
         let recorded = source::record(&self.options)?;
+        self.fingerprint.verify(&self.options, &recorded)?;
         let step = source::resolve_exact_step(&recorded.trace, &self.at)?;
         let seed = recorded.trace.run().map_or(recorded.scenario.seed, |run| run.seed);
         let events = recorded.trace.events.iter().take_while(|event| event.step <= step);

@@ -9,6 +9,7 @@ use tribunal::time::{Duration, Instant};
 use tribunal::trace::record_history;
 use tribunal::trace::{Trace, cause, line::line};
 use tribunal::trial::explore::Plan;
+use tribunal_console::fingerprint::FingerprintOption;
 use tribunal_console::point_of_no_return::evaluate;
 use tribunal_console::problem::{ExitVerdict, Problem};
 use tribunal_console::source::{self, RecordedRun, ScenarioOptions};
@@ -20,6 +21,8 @@ use tribunal_console::{output, point_of_no_return};
 pub(crate) struct Explain {
     #[command(flatten)]
     options: ScenarioOptions,
+    #[command(flatten)]
+    fingerprint: FingerprintOption,
     /// The step (`412`) or time (`1.284s`) to explain. If a consumer group violates a check at that step, the group's earlier
     /// events are printed as well.
     #[arg(long, value_name = "STEP|TIME")]
@@ -52,6 +55,7 @@ const GROUP_EVENTS_MAX: usize = 24;
 impl Explain {
     pub(crate) fn execute(&self) -> Result<ExitVerdict, Problem> {
         let recorded = source::record(&self.options)?;
+        self.fingerprint.verify(&self.options, &recorded)?;
         if let Some(check) = &self.doom {
             return point_of_no_return::print(&recorded, check, self.jobs.unwrap_or_else(|| Plan::from_seeds(0..0).jobs));
         }

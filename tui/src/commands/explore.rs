@@ -6,6 +6,7 @@ use clap::Args;
 use tribunal::trial::explore::{Plan, Shard};
 use tribunal::{ChaosKind, FaultModel, Scenario};
 use tribunal_console::files::{CommandPaths, OutputKind};
+use tribunal_console::fingerprint::failure_names;
 use tribunal_console::problem::{ExitVerdict, Problem};
 use tribunal_console::search::report::RerunCommand;
 use tribunal_console::search::run::SeedSearch;
@@ -42,6 +43,9 @@ pub(crate) struct Explore {
     /// Stop at the first failure.
     #[arg(long)]
     until_failure: bool,
+    /// Only search for the first seed that fails this check, even if the scenario expects the failure. The seeds default to 0..1000.
+    #[arg(long, value_name = "CHECK", value_parser = failure_name, conflicts_with_all = ["exhaustive", "shrink", "results", "marks", "json"])]
+    find: Option<String>,
     /// Shrink one run for each kind of failure, and write each shrunk scenario to this directory as CHECK.toml, named after the
     /// violated check.
     #[arg(long, value_name = "DIRECTORY", num_args = 0..=1, default_missing_value = ".")]
@@ -66,7 +70,8 @@ impl Explore {
         let paths = paths.writing_into(self.shrink.as_deref())?;
         let scenario = self.changes.apply(find(&self.scenario)?)?;
         let jobs = self.jobs.unwrap_or_else(|| std::thread::available_parallelism().map_or(1, std::num::NonZero::get)).max(1);
-        let seeds = self.seeds.clone().unwrap_or(0..if self.time.is_some() { SEEDS_MAX } else { 100 });
+        let default_seeds = if self.find.is_some() { 1_000 } else { 100 };
+        let seeds = self.seeds.clone().unwrap_or(0..if self.time.is_some() { SEEDS_MAX } else { default_seeds });
         let plan = Plan { seeds, jobs, shard: self.shard.unwrap_or(Shard::WHOLE) };
         let rerun = RerunCommand { scenario: self.scenario.clone(), arguments: self.changes.as_arguments(&self.changes.settings) };
         let search = SeedSearch {
@@ -80,6 +85,9 @@ impl Explore {
             marks: self.marks,
             json: self.json,
         };
+        if let Some(check) = &self.find {
+            return search.find(check);
+        }
         match self.exhaustive {
             Some(depth) => search.execute_exhaustive(&self.fault_model(&search.scenario), depth),
             None => search.execute(&paths),
@@ -92,6 +100,11 @@ impl Explore {
         }
         FaultModel::new(self.fault_kinds.iter().copied()).overlap(scenario.strategy.overlap.unwrap_or(FaultModel::OVERLAP_MAX))
     }
+}
+
+fn failure_name(name: &str) -> Result<String, &'static str> {
+    let known = failure_names().find(|known| *known == name);
+    known.map(str::to_owned).ok_or("unknown check; run `tribunal run SCENARIO --checks` to list the checks")
 }
 
 fn fault_kind(name: &str) -> Result<ChaosKind, String> {

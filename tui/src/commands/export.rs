@@ -8,6 +8,7 @@ use clap::{Args, ValueEnum};
 use ratatui_core::layout::Size;
 use tribunal::time::Instant;
 use tribunal_console::files::{self, CommandPaths, OutputKind};
+use tribunal_console::fingerprint::FingerprintOption;
 use tribunal_console::perfetto::perfetto;
 use tribunal_console::problem::{ExitVerdict, Problem};
 use tribunal_console::source::{self, ScenarioOptions};
@@ -24,6 +25,8 @@ use super::watch::{self, ColorChoice, ViewChoice};
 pub(crate) struct Export {
     #[command(flatten)]
     options: ScenarioOptions,
+    #[command(flatten)]
+    fingerprint: FingerprintOption,
     /// The output format.
     #[arg(long, value_enum, default_value_t = ExportFormat::Cast)]
     format: ExportFormat,
@@ -96,6 +99,7 @@ impl ExportFormat {
 impl Export {
     pub(crate) fn execute(&self) -> Result<ExitVerdict, Problem> {
         CommandPaths::silently_reading([&self.options.scenario]).writing("--output", &self.output, OutputKind::Text)?;
+        self.fingerprint.run_and_verify(&self.options)?;
         if self.scene {
             return self.write(&animation(&self.options, self.partition.as_deref(), self.record.as_deref())?);
         }

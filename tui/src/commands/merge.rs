@@ -6,13 +6,15 @@ use clap::Args;
 use serde_json::json;
 use tribunal::Verdict;
 use tribunal::event::counted;
+use tribunal_console::fingerprint::ReplayNotice;
 use tribunal_console::output;
 use tribunal_console::problem::{ExitVerdict, Problem};
 use tribunal_console::search::combined::CombinedRuns;
+use tribunal_console::search::commands::ReplayCommands;
 use tribunal_console::search::file::{ResultsInfo, read};
 use tribunal_console::search::missing::missing_runs;
 use tribunal_console::search::report::{SearchReport, print_verdict};
-use tribunal_console::search::results::{batch_json, failure_json};
+use tribunal_console::search::results::{batch_json_with, failure_json_with};
 
 /// Combine the files written by `explore --results` on one or more machines, and report each kind of failure and any missing shards
 /// or seeds.
@@ -42,6 +44,7 @@ impl Merge {
         let mut batch = runs.batch;
         batch.sort();
         let rerun = head.rerun();
+        let (commands, changed) = ReplayCommands::from_results(head, runs.identities, &batch, &mut notes);
         let missing = missing_runs(&files, &batch.done);
         let mut verdict = Verdict::from_batch(&batch);
         missing.sentences().into_iter().for_each(|sentence| verdict.add_missing_runs(sentence));
@@ -51,15 +54,18 @@ impl Merge {
                 ("scenario", json!(head.explore)),
                 ("version", json!(head.version)),
                 ("revision", json!(revision.filter(|_| files.iter().all(|file| file.revision.is_some())))),
-                ("failures", batch.failures.iter().map(|failure| failure_json(failure, &rerun)).collect()),
+                ("failures", batch.failures.iter().map(|failure| failure_json_with(failure, &commands)).collect()),
                 ("missing", json!(missing.seeds)),
                 ("missing_shards", missing.shards.iter().map(|shard| json!([shard.index, shard.of])).collect()),
                 ("notes", json!(notes)),
+                ("changed_runs", changed.iter().map(ReplayNotice::json).collect()),
             ];
-            output::line(&batch_json(&batch, &verdict, &rerun, extra).to_string())?;
+            output::line(&batch_json_with(&batch, &verdict, &commands, extra).to_string())?;
         } else {
+            changed.iter().try_for_each(ReplayNotice::print)?;
             let name = output::escape_line(&head.explore);
-            SearchReport { name: &name, repeat: &rerun, batch: &batch, rates: None, has_marks: self.marks }.print()?;
+            SearchReport { name: &name, repeat: &rerun, batch: &batch, rates: None, has_marks: self.marks }
+                .print_with(&commands)?;
             print_verdict(&verdict)?;
         }
         Ok((&verdict).into())

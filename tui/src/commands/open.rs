@@ -4,6 +4,7 @@ use std::path::Path;
 
 use clap::Args;
 use tribunal::scenario::embedded;
+use tribunal_console::fingerprint::FingerprintOption;
 use tribunal_console::output;
 use tribunal_console::problem::{ExitVerdict, Problem};
 use tribunal_console::source::{self, Changes, ScenarioOptions};
@@ -27,6 +28,8 @@ pub(crate) struct Open {
     seed: Option<u64>,
     #[command(flatten)]
     changes: Changes,
+    #[command(flatten)]
+    fingerprint: FingerprintOption,
     #[command(flatten)]
     frame: FrameOptions,
     /// The port of the web server on 127.0.0.1. Defaults to a free port.
@@ -79,6 +82,7 @@ impl Open {
             Page::with_file(name, &scenario.text)
         };
         let options = ScenarioOptions { scenario: name.clone(), seed: self.seed.or(seed), changes };
+        self.fingerprint.run_and_verify(&options)?;
         let mut link = FrameLink::from_command(&options.watch_command());
         let view = ViewKind::from(self.frame.view);
         let frame = [

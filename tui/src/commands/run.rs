@@ -7,9 +7,13 @@ use tribunal::scenario::Scenario;
 use tribunal::sim::host::HostKind;
 use tribunal::sim::report::FaultEffect;
 use tribunal::time::Duration;
+use tribunal::trace::excerpt::Selection;
+use tribunal::trace::fingerprint::{Fingerprint, RunDigest};
 use tribunal::trace::metrics;
+use tribunal::trial::reporting::scenario_digest;
 use tribunal::trial::{Outcome, Trial};
 use tribunal_console::files::{self, CommandPaths, OutputKind};
+use tribunal_console::fingerprint::{FingerprintOption, ReplayNotice};
 use tribunal_console::problem::{ExitVerdict, Problem};
 use tribunal_console::run::printer::Printer;
 use tribunal_console::run::region_latency::RegionLatencies;
@@ -24,6 +28,8 @@ use tribunal_shell::pair::file_for_cluster;
 pub(crate) struct Run {
     #[command(flatten)]
     options: ScenarioOptions,
+    #[command(flatten)]
+    fingerprint: FingerprintOption,
     /// The host (execution backend) that runs the simulation. Every host produces the same run.
     #[arg(long, value_enum, default_value_t = HostChoice::Plain)]
     host: HostChoice,
@@ -104,13 +110,19 @@ impl Run {
 
     fn run_once(&self, scenario: &Scenario) -> Result<ExitVerdict, Problem> {
         let seed = self.options.seed.unwrap_or(scenario.seed);
-        let keep_trace = self.trace.is_some() || self.metrics.is_some() || self.history.is_some() || !(self.quiet || self.json);
-        // The latencies between regions are measured from the trace's events.
-        let keep_trace = keep_trace || (self.json && !scenario.geography.regions.is_empty());
-        let host = available(self.host);
         let started = Stopwatch::start();
-        let mut outcome = Trial::new(scenario).host(host).keep_trace(keep_trace).with_client_summary().run(seed);
+        let (mut outcome, digest) = self.simulate(scenario, seed);
         let wall_us = started.elapsed().0;
+        let notice = self.fingerprint.compare(&self.options, scenario, (&outcome, digest));
+        if let Some(notice) = &notice {
+            if !self.json {
+                notice.print()?;
+            }
+            if notice.differs() {
+                outcome.verdict.warnings.push(notice.summary());
+                outcome.warnings.push(notice.summary());
+            }
+        }
         // A target that matches no process is an error in the scenario, which has its own exit status.
         let is_unfired = |fault: &&FaultEffect| {
             fault.effect.was_missed && outcome.verdict.failures.iter().any(|failure| failure.subject == fault.text)
@@ -129,10 +141,12 @@ impl Run {
         }
         if self.json {
             let mut run_report = json::run_json(scenario, &outcome, wall_us);
-            if let (Some(keys), Some(latencies)) =
-                (run_report.as_object_mut(), RegionLatencies::from_trace(&scenario.geography, outcome.trace.as_ref()))
-            {
-                keys.insert("distances".to_owned(), latencies.json());
+            if let Some(keys) = run_report.as_object_mut() {
+                let latencies = RegionLatencies::from_trace(&scenario.geography, outcome.trace.as_ref());
+                keys.extend(latencies.map(|latencies| ("distances".to_owned(), latencies.json())));
+                let fingerprint = Fingerprint::new(scenario_digest(scenario), seed, digest);
+                keys.insert("fingerprint".to_owned(), fingerprint.to_string().into());
+                keys.insert("changed_run".to_owned(), notice.as_ref().map(ReplayNotice::json).into());
             }
             output::line(&run_report.to_string())?;
         } else {
@@ -143,6 +157,20 @@ impl Run {
             history::write(path, &trace.events, &scenario.for_seed(seed).guarantees())?;
         }
         Ok((&if self.strict { outcome.verdict.strict() } else { outcome.verdict }).into())
+    }
+
+    /// Runs the scenario and keeps only the events that the requested outputs need.
+    fn simulate(&self, scenario: &Scenario, seed: u64) -> (Outcome, RunDigest) {
+        let trial = Trial::new(scenario).host(available(self.host)).with_client_summary();
+        let writes_events = self.trace.is_some() || self.metrics.is_some() || self.history.is_some();
+        let needs_all_events = writes_events || self.long || self.steps || self.all;
+        // The latencies between regions are measured from events.
+        let needs_some_events = if self.json { !scenario.geography.regions.is_empty() } else { !self.quiet };
+        if needs_some_events && !needs_all_events {
+            trial.run_with_excerpt(seed, Selection::default())
+        } else {
+            trial.keep_trace(needs_all_events).run_with_digest(seed)
+        }
     }
 
     fn print(&self, scenario: &Scenario, outcome: &mut Outcome) -> Result<(), Problem> {
@@ -182,7 +210,13 @@ impl Run {
             Some(file) if file.is_file() || !file.exists() => Some(file_for_cluster(file, &(index + 1).to_string())),
             other => other.clone(),
         };
-        Self { trace: numbered(&self.trace), metrics: numbered(&self.metrics), history: numbered(&self.history), ..self.clone() }
+        Self {
+            trace: numbered(&self.trace),
+            metrics: numbered(&self.metrics),
+            history: numbered(&self.history),
+            fingerprint: FingerprintOption::default(),
+            ..self.clone()
+        }
     }
 }
 

@@ -15,12 +15,13 @@ use tribunal::time::Duration;
 use tribunal::trial::explore::Plan;
 use tribunal::trial::shrink::{Goal, ShrinkError, Size, script_random_faults, shrink_until};
 use tribunal::trial::{self, Trial};
-use tribunal_console::files::{CommandPaths, OutputKind, quoted, replace};
+use tribunal_console::files::{CommandPaths, OutputKind, replace};
+use tribunal_console::fingerprint::{FingerprintOption, watch_command};
 use tribunal_console::output;
 use tribunal_console::point_of_no_return::main_violation;
 use tribunal_console::problem::{ExitVerdict, Problem};
 use tribunal_console::search::run::flag_on_interrupt;
-use tribunal_console::source::{Changes, find, seed};
+use tribunal_console::source::{Changes, ScenarioOptions, seed};
 use tribunal_console::stopwatch::Stopwatch;
 
 /// Shrink a failing run by removing the faults, clients and settings that do not affect the failure, and print the result as a
@@ -61,15 +62,19 @@ pub(crate) struct Shrink {
     output: Option<PathBuf>,
     #[command(flatten)]
     changes: Changes,
+    #[command(flatten)]
+    fingerprint: FingerprintOption,
 }
 
 impl Shrink {
     pub(crate) fn execute(&self) -> Result<ExitVerdict, Problem> {
         CommandPaths::reading([&self.scenario]).writing("--output", &self.output, OutputKind::Text)?;
-        let scenario = self.changes.apply(find(&self.scenario)?)?;
+        let options = ScenarioOptions { scenario: self.scenario.clone(), seed: self.seed, changes: self.changes.clone() };
+        self.fingerprint.run_and_verify(&options)?;
+        let scenario = options.read()?;
         let seed = self.seed.unwrap_or(scenario.seed);
         if self.script_only {
-            return self.write(&script_random_faults(&scenario, seed).map_err(|error| Problem::new(error.to_string()))?);
+            return self.write(&script_random_faults(&scenario, seed).map_err(|error| Problem::new(error.to_string()))?, None);
         }
         // The first Ctrl-C stops shrinking and keeps the smallest scenario found so far. A second Ctrl-C exits immediately.
         let is_interrupted = Arc::new(AtomicBool::new(false));
@@ -100,15 +105,16 @@ impl Shrink {
         for note in &shrunk.notes {
             let _ = writeln!(std::io::stderr().lock(), "{note}");
         }
-        self.write(&shrunk.scenario)
+        self.write(&shrunk.scenario, if let Goal::Violated(check) = &goal { Some(check) } else { None })
     }
 
-    fn write(&self, scenario: &Scenario) -> Result<ExitVerdict, Problem> {
+    fn write(&self, scenario: &Scenario, check: Option<&str>) -> Result<ExitVerdict, Problem> {
         match &self.output {
             None => output::print(&scenario.text),
             Some(file) => {
                 replace(file, &scenario.text).map_err(|error| Problem::new(format!("cannot write {}: {error}", file.display())))?;
-                output::line(&format!("tribunal watch {}", quoted(&file.display().to_string())))?;
+                let (_, command) = watch_command(&file.display().to_string(), scenario, check);
+                output::line(&command)?;
                 Ok(ExitVerdict::Met)
             }
         }

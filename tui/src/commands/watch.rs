@@ -6,6 +6,7 @@ use std::sync::LazyLock;
 use clap::builder::PossibleValue;
 use clap::{Args, ValueEnum};
 use ratatui_core::layout::Size;
+use tribunal_console::fingerprint::FingerprintOption;
 use tribunal_console::problem::{ExitVerdict, Problem};
 use tribunal_console::source::{self, Changes, RandomnessArg, ScenarioOptions};
 use tribunal_course::learn::RunSpec;
@@ -21,6 +22,8 @@ use tribunal_screen::screen::{self, Appearance, ViewKind};
 pub(crate) struct Watch {
     #[command(flatten)]
     options: ScenarioOptions,
+    #[command(flatten)]
+    fingerprint: FingerprintOption,
     #[command(flatten)]
     frame: FrameOptions,
     /// Print the lesson's guide as plain text, and read your answers from standard input. If the scenario has no guide, print its
@@ -117,6 +120,7 @@ impl Watch {
     pub(crate) fn for_scenario(name: &str) -> Self {
         Self {
             options: ScenarioOptions { scenario: name.to_owned(), seed: None, changes: Changes::default() },
+            fingerprint: FingerprintOption::default(),
             frame: FrameOptions::default(),
             narrate: false,
             snapshot: None,
@@ -141,7 +145,12 @@ impl Watch {
 
     pub(crate) fn execute(&self) -> Result<ExitVerdict, Problem> {
         let recorded = source::record(&self.options)?;
-        let at = self.frame.at.as_deref().map(|text| source::resolve_step(&recorded.trace, text)).transpose()?;
+        let notice = self.fingerprint.verify(&self.options, &recorded)?;
+        let at = match self.frame.at.as_deref().map(|text| source::resolve_step(&recorded.trace, text)).transpose() {
+            // A changed run can end before the step that its replay command names.
+            Err(_) if notice.is_some() => None,
+            at => at?,
+        };
         if self.narrate {
             let ascii = self.ascii || detect_appearance().ascii;
             narrate(&recording(recorded), std::io::stdin().lock(), std::io::stdout().lock(), ascii)?;
@@ -165,6 +174,10 @@ impl Watch {
                 model.move_to_initial_step();
                 model.open_at_first_record();
             }
+        }
+        // The terminal UI hides standard error until the user quits.
+        if let Some(notice) = notice {
+            model.notice = Some(notice.summary());
         }
         match self.snapshot {
             Some(size) => {

@@ -91,6 +91,9 @@ fn printed_commands_replay_loss_and_verify_fix() {
     let loss = format!("{} acknowledged records were lost", finding["worst"]);
     let (_, replayed) = directory.run(&format!("{} --save run.toml", command(&finding["replay"])));
     assert!(replayed.contains(&loss) && directory.run("run run.toml").1.contains(&loss), "{loss}: {replayed}");
+    assert!(command(&finding["replay"]).contains("--fingerprint") && !replayed.contains("original run"), "{replayed}");
+    let (_, changed) = directory.run(&format!("{} --set producer.*.acks=all", command(&finding["replay"])));
+    assert!(changed.starts_with("Changed run:") && changed.contains("--only leader-partition"), "{changed}");
     let (status, fixed) = directory.run(&format!("{} --fail-on loss", command(&finding["fix"]["command"])));
     assert!(status == 0 && fixed.contains("PASSED: No data was lost in 3 runs"), "{fixed}");
     assert!(directory.read("report.md").contains("| A leader is partitioned | 3 |"));

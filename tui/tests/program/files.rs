@@ -16,7 +16,7 @@ producers = [{ id = "p1", topic = "o", send = [{ at = "0.5s", value = "1" }] }]
 "#;
 
 /// A scenario that fails, because it creates a duplicate and expects no violation of that check.
-const FAILING: &str = r#"name = "twice"
+pub(super) const FAILING: &str = r#"name = "twice"
 duration = "6s"
 randomness = "none"
 cluster = { brokers = 1 }

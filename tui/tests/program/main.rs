@@ -11,6 +11,7 @@ mod control_api;
 mod exhaustive;
 mod fault_kinds;
 mod files;
+mod fingerprints;
 mod former_names;
 mod histories;
 mod import;

@@ -5,6 +5,8 @@ use std::collections::BTreeSet;
 use tribunal::check::client_summary::{ClientSummary, MissingRecords};
 use tribunal::scenario::Scenario;
 use tribunal::time::{Duration, Instant};
+use tribunal::trace::fingerprint::Fingerprint;
+use tribunal::trial::reporting::scenario_digest;
 use tribunal_console::problem::Problem;
 
 use super::observer::Observer;
@@ -92,6 +94,7 @@ pub(super) struct Measurement {
     pub lossy_topics: BTreeSet<String>,
     /// Whether a coordinator lost a committed offset.
     pub has_lost_offsets: bool,
+    pub fingerprint: Fingerprint,
     /// The seconds between the repair and the probes.
     recovery_time: u64,
 }
@@ -190,6 +193,7 @@ impl AuditedCluster {
             Damage::ReadStall => summary.readers.iter().map(|group| group.without_reads.length.as_millis()).max().unwrap_or(0),
         });
         Ok(Measurement {
+            fingerprint: Fingerprint::new(scenario_digest(&scenario), scenario.seed, observer.digest),
             values,
             is_valid,
             broken_client,

@@ -25,6 +25,7 @@ use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 
 use tribunal::time::Duration;
+use tribunal::trace::fingerprint::Fingerprint;
 use tribunal::trial::explore::{Plan, explore};
 use tribunal_console::problem::Problem;
 
@@ -87,6 +88,7 @@ impl Row {
             damage,
             worst,
             seed,
+            fingerprint: self.runs.get(usize::try_from(seed).ok()?)?.fingerprint.clone(),
             limit,
             goal: if is_normal { limit } else { limit.max(normal) },
             bad_runs: bad_runs.len(),
@@ -104,6 +106,7 @@ struct Finding {
     damage: Damage,
     worst: u64,
     seed: u64,
+    fingerprint: Fingerprint,
     /// The largest acceptable damage.
     limit: u64,
     /// The largest damage that a fix may leave. A fix for an abnormal pause only needs to make the pause normal.

@@ -7,10 +7,12 @@ use tribunal::event::{ClientFact, ControllerFact, Event, Fact};
 use tribunal::ids::{BrokerId, Digest, Offset, PartitionIndex, ProcessId, TopicId, TopicPartition};
 use tribunal::scenario::Scenario;
 use tribunal::time::Instant;
+use tribunal::trace::fingerprint::RunDigest;
 use tribunal::trial::{Outcome, Trial};
 
 #[derive(Debug, Default)]
 pub(super) struct Observer {
+    pub digest: RunDigest,
     /// The active controller.
     pub controller: Option<ProcessId>,
     /// The times of the first and the last acknowledgment for each producer and partition.
@@ -59,6 +61,7 @@ impl CustomCheck for Observer {
     }
 
     fn after(&mut self, event: &Event, _state: RunState<'_>) -> Result<(), String> {
+        self.digest.observe(event);
         match &event.fact {
             Fact::Controller(ControllerFact::ControllerActivated { .. }) => self.controller = Some(event.process),
             Fact::Controller(ControllerFact::ConfigChanged { .. }) => self.config_changed = event.at,

@@ -133,7 +133,7 @@ fn print_loss(exhibit: &Exhibit) -> Result<(), Problem> {
     };
     output::line("\nThe original failure")?;
     let rerun_command = format!("tribunal run {} --seed {:#x}", exhibit.name, run.outcome.seed);
-    for line in run.outcome.explain_with_command(check, Some(&rerun_command)).lines() {
+    for line in run.outcome.explain_with_fingerprint(check, Some(&rerun_command)).lines() {
         output::line(&format!("  {line}"))?;
     }
     Ok(())

@@ -8,7 +8,9 @@ use tribunal::choice::Randomness;
 use tribunal::event::counted;
 use tribunal::scenario::Allowance;
 use tribunal::scenario::{CountSpec, Expectation, Scenario};
+use tribunal::trace::fingerprint::Fingerprint;
 use tribunal::trial::explore::{Plan, explore};
+use tribunal::trial::reporting::scenario_digest;
 use tribunal::trial::{Outcome, Trial};
 use tribunal::{FailureKind, FailureReason};
 
@@ -162,7 +164,10 @@ impl ExhibitRun {
         for (key, value) in &self.scenario.settings {
             text += &format!(" --set {key}={value}");
         }
-        text
+        let Ok(scenario) = self.scenario.with_randomness(Randomness::Seeded) else { return text };
+        let (outcome, digest) = Trial::new(&scenario).keep_trace(false).run_with_digest(seed);
+        let failed = outcome.verdict.failures.iter().find(|failure| !failure.depends_on_seed).map(|failure| failure.check);
+        Fingerprint::new(scenario_digest(&scenario), seed, digest).with_check(failed).append_to(&text)
     }
 
     fn expectation(&self) -> Option<&Expectation> {

@@ -293,7 +293,7 @@ impl RunReport<'_> {
                 |earlier: &&&CheckResult| earlier.place.is_some() && (earlier.place, earlier.step) == (check.place, check.step);
             match explained.iter().find(is_same) {
                 Some(earlier) => output::line(&format!("{} was violated by the same record as {}", check.name, earlier.name))?,
-                None => output::line(&self.outcome.explain_with_command(check, Some(&self.command)).to_string())?,
+                None => output::line(&self.outcome.explain_with_fingerprint(check, Some(&self.command)).to_string())?,
             }
             explained.push(check);
         }

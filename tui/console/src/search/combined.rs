@@ -2,7 +2,10 @@
 
 use std::collections::BTreeSet;
 
+use tribunal::trace::fingerprint::RunIdentity;
 use tribunal::trial::batch::Batch;
+
+use super::commands::{RunIdentities, reported_seeds};
 
 /// The runs from any number of lines. Each seed counts once.
 #[derive(Default)]
@@ -13,6 +16,7 @@ pub struct CombinedRuns {
     /// The number of runs that are missing from the totals, such as the number of events. A line stores only the sum over its runs,
     /// so that sum cannot be used if some of the line's runs have already been counted.
     pub without_totals: u64,
+    pub identities: RunIdentities,
     failed: BTreeSet<u64>,
 }
 
@@ -32,6 +36,20 @@ impl CombinedRuns {
         self.batch.add(&line);
         self.batch.failed = self.failed.len() as u64;
         Ok(())
+    }
+
+    /// Stores the identities of a line's runs. Call this method before [`CombinedRuns::add`]. `revision` is the revision of the file.
+    pub(super) fn identify(&mut self, line: &Batch, digests: &[(u64, u32, u64)], revision: Option<u32>) {
+        let stored: RunIdentities =
+            digests.iter().map(|&(seed, revision, digest)| (seed, (Some(revision), RunIdentity::Digest(digest)))).collect();
+        for seed in reported_seeds(line) {
+            let length = line.lengths.get(&seed).copied();
+            // If two builds disagree about a seed, the report describes the first run that failed.
+            if !self.identities.contains_key(&seed) || (length.is_some() && !self.failed.contains(&seed)) {
+                let fallback = (revision, length.map_or(RunIdentity::Unknown, RunIdentity::Events));
+                self.identities.insert(seed, stored.get(&seed).copied().unwrap_or(fallback));
+            }
+        }
     }
 
     /// Removes the `repeated` seeds and the totals from a line.

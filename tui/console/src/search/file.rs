@@ -1,6 +1,7 @@
 //! The results file of `explore --results`. A search appends to the file as it runs and can resume from it after an interruption.
 //! `tribunal merge` reads these files.
 
+use std::collections::BTreeMap;
 use std::fs::{File, TryLockError};
 use std::io::{self, BufRead as _, BufReader, Read as _, Seek as _, SeekFrom, Write as _};
 use std::path::{Path, PathBuf};
@@ -9,10 +10,12 @@ use crate::files::replace;
 use serde::{Deserialize, Serialize};
 use tribunal::encoding::decode;
 use tribunal::trace::REVISION;
+use tribunal::trace::fingerprint::RunDigest;
 use tribunal::trial::batch::Batch;
 
 use super::combined::{CombinedRuns, can_add};
-use super::results::{ResultsHeader, format_line, read_line};
+use super::commands::RunIdentities;
+use super::results::{ResultsHeader, format_line_with, read_line_with_digests};
 use crate::output;
 use crate::problem::Problem;
 use crate::stopwatch::Stopwatch;
@@ -37,8 +40,10 @@ pub struct ResultsFile {
     file: File,
     /// The results that the file already contained when it was opened.
     previous: Batch,
+    previous_identities: RunIdentities,
     /// The results that have not been written yet.
     pending: Batch,
+    pending_digests: BTreeMap<u64, u64>,
     since_last_write: Stopwatch,
 }
 
@@ -75,13 +80,25 @@ impl ResultsFile {
             path: path.to_owned(),
             file,
             previous: previous.batch,
+            previous_identities: previous.identities,
             pending: Batch::default(),
+            pending_digests: BTreeMap::new(),
             since_last_write: Stopwatch::start(),
         })
     }
 
     pub fn take_previous(&mut self) -> Batch {
         std::mem::take(&mut self.previous)
+    }
+
+    pub(super) fn take_previous_identities(&mut self) -> RunIdentities {
+        std::mem::take(&mut self.previous_identities)
+    }
+
+    /// Like [`ResultsFile::add`], but also stores the digest of the only run in `last`.
+    pub(super) fn add_run(&mut self, last: &Batch, digest: Option<RunDigest>) -> Result<(), Problem> {
+        self.pending_digests.extend(last.done.first().copied().zip(digest.map(RunDigest::value)));
+        self.add(last)
     }
 
     pub fn add(&mut self, last: &Batch) -> Result<(), Problem> {
@@ -96,7 +113,8 @@ impl ResultsFile {
         if pending.seeds == 0 {
             return Ok(());
         }
-        let written = self.file.write_all(format!("{}\n", format_line(&pending)).as_bytes()).and_then(|()| self.file.flush());
+        let line = format_line_with(&pending, &std::mem::take(&mut self.pending_digests));
+        let written = self.file.write_all(format!("{line}\n").as_bytes()).and_then(|()| self.file.flush());
         written.map_err(|error| Problem::new(format!("cannot write {}: {error}", self.path.display())))
     }
 }
@@ -186,8 +204,9 @@ fn read_from(file: &File, path: &Path, runs: &mut CombinedRuns) -> Result<Result
                 }
                 info = Some(ResultsInfo { head: header, revision, has_runs: false, incomplete_bytes: 0, is_utf16 });
             }
-            (Some(info), text) => match read_line(text) {
-                Ok(batch) => {
+            (Some(info), text) => match read_line_with_digests(text) {
+                Ok((batch, digests)) => {
+                    runs.identify(&batch, &digests, info.revision);
                     info.has_runs |= batch.seeds > 0;
                     runs.add(batch).map_err(corrupt)?;
                 }

@@ -5,6 +5,7 @@ use tribunal::Verdict;
 use tribunal::event::counted;
 use tribunal::trial::batch::{Batch, Duplicates, FailureKind};
 
+use super::commands::ReplayCommands;
 use crate::output::{escape_line, line};
 use crate::problem::Problem;
 use crate::verdict;
@@ -40,7 +41,12 @@ pub struct SearchReport<'a> {
 
 impl SearchReport<'_> {
     pub fn print(&self) -> Result<(), Problem> {
-        let Self { batch, repeat: rerun, .. } = *self;
+        self.print_with(&ReplayCommands::without_fingerprints(self.repeat))
+    }
+
+    /// Like [`SearchReport::print`], but takes the replay commands from `rerun`.
+    pub fn print_with(&self, rerun: &ReplayCommands) -> Result<(), Problem> {
+        let batch = self.batch;
         let speed = self.rates.map(|(events, turns)| format!(" · {events} events/s, {turns} turns/s")).unwrap_or_default();
         // A loss that violates no guarantee is not a failure, so "0 failed" alone would hide it.
         let lossy = if batch.losses.is_empty() {
@@ -77,9 +83,9 @@ impl SearchReport<'_> {
                 Some(_) => format!("\n✗ {seeds} failed the rule `{check}`. The shortest run has {events}:"),
             })?;
             line(&format!("  {}", escape_line(&kind.shortest.detail)))?;
-            line(&format!("  {}", rerun.command(kind.shortest.seed)))?;
+            line(&format!("  {}", rerun.for_failure(kind.shortest)))?;
         }
-        self.print_losses()
+        self.print_losses(rerun)
     }
 
     /// Prints how many coverage points the runs reached. A coverage point that no run reached is untested.
@@ -105,8 +111,8 @@ impl SearchReport<'_> {
     }
 
     /// Prints any data loss and other problems that did not cause a run to fail, so that "0 failed" does not hide them.
-    fn print_losses(&self) -> Result<(), Problem> {
-        let Self { batch, repeat: rerun, .. } = *self;
+    fn print_losses(&self, rerun: &ReplayCommands) -> Result<(), Problem> {
+        let batch = self.batch;
         let runs = |runs: u64| format!("{runs} of {}", counted(batch.seeds, "run"));
         for (fault, (first, count)) in &batch.known {
             line(&format!("\n! {} hit a {fault}. To repeat the first of these runs:", runs(*count)))?;

@@ -5,17 +5,21 @@
 //! Killing a search therefore loses only about one second of work. Files from any number of machines can be merged by adding up the
 //! results in their lines.
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
-use tribunal::CLAIMS;
 use tribunal::check::{Counts, KnownKafkaBug};
 use tribunal::coverage::{CoveragePoint, MARKS};
 use tribunal::scenario::Scenario;
 use tribunal::time::Duration;
+use tribunal::trace::REVISION;
 use tribunal::trial::batch::{Batch, Duplicates, Failure, FailureKind, Loss, ProtectedDisks, Wait};
-use tribunal::trial::verdict::{RULES, Verdict};
+use tribunal::trial::verdict::Verdict;
 
+use super::commands::{ReplayCommands, reported_seeds};
 use super::report::RerunCommand;
+use crate::fingerprint::failure_names;
 use crate::json::counts_json;
 use crate::output::escape_line;
 use crate::verdict;
@@ -55,11 +59,25 @@ impl ResultsHeader {
 }
 
 pub fn failure_json(failure: &Failure, rerun: &RerunCommand) -> Value {
-    json!({ "seed": failure.seed, "check": failure.check, "detail": failure.detail, "command": rerun.command(failure.seed) })
+    failure_json_with(failure, &ReplayCommands::without_fingerprints(rerun))
+}
+
+pub fn failure_json_with(failure: &Failure, rerun: &ReplayCommands) -> Value {
+    json!({ "seed": failure.seed, "check": failure.check, "detail": failure.detail, "command": rerun.for_failure(failure) })
 }
 
 /// Converts the results of a batch of runs to a JSON object and adds the entries in `extra`. The batch's failures are not included.
 pub fn batch_json<const N: usize>(batch: &Batch, verdict: &Verdict, rerun: &RerunCommand, extra: [(&str, Value); N]) -> Value {
+    batch_json_with(batch, verdict, &ReplayCommands::without_fingerprints(rerun), extra)
+}
+
+/// Like [`batch_json`], but takes the replay commands from `rerun`.
+pub fn batch_json_with<const N: usize>(
+    batch: &Batch,
+    verdict: &Verdict,
+    rerun: &ReplayCommands,
+    extra: [(&str, Value); N],
+) -> Value {
     let losses = batch.losses.iter().map(
         |loss| json!({ "seed": loss.seed, "records": loss.records, "detail": loss.detail, "command": rerun.command(loss.seed) }),
     );
@@ -100,6 +118,12 @@ pub fn batch_json<const N: usize>(batch: &Batch, verdict: &Verdict, rerun: &Reru
 
 /// Serializes the results of a batch of runs as one line of a results file.
 pub fn format_line(batch: &Batch) -> String {
+    format_line_with(batch, &BTreeMap::new())
+}
+
+/// Like [`format_line`], but also stores the digests of the runs that a report can name. `digests` is indexed by seed.
+pub(super) fn format_line_with(batch: &Batch, digests: &BTreeMap<u64, u64>) -> String {
+    let reported: BTreeMap<_, _> = reported_seeds(batch).filter_map(|seed| digests.get_key_value(&seed)).collect();
     let nonzero_counts: Map<_, _> =
         batch.counts.iter().filter(|(_, count)| *count > 0).map(|(name, count)| (name.to_owned(), json!(count))).collect();
     let failures = batch.failures.iter().map(|it| json!([it.seed, it.check, it.detail, batch.lengths.get(&it.seed)]));
@@ -111,6 +135,7 @@ pub fn format_line(batch: &Batch) -> String {
     let coverage_points = batch.marks.iter().map(|(coverage_point, (first, runs))| json!([coverage_point.name, first, runs]));
     let mut line = json!({
         "seeds": batch.done,
+        "digests": reported.into_iter().map(|(seed, digest)| json!([seed, REVISION, digest])).collect::<Vec<_>>(),
         "failures": failures.collect::<Vec<_>>(),
         "failure_kinds": failure_kinds.collect::<Vec<_>>(),
         "losses": losses.collect::<Vec<_>>(),
@@ -160,10 +185,15 @@ impl StoredKind {
     }
 }
 
+/// The seed, the simulator revision and the digest of a run. A file without a revision can be resumed by any revision.
+type StoredDigest = (u64, u32, u64);
+
 /// A parsed line of a results file. Empty lists are omitted from the file.
 #[derive(Deserialize)]
 struct ResultsLine {
     seeds: Vec<u64>,
+    #[serde(default)]
+    digests: Vec<StoredDigest>,
     #[serde(default)]
     failures: Vec<(u64, String, String, Option<u64>)>,
     /// The kind of each entry in `failures`. Files written by earlier releases do not have this field.
@@ -186,20 +216,23 @@ struct ResultsLine {
     events: u64,
     turns: u64,
     #[serde(default)]
-    counts: std::collections::BTreeMap<String, u64>,
+    counts: BTreeMap<String, u64>,
     #[serde(default)]
     short_tails: u64,
 }
 
 /// Parses a line written by [`format_line`].
 pub fn read_line(text: &str) -> Result<Batch, String> {
+    read_line_with_digests(text).map(|(batch, _)| batch)
+}
+
+pub(super) fn read_line_with_digests(text: &str) -> Result<(Batch, Vec<StoredDigest>), String> {
     let line: ResultsLine = serde_json::from_str(text).map_err(|error| error.to_string())?;
     let mut batch = Batch { done: line.seeds.iter().copied().collect(), ..Batch::default() };
     batch.seeds = batch.done.len() as u64;
     let mut kinds = line.failure_kinds.into_iter();
     for (seed, check, detail, events) in line.failures {
-        let names = CLAIMS.iter().map(|info| info.name).chain(RULES);
-        let check = names.into_iter().find(|name| *name == check).ok_or_else(|| format!("unknown check `{check}`"))?;
+        let check = failure_names().find(|name| *name == check).ok_or_else(|| format!("unknown check `{check}`"))?;
         let failure = Failure { seed, check, detail: escape_line(&detail).into_owned() };
         match kinds.next().flatten().and_then(StoredKind::into_kind) {
             Some(kind) => batch.add_failure(failure, kind),
@@ -230,7 +263,7 @@ pub fn read_line(text: &str) -> Result<Batch, String> {
     for (name, count) in line.counts {
         *batch.counts.by_name_mut(&name).ok_or_else(|| format!("unknown counter `{name}`"))? = count;
     }
-    Ok(batch)
+    Ok((batch, line.digests))
 }
 
 // These former names remain available for existing programs.

@@ -12,18 +12,19 @@ use tribunal::choice::Randomness;
 use tribunal::event::counted;
 use tribunal::scenario::Scenario;
 use tribunal::trace::REVISION;
-use tribunal::trial::batch::Failure;
+use tribunal::trial::batch::{Batch, Failure};
 use tribunal::trial::explore::Plan;
 
 use super::combined::CombinedRuns;
+use super::commands::{ReplayCommands, save_stored};
 use super::file::{ResultsFile, ResultsInfo, read};
 use super::report::{RerunCommand, SearchReport, print_verdict};
-use super::results::{ResultsHeader, batch_json, failure_json};
-use crate::files::{CommandPaths, create, quoted, replace};
+use super::results::{ResultsHeader, batch_json_with, failure_json_with};
+use crate::files::{CommandPaths, replace};
+use crate::fingerprint::{ReplayNotice, watch_command};
 use crate::output;
 use crate::problem::{ExitVerdict, Problem};
 use crate::progress::ProgressBar;
-use crate::source::Changes;
 use crate::stopwatch::Stopwatch;
 
 /// A search for failing seeds. The fields after `repeat` are the options of `tribunal explore`.
@@ -64,16 +65,12 @@ impl SeedSearch<'_> {
         }
         let settings = &self.scenario.settings;
         let scenario = Scenario::read(&header.text, &path.display().to_string())?.with_settings(settings)?;
-        let name = format!("{}-saved", self.scenario.name);
-        let saved = Some(format!("{name}.toml")).filter(|file| std::fs::read_to_string(file).is_ok_and(|text| text == header.text));
-        let file = saved.map_or_else(|| create(&name, &header.text), Ok);
-        let file = file.map_err(|error| Problem::new(format!("cannot write {name}.toml: {error}")))?;
+        let rerun = save_stored(&scenario).map_err(|error| Problem::new(format!("cannot save the stored scenario: {error}")))?;
+        let file = &rerun.scenario;
         output::note(&format!(
             "note: {} has changed since this search began, so the search continues with the earlier version in {file}",
             self.scenario.name
         ));
-        // The stored text already contains the other changes from the command line.
-        let rerun = RerunCommand { scenario: file, arguments: Changes::default().as_arguments(settings) };
         Ok(Some((Self { scenario, repeat: rerun, plan: self.plan.clone(), ..*self }, header)))
     }
 
@@ -81,6 +78,8 @@ impl SeedSearch<'_> {
         let Self { scenario, plan, repeat: rerun, .. } = self;
         let mut file = self.results.map(|path| ResultsFile::open(path, header)).transpose()?;
         let previous = file.as_mut().map(ResultsFile::take_previous).unwrap_or_default();
+        let identities = file.as_mut().map(ResultsFile::take_previous_identities).unwrap_or_default();
+        let mut commands = ReplayCommands::new(rerun.clone(), scenario, identities, &previous);
         let bar = ProgressBar::new(!self.json);
         let started = Stopwatch::start();
         // After the first Ctrl-C, the runs in progress finish and the results so far are printed. A second Ctrl-C exits
@@ -90,16 +89,21 @@ impl SeedSearch<'_> {
         let mut stream = JsonStream::new(self.json);
         let mut written = stream.begin(scenario);
         for failure in &previous.failures {
-            written = written.and_then(|()| stream.add(&failure_json(failure, rerun)));
+            written = written.and_then(|()| stream.add(&failure_json_with(failure, &commands)));
         }
         let mut saved = Ok(());
         // The text report names only the worst run of each kind, but the JSON output lists every run.
-        let mut batch = tribunal::Trial::new(scenario).condensed(!self.json).run_plan(plan, &previous.done, &mut |batch, last| {
+        let trial = tribunal::Trial::new(scenario).condensed(!self.json);
+        let mut batch = trial.run_plan_with_digests(plan, &previous.done, |batch, last, digest| {
+            if let Some(digest) = digest {
+                commands.add(last, digest, (!self.json).then_some(batch));
+            }
             bar.show(previous.seeds + batch.seeds, plan.count(), &format!("seeds, {} failed", previous.failed + batch.failed));
             for failure in &last.failures {
-                written = std::mem::replace(&mut written, Ok(())).and_then(|()| stream.add(&failure_json(failure, rerun)));
+                written = std::mem::replace(&mut written, Ok(())).and_then(|()| stream.add(&failure_json_with(failure, &commands)));
             }
-            saved = std::mem::replace(&mut saved, Ok(())).and_then(|()| file.as_mut().map_or(Ok(()), |file| file.add(last)));
+            saved = std::mem::replace(&mut saved, Ok(()))
+                .and_then(|()| file.as_mut().map_or(Ok(()), |file| file.add_run(last, digest)));
             let is_timed_out = self.time.is_some_and(|limit| u128::from(started.elapsed().0) >= limit.as_micros());
             let should_stop = is_timed_out
                 || (self.until_failure && batch.failed > 0)
@@ -125,11 +129,12 @@ impl SeedSearch<'_> {
         }
         if self.json {
             let speed = [("events_per_second", json!(rates.0)), ("turns_per_second", json!(rates.1))];
-            stream.end(&batch_json(&batch, &verdict, rerun, speed))?;
+            stream.end(&batch_json_with(&batch, &verdict, &commands, speed))?;
         } else {
             let report =
                 SearchReport { name: &scenario.name, repeat: rerun, batch: &batch, rates: Some(rates), has_marks: self.marks };
-            report.print()?;
+            commands.changed_runs(scenario, &batch).iter().try_for_each(ReplayNotice::print)?;
+            report.print_with(&commands)?;
             if is_interrupted.load(Ordering::SeqCst) {
                 output::line(&format!("\ninterrupted after {} of {}", batch.seeds, counted(plan.count(), "seed")))?;
             }
@@ -140,6 +145,13 @@ impl SeedSearch<'_> {
         if stopped_early {
             return output::early_exit_verdict(!batch.failures.is_empty());
         }
+        self.shrink_failures(&batch, paths)?;
+        Ok((&verdict).into())
+    }
+
+    /// Shrinks one run for each kind of failure, if `--shrink` was given.
+    fn shrink_failures(&self, batch: &Batch, paths: &CommandPaths) -> Result<(), Problem> {
+        let Self { scenario, plan, .. } = self;
         if let Some(directory) = self.shrink {
             let mut numbers: BTreeMap<&str, u32> = BTreeMap::new();
             for kind in batch.kinds() {
@@ -149,7 +161,7 @@ impl SeedSearch<'_> {
                 line.filter(|_| !self.json).map_or(Ok(()), |line| output::line(&line))?;
             }
         }
-        Ok((&verdict).into())
+        Ok(())
     }
 
     fn header(&self) -> ResultsHeader {
@@ -188,7 +200,7 @@ fn write_shrunk(scenario: &Scenario, failure: &Failure, file: &Path, jobs: usize
     let written = std::fs::create_dir_all(directory).and_then(|()| replace(file, &shrunk.scenario.text));
     written.map_err(|error| Problem::new(format!("cannot write {}: {error}", file.display())))?;
     let size = counted(shrunk.size.events, "event");
-    let watch = format!("tribunal watch {}", quoted(&file.display().to_string()));
+    let (_, watch) = watch_command(&file.display().to_string(), &shrunk.scenario, Some(failure.check));
     Ok(Some(format!("\n  Shrank the violation of {} to {size} (from {}):\n  {watch}", failure.check, shrunk.before)))
 }
 

@@ -151,7 +151,7 @@ impl Audit {
 
 impl Report<'_> {
     pub(super) fn replay_command(&self, finding: &Finding) -> String {
-        format!("{} --replay {} --seed {}", self.command, finding.failure.name(), finding.seed)
+        finding.fingerprint.append_to(&format!("{} --replay {} --seed {}", self.command, finding.failure.name(), finding.seed))
     }
 
     /// Returns the command that verifies a fix.

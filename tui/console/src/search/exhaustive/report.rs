@@ -10,7 +10,8 @@ use tribunal::scenario::Scenario;
 use tribunal::trial::explore::Shard;
 use tribunal::trial::search::{ExhaustiveReport, Finding, grouped};
 
-use crate::files::{create, quoted};
+use crate::files::{create_or_reuse, quoted};
+use crate::fingerprint::watch_command;
 use crate::output::{self, escape_line};
 use crate::problem::{ExitVerdict, Problem};
 
@@ -78,11 +79,14 @@ impl ReportOptions<'_> {
         let name = format!("{}-{}", example.name, check.replace(|ch: char| !ch.is_ascii_alphanumeric(), "-"));
         self.shrink.map_or(Ok(()), std::fs::create_dir_all)?;
         let stem = self.shrink.unwrap_or(Path::new("")).join(name).display().to_string();
-        let existing =
-            Some(format!("{stem}.toml")).filter(|file| std::fs::read_to_string(file).is_ok_and(|text| text == example.text));
-        let file = existing.map_or_else(|| create(&stem, &example.text), Ok)?;
-        let failures = tribunal::Trial::new(example).keep_trace(false).run(example.seed).verdict.failures;
-        let step = failures.iter().find(|failure| failure.check == check).and_then(|failure| failure.step);
-        Ok(format!("tribunal watch {}{}", quoted(&file), step.map(|step| format!(" --at {}", step.0)).unwrap_or_default()))
+        let file = create_or_reuse(&stem, &example.text)?;
+        let (outcome, command) = watch_command(&file, example, Some(check));
+        if outcome.failure_detail(check).is_none() {
+            let search = format!("tribunal explore {} --randomness seeded --find {}", quoted(&file), quoted(check));
+            let summary = format!("Changed run: {file} no longer fails {check}. To search for the same failure:");
+            output::note(&format!("{}\n  {}", escape_line(&summary), escape_line(&search)));
+        }
+        let step = outcome.verdict.failures.iter().find(|failure| failure.check == check).and_then(|failure| failure.step);
+        Ok(format!("{command}{}", step.map(|step| format!(" --at {}", step.0)).unwrap_or_default()))
     }
 }

@@ -1,0 +1,202 @@
+//! Compares a replay with the fingerprint in its command, and explains a difference.
+
+use clap::Args;
+use serde_json::{Value, json};
+use tribunal::CLAIMS;
+use tribunal::choice::Randomness;
+use tribunal::scenario::Scenario;
+use tribunal::trace::REVISION;
+use tribunal::trace::fingerprint::{Fingerprint, RunDigest};
+use tribunal::trial::reporting::scenario_digest;
+use tribunal::trial::verdict::RULES;
+use tribunal::trial::{Outcome, Trial};
+
+use crate::files::quoted;
+use crate::output;
+use crate::problem::Problem;
+use crate::run::printer::{Color, Printer};
+use crate::search::report::RerunCommand;
+use crate::source::{RecordedRun, ScenarioOptions};
+
+#[derive(Args, Clone, Debug, Default)]
+pub struct FingerprintOption {
+    /// Report whether the run differs from the run with this fingerprint. Tribunal adds this option to the replay commands that it
+    /// prints.
+    #[arg(long)]
+    fingerprint: Option<Fingerprint>,
+}
+
+impl FingerprintOption {
+    /// Compares a run with the fingerprint. Returns `None` if there is nothing to report.
+    pub fn compare(&self, options: &ScenarioOptions, scenario: &Scenario, run: (&Outcome, RunDigest)) -> Option<ReplayNotice> {
+        let expected = self.fingerprint.as_ref()?;
+        let arguments = options.changes.as_arguments(&options.changes.settings);
+        let search = search_command(&RerunCommand { scenario: options.scenario.clone(), arguments }, scenario, expected);
+        ReplayNotice::new(expected, scenario, run, search)
+    }
+
+    /// Like [`FingerprintOption::compare`], but also prints the notice to standard error.
+    pub fn verify(&self, options: &ScenarioOptions, run: &RecordedRun) -> Result<Option<ReplayNotice>, Problem> {
+        if self.fingerprint.is_none() {
+            return Ok(None);
+        }
+        let outcome = run.outcome.as_ref().ok_or_else(|| {
+            Problem::with_help("--fingerprint applies only to a scenario", "remove the option to open a trace or a session")
+        })?;
+        let notice = self.compare(options, &run.scenario, (outcome, RunDigest::from_events(&run.trace.events)));
+        Ok(notice.inspect(ReplayNotice::note))
+    }
+
+    /// Like [`FingerprintOption::verify`], for a command that does not have the run yet.
+    pub fn run_and_verify(&self, options: &ScenarioOptions) -> Result<(), Problem> {
+        if self.fingerprint.is_some() {
+            let scenario = options.read()?;
+            let (outcome, digest) = Trial::new(&scenario).keep_trace(false).run_with_digest(options.seed.unwrap_or(scenario.seed));
+            if let Some(notice) = self.compare(options, &scenario, (&outcome, digest)) {
+                notice.note();
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Returns the names of all checks and rules that a run can fail.
+pub fn failure_names() -> impl Iterator<Item = &'static str> {
+    CLAIMS.iter().map(|info| info.name).chain(RULES)
+}
+
+/// Returns the failure that a fingerprint names, unless this release does not have that check.
+fn named_failure(fingerprint: &Fingerprint) -> Option<&'static str> {
+    failure_names().find(|name| fingerprint.check.as_deref() == Some(name))
+}
+
+/// Returns the command that searches for the failure of the run with the fingerprint `original`.
+pub fn search_command(rerun: &RerunCommand, scenario: &Scenario, original: &Fingerprint) -> String {
+    let mut arguments = rerun.arguments.clone();
+    if scenario.luck == Randomness::None {
+        // Without randomness, every seed would produce the same run.
+        arguments = arguments.replace(" --randomness none", "").replace(" --luck none", "") + " --randomness seeded";
+    }
+    let goal = named_failure(original).map(|name| format!(" --find {name}")).unwrap_or_default();
+    format!("tribunal explore {}{arguments}{goal}", quoted(&rerun.scenario))
+}
+
+/// Runs the scenario that `file` contains, and returns its outcome and the command that opens the run. The command's fingerprint
+/// names `check` if the run fails it.
+pub fn watch_command(file: &str, scenario: &Scenario, check: Option<&str>) -> (Outcome, String) {
+    let (outcome, digest) = Trial::new(scenario).keep_trace(false).run_with_digest(scenario.seed);
+    let failed = check.filter(|check| outcome.failure_detail(check).is_some());
+    let fingerprint = Fingerprint::new(scenario_digest(scenario), scenario.seed, digest).with_check(failed);
+    (outcome, fingerprint.append_to(&format!("tribunal watch {}", quoted(file))))
+}
+
+/// The report that a replay is not, or may not be, the original run.
+#[derive(Clone, Debug)]
+pub struct ReplayNotice {
+    seed: u64,
+    /// Whether the runs differ, or `None` if the original events are unknown.
+    differs: Option<bool>,
+    is_other_scenario: bool,
+    original_revision: Option<u32>,
+    /// The check that the original run failed, and whether the replay fails it too.
+    failure: Option<(&'static str, bool)>,
+    search: String,
+}
+
+impl ReplayNotice {
+    /// Returns `None` if the replay matches the fingerprint. `search` is the command that searches for the original failure.
+    pub fn new(
+        expected: &Fingerprint,
+        scenario: &Scenario,
+        (outcome, digest): (&Outcome, RunDigest),
+        search: String,
+    ) -> Option<Self> {
+        let is_other_scenario = scenario_digest(scenario).with_seed(outcome.seed) != expected.scenario;
+        let failure = named_failure(expected).map(|name| (name, outcome.failure_detail(name).is_some()));
+        let differs = match (failure, expected.run.matches(digest)) {
+            (Some((_, false)), _) | (_, Some(false)) => Some(true),
+            (_, None) if is_other_scenario || expected.revision != Some(REVISION) => None,
+            _ if is_other_scenario => Some(false),
+            _ => return None,
+        };
+        Some(Self { seed: outcome.seed, differs, is_other_scenario, original_revision: expected.revision, failure, search })
+    }
+
+    /// Returns whether the replay is known to differ from the original run.
+    pub fn differs(&self) -> bool {
+        self.differs == Some(true)
+    }
+
+    /// Returns the result of the comparison as a clause.
+    pub fn summary(&self) -> String {
+        let comparison = match self.differs {
+            Some(true) => "differs from",
+            Some(false) => "has the same sequence of events as",
+            None => "may differ from",
+        };
+        let failure = match self.failure {
+            Some((name, false)) => format!(" and no longer fails {name}"),
+            Some((name, true)) => format!(" and still fails {name}"),
+            None => String::new(),
+        };
+        format!("the replay of seed {:#x} {comparison} the original run{failure}", self.seed)
+    }
+
+    fn cause(&self) -> String {
+        let mut causes = Vec::new();
+        if self.is_other_scenario {
+            causes.push("The scenario, its options or the seed have changed.".to_owned());
+        }
+        if self.original_revision != Some(REVISION) {
+            let original = match self.original_revision {
+                Some(revision) => format!("Simulator revision {revision}"),
+                None => "An earlier simulator revision".to_owned(),
+            };
+            causes.push(format!("{original} produced the original run, and this is revision {REVISION}."));
+        }
+        if causes.is_empty() {
+            return "The scenario and the simulator revision are the same, so the fingerprint is mistyped or comes from a build of \
+                    Tribunal with different behavior or checks."
+                .to_owned();
+        }
+        causes.join(" ")
+    }
+
+    fn label(&self) -> &'static str {
+        if self.differs() { "Changed run: " } else { "Note: " }
+    }
+
+    fn search_lines(&self) -> Option<String> {
+        (self.differs != Some(false)).then(|| format!("  To search for the same failure:\n  {}", output::escape_line(&self.search)))
+    }
+
+    pub fn print(&self) -> Result<(), Problem> {
+        let printer = Printer::stdout();
+        printer.row(Color::Warning, self.label(), &self.summary())?;
+        printer.row(Color::Plain, "  ", &self.cause())?;
+        self.search_lines().map_or(Ok(()), |lines| output::line(&lines))?;
+        output::line("")
+    }
+
+    fn note(&self) {
+        output::note(&format!(
+            "{}{}\n  {}\n{}",
+            self.label(),
+            self.summary(),
+            self.cause(),
+            self.search_lines().unwrap_or_default()
+        ));
+    }
+
+    pub fn json(&self) -> Value {
+        json!({
+            "seed": self.seed,
+            "differs": self.differs,
+            "scenario_changed": self.is_other_scenario,
+            "original_revision": self.original_revision,
+            "check": self.failure.map(|(name, _)| name),
+            "still_fails": self.failure.map(|(_, still_fails)| still_fails),
+            "search": self.search,
+        })
+    }
+}

@@ -1,0 +1,45 @@
+//! Runs `explore --find`, which searches for a seed that fails one particular check.
+
+use std::collections::BTreeMap;
+use std::ops::ControlFlow;
+
+use tribunal::Trial;
+use tribunal::event::counted;
+use tribunal::trace::fingerprint::Fingerprint;
+use tribunal::trial::explore::explore;
+use tribunal::trial::reporting::scenario_digest;
+
+use super::run::SeedSearch;
+use crate::output::{self, escape_line};
+use crate::problem::{ExitVerdict, Problem};
+use crate::progress::ProgressBar;
+use crate::stopwatch::Stopwatch;
+
+impl SeedSearch<'_> {
+    /// Prints the lowest seed that fails `check`, even if the scenario expects or allows that failure.
+    pub fn find(&self, check: &str) -> Result<ExitVerdict, Problem> {
+        let (trial, bar, started) = (Trial::new(&self.scenario).keep_trace(false), ProgressBar::new(true), Stopwatch::start());
+        let run = |seed| {
+            let (outcome, digest) = trial.run_with_digest(seed);
+            outcome.failure_detail(check).map(|detail| (detail.to_owned(), digest))
+        };
+        let (mut found, mut runs) = (BTreeMap::new(), 0);
+        explore(&self.plan, run, |seed, failure| {
+            runs += 1;
+            bar.show(runs, self.plan.count(), "seeds");
+            found.extend(failure.map(|failure| (seed, failure)));
+            let is_timed_out = self.time.is_some_and(|limit| u128::from(started.elapsed().0) >= limit.as_micros());
+            if found.is_empty() && !is_timed_out { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
+        });
+        bar.clear();
+        let name = &self.scenario.name;
+        let Some((seed, (detail, digest))) = found.pop_first() else {
+            let seeds = counted(runs, "seed");
+            return output::print(&format!("{name} did not fail {check} with {seeds}. To search longer, use --seeds or --time."));
+        };
+        let fingerprint = Fingerprint::new(scenario_digest(&self.scenario), seed, digest).with_check(Some(check));
+        let command = fingerprint.append_to(&self.repeat.command(seed));
+        output::line(&format!("✗ {name} fails {check} with seed {seed:#x}:\n  {}\n  {command}", escape_line(&detail)))?;
+        Ok(ExitVerdict::NotMet)
+    }
+}
