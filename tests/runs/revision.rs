@@ -2,14 +2,21 @@
 //!
 //! The scenarios in `tests/data/frozen` never change. `hashes.tsv` in that directory has one row for each revision and scenario, and
 //! rows are only ever added.
+//!
+//! `tests/data/frozen/1e06a8d5` has every scenario file of that commit as one compressed JSON object, with the trace hashes that
+//! simulator revision 3 computes for two seeds.
 
+use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::sync::Arc;
 
+use flate2::read::GzDecoder;
+use tribunal::trace::fingerprint::RunDigest;
 use tribunal::trace::{PROGRAM, REVISION};
-use tribunal::{Event, Trace};
-use tribunal_tests::run_text;
+use tribunal::{Event, Fact, Trace, WorldFact};
+use tribunal_tests::{run_text, sample};
 use xxhash_rust::xxh64::xxh64;
 
 const DIRECTORY: &str = "data/frozen";
@@ -56,6 +63,38 @@ fn frozen_runs_change_only_with_revision() {
         assert!(std::env::var_os("RECORD_REVISION").is_some(), "revision {REVISION} lacks some hashes; run `{RECORD}`");
         fs::write(HASHES, recorded + &new_rows).expect("the file is writable");
     }
+}
+
+#[test]
+fn released_scenario_files_keep_their_hashes() {
+    let archive = fs::File::open("data/frozen/1e06a8d5/scenarios.json.gz").expect("the file exists");
+    let json = std::io::read_to_string(GzDecoder::new(archive)).expect("the file is compressed text");
+    let texts: BTreeMap<String, String> = serde_json::from_str(&json).expect("the file maps paths to texts");
+    let rows = fs::read_to_string("data/frozen/1e06a8d5/hashes.tsv").expect("the file exists");
+    assert_eq!(rows.lines().skip(1).count(), 2 * texts.len());
+    let mut changed = Vec::new();
+    for row in sample(rows.lines().skip(1), 37) {
+        let [file, seed, expected] = row.split('\t').collect::<Vec<_>>().try_into().expect("a row has three columns");
+        let outcome = run_text(texts.get(file).expect("the archive has the file"), seed.parse().expect("a seed"));
+        let mut bytes = Vec::new();
+        for mut event in outcome.trace.expect("the trace is kept").events {
+            // The trace hash includes the version of the program.
+            if let Fact::World(WorldFact::RunStarted { run }) = &mut event.fact {
+                "0.1.0".clone_into(&mut Arc::make_mut(run).version);
+            }
+            event.put(&mut bytes);
+        }
+        if format!("{:016x}", xxh64(&bytes, 0)) != expected {
+            changed.push(format!("{file} with seed {seed}"));
+        }
+    }
+    assert!(changed.is_empty(), "these runs have changed, so limit the new behavior to a new scenario edition: {changed:#?}");
+}
+
+#[test]
+fn digest_in_saved_fingerprints_never_changes() {
+    let trace = Trace::read(Path::new("compatibility/lost-ack.trace.gz")).expect("an old trace opens");
+    assert_eq!(format!("{:06x}", RunDigest::from_events(&trace.events).value()), "63b100");
 }
 
 #[test]
