@@ -2,7 +2,7 @@
 
 use tribunal::error::ErrorCode;
 use tribunal::event::{ApiKey, ClientFact, Fact, GroupFact, NetworkFact, ShareFact, WorldFact};
-use tribunal::trial::Outcome;
+use tribunal::trial::{Outcome, Trial};
 use tribunal_tests::{parse_valid, run_text};
 
 fn input(name: &str) -> String {
@@ -158,12 +158,13 @@ fn long_quorum_fetch_timeout_does_not_extend_fetch_wait() {
 
 #[test]
 fn loading_coordinator_accepts_heartbeats() {
-    let text = input("base").replace("brokers = 3", "brokers = 3, config = { 'offsets.topic.num.partitions' = 1 }").replace(
-        "group = \"g\"",
-        "group = 'g', config = { 'heartbeat.interval.ms' = 50, 'auto.commit.interval.ms' = 50 }",
-    ) + "faults = [{ at = '6s', delay = { from = ['b1', 'b2', 'b3'], to = ['b1', 'b2', 'b3'], by = '500ms' }, heal-after = '8s' },
+    let text = input("base")
+        .replace("brokers = 3", "brokers = 3, config = { 'offsets.topic.num.partitions' = 1 }")
+        .replace("group = \"g\"", "group = 'g', config = { 'heartbeat.interval.ms' = 50, 'auto.commit.interval.ms' = 50 }")
+        + "faults = [{ at = '6s', delay = { from = 'b1', to = ['b2', 'b3'], by = '500ms' }, heal-after = '8s' },
+        { at = '6s', delay = { from = 'b2', to = 'b3', by = '500ms' }, heal-after = '8s' },
         { at = '9s', shutdown = 'coordinator(g)', restart-after = '5s' }]";
-    let is_rejected = |text: String| errors(&run(&text, 1), ApiKey::Heartbeat, ErrorCode::CoordinatorLoadInProgress) > 0;
+    let is_rejected = |text: String| errors(&run(&text, 2), ApiKey::Heartbeat, ErrorCode::CoordinatorLoadInProgress) > 0;
     assert_eq!([edition_2(&text), text].map(is_rejected), [true, false]);
 }
 
@@ -176,7 +177,15 @@ fn controller_enforces_constraints_between_topic_keys() {
 
 #[test]
 fn summary_reports_append_times_that_go_back() {
-    let regressions = |text: &str| run(text, 1).account.expect("the run has a summary").health.timestamp_regressions;
+    let regressions = |text: &str| {
+        Trial::new(&parse_valid(text))
+            .with_client_summary()
+            .run(1)
+            .account
+            .expect("the run has a summary")
+            .health
+            .timestamp_regressions
+    };
     let found = regressions(&input("append-time-back"));
     assert!(matches!(&found[..], [only] if only.broker == "b2" && (85_000..90_000).contains(&only.by.as_millis())), "{found:?}");
     assert_eq!(regressions(&input("append-time-back").replace("LogAppendTime", "CreateTime")), []);
