@@ -41,7 +41,7 @@ pub(super) fn require_id(group: &GroupId) -> Result<(), ErrorCode> {
     if group.is_empty() { Err(ErrorCode::InvalidGroupId) } else { Ok(()) }
 }
 
-/// Checks that the coordinator can tell which offsets of a group are still in use.
+/// Checks that the coordinator can determine which offsets of a group are still in use.
 pub(super) fn validate_offset_deletion(group: Option<&Group>, ctx: &CoordinatorContext<'_, '_>) -> Result<(), ErrorCode> {
     match group.filter(|_| ctx.corrections().has_kafka_group_errors) {
         Some(Group::Share(_)) => Err(ErrorCode::GroupIdNotFound),

@@ -49,7 +49,7 @@ impl ExtraBrokerConfig {
     }
 
     /// Checks the constraints between keys that Kafka enforces at startup, apart from those in [`BrokerConfig::check`]. `has_groups`
-    /// tells whether the release has the keys of the consumer protocol and of share groups.
+    /// is true if the release has the keys of the consumer protocol and of share groups.
     ///
     /// Source: Kafka's `GroupCoordinatorConfig`, `ShareGroupConfig` and `KafkaConfig.validateValues`.
     pub fn check(&self, broker: &BrokerConfig, has_groups: bool) -> Result<(), ConfigError> {
