@@ -1,5 +1,5 @@
 //! Produces the performance figures in the book. Run all benchmarks with `cargo bench --bench speed`, or select one by appending
-//! `-- storm`, `memory`, `clone`, `jumps` or `cost`. A slow result never fails a benchmark, because timings depend on the machine.
+//! `-- storm`, `memory`, `clone`, `jumps`, `cost` or `idle`. A slow result never fails a benchmark, because timings depend on the machine.
 //!
 //! On Linux, rates are per second of thread CPU time, which is less sensitive to other load on the machine. Wall-clock time is also
 //! printed.
@@ -62,7 +62,8 @@ fn main() {
         let (iterations, stopwatch) = storm();
         baseline_loop(iterations, &stopwatch);
     }
-    let others: [(&str, fn()); 4] = [("memory", memory), ("clone", clone_large_world), ("jumps", jumps), ("cost", record_cost)];
+    let others: [(&str, fn()); 5] =
+        [("memory", memory), ("clone", clone_large_world), ("jumps", jumps), ("cost", record_cost), ("idle", idle_time)];
     for (_, measure) in others.into_iter().filter(|(benchmark, _)| is_selected(benchmark)) {
         measure();
     }
@@ -361,4 +362,21 @@ fn format_thousands(number: u64) -> String {
         out.push(digit);
     }
     out
+}
+
+/// Compares long runs that skip idle time with the same scenarios in edition 2. Select only `idle` to get their peak memory.
+fn idle_time() {
+    let measure = |text: &str| {
+        let scenario = Scenario::read(text, "long-run.toml").expect("the scenario is valid");
+        let (wall, cpu) = (Wall::now(), cpu_nanos());
+        black_box(Trial::new(&scenario).keep_trace(false).with_client_summary().run(scenario.seed));
+        let nanos = cpu_nanos().zip(cpu).map_or_else(|| wall.elapsed().as_nanos(), |(end, start)| (end - start).into());
+        (scenario.name, nanos / 1_000_000, status_kilobytes("VmHWM").unwrap_or(0) / 1_024)
+    };
+    let texts = [include_str!("../tests/data/long-runs/week.toml"), include_str!("../tests/data/long-runs/offsets-expire.toml")];
+    println!("long runs with and without skipping, all checks enabled:");
+    for (text, (name, skipping, megabytes)) in texts.into_iter().zip(texts.map(measure)) {
+        let (_, full, _) = measure(&text.replace("edition = 3", "edition = 2\nprofile = 'kafka'"));
+        println!("  {name}: {skipping} ms against {full} ms, {} times faster, peak {megabytes} MB", full / skipping.max(1));
+    }
 }

@@ -17,7 +17,7 @@ use crate::controller::records::MetadataRecord;
 use crate::controller::{Controller, ControllerSetup};
 use crate::replica::Rules;
 use tribunal_model::config::{BrokerConfig, TopicConfig, Variants};
-use tribunal_model::context::{Command, Context, Disk, Input, Machine, Message};
+use tribunal_model::context::{Command, Context, Disk, IdleSkip, Input, Machine, Message};
 use tribunal_model::event::Purpose;
 use tribunal_model::ids::{BrokerId, Incarnation, Offset, ProcessId};
 use tribunal_model::time::Instant;
@@ -184,6 +184,17 @@ impl Machine for Node {
             ServerRoles::Broker(broker) => broker.next_deadline(),
             ServerRoles::Controller(controller) => controller.next_deadline(),
             ServerRoles::Combined(combined) => combined.next_deadline(),
+        }
+    }
+
+    fn skip_idle(&mut self, skip: &mut IdleSkip) {
+        match &mut self.roles {
+            ServerRoles::Broker(broker) => broker.skip_idle(skip),
+            ServerRoles::Controller(controller) => controller.skip_idle(skip),
+            ServerRoles::Combined(combined) => {
+                combined.broker.skip_idle(skip);
+                combined.controller.skip_idle(skip);
+            }
         }
     }
 }

@@ -35,6 +35,15 @@ impl Instant {
 pub struct Duration(pub u64);
 
 impl Duration {
+    /// Describes the duration in its largest unit, rounded to the nearest whole number, as in `6 days`.
+    #[must_use]
+    pub fn approximate(self) -> String {
+        let units = [("day", 86_400_000_000), ("hour", 3_600_000_000), ("minute", 60_000_000)];
+        let (name, unit) = units.into_iter().find(|(_, unit)| self.0 >= unit * 2).unwrap_or(("second", 1_000_000));
+        let count = self.0.saturating_add(unit / 2) / unit;
+        format!("{count} {name}{}", if count == 1 { "" } else { "s" })
+    }
+
     /// A duration of zero.
     pub const ZERO: Self = Self(0);
     /// A duration longer than any run, which is used to mean "never".
@@ -178,6 +187,16 @@ impl<K: Ord + Clone> Timers<K> {
     #[must_use]
     pub fn next_deadline(&self) -> Option<Instant> {
         self.by_time.first().map(|(at, _)| *at)
+    }
+
+    /// Lets `update` change each deadline.
+    #[doc(hidden)]
+    pub fn update_all(&mut self, mut update: impl FnMut(&K, &mut Instant, CausalContext)) {
+        self.by_time = SortedSet::new();
+        for (key, (at, causal_context)) in self.by_key.iter_mut() {
+            update(key, at, *causal_context);
+            self.by_time.insert((*at, key.clone()));
+        }
     }
 
     /// Removes and returns the earliest timer if its deadline is at or before `now`.

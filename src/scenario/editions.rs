@@ -9,10 +9,14 @@ use tribunal_model::context::Command;
 use tribunal_model::protocol::{QuotaEntity, Request};
 use tribunal_model::time::Duration;
 
+/// The duration from which simulating an idle cluster takes several seconds.
+const LONG_RUN: Duration = Duration::from_secs(12 * 3_600);
+
 /// A test of whether a scenario is affected, and a clause that describes the behavior of the earlier editions.
 type Difference = (fn(&Scenario) -> bool, &'static str);
 
 const DIFFERENCES: &[Difference] = &[
+    (has_clock_jump, "a clock jump affects no timeout"),
     (has_long_partition, "a producer can stall after a network partition that outlasts delivery.timeout.ms"),
     (has_slow_share_consumer, "share consumers ignore max.poll.interval.ms"),
     (has_share_quota, "consumer_byte_rate does not limit share consumers"),
@@ -37,7 +41,9 @@ impl Scenario {
         let behavior = relevant.map(|(_, clause)| format!("in edition {edition}, {clause}; set edition = 3 for Kafka's behavior"));
         let invalid =
             self.releases.invalid_setting.iter().map(|reason| format!("Kafka and edition 3 reject this setting: {reason}"));
-        behavior.chain(invalid).collect()
+        let speed = (self.duration >= LONG_RUN && self.services.is_empty())
+            .then(|| format!("edition {edition} simulates every heartbeat of an idle cluster; set edition = 3 to skip idle time"));
+        behavior.chain(invalid).chain(speed).collect()
     }
 }
 
@@ -60,6 +66,11 @@ fn server_releases(scenario: &Scenario) -> impl Iterator<Item = Release> {
         _ => None,
     });
     upgrades.chain(scenario.releases.servers.iter().map(|(_, release)| *release))
+}
+
+fn has_clock_jump(scenario: &Scenario) -> bool {
+    scenario.faults.iter().any(|fault| matches!(fault.action, FaultAction::ClockJump { .. }))
+        || scenario.chaos.as_ref().is_some_and(|chaos| chaos.kinds.contains(&crate::ChaosKind::ClockJump))
 }
 
 fn has_long_partition(scenario: &Scenario) -> bool {
@@ -129,11 +140,11 @@ fn upgrades_timestamp_limit(scenario: &Scenario) -> bool {
         producer.load.is_some_and(|load| load.timestamps.is_some())
             || producer.sends.iter().any(|(_, record)| record.timestamp.is_some())
     });
-    let has_jump = scenario.faults.iter().any(|fault| matches!(fault.action, FaultAction::ClockJump { .. }));
+
     scenario.cluster_release().major < 4
         && scenario.cluster.topic_defaults.message_timestamp_after_max == Duration::MAX
         && server_releases(scenario).any(|release| release.major >= 4)
-        && (sets_timestamps || has_jump || !scenario.clocks.is_empty())
+        && (sets_timestamps || has_clock_jump(scenario) || !scenario.clocks.is_empty())
 }
 
 fn changes_quorum_fetch_wait(scenario: &Scenario) -> bool {

@@ -1,7 +1,8 @@
 //! The monotonic clock and wall clock of a simulated process.
 //!
 //! The monotonic clock (`mono`) is used for deadlines and reads 0 when the process starts. This clock can drift, but it never
-//! jumps. The wall clock (`wall`) can both drift and jump, and is used for record timestamps, retention and segment rolling. Both
+//! jumps. The wall clock (`wall`) can both drift and jump, and is used for record timestamps, retention and segment rolling. From
+//! edition 3, a jump also moves the deadlines that Kafka measures with the wall clock (see `context::clock`). Both
 //! clocks are derived from *true time*, which is the simulator's global time.
 //!
 //! Invariant: clock readings are exact integers. Readings are rounded down, and deadlines are rounded up when converted to true

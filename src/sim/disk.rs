@@ -95,6 +95,11 @@ impl DirectoryOperation {
 }
 
 impl SimDisk {
+    /// Returns whether a fault or a capacity limit can affect a call.
+    pub(crate) fn has_faults(&self) -> bool {
+        !self.faults.is_empty() || !self.limits.is_empty() || self.capacity.is_some()
+    }
+
     /// Returns whether any disk calls have been made since the counters were last reset.
     #[must_use]
     pub fn was_called(&self) -> bool {

@@ -2,6 +2,7 @@
 
 use std::panic::Location;
 
+use super::idle::Activity;
 use super::world::LocatedEvent;
 use tribunal_model::context::{Effect, Outbox};
 use tribunal_model::event::{Event, Fact, Purpose};
@@ -15,11 +16,13 @@ pub(super) struct EventLog {
     /// A pool of empty buffers from earlier state machine steps, which lets most steps avoid allocating.
     spare_events: Vec<LocatedEvent>,
     spare_effects: Vec<Vec<Effect>>,
+    /// The recent activity, which is tracked only if the run skips idle time.
+    pub(super) activity: Option<Activity>,
 }
 
 impl EventLog {
     pub(super) fn new() -> Self {
-        Self { events: Vec::new(), next_step: Step(0), spare_events: Vec::new(), spare_effects: Vec::new() }
+        Self { events: Vec::new(), next_step: Step(0), spare_events: Vec::new(), spare_effects: Vec::new(), activity: None }
     }
 
     /// Returns the step number that the next event will receive.
@@ -30,7 +33,11 @@ impl EventLog {
     #[track_caller]
     pub(super) fn emit(&mut self, at: Instant, process: ProcessId, causal_context: CausalContext, fact: Fact) -> Step {
         let step = self.next_step;
-        self.events.push((Event { step, at, process, trail: causal_context, fact }, Location::caller()));
+        let event = Event { step, at, process, trail: causal_context, fact };
+        if let Some(activity) = &mut self.activity {
+            activity.observe(&event);
+        }
+        self.events.push((event, Location::caller()));
         self.next_step = step.next();
         step
     }
@@ -47,6 +54,9 @@ impl EventLog {
     /// those events.
     pub(super) fn append(&mut self, mut events: Vec<LocatedEvent>, next_step: Step) {
         self.next_step = next_step;
+        if let Some(activity) = &mut self.activity {
+            events.iter().for_each(|(event, _)| activity.observe(event));
+        }
         self.events.append(&mut events);
         self.spare_events = events;
     }

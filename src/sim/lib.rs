@@ -40,6 +40,7 @@ pub mod external_clients;
 mod faults;
 mod former_names;
 pub mod host;
+mod idle;
 pub mod impact;
 #[doc(hidden)]
 pub mod inputs;

@@ -16,6 +16,7 @@ use super::queue::Timer;
 use super::startup::InitialLogs;
 use super::transport::{InFlightMessage, UndeliveredMessages};
 use tribunal_model::choice::{ChoiceKind, Choices, Distribution, Subject};
+use tribunal_model::context::ClockJumps;
 use tribunal_model::context::Effect;
 use tribunal_model::event::canonical::Field;
 use tribunal_model::event::{CrashKind, FaultIndex, WorldFact};
@@ -33,6 +34,7 @@ impl Slot {
         self.process = process;
         self.incarnation = self.incarnation.next();
         self.clock.restart(env.now);
+        self.clock_jumps = ClockJumps::default();
         self.is_up = true;
         self.is_busy = true;
         self.is_unfenced = false;
@@ -170,6 +172,9 @@ impl Slot {
 
     pub fn jump_clock(&mut self, by_us: i64, fault: Option<FaultIndex>, causal_context: CausalContext, env: &mut SimEnv) {
         self.clock.jump(by_us);
+        if env.setup.has_wall_clock_timers(self.index) {
+            self.clock_jumps.add(by_us, self.clock.mono(env.now));
+        }
         self.clock_fault = fault;
         env.emit(self.id, causal_context, WorldFact::ClockJumped { by_us });
     }

@@ -17,7 +17,7 @@ use tribunal_kafka::client::service::{Service, ServiceSetup};
 use tribunal_kafka::client::share::ShareConsumer;
 use tribunal_kafka::node::{Node, NodeSetup};
 use tribunal_model::config::Release;
-use tribunal_model::context::{Command, Context, Effect, Input, Machine};
+use tribunal_model::context::{ClockJumps, Command, Context, Effect, IdleSkip, Input, Machine};
 use tribunal_model::event::{CrashKind, FaultIndex, GroupId, MemberId};
 use tribunal_model::ids::{Incarnation, ProcessId, Step};
 use tribunal_model::time::Instant;
@@ -64,6 +64,17 @@ impl Machine for Process {
             Self::ShareConsumer(consumer) => consumer.step(input, cx),
             Self::Admin(admin) => admin.step(input, cx),
             Self::Service(service) => service.step(input, cx),
+        }
+    }
+
+    fn skip_idle(&mut self, skip: &mut IdleSkip) {
+        match self {
+            Self::Node(node) => node.skip_idle(skip),
+            Self::Producer(producer) => producer.skip_idle(skip),
+            Self::Consumer(consumer) => consumer.skip_idle(skip),
+            Self::ShareConsumer(consumer) => consumer.skip_idle(skip),
+            Self::Admin(admin) => admin.skip_idle(skip),
+            Self::Service(service) => service.skip_idle(skip),
         }
     }
 
@@ -128,6 +139,8 @@ pub(super) struct Slot {
     pub process: Option<Arc<Process>>,
     pub disk: Arc<SimDisk>,
     pub clock: Clock,
+    /// The jumps of the wall clock that affect the deadlines of the current incarnation.
+    pub clock_jumps: ClockJumps,
     /// The current or most recent incarnation, or 0 before the first start.
     pub incarnation: Incarnation,
     pub is_up: bool,
@@ -220,6 +233,7 @@ impl Slot {
             process: None,
             disk: Arc::default(),
             clock,
+            clock_jumps: ClockJumps::default(),
             incarnation: Incarnation(0),
             is_up: false,
             last_crash: CrashKind::Process,

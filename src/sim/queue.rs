@@ -20,8 +20,8 @@ use super::faults::FaultTask;
 use super::process::ProcessIndex;
 use super::transport::InFlightMessage;
 use tribunal_model::choice::{ChoiceKind, Choices, Distribution, Subject};
-use tribunal_model::ids::ProcessId;
-use tribunal_model::time::Instant;
+use tribunal_model::ids::{ProcessId, Step};
+use tribunal_model::time::{Duration, Instant};
 
 /// The timers of a process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -283,6 +283,22 @@ impl EventQueue {
         let fault_at = self.faults.peek().map_or(NEVER, |Reverse(entry)| entry.at);
         let message_at = self.messages.peek().map_or(NEVER, |Reverse(entry)| entry.at);
         Some(self.timers.first().min(fault_at).min(message_at)).filter(|at| *at != NEVER)
+    }
+
+    /// Returns the time of the next fault task or scheduled command, or the highest time if there is none.
+    pub(super) fn next_scripted(&self) -> Instant {
+        let scripts =
+            (0..self.names.len()).map(|index| self.timers.time(Self::timer_index(ProcessIndex::new(index), Timer::Script)));
+        scripts.chain(self.faults.peek().map(|Reverse(entry)| entry.at)).min().unwrap_or(NEVER)
+    }
+
+    /// Delays the messages in flight that were sent before the step `before`.
+    pub(super) fn postpone_messages(&mut self, before: Step, by: Duration) {
+        let mut entries = std::mem::take(&mut self.messages).into_vec();
+        for Reverse(entry) in entries.iter_mut().filter(|Reverse(entry)| entry.payload.sent < before) {
+            entry.at = entry.at.plus(by);
+        }
+        self.messages = entries.into();
     }
 
     /// Removes and returns the next entry, unless that entry is due after `end`.

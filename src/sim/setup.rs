@@ -146,6 +146,11 @@ impl Setup {
         self.process(index).id
     }
 
+    /// Returns whether a jump of the wall clock moves a process's deadlines. Services use librdkafka, whose timers are monotonic.
+    pub(super) fn has_wall_clock_timers(&self, index: ProcessIndex) -> bool {
+        self.edition >= 3 && !matches!(self.process(index).setup, ProcessSetup::Service(_))
+    }
+
     pub(super) fn ids(&self) -> Arc<[ProcessId]> {
         self.processes.iter().map(|process| process.id).collect()
     }

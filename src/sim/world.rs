@@ -17,8 +17,10 @@ mod faults;
 mod observe;
 mod report;
 mod service;
+mod skipping;
 mod turns;
 
+use std::ops::ControlFlow;
 use std::panic::Location;
 use std::sync::Arc;
 
@@ -28,6 +30,7 @@ use super::disk::SimDisk;
 use super::env::SimEnv;
 use super::external_clients::ExternalClients;
 use super::faults::Faults;
+use super::idle::Activity;
 use super::inputs::InputLog;
 use super::lifecycle::PROCESSING_TIME;
 use super::process::{PendingInput, Process, ProcessIndex, Slots};
@@ -37,7 +40,7 @@ use super::setup::Setup;
 use super::startup::{POLL_INTERVAL, Startup};
 use super::transport::Transport;
 use tribunal_model::choice::{Choices, Pin};
-use tribunal_model::context::{Context, Effect, Input, Machine, Message, Outbox, StepInfo};
+use tribunal_model::context::{Command, Context, Effect, Input, Machine, Message, Outbox, StepInfo};
 use tribunal_model::event::{Event, FaultIndex, WorldFact};
 use tribunal_model::ids::{BrokerId, ProcessId};
 use tribunal_model::protocol::Response;
@@ -69,6 +72,7 @@ pub struct World {
     chaos: RandomFaults,
     scripts: Vec<Script>,
     startup: Startup,
+    skip: Option<skipping::Skip>,
     owns_processes: bool,
     /// Whether group coordinators select their errors as Kafka does (see [`World::use_kafka_group_errors`]).
     has_kafka_group_errors: bool,
@@ -97,6 +101,7 @@ pub struct Turn {
     deadline: Option<Instant>,
     heartbeat: Option<Instant>,
     is_for_heartbeat: bool,
+    is_for_skip: bool,
     /// The throttle time in the response that is being handled.
     throttle: Duration,
     failed_assertion: Option<String>,
@@ -143,6 +148,7 @@ impl World {
         // Put the caller's pinned choices after the scenario's, because the last value wins if a choice is pinned twice.
         let pins = scenario.pins.iter().chain(pins).copied().collect::<Vec<_>>();
         let mut env = SimEnv::new(Arc::clone(&setup), Choices::new(seed, scenario.luck, &pins));
+        env.events.activity = scenario.skips_idle_time().then(Activity::new);
         let mut world = Self {
             transport: Transport::new(scenario, seed, &mut env),
             env,
@@ -153,6 +159,7 @@ impl World {
             chaos: RandomFaults::default(),
             scripts: setup.scripts(),
             startup: Startup::new(scenario),
+            skip: None,
             owns_processes,
             has_kafka_group_errors: scenario.edition >= 3,
             process_changes: Vec::new(),
@@ -217,6 +224,9 @@ impl World {
         self.inputs.record_advance(end, &self.env.queue);
         let end = end.min(self.env.setup.end);
         while !self.is_over {
+            if let ControlFlow::Break(turn) = self.skip_idle_time(end) {
+                return turn;
+            }
             let Some((at, due)) = self.env.queue.pop(end, &mut self.env.choices) else {
                 // `end` may be in the past, and simulated time never goes backward.
                 self.env.now = self.env.now.max(end);
@@ -252,10 +262,15 @@ impl World {
 
     /// Like [`World::step`], but runs a state machine that the host owns.
     pub fn step_with(&mut self, process: &mut Process, turn: &mut Turn) {
+        if turn.is_for_skip {
+            return self.step_skip(process, turn.index);
+        }
         let Some(input) = turn.input.take() else { return };
+        let clock_jumps = self.slots[turn.index].clock_jumps;
         let disk = Arc::make_mut(&mut self.slots[turn.index].disk);
         let mut context = Context::new(turn.step_info, disk, &mut self.env.choices, &mut turn.out);
         context.set_edition(self.env.setup.edition);
+        context.set_clock_jumps(clock_jumps);
         match &input {
             Input::Message(Message::Request { from: client @ ProcessId::Client(_), reply_to, .. }) => {
                 let name = || self.env.setup.name_at(self.env.setup.index_of(*client));
@@ -281,6 +296,9 @@ impl World {
 
     /// Like [`World::end`], but borrows the [`Turn`] to avoid copying a large value.
     pub(super) fn end_in_place(&mut self, turn: &mut Turn) {
+        if turn.is_for_skip {
+            return;
+        }
         let Turn { index, step_info, deadline, heartbeat, is_for_heartbeat, .. } = *turn;
         let (out, failed_assertion) = (std::mem::take(&mut turn.out), turn.failed_assertion.take());
         self.turns += 1;
@@ -404,7 +422,12 @@ impl World {
                 }
                 None
             }
-            ScriptStep::Command(command) => self.deliver(index, PendingInput::Command(command)),
+            ScriptStep::Command(command) => {
+                if let Some(activity) = self.env.events.activity.as_mut().filter(|_| !matches!(command, Command::Send(_))) {
+                    activity.expect_commits();
+                }
+                self.deliver(index, PendingInput::Command(command))
+            }
         }
     }
 
@@ -419,6 +442,7 @@ impl World {
 
     pub(crate) fn finish(&mut self) {
         self.is_over = true;
+        self.end_skip();
         self.env.emit(ProcessId::World, CausalContext::NONE, WorldFact::RunEnded { turns: self.turns });
     }
 }

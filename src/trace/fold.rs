@@ -119,6 +119,7 @@ enum EventCategory {
     Stable,
     /// Any other step of a rebalance.
     Rebalance,
+    Idle,
     Sent,
     Read,
     Acknowledged,
@@ -151,6 +152,7 @@ impl EventCategory {
             Self::Stable => ("completed rebalance", ""),
             Self::Rebalance => ("rebalance step", ""),
             Self::Replication => ("replication step", ""),
+            Self::Idle => ("idle period", ""),
             Self::Internal => ("step", " on internal topics"),
             Self::Other => ("other step", ""),
             Self::Setup => ("setup step", ""),
@@ -163,7 +165,7 @@ impl EventCategory {
             Self::Sent | Self::Acknowledged | Self::Read | Self::Processed | Self::Commit | Self::Rebalance | Self::Replication => {
                 Importance::Routine
             }
-            Self::Stable | Self::Other => Importance::Other,
+            Self::Stable | Self::Other | Self::Idle => Importance::Other,
             Self::Unprocessed | Self::Archiving => Importance::Key,
             Self::Fault | Self::Recovery | Self::Election | Self::Isr | Self::Truncation | Self::Failure | Self::Rejection => {
                 Importance::Key
@@ -345,6 +347,7 @@ fn category(fact: &Fact) -> EventCategory {
         Fact::World(WorldFact::RunStarted { .. } | WorldFact::RunEnded { .. }) | Fact::Raft(_) | Fact::Network(_) => {
             EventCategory::Other
         }
+        Fact::World(WorldFact::IdleTimeSkipped { .. }) => EventCategory::Idle,
         Fact::Fault(_) | Fact::World(_) => EventCategory::Fault,
     }
 }

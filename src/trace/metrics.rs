@@ -52,7 +52,7 @@ impl Display for Value {
     }
 }
 
-/// Samples all metrics at the end of each `interval` in a run.
+/// Samples all metrics at the end of each `interval` in a run. Idle time that was skipped has only its first and last samples.
 #[must_use]
 pub fn sample(events: &[Event], interval: Duration) -> Vec<Sample> {
     sample_with(events, interval, &BTreeSet::new())
@@ -70,6 +70,9 @@ pub fn sample_with(events: &[Event], interval: Duration, read_committed: &BTreeS
             samples.extend(gauges(&view, &meters.min_insync, read_committed, next));
             samples.extend(meters.take(&view, next));
             next = next.plus(interval);
+            if matches!(event.fact, Fact::World(WorldFact::IdleTimeSkipped { .. })) {
+                next = next.max(Instant(event.at.0 - event.at.0 % interval.0.max(1)));
+            }
         }
         meters.observe(event, events);
         view.apply(event);

@@ -14,8 +14,9 @@ use super::records::RecordHistory;
 use super::{CheckReport, CheckResult, Tolerances};
 use crate::check::shared::run_state::RunState;
 use crate::check::shared::state::{Listeners, SharedState};
-use tribunal_model::event::{ConnectionNumber, Event, Fact, NetworkFact};
-use tribunal_model::time::Duration;
+use tribunal_model::event::{ConnectionNumber, Event, Fact, NetworkFact, WorldFact};
+
+use tribunal_model::time::{Duration, Instant};
 use tribunal_trace::Names;
 
 /// All checks of a run, together with their shared state.
@@ -151,6 +152,9 @@ impl Checks {
 
     #[inline(never)]
     fn observe_other(&mut self, event: &Event, sender: ConnectionNumber) {
+        if let Fact::World(WorldFact::IdleTimeSkipped { length_us }) = event.fact {
+            self.evaluate_idle_time(event, Duration(length_us));
+        }
         if let Some(client_summary) = &mut self.client_summary {
             client_summary.prepare(event, &self.state.ledger);
         }
@@ -160,6 +164,25 @@ impl Checks {
         }
         if let Some(records) = &mut self.records {
             records.observe(event, &self.state);
+        }
+    }
+
+    /// Evaluates the state at some times within skipped idle time, because a missed deadline is detected by repeated observations. The
+    /// times are denser near both ends, so that their number grows only with the logarithm of the length.
+    #[cold]
+    fn evaluate_idle_time(&mut self, event: &Event, length: Duration) {
+        let shortest = self.state.guarantees.heal_time.max(Duration::from_secs(1));
+        let start = Instant(event.at.0.saturating_sub(length.0));
+        let mut at = start;
+        loop {
+            let left = event.at.since(at);
+            let step = at.since(start).min(Duration(left.0 / 2)).max(shortest).min(left);
+            at = at.plus(step);
+            self.state.liveness.skip_idle(step);
+            if at == event.at {
+                return;
+            }
+            self.evaluate(&Event { at, ..event.clone() });
         }
     }
 

@@ -19,6 +19,8 @@ pub struct Tolerances {
     pub metadata_age: BTreeMap<ProcessId, Duration>,
     /// Whether a scripted fault destroys synced data on a broker. Random faults stay within what Kafka tolerates.
     pub has_scripted_disk_loss: bool,
+    /// Whether a jump of the wall clock moves deadlines, as it does from edition 3.
+    pub has_wall_clock_timers: bool,
 }
 
 impl Tolerances {

@@ -20,7 +20,7 @@
 //! Source: KIP-631, KIP-966; Kafka's `BrokerLifecycleManager`, `NodeToControllerChannelManager`.
 
 use super::core::BrokerCore;
-use tribunal_model::context::Context;
+use tribunal_model::context::{Context, IdleSkip};
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::Purpose;
 use tribunal_model::ids::{BrokerEpoch, CorrelationId, ProcessId};
@@ -342,5 +342,12 @@ impl Lifecycle {
 
     fn send_after(&mut self, wait: Duration, cx: &Context<'_>) {
         self.next = NextRequest::Send(cx.mono().plus(wait), cx.causal_context());
+    }
+
+    pub(crate) fn skip_idle(&mut self, skip: &mut IdleSkip) {
+        skip.require(matches!(self.state, LifecycleState::Running));
+        if let NextRequest::Send(at, _) | NextRequest::Await { deadline: at, .. } = &mut self.next {
+            skip.postpone(at);
+        }
     }
 }

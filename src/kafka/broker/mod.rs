@@ -81,7 +81,7 @@ use crate::controller::image::MetadataImage;
 use crate::raft::{Observer, ObserverSetup};
 use crate::replica::{Partitions, Purgatory, Rules};
 use tribunal_model::config::{BrokerConfig, TopicConfig, Variants};
-use tribunal_model::context::{Command, Context, Input, Machine, Message};
+use tribunal_model::context::{Command, Context, IdleSkip, Input, JumpDetector, Machine, Message};
 use tribunal_model::event::Purpose;
 use tribunal_model::ids::{BrokerId, CorrelationId, Offset, ProcessId};
 use tribunal_model::protocol::Response;
@@ -133,6 +133,7 @@ pub struct Broker {
     new_partitions: NewPartitions,
     authorizer: Authorizer,
     quotas: Quotas,
+    jumps: JumpDetector,
     shares: Option<Box<ShareManager>>,
 }
 
@@ -168,6 +169,7 @@ impl Broker {
             authorizer: Authorizer::default(),
             quotas: Quotas::default(),
             shares: None,
+            jumps: JumpDetector::default(),
         }
     }
 
@@ -304,6 +306,11 @@ impl Broker {
 
 impl Machine for Broker {
     fn step(&mut self, input: Input, cx: &mut Context<'_>) {
+        if let Some(jump) = self.jumps.detect(cx) {
+            self.core.partitions.iter_mut().for_each(|replica| replica.apply_jump(jump));
+            self.replicator.apply_jump(jump);
+            self.groups.coordinator.apply_jump(jump);
+        }
         match input {
             Input::Started => self.start(cx),
             Input::Message(message) => self.handle_message(message, cx),
@@ -323,6 +330,32 @@ impl Machine for Broker {
         self.update_disk_state(cx);
         self.authorizer.filter_responses(cx);
         self.quotas.charge_responses(cx);
+    }
+
+    fn skip_idle(&mut self, skip: &mut IdleSkip) {
+        if let Some(observer) = self.core.metadata.observer() {
+            observer.skip_idle(skip);
+        }
+        if !skip.is_probe {
+            self.core.partitions.iter_mut().for_each(|replica| replica.skip_idle(skip));
+        }
+        self.purgatory.skip_idle(skip);
+        self.lifecycle.skip_idle(skip);
+        self.replicator.skip_idle(skip);
+        let BrokerSetup { config, variants, .. } = &*self.core.setup;
+        self.periodic_tasks.skip_idle(config, skip);
+        self.groups.coordinator.skip_idle(config, variants.offset_expiry, skip);
+        self.transactions.coordinator.skip_idle(config, skip);
+        if let Some(shares) = &mut self.shares {
+            shares.skip_idle(skip);
+        }
+        let requests = [
+            self.alter_partitions.next_deadline(),
+            self.forwarding.next_deadline(),
+            self.transactions.markers.next_deadline(),
+            self.transactions.peers.next_deadline(),
+        ];
+        skip.require(requests.iter().all(Option::is_none));
     }
 
     /// Returns the next heartbeat deadline. In Kafka, heartbeats use a dedicated thread and connection and do not touch the disk. A

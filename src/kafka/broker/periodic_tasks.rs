@@ -5,6 +5,7 @@
 //! Source: Kafka's `ReplicaManager.startup` (`isr-expiration`, which runs twice per `replica.lag.time.max.ms`),
 //! `checkpointHighWatermarks`, `LogManager.startup` and `UnifiedLog.roll` (`flush-log`).
 
+use tribunal_model::config::BrokerConfig;
 use tribunal_model::sorted::SortedSet;
 
 use super::Broker;
@@ -12,7 +13,7 @@ use super::cleaner::CleanerOutcome;
 use super::core::BrokerCore;
 use super::logs::CheckpointFile;
 use crate::replica::Partition;
-use tribunal_model::context::Context;
+use tribunal_model::context::{Context, IdleSkip};
 use tribunal_model::ids::TopicPartition;
 use tribunal_model::time::{Duration, Instant, Timers};
 
@@ -40,6 +41,23 @@ enum PeriodicTask {
     Cleaner,
     /// Deletes the files of removed segments.
     Removal,
+}
+
+impl PeriodicTask {
+    /// Returns the fixed interval between two runs, or `Duration::MAX` if the task has none.
+    fn period(self, config: &BrokerConfig) -> Duration {
+        match self {
+            // Check twice per period, so that a lagging follower leaves the ISR within 1.5 times `replica.lag.time.max.ms`
+            // (`ReplicaManager.startup`).
+            Self::IsrCheck => Duration(config.replica_lag_time_max.0 / 2),
+            Self::HighWatermarkCheckpoint => config.high_watermark_checkpoint_interval,
+            Self::RecoveryPointCheckpoint => config.flush_offset_checkpoint_interval,
+            Self::LogStartCheckpoint => config.flush_start_offset_checkpoint_interval,
+            Self::FlushOverdue => config.flush_scheduler_interval,
+            Self::Retention => config.retention_check_interval,
+            Self::FlushRolled | Self::Cleaner | Self::Removal => Duration::MAX,
+        }
+    }
 }
 
 impl PeriodicTasks {
@@ -92,22 +110,20 @@ impl PeriodicTasks {
     }
 
     fn schedule(&mut self, task: PeriodicTask, core: &BrokerCore, cx: &Context<'_>) {
-        let config = &core.setup.config;
-        let period = match task {
-            // Check twice per period, so that a lagging follower leaves the ISR within 1.5 times `replica.lag.time.max.ms`
-            // (`ReplicaManager.startup`).
-            PeriodicTask::IsrCheck => Duration(config.replica_lag_time_max.0 / 2),
-            PeriodicTask::HighWatermarkCheckpoint => config.high_watermark_checkpoint_interval,
-            PeriodicTask::RecoveryPointCheckpoint => config.flush_offset_checkpoint_interval,
-            PeriodicTask::LogStartCheckpoint => config.flush_start_offset_checkpoint_interval,
-            PeriodicTask::FlushOverdue => config.flush_scheduler_interval,
-            PeriodicTask::Retention => config.retention_check_interval,
-            PeriodicTask::FlushRolled | PeriodicTask::Cleaner | PeriodicTask::Removal => return,
-        };
+        let period = task.period(&core.setup.config);
         if period == Duration::MAX {
             return;
         }
         self.timers.set(task, cx.mono().plus(period), cx.causal_context());
+    }
+
+    pub(crate) fn skip_idle(&mut self, config: &BrokerConfig, skip: &mut IdleSkip) {
+        self.timers.update_all(|task, at, _| match task {
+            PeriodicTask::FlushRolled | PeriodicTask::Removal => {}
+            PeriodicTask::HighWatermarkCheckpoint => skip.repeating(at, task.period(config), skip.last.traffic),
+            PeriodicTask::Cleaner => skip.periodic(at, config.cleaner_backoff),
+            _ => skip.periodic(at, task.period(config)),
+        });
     }
 }
 

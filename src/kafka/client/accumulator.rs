@@ -20,7 +20,7 @@ use tribunal_model::sorted::{SortedMap, StableSort};
 use super::batch::{BatchKey, PartitionedRecord, ProducerBatch, record_size_bound};
 use super::queue_id::QueueId;
 use tribunal_model::config::{BatchSplit, ProducerConfig};
-use tribunal_model::context::NewRecord;
+use tribunal_model::context::{ClockJump, NewRecord};
 use tribunal_model::ids::LeaderEpoch;
 use tribunal_model::time::{CausalContext, Duration, Instant, Timestamp};
 
@@ -133,7 +133,7 @@ impl Accumulator {
         }
         // Records are only appended to the last batch in the queue, so every earlier batch counts as full.
         let is_full = batch.is_closed() || batch.size() >= self.batch_size || queue.waiting.len() > 1;
-        let lingers_until = key.created.plus(self.linger);
+        let lingers_until = batch.time_at_age(*key, self.linger);
         // If a send is waiting for memory, lingering would block the application, because memory is only released by sending
         // batches (`RecordAccumulator.batchReady`).
         if is_full || self.is_exhausted || now >= lingers_until {
@@ -290,5 +290,17 @@ impl Accumulator {
 
     fn queue(&mut self, queue: QueueId) -> &mut BatchQueue {
         self.queues.entry(queue).or_default()
+    }
+
+    /// Returns the time at which a batch exceeds `delivery.timeout.ms`.
+    pub(super) fn expiry(&self, key: BatchKey, timeout: Duration) -> Instant {
+        self.batches.get(&key).map_or(key.created.plus(timeout), |batch| batch.time_at_age(key, timeout))
+    }
+
+    pub(crate) fn apply_jump(&mut self, jump: ClockJump) {
+        for batch in self.batches.values_mut() {
+            batch.jumped_us = batch.jumped_us.saturating_add(jump.by_us());
+            batch.retry_at.iter_mut().for_each(|at| jump.apply(at));
+        }
     }
 }

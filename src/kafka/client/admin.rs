@@ -19,8 +19,9 @@ use super::connection::{ClientTimer, Connections, broker};
 use super::deletion::{DeletionErrors, RecordDeletion};
 use super::group_operation::{GroupOperation, NextStep};
 use super::metadata::{Metadata, MetadataSetup};
+use super::timers;
 use super::transaction_operation::{self, TransactionOperation};
-use tribunal_model::context::{Command, Context, Input, Machine, Message};
+use tribunal_model::context::{Command, Context, IdleSkip, Input, JumpDetector, Machine, Message};
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{ApiKey, ClientFact};
 use tribunal_model::ids::{BrokerId, CorrelationId, ProcessId};
@@ -126,6 +127,7 @@ pub struct Admin {
     commands: VecDeque<PendingCommand>,
     /// The ID of the command at the head of the queue. Command IDs start at 0.
     current: u32,
+    jumps: JumpDetector,
     is_in_flight: bool,
     /// The completed commands with their errors and responses. Results are collected only if the admin client belongs to a service
     /// (a user program in the simulation).
@@ -162,6 +164,7 @@ impl Admin {
             timers: Timers::default(),
             commands: VecDeque::new(),
             current: 0,
+            jumps: JumpDetector::default(),
             is_in_flight: false,
             results: None,
             setup,
@@ -465,6 +468,12 @@ fn needs_more_brokers(code: ErrorCode) -> bool {
 
 impl Machine for Admin {
     fn step(&mut self, input: Input, cx: &mut Context<'_>) {
+        if let Some(jump) = self.jumps.detect(cx) {
+            timers::apply_jump(&mut self.timers, jump);
+            self.metadata.apply_jump(jump);
+            self.connections.apply_jump(jump);
+            self.commands.iter_mut().for_each(|command| jump.apply(&mut command.deadline));
+        }
         match input {
             Input::Started => {}
             Input::Message(Message::Response { from, correlation, response, .. }) => {
@@ -505,5 +514,11 @@ impl Machine for Admin {
 
     fn next_deadline(&self) -> Option<Instant> {
         self.timers.next_deadline()
+    }
+
+    fn skip_idle(&mut self, skip: &mut IdleSkip) {
+        skip.require(self.commands.is_empty());
+        self.metadata.skip_idle(&mut self.timers, skip);
+        self.connections.skip_idle(|_| false, skip);
     }
 }

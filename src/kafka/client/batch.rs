@@ -13,7 +13,7 @@ use tribunal_model::error::{ErrorCode, StorageError};
 use tribunal_model::event::{Acks, ProducerFacts};
 use tribunal_model::ids::{Digest, LeaderEpoch, SendId, TopicPartition};
 use tribunal_model::record::{BatchBuilder, RecordBatch, stamp_producer};
-use tribunal_model::time::{CausalContext, Instant, Timestamp};
+use tribunal_model::time::{CausalContext, Duration, Instant, Timestamp};
 
 /// Identifies a batch. Keys sort by creation time, which is also the order in which batches expire.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -61,6 +61,8 @@ pub(super) struct ProducerBatch {
     pub(super) attempts: u32,
     /// The earliest time at which the batch may be retried.
     pub(super) retry_at: Option<Instant>,
+    /// The sum of the wall clock jumps since the batch was created, in microseconds.
+    pub(super) jumped_us: i64,
     /// The error from the last attempt.
     pub(super) last_error: Option<ErrorCode>,
     /// The leader epoch in the producer's metadata at the time of the last attempt.
@@ -83,6 +85,11 @@ pub(super) struct ProducerBatch {
 }
 
 impl ProducerBatch {
+    /// Returns the monotonic time at which the batch has the given age according to the wall clock.
+    pub(super) fn time_at_age(&self, key: BatchKey, age: Duration) -> Instant {
+        Instant(key.created.plus(age).0.saturating_add_signed(self.jumped_us.saturating_neg()))
+    }
+
     pub(super) fn open(destination: (QueueId, TopicPartition), first_timestamp: Timestamp, reserved: u64) -> Self {
         Self::with_content(destination, BatchContent::Open(BatchBuilder::new(first_timestamp)), reserved, CausalContext::NONE)
     }
@@ -100,6 +107,7 @@ impl ProducerBatch {
             reserved,
             attempts: 0,
             retry_at: None,
+            jumped_us: 0,
             last_error: None,
             last_attempt_epoch: None,
             is_split: false,

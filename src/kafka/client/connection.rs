@@ -18,9 +18,9 @@ use std::collections::VecDeque;
 
 use super::backoff::{Backoff, RetryKind};
 use super::service::notify;
-use tribunal_model::context::{ClientNotice, Context, Disconnection, DisconnectionCause};
+use tribunal_model::context::{ClientNotice, ClockJump, Context, Disconnection, DisconnectionCause, IdleSkip};
 use tribunal_model::event::Purpose;
-use tribunal_model::ids::{BrokerId, BrokerSet, CorrelationId, ProcessId};
+use tribunal_model::ids::{BrokerId, BrokerSet, CorrelationId, ProcessId, Step};
 use tribunal_model::protocol::Request;
 use tribunal_model::time::{Duration, Instant, Timers};
 
@@ -107,6 +107,8 @@ pub(super) struct QueuedRequest<W> {
 #[derive(Clone, Debug)]
 struct InFlight<W> {
     correlation: CorrelationId,
+    /// The step at which the request was sent.
+    sent: Step,
     deadline: Instant,
     tag: W,
 }
@@ -219,7 +221,7 @@ impl<W> Connections<W> {
         if peer.earliest_deadline().is_none_or(|earliest_deadline| deadline < earliest_deadline) {
             timers.set(timer, deadline, cx.causal_context());
         }
-        peer.in_flight.push_back(InFlight { correlation, deadline, tag });
+        peer.in_flight.push_back(InFlight { correlation, sent: cx.latest(), deadline, tag });
     }
 
     /// Sends a request that expects no response (`acks=0`).
@@ -347,6 +349,20 @@ impl<W> Connections<W> {
             self.peers.resize_with(index + 1, BrokerConnection::default);
         }
         self.peers.get_mut(index).expect("the table was just resized")
+    }
+
+    pub(crate) fn apply_jump(&mut self, jump: ClockJump) {
+        for peer in &mut self.peers {
+            peer.in_flight.iter_mut().map(|request| &mut request.deadline).chain(&mut peer.retry_at).for_each(|at| jump.apply(at));
+        }
+    }
+
+    /// Postpones the requests in flight, all of which must be recent fetches or heartbeats according to `is_routine`.
+    pub(crate) fn skip_idle(&mut self, is_routine: impl Fn(&W) -> bool, skip: &mut IdleSkip) {
+        for request in self.peers.iter_mut().flat_map(|peer| &mut peer.in_flight) {
+            skip.require(is_routine(&request.tag) && request.sent >= skip.last.settled_step);
+            skip.postpone(&mut request.deadline);
+        }
     }
 }
 

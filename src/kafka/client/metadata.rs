@@ -15,7 +15,7 @@
 use super::backoff::{Backoff, RetryKind};
 use super::connection::{ClientTimer, Connections};
 use tribunal_model::choice::{ChoiceKind, Distribution, Subject};
-use tribunal_model::context::Context;
+use tribunal_model::context::{ClockJump, Context, IdleSkip};
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::ClientFact;
 use tribunal_model::ids::{BrokerId, BrokerSet, LeaderEpoch, PartitionIndex, TopicId, TopicPartition};
@@ -368,6 +368,25 @@ impl Metadata {
     pub(super) fn leader(&self, index: usize, partition: PartitionIndex) -> Option<LeaderIdAndEpoch> {
         let cached = self.topics.get(index)?.partition(partition)?;
         Some(LeaderIdAndEpoch { leader: cached.leader?, epoch: cached.epoch? })
+    }
+
+    /// Moves the time of the last refresh. After a backward jump, the client cannot refresh its metadata until the clock has caught up.
+    pub(crate) fn apply_jump(&mut self, jump: ClockJump) {
+        let Some(last_update) = &mut self.last_update else { return };
+        jump.apply(last_update);
+        jump.apply(&mut self.next_allowed);
+        self.needs_update |= u64::try_from(jump.by_us()).is_ok_and(|by| by >= self.max_age.0);
+    }
+
+    pub(super) fn skip_idle(&mut self, timers: &mut Timers<ClientTimer>, skip: &mut IdleSkip) {
+        let Some(last_update) = self.last_update.as_mut().filter(|_| !self.needs_update) else { return };
+        timers.update_all(|timer, at, _| {
+            if *timer == ClientTimer::Metadata {
+                let before = *at;
+                skip.repeating(at, before.since(*last_update), skip.last.settled);
+                *last_update = last_update.plus(at.since(before));
+            }
+        });
     }
 }
 

@@ -54,5 +54,6 @@ mod sequences;
 pub mod service;
 mod setup;
 pub mod share;
+mod timers;
 pub mod transaction;
 mod transaction_operation;

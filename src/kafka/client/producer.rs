@@ -21,7 +21,7 @@ use super::partitioner::PartitionChooser;
 use super::queue_id::QueueId;
 use super::sender::{Completion, Sender};
 pub use super::setup::ProducerSetup;
-use tribunal_model::context::{Command, Context, Input, Machine, Message, NewRecord};
+use tribunal_model::context::{Command, Context, IdleSkip, Input, JumpDetector, Machine, Message, NewRecord};
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{ClientFact, SentRecord};
 use tribunal_model::ids::{PartitionIndex, SendId, TopicPartition};
@@ -59,6 +59,7 @@ pub struct Producer {
     choosers: Vec<PartitionChooser>,
     waiting: VecDeque<WaitingSend>,
     sends: u32,
+    jumps: JumpDetector,
     /// Whether the application is flushing, in which case batches do not wait for `linger.ms`.
     pub(super) is_flushing: bool,
     /// The value of `sticky.partitioning.linger.ms`, which only librdkafka's partitioners use.
@@ -75,6 +76,7 @@ impl Producer {
             choosers: Vec::new(),
             waiting: VecDeque::new(),
             sends: 0,
+            jumps: JumpDetector::default(),
             is_flushing: false,
             sticky_linger: setup.config.linger.plus(setup.config.linger),
             application: TransactionalApplication::new(setup.transactions),
@@ -305,10 +307,19 @@ impl Producer {
             }
         }
     }
+
+    /// Moves the deadlines if the wall clock has jumped since the producer last ran.
+    pub(super) fn follow_wall_clock(&mut self, cx: &Context<'_>) {
+        if let Some(jump) = self.jumps.detect(cx) {
+            self.sender.apply_jump(jump);
+            self.waiting.iter_mut().for_each(|send| jump.apply(&mut send.deadline));
+        }
+    }
 }
 
 impl Machine for Producer {
     fn step(&mut self, input: Input, cx: &mut Context<'_>) {
+        self.follow_wall_clock(cx);
         match input {
             Input::Started => {}
             Input::Message(message) => self.handle_message(message, cx),
@@ -350,5 +361,9 @@ impl Machine for Producer {
 
     fn next_deadline(&self) -> Option<Instant> {
         self.sender.next_deadline()
+    }
+
+    fn skip_idle(&mut self, skip: &mut IdleSkip) {
+        self.sender.skip_idle(skip);
     }
 }

@@ -20,6 +20,7 @@ mod outcome;
 mod producer_id;
 mod transaction;
 
+use super::timers;
 use std::sync::Arc;
 use tribunal_model::sorted::SortedSet;
 
@@ -32,7 +33,7 @@ use super::queue_id::QueueId;
 use super::sequences::Sequences;
 use super::setup::ProducerSetup;
 use super::transaction::{TransactionManager, TransactionRequest};
-use tribunal_model::context::{Context, NewRecord};
+use tribunal_model::context::{ClockJump, Context, IdleSkip, NewRecord};
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{Acks, ClientFact, ProducerFacts};
 use tribunal_model::ids::{
@@ -541,12 +542,24 @@ impl Sender {
         match self.accumulator.oldest() {
             None => self.timers.cancel(ClientTimer::Delivery),
             Some((key, causal_context)) => {
-                let at = key.created.plus(self.setup.config.delivery_timeout);
+                let at = self.accumulator.expiry(key, self.setup.config.delivery_timeout);
                 if self.timers.due(&ClientTimer::Delivery) != Some(at) {
                     self.timers.set(ClientTimer::Delivery, at, causal_context);
                 }
             }
         }
+    }
+
+    pub(crate) fn apply_jump(&mut self, jump: ClockJump) {
+        timers::apply_jump(&mut self.timers, jump);
+        self.metadata.apply_jump(jump);
+        self.connections.apply_jump(jump);
+        self.accumulator.apply_jump(jump);
+    }
+
+    pub(crate) fn skip_idle(&mut self, skip: &mut IdleSkip) {
+        self.metadata.skip_idle(&mut self.timers, skip);
+        self.connections.skip_idle(|_| false, skip);
     }
 }
 

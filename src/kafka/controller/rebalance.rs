@@ -43,7 +43,7 @@ pub(super) enum ControllerTask {
 
 impl ControllerTask {
     /// Returns the task's interval, or `None` if the task is disabled.
-    fn interval(self, config: &BrokerConfig, variants: &Variants) -> Option<Duration> {
+    pub(super) fn interval(self, config: &BrokerConfig, variants: &Variants) -> Option<Duration> {
         match self {
             Self::Rebalance => {
                 let interval = Duration::from_secs(u64::from(config.leader_imbalance_check_interval));

@@ -20,7 +20,7 @@ use super::sessions::Sessions;
 use super::setup::ControllerSetup;
 use crate::handler::Handler;
 use crate::raft::{RaftNode, RaftSetup};
-use tribunal_model::context::{Command, Context, Input, Machine, Message, ReplyTo};
+use tribunal_model::context::{Command, Context, IdleSkip, Input, Machine, Message, ReplyTo};
 use tribunal_model::dispatch;
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::Purpose;
@@ -93,6 +93,16 @@ impl Machine for Controller {
 
     fn next_deadline(&self) -> Option<Instant> {
         [self.raft.next_deadline(), self.sessions.next_deadline(), self.next_task()].into_iter().flatten().min()
+    }
+
+    fn skip_idle(&mut self, skip: &mut IdleSkip) {
+        self.raft.skip_idle(skip);
+        self.sessions.skip_idle(skip);
+        self.tasks.update_all(|task, at, _| match task.interval(&self.setup.config, &self.setup.variants) {
+            // An election depends only on the metadata, so a round that elected no leader would be repeated.
+            Some(interval) if *task != ControllerTask::WriteNoOp => skip.repeating(at, interval, skip.last.settled),
+            _ => skip.postpone(at),
+        });
     }
 }
 

@@ -11,7 +11,7 @@
 
 use tribunal_model::sorted::SortedMap;
 
-use tribunal_model::context::Context;
+use tribunal_model::context::{Context, IdleSkip};
 use tribunal_model::ids::{BrokerId, BrokerSet, Offset};
 use tribunal_model::time::{Duration, Instant, Timers};
 
@@ -85,5 +85,9 @@ impl Sessions {
     /// Returns the time at which the next session expires.
     pub(super) fn next_deadline(&self) -> Option<Instant> {
         self.expirations.next_deadline()
+    }
+
+    pub(crate) fn skip_idle(&mut self, skip: &mut IdleSkip) {
+        self.expirations.update_all(|_, at, renewal| skip.postpone_session(at, renewal));
     }
 }

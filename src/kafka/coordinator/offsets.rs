@@ -39,7 +39,7 @@ pub enum ExpirationBase {
 /// The committed offsets of one group, by partition.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct GroupOffsets {
-    stored: SortedMap<NamedPartition, StoredOffset>,
+    pub(super) stored: SortedMap<NamedPartition, StoredOffset>,
 }
 
 impl GroupOffsets {

@@ -5,6 +5,8 @@
 //! Source: Kafka's `GroupCoordinatorService` and `OffsetMetadataManager`; KIP-211 (offset expiry).
 
 use std::collections::VecDeque;
+use tribunal_model::config::{BrokerConfig, OffsetExpiry};
+use tribunal_model::context::{ClockJump, IdleSkip};
 use tribunal_model::sorted::SortedSet;
 
 use super::GroupCoordinator;
@@ -278,6 +280,42 @@ impl GroupCoordinator {
                 }
             }
             self.write_tombstones(shard_id, tombstones, ctx);
+        }
+    }
+
+    /// Moves the start of each assignment interval, which is the only timer of a group that uses the wall clock.
+    pub(crate) fn apply_jump(&mut self, jump: ClockJump) {
+        let groups = self.runtime.shards.values_mut().flat_map(|shard| shard.groups.values_mut());
+        let times = groups.filter_map(|group| match group {
+            Group::Classic(_) => None,
+            Group::Consumer(group) => group.assigned_at.as_mut(),
+            Group::Share(group) => group.assigned_at.as_mut(),
+        });
+        times.for_each(|at| jump.apply(at));
+    }
+
+    pub(crate) fn skip_idle(&mut self, config: &BrokerConfig, rule: OffsetExpiry, skip: &mut IdleSkip) {
+        self.runtime.timers.update_all(|timer, at, renewal| match timer {
+            CoordinatorTimer::Classic(_, ClassicTimer::Session(_))
+            | CoordinatorTimer::Session(..)
+            | CoordinatorTimer::ShareSession(..) => skip.postpone_session(at, renewal),
+            CoordinatorTimer::OffsetExpiry => skip.periodic(at, config.offsets_retention_check_interval),
+            _ => skip.require(false),
+        });
+        for shard in self.runtime.shards.values_mut().map(|shard| &mut **shard) {
+            for (id, offsets) in shard.offsets.iter_mut() {
+                // An offset that was committed after the last traffic is being auto-committed, so the skipped commits renew it.
+                for (partition, offset) in offsets.stored.iter_mut().filter(|(_, it)| it.committed_at > skip.last.traffic_wall) {
+                    offset.committed_at = offset.committed_at.plus(skip.end.since(skip.start));
+                    let is_classic =
+                        matches!(shard.groups.get(id), Some(group @ Group::Classic(_)) if group.is_subscribed_to(&partition.topic));
+                    if !is_classic || rule == OffsetExpiry::PerCommit {
+                        // The next coordinator would read the commit time from the log, so limit its error to 1% of the retention.
+                        skip.max_length = Duration::from_millis(u64::from(config.offsets_retention_minutes) * 600)
+                            .max(config.offsets_retention_check_interval);
+                    }
+                }
+            }
         }
     }
 }

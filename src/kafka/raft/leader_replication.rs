@@ -119,7 +119,7 @@ impl QuorumMember {
             let fetch_timeout = self.setup.config.quorum_fetch_timeout.0;
             // Use 1.5 times the followers' fetch timeout to tolerate network and disk delays (`LeaderState`).
             let span = Duration(fetch_timeout.saturating_add(fetch_timeout / 2));
-            self.timers.set(RaftTimer::CheckQuorum, cx.mono().plus(span), cx.causal_context());
+            self.restart_timer(RaftTimer::CheckQuorum, span, cx);
         } else {
             self.timers.cancel(RaftTimer::CheckQuorum);
         }

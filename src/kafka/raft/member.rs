@@ -9,6 +9,7 @@
 
 use std::mem;
 use std::sync::Arc;
+use tribunal_model::context::JumpDetector;
 use tribunal_model::sorted::SortedSet;
 
 use bytes::Bytes;
@@ -43,6 +44,7 @@ pub(super) struct QuorumMember {
     pub timers: Timers<RaftTimer>,
     pub notifications: Vec<RaftNotification>,
     pub is_snapshot_due: bool,
+    pub jumps: JumpDetector,
 }
 
 /// A server's role in the quorum, together with the state specific to that role.
@@ -164,6 +166,7 @@ impl QuorumMember {
             timers: Timers::default(),
             notifications: Vec::new(),
             is_snapshot_due: false,
+            jumps: JumpDetector::default(),
         })
     }
 
@@ -384,7 +387,7 @@ impl QuorumMember {
 
     /// Starts or restarts the fetch timer.
     pub(super) fn arm_fetch_timer(&mut self, timeout: Duration, cx: &mut Context<'_>) {
-        self.timers.set(RaftTimer::Fetch, cx.mono().plus(timeout), cx.causal_context());
+        self.restart_timer(RaftTimer::Fetch, timeout, cx);
     }
 
     fn arm_snapshot_timer(&mut self, cx: &mut Context<'_>) {

@@ -71,6 +71,7 @@ pub mod quorum;
 mod reading;
 mod snapshot;
 pub mod state;
+mod timers;
 pub mod voters;
 
 pub use interface::{RaftNotification, RaftSetup};

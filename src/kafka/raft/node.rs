@@ -43,7 +43,7 @@ use bytes::Bytes;
 use super::interface::{RaftNotification, RaftSetup};
 use super::member::QuorumMember;
 use super::or_halt;
-use tribunal_model::context::{Context, ReplyTo};
+use tribunal_model::context::{Context, IdleSkip, ReplyTo};
 use tribunal_model::error::StorageError;
 use tribunal_model::event::QuorumRole;
 use tribunal_model::ids::{CorrelationId, LeaderEpoch, Offset, ProcessId, Step};
@@ -200,8 +200,15 @@ impl RaftNode {
     /// Calls the `act` closure, then sends any resulting requests and collects any notifications.
     fn act(&mut self, cx: &mut Context<'_>, act: impl FnOnce(&mut QuorumMember, &mut Context<'_>) -> Result<(), StorageError>) {
         let Some(member) = &mut self.member else { return };
+        member.follow_wall_clock(cx);
         let result = act(member, cx).and_then(|()| member.send_requests(cx));
         or_halt(result, cx);
         self.notifications.extend(member.notifications.drain(..));
+    }
+
+    pub(crate) fn skip_idle(&mut self, skip: &mut IdleSkip) {
+        if let Some(member) = &mut self.member {
+            member.skip_idle(skip);
+        }
     }
 }

@@ -28,7 +28,7 @@ use super::state::QuorumState;
 use super::voters::VoterSet;
 use tribunal_model::choice::{ChoiceKind, Distribution, Subject};
 use tribunal_model::config::{BrokerConfig, Switch};
-use tribunal_model::context::{Context, Disk};
+use tribunal_model::context::{Context, Disk, IdleSkip};
 use tribunal_model::error::StorageError;
 use tribunal_model::event::{LogFact, Purpose};
 use tribunal_model::files::DirectoryPath;
@@ -402,6 +402,11 @@ impl Observer {
             }
         }
         Ok(NextFetch::Immediately)
+    }
+
+    pub(crate) fn skip_idle(&mut self, skip: &mut IdleSkip) {
+        skip.require(self.in_flight.is_some());
+        self.timers.update_all(|_, at, renewal| skip.postpone_session(at, renewal));
     }
 }
 

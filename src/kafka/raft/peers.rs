@@ -23,7 +23,7 @@ pub(super) struct QuorumPeers {
     busy: SortedMap<ProcessId, PeerState>,
     failures: SortedMap<ProcessId, u32>,
     /// The send time of the oldest unanswered request on each connection, including requests sent in earlier roles.
-    awaiting_since: SortedMap<ProcessId, Instant>,
+    pub(super) awaiting_since: SortedMap<ProcessId, Instant>,
     next_correlation: CorrelationId,
 }
 

@@ -23,7 +23,7 @@ use super::Membership;
 use super::leader::Leader;
 use super::partition::{Partition, Role};
 use tribunal_model::config::{HwIsr, IsrEligibility, IsrJoinRule};
-use tribunal_model::context::Context;
+use tribunal_model::context::{ClockJump, Context, IdleSkip};
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::ReplicaFact;
 use tribunal_model::ids::{BrokerEpoch, BrokerId, BrokerSet, LeaderEpoch, PartitionEpoch, Step, TopicPartition};
@@ -250,6 +250,24 @@ impl Partition {
         let (end, lag_max) = (self.log.end_offset(), self.setup.lag_time_max);
         let lagging = leader.followers.iter().filter(|follower| !follower.is_caught_up(end, now, lag_max));
         lagging.map(|follower| follower.broker).fold(leader.isr.committed, BrokerSet::without)
+    }
+
+    /// Moves the followers' fetch times, because a leader measures their lag with its wall clock (`ReplicaState.isCaughtUp`).
+    pub(crate) fn apply_jump(&mut self, jump: ClockJump) {
+        let Role::Leader(leader) = &mut self.role else { return };
+        for time in leader.followers.iter_mut().flat_map(|follower| [&mut follower.fetched_at, &mut follower.caught_up_at]) {
+            if let Some(at) = time {
+                jump.apply(at);
+            }
+            // A time before the start of the process cannot be represented.
+            time.take_if(|at| *at == Instant::ZERO && jump.by_us().unsigned_abs() > self.setup.lag_time_max.0);
+        }
+    }
+
+    pub(crate) fn skip_idle(&mut self, skip: &mut IdleSkip) {
+        let Role::Leader(leader) = &mut self.role else { return };
+        let times = leader.followers.iter_mut().flat_map(|follower| [&mut follower.fetched_at, &mut follower.caught_up_at]);
+        times.flatten().filter(|at| **at >= skip.last.settled).for_each(|at| skip.postpone(at));
     }
 }
 

@@ -20,7 +20,7 @@ use std::sync::Arc;
 use tribunal_model::sorted::SortedMap;
 
 use super::partitions::Partitions;
-use tribunal_model::context::{Context, ReplyTo};
+use tribunal_model::context::{Context, IdleSkip, ReplyTo};
 use tribunal_model::error::ErrorCode;
 use tribunal_model::ids::{Offset, TopicPartition};
 use tribunal_model::protocol::{
@@ -254,6 +254,15 @@ impl Purgatory {
         self.next += 1;
         self.timers.set(id, cx.mono().plus(wait), cx.causal_context());
         id
+    }
+
+    pub(crate) fn skip_idle(&mut self, skip: &mut IdleSkip) {
+        self.timers.update_all(|id, at, _| {
+            let Some(DelayedFetch { request, .. }) = self.fetches.get(id).map(Arc::as_ref) else { return skip.require(false) };
+            // A follower learns the high watermark of a repeated commit from its next response.
+            skip.require(request.replica.is_none() || at.since(skip.last.commit) > request.max_wait.plus(request.max_wait));
+            skip.postpone_fetch(at, request.max_wait);
+        });
     }
 }
 

@@ -6,7 +6,9 @@
 //! Only `sim/disk` implements [`Disk`] with actual storage. The context's [`Disk`] implementation only counts the calls and
 //! forwards them to the simulated disk.
 
+mod clock;
 mod corrections;
+mod idle;
 mod input;
 mod outbox;
 mod peer;
@@ -26,6 +28,11 @@ use crate::ids::{CorrelationId, Incarnation, LogDirectory, ProcessId, Step};
 use crate::protocol::{Request, Response};
 use crate::time::{CausalContext, Duration, Instant, Timestamp};
 
+#[doc(hidden)]
+pub use self::{
+    clock::{ClockJump, ClockJumps, JumpDetector},
+    idle::{IdleSkip, LastActivity},
+};
 pub use corrections::Corrections;
 pub use input::{
     Command, ConsumedOffsets, ConsumerCommand, GroupAdminCommand, Input, Message, NewRecord, ReplyTo, SeekTo,
@@ -50,6 +57,12 @@ pub trait Machine {
     /// separate heartbeat thread.
     fn next_heartbeat(&self) -> Option<Instant> {
         None
+    }
+
+    /// Moves the repeating timers past a period of idle time. By default, a state machine rules out skipping.
+    #[doc(hidden)]
+    fn skip_idle(&mut self, skip: &mut IdleSkip) {
+        skip.require(false);
     }
 }
 
@@ -136,6 +149,7 @@ pub struct Context<'a> {
     client_id: &'a str,
     throttle_time: Duration,
     edition: u32,
+    clock_jumps: ClockJumps,
 }
 
 impl<'a> Context<'a> {
@@ -153,6 +167,8 @@ impl<'a> Context<'a> {
             client_id: "",
             throttle_time: Duration::ZERO,
             edition: 1,
+
+            clock_jumps: ClockJumps::default(),
         }
     }
 

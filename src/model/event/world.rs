@@ -10,6 +10,9 @@ use crate::files::FilePath;
 use crate::ids::{Incarnation, ProcessId};
 use crate::time::Duration;
 
+/// The shortest skip of idle time that is a key event.
+const NOTABLE_SKIP: Duration = Duration::from_secs(600);
+
 facts! {
     /// Processes, clocks, disks and the run itself.
     "world" WorldFact |event, ctx| {
@@ -75,6 +78,11 @@ facts! {
         [720] TokenExpired { user: Arc<String> } Clock "the token of {user} expires"
         /// A server that is down received another Kafka release, which it runs from its next start.
         [721] ReleaseInstalled { release: Arc<String> } Change "gets Kafka {release} installed"
+        /// The simulator skipped a period that ends at this event, because the cluster would only have repeated its heartbeats and
+        /// empty fetches.
+        [730] IdleTimeSkipped { length_us: u64 }
+            Clock "{length} later (the cluster was idle)" (length = Duration(*length_us).approximate())
+            key_event(*length_us >= NOTABLE_SKIP.0)
     }
 }
 

@@ -79,6 +79,11 @@ pub(crate) const SCENARIO: TableSpec = TableSpec {
             "The time within which the cluster must converge after the last fault. Default: 15s in the `fast` profile, \
              150s in `kafka`.",
         ),
+        optional(
+            "skip-idle",
+            Shape::Bool,
+            "Whether to skip the periods in which the cluster is idle. Skipping needs edition 3. Default: true.",
+        ),
         required("cluster", Shape::Table(&CLUSTER), "The brokers and controllers."),
         optional("servers", Shape::Tables(&SERVER), "The settings for individual servers."),
         optional("variants", Shape::Table(&VARIANTS), "Switches that select the behavior of older Kafka releases."),

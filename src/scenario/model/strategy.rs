@@ -28,6 +28,8 @@ pub struct SearchStrategy {
     pub halvings: u32,
     /// The number of faults that can overlap (`overlap`). This limit replaces the limits that keep faults within Kafka's tolerance.
     pub overlap: Option<u32>,
+    /// Whether idle time is simulated although the edition would skip it (`skip-idle = false`).
+    pub(crate) simulates_idle_time: bool,
     /// Whether a seed has already shortened the run or its faults.
     #[doc(hidden)]
     pub is_drawn: bool,
@@ -132,5 +134,13 @@ impl Scenario {
             }
         }
         self.strategy.is_drawn = true;
+    }
+}
+
+impl Scenario {
+    /// Returns whether a run skips the periods in which the cluster is idle. The timers of a service are not visible to the simulator.
+    #[must_use]
+    pub fn skips_idle_time(&self) -> bool {
+        self.edition >= 3 && !self.strategy.simulates_idle_time && self.services.is_empty()
     }
 }

@@ -34,6 +34,7 @@ impl Scenario {
     #[must_use]
     pub fn tolerances(&self) -> Tolerances {
         let mut tolerances = Tolerances::default();
+        tolerances.has_wall_clock_timers = self.edition >= 3;
         tolerances.has_scripted_disk_loss =
             data_loss::servers_at_risk(self).iter().any(|server| matches!(server, ProcessId::Broker(_)));
         // A fault model does not protect any disk.

@@ -25,7 +25,7 @@ const ERRORS_MAX: usize = 50;
 /// The lists whose entries define names that other tables use.
 const DEFINITIONS: [&str; 5] = ["topics", "producers", "consumers", "services", "admin"];
 /// The top-level keys on which no other key depends.
-const INDEPENDENT: [&str; 19] = [
+const INDEPENDENT: [&str; 20] = [
     "kind",
     "story",
     "fixed-by",
@@ -33,6 +33,7 @@ const INDEPENDENT: [&str; 19] = [
     "seed",
     "randomness",
     "heal-time",
+    "skip-idle",
     "network",
     "disk",
     "certificates",

@@ -268,6 +268,13 @@ fn edition_and_profile(root: &ValidatedTable<'_>) -> ParseResult<(u32, Profile)>
     Ok((edition, root.get_or("profile", default, |item| Profile::parse(item.text()?).map_err(|reason| item.error(reason)))?))
 }
 
+fn is_skipping_disabled(root: &ValidatedTable<'_>, edition: u32) -> ParseResult<bool> {
+    root.get_or("skip-idle", false, |item| match item.boolean()? {
+        true if edition < 3 => Err(item.error("skipping idle time needs `edition = 3`")),
+        skips => Ok(!skips),
+    })
+}
+
 /// Parses the parts of a scenario in dependency order.
 fn assemble(root: &ValidatedTable<'_>, settings: &Settings<'_>) -> ParseResult<Scenario> {
     let (edition, profile) = edition_and_profile(root)?;
@@ -358,6 +365,7 @@ fn assemble(root: &ValidatedTable<'_>, settings: &Settings<'_>) -> ParseResult<S
     };
     super::kafka_rules::apply(root, settings, &scope, &mut scenario)?;
     complete_chaos(root, &mut scenario)?;
+    scenario.strategy.simulates_idle_time = is_skipping_disabled(root, edition)?;
     // The guide is parsed last, so that errors affecting the run are reported first.
     with_guide(scenario, root, &scope, !settings.is_empty())
 }

@@ -73,6 +73,10 @@ impl LinkFault {
 }
 
 impl LinkFaults {
+    pub(crate) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
     pub(crate) fn begin(&mut self, link_fault: LinkFault) {
         Arc::make_mut(&mut self.0).push(link_fault);
     }

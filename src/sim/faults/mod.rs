@@ -115,6 +115,11 @@ pub(super) struct Faults {
 }
 
 impl Faults {
+    /// Returns whether a fault is waiting for a number of commits, which can include repeated auto-commits.
+    pub(super) fn awaits_commit(&self) -> bool {
+        self.triggers.awaits_commit()
+    }
+
     /// Adds a scripted fault.
     pub(super) fn add(&mut self, spec: FaultSpec, env: &mut SimEnv) -> FaultIndex {
         let count = self.records.len() - usize::from(self.random_count);
@@ -165,7 +170,7 @@ impl Faults {
         self.records.iter().any(|(fault, record)| record.injected_at.is_some() && (is_random(*fault) || env.is_bounded(*fault)))
     }
 
-    /// Returns whether a fault has fired and is going to end by itself.
+    /// Returns whether a fault has fired and has a scheduled end.
     pub(super) fn has_active(&self) -> bool {
         let is_rolling = |action: &FaultAction| matches!(action, FaultAction::RollingRestart { .. } | FaultAction::Upgrade { .. });
         let mut active = self.records.values().filter(|record| record.injected_at.is_some() && !record.has_ended);

@@ -5,7 +5,7 @@ use crate::roles::Roles;
 use tribunal_model::event::{Fact, FaultIndex};
 use tribunal_model::ids::ProcessId;
 use tribunal_model::time::{Duration, Instant};
-use tribunal_scenario::{ActionCounter, RecordCounter, Trigger};
+use tribunal_scenario::{ActionCounter, ClientAction, RecordCounter, Trigger};
 
 /// A scripted fault that is waiting for its triggering event.
 #[derive(Clone, Debug)]
@@ -25,6 +25,10 @@ pub(super) struct Triggers {
 }
 
 impl Triggers {
+    pub(super) fn awaits_commit(&self) -> bool {
+        self.waiting.iter().any(|waiting| matches!(waiting.trigger, Trigger::Done { doing: ClientAction::Commit, .. }))
+    }
+
     pub(super) fn add(&mut self, fault: FaultIndex, trigger: Trigger, delay: Duration) {
         self.waiting.push(WaitingFault { fault, trigger, delay });
     }

@@ -74,6 +74,10 @@ pub(crate) fn bootstrap_records(security: &Security) -> Vec<MetadataRecord> {
 }
 
 impl Handshakes {
+    pub(super) fn has_expiring_sessions(&self) -> bool {
+        self.sessions.values().any(|session| session.expires_at.is_some())
+    }
+
     /// Returns the initial authentication state, or `None` if the scenario does not enable security. Schedules the expiry of each
     /// certificate and the first change of each token.
     pub(super) fn new(scenario: &Scenario, seed: u64, env: &mut SimEnv) -> Option<Box<Self>> {

@@ -36,7 +36,7 @@ use tribunal_model::context::{Message, Outgoing};
 use tribunal_model::event::{CloseReason, ConnectionNumber, DropReason, FaultFact, FaultIndex, GroupId, MemberId, Purpose};
 use tribunal_model::ids::{ProcessId, Step};
 use tribunal_model::security::Peer;
-use tribunal_model::time::{CausalContext, Duration};
+use tribunal_model::time::{CausalContext, Duration, Instant};
 use tribunal_scenario::Scenario;
 
 /// The `Subject` ID that identifies random choices about messages to and from a dependency. This ID does not collide with any Kafka
@@ -98,6 +98,21 @@ pub(super) struct Rejection {
 }
 
 impl Transport {
+    /// Returns whether every heartbeat and fetch would succeed for as long as nothing else changes.
+    pub(super) fn is_idle(&self) -> bool {
+        self.links.is_empty()
+            && self.retransmissions.is_empty()
+            && self.attempts.is_empty()
+            && !self.has_response_faults()
+            && !self.has_delayed_responses()
+            && self.network.is_healthy_and_internal()
+            && self.handshakes.as_ref().is_none_or(|handshakes| !handshakes.has_expiring_sessions())
+    }
+
+    pub(super) fn skip_idle(&mut self, start: Instant, length: Duration) {
+        self.network.skip_idle(start, length);
+    }
+
     pub fn new(scenario: &Scenario, seed: u64, env: &mut SimEnv) -> Self {
         let network = network::Network::new(env.setup.indexes().count());
         Self { network, handshakes: Handshakes::new(scenario, seed, env), ..Self::default() }

@@ -159,6 +159,26 @@ pub(super) struct Network {
 }
 
 impl Network {
+    /// Returns whether no open connection is throttled, is forgotten or belongs to an external client.
+    pub(super) fn is_healthy_and_internal(&self) -> bool {
+        let mut open = self.connections.iter().filter(|connection| connection.is_open);
+        open.all(|connection| !connection.is_external && connection.dropped_by.is_none() && connection.muted_until.is_none())
+    }
+
+    /// Keeps the connections for heartbeats and fetches from aging during a skip of idle time that began at `start`.
+    pub(super) fn skip_idle(&mut self, start: Instant, length: Duration) {
+        for connection in &mut self.connections {
+            let is_periodic = matches!(connection.purpose, Purpose::Heartbeat | Purpose::Coordinator);
+            if (is_periodic || !connection.is_idle())
+                && let Some(last_used) = connection.last_used.as_mut().filter(|at| **at <= start)
+            {
+                for at in [last_used, &mut connection.last_request, &mut connection.last_response] {
+                    *at = at.plus(length);
+                }
+            }
+        }
+    }
+
     /// Creates a network with no connections.
     pub(super) fn new(processes: usize) -> Self {
         Self { indexes: vec![0], routes: vec![Vec::new(); processes], ..Self::default() }

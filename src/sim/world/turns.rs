@@ -245,6 +245,7 @@ impl World {
             deadline: None,
             heartbeat: None,
             is_for_heartbeat,
+            is_for_skip: false,
             throttle: Duration::ZERO,
             failed_assertion: None,
         }

@@ -4,7 +4,7 @@
 //! shows faults, elections, truncations and violations, and summarizes the events between them.
 
 use tribunal_model::event::{
-    ApiKey, ClientFact, DiskFault, Event, EventText, Fact, FaultFact, LogFact, Names, NetworkFact, ReplicaFact, Symbol,
+    ApiKey, ClientFact, DiskFault, Event, EventText, Fact, FaultFact, GroupFact, LogFact, Names, NetworkFact, ReplicaFact, Symbol,
     TruncationReason, WorldFact, event_at, is_internal,
 };
 use tribunal_model::ids::{BrokerId, Digest, LeaderEpoch, Offset, ProcessId, Step, TopicPartition};
@@ -74,6 +74,7 @@ pub(crate) fn parts_for_run(events: &[Event], names: &Names, violations: &[Step]
     pinned.extend(violations);
     pinned.extend(first_write_errors(events));
     pinned.extend(silent_causes(events));
+    pinned.extend(long_waits(events));
     let mut parts = fold::fold(events, names, &pinned, LINES);
     if parts.len() > 2 * LINES {
         // The timeline would still be too long, so show only the events that must always appear.
@@ -100,10 +101,30 @@ fn silent_causes(events: &[Event]) -> impl Iterator<Item = Step> {
         matches!(
             event.fact,
             Fact::Network(NetworkFact::ClientThrottled { is_repeated: false, .. } | NetworkFact::ConnectionForgotten { .. })
+                | Fact::Group(GroupFact::OffsetExpired { .. })
                 | Fact::World(WorldFact::ReleaseInstalled { .. } | WorldFact::DiskFaulted { fault: DiskFault::Full, .. })
         )
     };
     events.iter().filter(is_cause).map(|event| event.step).take(ERRORS_MAX)
+}
+
+/// Returns the skips of idle time that each cover at least a tenth of the run, and the deletions or expiries that end them.
+fn long_waits(events: &[Event]) -> Vec<Step> {
+    let shortest = events.last().map_or(0, |last| last.at.0 / 10);
+    let (mut steps, mut skip_end) = (Vec::new(), None);
+    for event in events {
+        match event.fact {
+            Fact::World(WorldFact::IdleTimeSkipped { length_us }) if length_us >= shortest && event.is_key_event() => {
+                steps.push(event.step);
+                skip_end = Some(event.at);
+            }
+            Fact::Log(LogFact::SegmentDeleted { .. } | LogFact::ProducersForgotten { .. }) if skip_end.take() == Some(event.at) => {
+                steps.push(event.step);
+            }
+            _ => {}
+        }
+    }
+    steps
 }
 
 /// Returns the timeline of one lost record.
@@ -219,6 +240,7 @@ impl<'a> TimelineBuilder<'a> {
                 Some(text) => ("network".to_owned(), text),
                 None => ("fault".to_owned(), format!("ends: {}", self.names.fault_summary(*fault))),
             },
+            Fact::World(WorldFact::IdleTimeSkipped { .. }) => ("time".to_owned(), words),
             _ => self
                 .describe_record_event(event)
                 .unwrap_or_else(|| (process(), self.describe_replica_event(event).unwrap_or(words))),

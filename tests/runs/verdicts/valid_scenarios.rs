@@ -202,7 +202,7 @@ fn is_damaged_by_loss(outcome: &Outcome) -> bool {
 fn lacks_broker_for_share_state(scenario: &tribunal::Scenario, outcome: &Outcome) -> bool {
     let is_unavailable = outcome.account.as_ref().is_some_and(|summary| summary.missing_share_state.is_some());
     let has_permanent_fault = scenario.faults.iter().any(|fault| fault.lasts.is_none());
-    is_unavailable && has_permanent_fault && outcome.verdict.failures.iter().all(|failure| failure.check == "records")
+    is_unavailable && has_permanent_fault && outcome.verdict.failures.iter().all(|failure| failure.check == "share-completes")
 }
 
 #[test]
@@ -254,4 +254,14 @@ fn rare_valid_scenarios_fail_only_without_their_evidence() {
             "case {case}"
         );
     }
+}
+
+#[test]
+fn missing_share_state_is_damage_only_after_permanent_fault() {
+    let scenario = parse_valid(&Generator::scenario(779));
+    let outcome = Trial::new(&scenario).keep_trace(false).with_client_summary().run(779);
+    assert!(outcome.verdict.status() == VerdictStatus::Failed && lacks_broker_for_share_state(&scenario, &outcome));
+    let mut healed = scenario;
+    healed.faults.retain(|fault| fault.lasts.is_some());
+    assert!(!lacks_broker_for_share_state(&healed, &outcome));
 }

@@ -84,7 +84,7 @@ impl HealthTracker {
                 self.rejected.insert((event.process, *peer), (Arc::clone(holder), event.at));
             }
             Fact::Log(LogFact::RecordsAppended { partition, batch }) => {
-                self.append_times.append(event.process, *partition, batch, state)
+                self.append_times.append(event.process, *partition, batch, state);
             }
             Fact::World(fact) => self.observe_world(event, fact),
             _ => {}

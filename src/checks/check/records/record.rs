@@ -16,7 +16,7 @@ pub(super) struct SendCall {
     pub(super) content: Arc<SentRecord>,
 }
 
-/// A record at one stage of its life: sent, acknowledged, stored or processed.
+/// A record at one of four stages: sent, acknowledged, stored or processed.
 ///
 /// [`Record::number`] identifies the send that created the record, so it is the same at every stage and in every duplicate.
 #[derive(Clone)]

@@ -115,6 +115,8 @@ pub(in crate::check) struct Disruptions {
     active: SortedMap<FaultIndex, Step>,
     /// The step at which an active fault first affected a link, and the time until which its latest effect lasts.
     effects: SortedMap<(FaultIndex, Link), (Step, Instant)>,
+    /// The time at which the wall clock of each process has made up for its last jump.
+    clocks: SortedMap<ProcessId, Instant>,
     /// The latest pause of each process.
     paused: SortedMap<ProcessId, Instant>,
     /// The links on which an active fault causes short delays.
@@ -128,8 +130,13 @@ impl Disruptions {
         match &event.fact {
             Fact::Fault(fact) => self.observe_fault(event, fact),
             Fact::Network(fact) => self.observe_network(event, fact, heal_time),
-            // Timeouts use the monotonic clock.
-            Fact::World(WorldFact::ClockSet { .. } | WorldFact::ClockJumped { .. } | WorldFact::TokenRefreshed { .. }) => {}
+            // A clock jump that moves deadlines is passed to `record_clock_jump`.
+            Fact::World(
+                WorldFact::ClockSet { .. }
+                | WorldFact::ClockJumped { .. }
+                | WorldFact::TokenRefreshed { .. }
+                | WorldFact::IdleTimeSkipped { .. },
+            ) => {}
             Fact::World(WorldFact::DiskFaulted { fault: DiskFault::Stalled, .. }) => {}
             Fact::World(WorldFact::ProcessPaused {}) => _ = self.paused.insert(event.process, event.at),
             Fact::World(WorldFact::ProcessResumed {})
@@ -146,6 +153,22 @@ impl Disruptions {
             }
             _ => {}
         }
+    }
+
+    /// Treats a forward jump as a momentary disruption. A backward jump stops timers until the clock has caught up.
+    pub(super) fn record_clock_jump(&mut self, event: &Event, by_us: i64) {
+        let until = self.clocks.entry(event.process).or_default();
+        *until = Instant(event.at.max(*until).0.saturating_add_signed(by_us.saturating_neg())).max(event.at);
+    }
+
+    /// Ends the effect of earlier clock jumps, because a new incarnation has new timers.
+    pub(super) fn restart_timers(&mut self, process: ProcessId) {
+        self.clocks.remove(&process);
+    }
+
+    /// Returns the time at which all wall clocks have made up for their jumps.
+    pub(super) fn clocks_caught_up_at(&self) -> Instant {
+        self.clocks.values().copied().max().unwrap_or_default()
     }
 
     fn observe_fault(&mut self, event: &Event, fact: &FaultFact) {
@@ -212,7 +235,8 @@ impl Disruptions {
         let processes = dependencies.processes.iter().filter_map(|process| self.processes.get(process));
         let coordinators = dependencies.partitions.iter().filter_map(|partition| self.coordinators.get(partition));
         let links = self.links.iter().filter(|(link, _)| dependencies.has_link(**link)).map(|(_, at)| at);
-        processes.chain(coordinators).chain(links).copied().max().unwrap_or_default()
+        let clocks = dependencies.processes.iter().filter_map(|process| self.clocks.get(process));
+        processes.chain(coordinators).chain(clocks).chain(links).copied().max().unwrap_or_default()
     }
 
     /// Finds an active fault that has affected one of the links within `period` before `now`. Returns the steps of the fault and of

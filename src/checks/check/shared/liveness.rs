@@ -45,6 +45,11 @@ pub(in crate::check) struct Liveness {
 }
 
 impl Liveness {
+    /// Moves the recent metadata commits past skipped idle time, in which they would have been repeated.
+    pub(in crate::check) fn skip_idle(&mut self, length: Duration) {
+        self.commits.iter_mut().for_each(|(at, _)| *at = at.plus(length));
+    }
+
     pub(in crate::check) fn start(&mut self, process: ProcessId) {
         self.alive.insert(process);
         self.lost_disks.remove(&process);

@@ -99,6 +99,11 @@ impl QuietPeriod {
         if self.due.take_if(|due| *due <= now).is_none() || self.failed_links > 0 || state.liveness.has_paused_process() {
             return false;
         }
+        let clocks_due = state.disruptions.clocks_caught_up_at().plus(self.heal_time);
+        if now < clocks_due {
+            self.due = Some(clocks_due);
+            return false;
+        }
         // A metadata record was just committed and has not reached all brokers. Wait briefly, and then treat any broker that still
         // has not applied the record as lagging.
         if state.liveness.is_any_lagging() && state.liveness.lagging_brokers(now).is_empty() {

@@ -29,7 +29,7 @@ mod responses;
 mod throttle;
 
 use crate::replica::Partition;
-use tribunal_model::context::Context;
+use tribunal_model::context::{ClockJump, Context, IdleSkip};
 use tribunal_model::event::Purpose;
 use tribunal_model::ids::{BrokerId, CorrelationId, LeaderEpoch, Offset, ProcessId, TopicPartition};
 use tribunal_model::time::{CausalContext, Instant};
@@ -182,6 +182,20 @@ impl Replicator {
 
     fn fetcher_for(&mut self, leader: ProcessId) -> Option<&mut Fetcher> {
         self.fetchers.iter_mut().find(|fetcher| ProcessId::Broker(fetcher.leader) == leader)
+    }
+
+    pub(crate) fn apply_jump(&mut self, jump: ClockJump) {
+        let followed = self.fetchers.iter_mut().flat_map(|fetcher| &mut fetcher.followed);
+        followed.filter_map(|partition| partition.backoff_until.as_mut()).for_each(|at| jump.apply(at));
+    }
+
+    pub(crate) fn skip_idle(&mut self, skip: &mut IdleSkip) {
+        for fetcher in &mut self.fetchers {
+            skip.require(fetcher.followed.iter().all(|partition| partition.backoff_until.is_none_or(|at| at < skip.last.traffic)));
+            if let Some(request) = &mut fetcher.in_flight {
+                skip.postpone_session(&mut request.deadline, request.causal_context);
+            }
+        }
     }
 }
 

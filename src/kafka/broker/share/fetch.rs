@@ -25,12 +25,13 @@ use tribunal_model::ids::{Offset, ProducerId, TopicPartition};
 use tribunal_model::protocol::{ShareFetchRequest, SharePartitionKey};
 use tribunal_model::record::BatchHeader;
 use tribunal_model::sorted::{SortedSet, StableSort};
-use tribunal_model::time::Instant;
+use tribunal_model::time::{Duration, Instant};
 
 /// A fetch that has not acquired records yet.
 #[derive(Clone, Debug)]
 pub(super) struct WaitingFetch {
     pub(super) deadline: Instant,
+    pub(super) max_wait: Duration,
     /// The partitions that have not failed, in the order in which they are read.
     pub(super) partitions: Vec<TopicPartition>,
     limits: FetchLimits,
@@ -62,14 +63,14 @@ impl WaitingFetch {
             batch_size: u64::from(request.batch_size),
             is_record_limit: request.is_record_limit,
         };
-        Self { deadline: cx.mono().plus(request.max_wait), partitions, limits }
+        Self { deadline: cx.mono().plus(request.max_wait), max_wait: request.max_wait, partitions, limits }
     }
 }
 
 impl ShareManager {
     /// Acquires records for a waiting fetch and ends the fetch, if enough data is available or the fetch has timed out.
     pub(super) fn try_fetch(&mut self, call: &mut ShareCall, core: &BrokerCore, cx: &mut Context<'_>) {
-        let Some(WaitingFetch { deadline, partitions, mut limits }) = call.fetch.clone() else { return };
+        let Some(WaitingFetch { deadline, partitions, mut limits, .. }) = call.fetch.clone() else { return };
         let (group, config) = (call.session.0.clone(), core.share_config(&call.session.0));
         limits.max_bytes /= u32::try_from(partitions.len().max(1)).unwrap_or(u32::MAX);
         let mut reads = Vec::new();

@@ -42,7 +42,7 @@ use partitions::SharePartitions;
 use persister::{FinishedJob, JobOwner, Persister};
 use sessions::ShareSessions;
 use tribunal_model::config::ShareGroupConfig;
-use tribunal_model::context::{Context, ReplyTo};
+use tribunal_model::context::{Context, IdleSkip, ReplyTo};
 use tribunal_model::event::{ConnectionNumber, GroupId, SHARE_STATE_TOPIC, ShareFact};
 use tribunal_model::ids::{CorrelationId, ProcessId, TopicId, TopicPartition};
 use tribunal_model::protocol::{ConfigResource, Request, Response};
@@ -67,6 +67,13 @@ impl ShareManager {
     pub(super) fn next_deadline(&self) -> Option<Instant> {
         let deadlines = [self.coordinator.next_deadline(), self.persister.next_deadline(), self.partitions.next_deadline()];
         deadlines.into_iter().flatten().chain(self.calls.values().filter_map(ShareCall::deadline)).min()
+    }
+
+    pub(crate) fn skip_idle(&mut self, skip: &mut IdleSkip) {
+        skip.require(self.coordinator.next_deadline().or(self.persister.next_deadline()).is_none());
+        for fetch in self.calls.values_mut().filter_map(|call| call.fetch.as_mut()) {
+            skip.postpone_fetch(&mut fetch.deadline, fetch.max_wait);
+        }
     }
 }
 

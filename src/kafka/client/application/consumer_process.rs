@@ -17,7 +17,7 @@ use crate::client::connection::{ApplicationTimer, ClientTimer};
 use crate::client::consumer::KafkaConsumer;
 use crate::client::consumer::poll::PolledPartition;
 use crate::client::setup::ConsumerSetup;
-use tribunal_model::context::{Command, ConsumerCommand, Context, Input, Machine, Message};
+use tribunal_model::context::{Command, ConsumerCommand, Context, IdleSkip, Input, JumpDetector, Machine, Message};
 use tribunal_model::event::{Purpose, ReadRecord, TransactionCall};
 use tribunal_model::time::Instant;
 
@@ -29,6 +29,7 @@ pub struct Consumer {
     /// The producer that writes the application's output records.
     pub(super) writer: Option<Box<ApplicationWriter>>,
     commands: VecDeque<ConsumerCommand>,
+    jumps: JumpDetector,
 }
 
 impl Consumer {
@@ -46,7 +47,7 @@ impl Consumer {
         kafka.uses_auto_commit = setup.application.commit == CommitMode::Auto;
         kafka.keeps_values = setup.application.writes.is_some() || setup.fails_on.is_some();
         let application = Application::new(&setup.application, kafka.group.is_some());
-        Self { kafka, application, writer, commands: VecDeque::new() }
+        Self { kafka, application, writer, commands: VecDeque::new(), jumps: JumpDetector::default() }
     }
 
     /// Subscribes to the configured topics when the process starts.
@@ -169,6 +170,12 @@ impl Consumer {
 
 impl Machine for Consumer {
     fn step(&mut self, input: Input, cx: &mut Context<'_>) {
+        if let Some(jump) = self.jumps.detect(cx) {
+            self.kafka.apply_jump(jump, cx);
+        }
+        if let Some(writer) = &mut self.writer {
+            writer.producer.follow_wall_clock(cx);
+        }
         self.kafka.is_application_busy = self.application.is_busy();
         match input {
             Input::Started => self.begin(cx),
@@ -195,6 +202,13 @@ impl Machine for Consumer {
     fn next_deadline(&self) -> Option<Instant> {
         let writer_deadline = self.writer.as_ref().and_then(|writer| writer.next_deadline());
         [self.kafka.timers.next_deadline(), writer_deadline].into_iter().flatten().min()
+    }
+
+    fn skip_idle(&mut self, skip: &mut IdleSkip) {
+        self.kafka.skip_idle(skip);
+        if let Some(writer) = &mut self.writer {
+            writer.producer.skip_idle(skip);
+        }
     }
 }
 

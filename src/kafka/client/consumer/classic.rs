@@ -298,7 +298,7 @@ impl KafkaConsumer {
 
     /// Starts the heartbeat timer and the session timer.
     fn start_heartbeat_timers(&mut self, cx: &mut Context<'_>) {
-        let (now, config) = (cx.mono(), &self.setup.config);
+        let (now, config) = (cx.timer_start(), &self.setup.config);
         self.timers.set(ClientTimer::Group(GroupTimer::Heartbeat), now.plus(config.heartbeat_interval), cx.causal_context());
         self.timers.set(ClientTimer::Group(GroupTimer::Session), now.plus(config.session_timeout), cx.causal_context());
     }
@@ -307,7 +307,7 @@ impl KafkaConsumer {
     pub(super) fn restart_session_timer(&mut self, cx: &mut Context<'_>) {
         let session = self.setup.config.session_timeout;
         if self.classic().is_some_and(|member| member.should_heartbeat()) {
-            self.timers.set(ClientTimer::Group(GroupTimer::Session), cx.mono().plus(session), cx.causal_context());
+            self.timers.set(ClientTimer::Group(GroupTimer::Session), cx.timer_start().plus(session), cx.causal_context());
         }
     }
 
@@ -325,7 +325,7 @@ impl KafkaConsumer {
         let request = member.heartbeat(&group.identity);
         let sent_request = GroupRequest::Heartbeat(member.member_epoch());
         // The heartbeat interval starts when the request is sent, not when the response arrives (`Heartbeat.sentHeartbeat`).
-        self.timers.set(timer, cx.mono().plus(self.setup.config.heartbeat_interval), cx.causal_context());
+        self.timers.set(timer, cx.timer_start().plus(self.setup.config.heartbeat_interval), cx.causal_context());
         let timeout = self.setup.config.request_timeout;
         let is_sent = self.send_to_coordinator(request.into(), sent_request, timeout, cx);
         if let Some(member) = self.classic() {
@@ -347,7 +347,7 @@ impl KafkaConsumer {
         let is_current = *sent == member.member_epoch() && member.should_heartbeat();
         match error {
             None if is_current => {
-                self.timers.set(ClientTimer::Group(GroupTimer::Session), cx.mono().plus(session), cx.causal_context());
+                self.timers.set(ClientTimer::Group(GroupTimer::Session), cx.timer_start().plus(session), cx.causal_context());
             }
             Some(ErrorCode::NotCoordinator | ErrorCode::CoordinatorNotAvailable) => {
                 // Retry soon, so that the new coordinator learns quickly that the member is alive.
@@ -361,7 +361,7 @@ impl KafkaConsumer {
 
     /// Schedules the next heartbeat after the retry backoff instead of the full heartbeat interval.
     fn retry_heartbeat_soon(&mut self, cx: &mut Context<'_>) {
-        let retry_at = cx.mono().plus(self.setup.config.retry_backoff);
+        let retry_at = cx.timer_start().plus(self.setup.config.retry_backoff);
         self.timers.set(ClientTimer::Group(GroupTimer::Heartbeat), retry_at, cx.causal_context());
     }
 
@@ -396,7 +396,7 @@ impl KafkaConsumer {
             return;
         }
         // Restart the session timer before closing the connection, so that the next coordinator also gets the full session timeout.
-        self.timers.set(ClientTimer::Group(GroupTimer::Session), cx.mono().plus(session), cx.causal_context());
+        self.timers.set(ClientTimer::Group(GroupTimer::Session), cx.timer_start().plus(session), cx.causal_context());
         if let Coordinator::Known(broker) = group.coordinator {
             self.disconnect_coordinator(broker, cx);
         }

@@ -25,7 +25,7 @@ use crate::client::membership::classic::JoinState;
 use crate::client::membership::consumer_protocol::MembershipState;
 use crate::client::membership::{GroupRequest, ProtocolMember};
 use crate::client::position::{AssignedPartition, FetchState, StoredPosition};
-use tribunal_model::context::{ConsumedOffsets, Context};
+use tribunal_model::context::{ClockJump, ConsumedOffsets, Context};
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{ClientFact, CommitFacts, MemberId};
 use tribunal_model::ids::{BrokerId, LeaderEpoch, Offset, TopicPartition};
@@ -107,6 +107,10 @@ impl Commits {
     pub(super) fn end_backoff(&mut self) {
         self.pending.values_mut().for_each(|commit| commit.is_backing_off = false);
     }
+
+    pub(crate) fn apply_jump(&mut self, jump: ClockJump) {
+        self.pending.values_mut().for_each(|commit| jump.apply(&mut commit.deadline));
+    }
 }
 
 impl PendingCommit {
@@ -149,7 +153,11 @@ impl KafkaConsumer {
 
     fn schedule_auto_commit_in(&mut self, delay: Duration, cx: &mut Context<'_>) {
         if self.is_auto_commit_enabled() {
-            self.timers.set(ClientTimer::Application(ApplicationTimer::AutoCommit), cx.mono().plus(delay), cx.causal_context());
+            self.timers.set(
+                ClientTimer::Application(ApplicationTimer::AutoCommit),
+                cx.timer_start().plus(delay),
+                cx.causal_context(),
+            );
         }
     }
 

@@ -131,7 +131,7 @@ impl KafkaConsumer {
         };
         let request = member.heartbeat(identity, fields);
         let interval = member.interval;
-        self.timers.set(timer, cx.mono().plus(interval), cx.causal_context());
+        self.timers.set(timer, cx.timer_start().plus(interval), cx.causal_context());
         let timeout = self.setup.config.request_timeout;
         let is_sent = self.send_to_coordinator(request.into(), GroupRequest::ConsumerHeartbeat, timeout, cx);
         assert!(is_sent, "the coordinator was just checked to be reachable");
@@ -164,7 +164,7 @@ impl KafkaConsumer {
         if has_new_interval {
             self.timers.set(
                 ClientTimer::Group(GroupTimer::Heartbeat),
-                cx.mono().plus(response.heartbeat_interval),
+                cx.timer_start().plus(response.heartbeat_interval),
                 cx.causal_context(),
             );
         }

@@ -1,11 +1,12 @@
 //! Dispatches a consumer's responses, disconnections and timers to their handlers.
 
 use super::KafkaConsumer;
-use crate::client::connection::{ClientTimer, GroupTimer, broker};
+use crate::client::connection::{ApplicationTimer, ClientTimer, GroupTimer, broker};
 use crate::client::fetcher::RequestedPartition;
 use crate::client::lookup::PartitionLookup;
 use crate::client::membership::GroupRequest;
-use tribunal_model::context::{Context, Message};
+use crate::client::timers;
+use tribunal_model::context::{ClockJump, Context, IdleSkip, Message};
 use tribunal_model::error::ErrorCode;
 use tribunal_model::ids::{BrokerId, CorrelationId, ProcessId};
 use tribunal_model::protocol::Response;
@@ -175,5 +176,41 @@ impl KafkaConsumer {
             // Requests that are due are sent at the end of every `step` call.
             GroupTimer::FindCoordinator | GroupTimer::Rejoin | GroupTimer::Heartbeat | GroupTimer::OffsetFetch => {}
         }
+    }
+
+    pub(crate) fn apply_jump(&mut self, jump: ClockJump, cx: &mut Context<'_>) {
+        timers::apply_jump(&mut self.timers, jump);
+        self.metadata.apply_jump(jump);
+        self.connections.apply_jump(jump);
+        self.commits.apply_jump(jump);
+        if let Some(group) = &mut self.group {
+            group.connections.apply_jump(jump);
+        }
+        for assigned in self.assigned.values_mut() {
+            assigned.retry_at.iter_mut().chain(assigned.preferred.iter_mut().map(|(_, at)| at)).for_each(|at| jump.apply(at));
+        }
+        // Under the consumer protocol, the background thread checks the poll timer before even an idle application can reset it.
+        if jump.expires(self.setup.config.max_poll_interval)
+            && self.consumer_member().is_some_and(|member| member.should_heartbeat())
+        {
+            self.end_poll_interval();
+            self.handle_poll_timeout(cx);
+        }
+    }
+
+    pub(crate) fn skip_idle(&mut self, skip: &mut IdleSkip) {
+        timers::skip_idle(&mut self.timers, skip);
+        self.metadata.skip_idle(&mut self.timers, skip);
+        self.connections.skip_idle(|request| matches!(request, ConsumerRequest::Fetch(_)), skip);
+        if let Some(group) = &mut self.group {
+            group
+                .connections
+                .skip_idle(|request| matches!(request, GroupRequest::Heartbeat(_) | GroupRequest::ConsumerHeartbeat), skip);
+        }
+        self.timers.update_all(|timer, at, _| {
+            if *timer == ClientTimer::Application(ApplicationTimer::AutoCommit) {
+                skip.repeating(at, self.setup.config.auto_commit_interval, skip.last.traffic);
+            }
+        });
     }
 }

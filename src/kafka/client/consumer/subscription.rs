@@ -198,7 +198,7 @@ impl KafkaConsumer {
         let timer = ClientTimer::Group(GroupTimer::PollInterval);
         // Only a poll resets the poll interval, so a commit between polls must not restart the timer.
         if self.is_subscribed() && self.timers.due(&timer).is_none() {
-            self.timers.set(timer, cx.mono().plus(self.setup.config.max_poll_interval), cx.causal_context());
+            self.timers.set(timer, cx.timer_start().plus(self.setup.config.max_poll_interval), cx.causal_context());
         }
     }
 

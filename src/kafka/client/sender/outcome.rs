@@ -98,7 +98,7 @@ impl Sender {
 
     pub(super) fn retry_or_fail(&mut self, key: BatchKey, code: ErrorCode, cx: &mut Context<'_>) {
         let config = &self.setup.config;
-        let is_before_deadline = cx.mono() < key.created.plus(config.delivery_timeout);
+        let is_before_deadline = cx.mono() < self.accumulator.expiry(key, config.delivery_timeout);
         let batch = self.accumulator.batch(key).expect("the caller has checked that the batch exists");
         // The first attempt does not count as a retry.
         let has_retries = batch.attempts <= config.retries;
@@ -124,7 +124,7 @@ impl Sender {
     /// Fails all queued and in-flight batches that are older than `delivery.timeout.ms`.
     pub(super) fn expire(&mut self, cx: &mut Context<'_>) {
         while let Some((key, causal_context)) = self.accumulator.oldest() {
-            if cx.mono() < key.created.plus(self.setup.config.delivery_timeout) {
+            if cx.mono() < self.accumulator.expiry(key, self.setup.config.delivery_timeout) {
                 break;
             }
             cx.resume(causal_context);

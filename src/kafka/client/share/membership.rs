@@ -65,7 +65,7 @@ impl ShareConsumer {
     pub(super) fn restart_poll_timer(&mut self, cx: &Context<'_>) {
         self.membership.is_poll_overdue = false;
         if self.application.is_busy() && cx.edition() >= 3 {
-            self.timers.set(POLL_TIMER, cx.mono().plus(self.setup.config.max_poll_interval), cx.causal_context());
+            self.timers.set(POLL_TIMER, cx.timer_start().plus(self.setup.config.max_poll_interval), cx.causal_context());
         } else {
             self.timers.cancel(POLL_TIMER);
         }
@@ -147,7 +147,7 @@ impl ShareConsumer {
                 if let Some(assignment) = response.assignment {
                     membership.assignment = assignment;
                 }
-                self.timers.set(HEARTBEAT_TIMER, cx.mono().plus(response.heartbeat_interval), cx.causal_context());
+                self.timers.set(HEARTBEAT_TIMER, cx.timer_start().plus(response.heartbeat_interval), cx.causal_context());
             }
             Some(ErrorCode::NotCoordinator | ErrorCode::CoordinatorNotAvailable) => self.retry_find_coordinator(cx),
             Some(code) => {

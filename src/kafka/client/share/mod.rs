@@ -24,11 +24,12 @@ use super::backoff::Backoff;
 use super::connection::{ApplicationTimer, ClientTimer, Connections, GroupTimer, broker};
 use super::metadata::{Metadata, MetadataSetup};
 use super::setup::ConsumerSetup;
+use super::timers;
 use application::ShareApplication;
 use membership::Membership;
 use sessions::Session;
 use tribunal_model::config::AcquireMode;
-use tribunal_model::context::{Command, ConsumerCommand, Context, Input, Machine, Message};
+use tribunal_model::context::{Command, ConsumerCommand, Context, IdleSkip, Input, JumpDetector, Machine, Message};
 use tribunal_model::event::{FailureAction, GroupId, Purpose, ShareFact};
 use tribunal_model::ids::{BrokerId, ProcessId};
 use tribunal_model::protocol::Response;
@@ -77,6 +78,7 @@ pub struct ShareConsumer {
     application: ShareApplication,
     /// Whether the consumer closes once the application has processed the current poll.
     is_closing: bool,
+    jumps: JumpDetector,
 }
 
 impl ShareConsumer {
@@ -103,6 +105,7 @@ impl ShareConsumer {
             sessions: SortedMap::new(),
             application: ShareApplication::default(),
             is_closing: false,
+            jumps: JumpDetector::default(),
             setup,
         }
     }
@@ -182,6 +185,16 @@ impl ShareConsumer {
 
 impl Machine for ShareConsumer {
     fn step(&mut self, input: Input, cx: &mut Context<'_>) {
+        if let Some(jump) = self.jumps.detect(cx) {
+            timers::apply_jump(&mut self.timers, jump);
+            self.metadata.apply_jump(jump);
+            self.connections.apply_jump(jump);
+            self.membership.connections.apply_jump(jump);
+            if jump.expires(self.setup.config.max_poll_interval) {
+                self.membership.is_poll_overdue = true;
+                self.send_membership_requests(cx);
+            }
+        }
         match input {
             Input::Started => {
                 self.membership.begin(&self.setup.name, cx);
@@ -208,5 +221,12 @@ impl Machine for ShareConsumer {
 
     fn next_deadline(&self) -> Option<Instant> {
         self.timers.next_deadline()
+    }
+
+    fn skip_idle(&mut self, skip: &mut IdleSkip) {
+        timers::skip_idle(&mut self.timers, skip);
+        self.metadata.skip_idle(&mut self.timers, skip);
+        self.connections.skip_idle(|request| matches!(request, ShareRequest::Session), skip);
+        self.membership.connections.skip_idle(|()| true, skip);
     }
 }

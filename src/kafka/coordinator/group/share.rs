@@ -67,7 +67,7 @@ pub(in crate::coordinator) struct ShareGroup {
     pub partitions: Arc<SortedMap<TopicPartition, bool>>,
     /// The time of each unfinished request that initializes or deletes the state of a partition. These times are not stored.
     pub requested_at: SortedMap<TopicPartition, Instant>,
-    assigned_at: Option<Instant>,
+    pub(in crate::coordinator) assigned_at: Option<Instant>,
 }
 
 impl Default for ShareGroup {

@@ -7,6 +7,8 @@ use super::TransactionCoordinator;
 use super::state::Transaction;
 use super::writes::{TransactionEntry, TransactionTimer};
 use crate::coordinator::context::CoordinatorContext;
+use tribunal_model::config::BrokerConfig;
+use tribunal_model::context::IdleSkip;
 use tribunal_model::event::{TransactionFact, TransactionState, TransactionalId};
 use tribunal_model::ids::TopicPartition;
 
@@ -88,5 +90,13 @@ impl TransactionCoordinator {
             let _ = self.write(shard, &id, None, None, ctx);
         }
         self.schedule_checks(ctx);
+    }
+
+    pub(crate) fn skip_idle(&mut self, config: &BrokerConfig, skip: &mut IdleSkip) {
+        self.runtime.timers.update_all(|timer, at, _| match timer {
+            TransactionTimer::Timeout => skip.periodic(at, config.transaction_abort_interval),
+            TransactionTimer::Expiry => skip.periodic(at, config.transaction_expiry_interval),
+            TransactionTimer::Load(_) | TransactionTimer::Commit(_) | TransactionTimer::Markers(_) => skip.require(false),
+        });
     }
 }

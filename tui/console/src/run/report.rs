@@ -149,8 +149,9 @@ impl RunReport<'_> {
     fn print_timeline(&self, lines: &[TimelineLine]) -> Result<(), Problem> {
         output::line("")?;
         let width = lines.iter().map(|line| line.subject.chars().count()).max().unwrap_or(0);
+        let time_width = lines.iter().map(|line| line.at.to_string().len()).fold(8, usize::max);
         for TimelineLine { at, subject, text, mark, .. } in lines {
-            let prefix = format!("{:>8}  {subject:<width$}  ", at.to_string());
+            let prefix = format!("{:>time_width$}  {subject:<width$}  ", at.to_string());
             match mark {
                 Some(mark) => self.printer.row(Color::for_mark(*mark), &prefix, text)?,
                 None => self.printer.row(Color::Faint, &prefix, &format!("… {text}"))?,

@@ -32,7 +32,11 @@ impl SharedState {
                 }
                 return;
             }
-            WorldFact::ProcessStarted { .. } => self.liveness.start(process),
+            WorldFact::IdleTimeSkipped { .. } => return,
+            WorldFact::ProcessStarted { .. } => {
+                self.liveness.start(process);
+                self.disruptions.restart_timers(process);
+            }
             _ if fact.is_end_of_process() => {
                 self.liveness.stop(process);
                 if let WorldFact::ProcessCrashed { kind: CrashKind::DiskReplaced, .. } = fact {
@@ -57,6 +61,10 @@ impl SharedState {
                 checks.notify(self, ObservedChange::DiskReplaced);
             }
             WorldFact::DiskFaulted { file, fault } => self.fail_disk(checks, *file, *fault),
+            WorldFact::ClockJumped { by_us } if self.tolerances.has_wall_clock_timers => {
+                self.retention_state.set_clock(event, fact);
+                self.disruptions.record_clock_jump(event, *by_us);
+            }
             WorldFact::ClockSet { .. } | WorldFact::ClockJumped { .. } => self.retention_state.set_clock(event, fact),
             _ => {}
         }

@@ -34,7 +34,7 @@ pub struct ConsumerGroup {
     /// The metadata version that was last used to resolve the subscribed topics.
     pub(super) metadata_version: Option<u64>,
     /// The time at which this coordinator last computed a target assignment.
-    assigned_at: Option<Instant>,
+    pub(in crate::coordinator) assigned_at: Option<Instant>,
     /// The partitions that each member most recently reported to this coordinator, in sorted order.
     reported: SortedMap<MemberId, Vec<TopicPartition>>,
 }

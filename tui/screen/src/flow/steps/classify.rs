@@ -173,6 +173,7 @@ impl StepInputs<'_> {
             Fact::World(WorldFact::ProcessStarted { incarnation }) if incarnation.0 > 1 => StepKind::Up,
             Fact::World(WorldFact::ProcessResumed {}) => StepKind::Up,
             Fact::World(WorldFact::ClockJumped { .. }) => StepKind::Clock,
+            Fact::World(WorldFact::IdleTimeSkipped { .. }) if event.is_key_event() => StepKind::Clock,
             Fact::World(
                 WorldFact::CertificateExpired { .. }
                 | WorldFact::CertificateRenewed { .. }
