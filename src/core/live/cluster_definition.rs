@@ -25,6 +25,8 @@ pub struct ClusterDefinition {
     pub(super) clock_offset_us: i64,
     /// The name, clock offset and clock drift of each server.
     clocks: Vec<(String, i64, i32)>,
+    /// The edition of the session's scenario.
+    pub(super) edition: u32,
 }
 
 /// The cluster of `tribunal shell`. The layout is part of the trace hash of every saved session.
@@ -64,6 +66,7 @@ impl Default for ClusterDefinition {
             faults: Vec::new(),
             clock_offset_us: 0,
             clocks: Vec::new(),
+            edition: 3,
         }
     }
 }
@@ -113,6 +116,11 @@ impl ClusterDefinition {
         let replicas = i64::from(scenario.map_or(3, |scenario| scenario.cluster.initial_brokers().min(3)));
         root.edit_existing_table("cluster", |cluster| cluster.edit_table("config", |config| add_broker_defaults(config, replicas)));
         root.remove("faults");
+        let edition = scenario.map_or(2, |scenario| scenario.edition.max(2));
+        if edition >= 3 {
+            // External clients run in real time.
+            root.set("skip-idle", false);
+        }
         let mut faults = scenario.map(Scenario::fault_documents).unwrap_or_default();
         let targeted_clients = scenario.map(|scenario| named_clients::resolve(&mut faults, scenario));
         // The expected guarantees are normally derived from the producers' settings, but the settings of external clients are
@@ -133,6 +141,7 @@ impl ClusterDefinition {
             faults,
             clock_offset_us: (now.0 - Timestamp::RUN_START.0).saturating_mul(1_000),
             clocks: server_clocks(scenario),
+            edition,
         };
         Ok((cluster, ignored))
     }

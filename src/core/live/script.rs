@@ -284,7 +284,7 @@ impl SessionScript {
     /// Returns a scenario that declares all clients and topics but includes only the commands at or after `from`.
     pub(super) fn document_since(&self, from: Instant, duration: Duration) -> Document {
         let mut document = Document::from_entry("name", "session")
-            .with("edition", 2)
+            .with("edition", i64::from(self.cluster.edition))
             .with("story", &self.cluster.description)
             .with("seed", Literal::number(format_args!("{:#x}", self.seed)))
             .with("duration", duration)

@@ -301,6 +301,11 @@ impl Playground {
                     ),
                     Choice::new("Save as a scenario", save, Message::Save),
                     Choice::new("Start over", "Removes all actions. Undo brings them back.", Message::Reset),
+                    Choice::new(
+                        "Wait a day",
+                        "Skips idle time, so that records and committed offsets can expire.",
+                        Message::WaitADay,
+                    ),
                 ];
                 ("More".to_owned(), choices)
             }

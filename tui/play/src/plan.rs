@@ -15,8 +15,10 @@ use tribunal::time::{Duration, Instant};
 
 use crate::setting::{KIP_848, Setting};
 
-/// The simulated time at which a session ends.
-pub(crate) const TIME_MAX: Instant = Instant(2 * 3_600_000_000);
+/// The simulated time after which a session ends, not counting idle time that is skipped.
+pub(crate) const BUSY_TIME_MAX: Duration = Duration::from_secs(2 * 3_600);
+/// The length of a session including idle time.
+const TOTAL_TIME_MAX: Duration = Duration::from_secs(28 * 86_400);
 /// The number of brokers up to which the user can add brokers.
 pub(crate) const BROKERS_MAX: u16 = 6;
 /// The name of the producer that generates the steady load.
@@ -119,7 +121,7 @@ impl Plan {
 
     /// Reads the scenario again after a change of the values.
     pub fn rebuild(&mut self) -> Result<(), String> {
-        let end = TIME_MAX.plus(Duration::from_secs(60));
+        let end = self.time_max().plus(Duration::from_secs(60));
         self.scenario = Arc::new(self.read(end, self.spares)?.for_seed(self.seed).into_owned());
         Ok(())
     }
@@ -131,16 +133,29 @@ impl Plan {
 
     fn read(&self, end: Instant, spares: u16) -> Result<Scenario, String> {
         let mut values = self.values.clone();
-        values.set("duration", time_value(end.max(Instant::ZERO.plus(self.duration))));
+        let end = end.max(Instant::ZERO.plus(self.duration));
+        values.set("duration", time_value(end));
+        // A load that lasted for weeks would exceed the number of records that a scenario may have.
+        for index in 0..values.tables("producers").count() {
+            values.edit_table_at("producers", index, |producer| {
+                producer.edit_existing_table("load", |load| {
+                    let from = load.string("from").and_then(|from| tribunal::scenario::read_time(from).ok()).unwrap_or_default();
+                    let until = Instant::ZERO.plus(from).plus(BUSY_TIME_MAX);
+                    if until < end {
+                        load.set_default("until", time_value(until));
+                    }
+                });
+            });
+        }
         if spares > 0 {
             values.edit_existing_table("cluster", |cluster| cluster.set("spare-brokers", i64::from(spares)));
         }
         Scenario::from_document(&values, self.seed, "playground.toml").map_err(|error| error_text(&error))
     }
 
-    /// Returns the time at which a new load must end to stay within the limits of a scenario, unless the scenario ends first.
-    pub fn load_end(&self) -> Option<Instant> {
-        Some(TIME_MAX).filter(|end| self.duration.0 > end.0)
+    /// Returns the time at which the session ends at the latest.
+    pub fn time_max(&self) -> Instant {
+        Instant::ZERO.plus(if self.scenario.skips_idle_time() { TOTAL_TIME_MAX } else { BUSY_TIME_MAX })
     }
 
     /// Returns the time from which the run is shown. Everything earlier is the setup of the cluster.

@@ -9,7 +9,7 @@ use tribunal::trace::View;
 use tribunal_screen::flow::{FlowStep, StepKind};
 
 use crate::display::Severity;
-use crate::plan::TIME_MAX;
+
 use crate::playground::{Playground, Source};
 use crate::session::LOOKAHEAD;
 
@@ -30,7 +30,12 @@ const STEP_SEARCH_WINDOW: Duration = Duration::from_secs(8);
 /// The maximum simulated time between two frames, which bounds the work for a frame.
 const FRAME_ADVANCE_MAX: Duration = Duration::from_secs(4);
 
-pub(crate) const TIME_IS_UP: &str = "A session ends after two simulated hours. You can still save it, rewind it or start over.";
+const DAY: Duration = Duration::from_secs(86_400);
+/// The time that a wait simulates at most, not counting idle time that is skipped.
+const WAIT_BUDGET: Duration = Duration::from_secs(600);
+
+pub(crate) const TIME_IS_UP: &str =
+    "A session ends after two busy hours or 28 days. You can still save it, rewind it or start over.";
 
 #[derive(Clone, Debug)]
 pub(crate) struct Cursor {
@@ -104,8 +109,30 @@ impl Playground {
     fn simulate_to(&mut self, time: Instant) -> Instant {
         let time = time.max(self.start());
         let Source::Simulated(session) = &mut self.source else { return time };
-        session.simulate_to(time.min(TIME_MAX));
-        time.min(TIME_MAX)
+        session.simulate_to(time, Duration::MAX)
+    }
+
+    /// Lets a day pass, or as much of it as can be simulated quickly.
+    pub(crate) fn wait_a_day(&mut self) -> Result<(), String> {
+        if self.cluster_state().has_load() {
+            return Err("Stop the load first. Only an idle cluster can wait a day.".to_owned());
+        }
+        let Source::Simulated(session) = &mut self.source else { return Err("A served cluster runs in real time.".to_owned()) };
+        let start = self.cursor.now;
+        if !session.plan_at(start).scenario.skips_idle_time() {
+            return Err("Only a scenario of edition 3 that skips idle time can wait a day.".to_owned());
+        }
+        let end = session.simulate_to(start.plus(DAY), WAIT_BUDGET).max(start);
+        let is_over = session.is_over(end);
+        self.move_to(end);
+        match end.since(start) {
+            DAY => self.notify(Severity::Plain, "A day has passed."),
+            _ if is_over => return Err(TIME_IS_UP.to_owned()),
+            waited => {
+                return Err(format!("Only {} passed, because a fault or a client keeps the cluster busy.", waited.approximate()));
+            }
+        }
+        Ok(())
     }
 
     pub(crate) fn move_to(&mut self, time: Instant) {
@@ -220,7 +247,7 @@ impl Playground {
         let failure = self.session().and_then(|session| session.failure());
         let failure = failure
             .map(|reason| format!("The simulator has a bug and has stopped: {reason}. Please save this session and report it."));
-        if let Some(text) = failure.or_else(|| (self.cursor.now >= TIME_MAX).then(|| TIME_IS_UP.to_owned())) {
+        if let Some(text) = failure.or_else(|| self.session()?.is_over(self.cursor.now).then(|| TIME_IS_UP.to_owned())) {
             self.cursor.is_playing = false;
             self.notify(Severity::Bad, text);
         }

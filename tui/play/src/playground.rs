@@ -14,7 +14,7 @@ use crate::challenge::{Progress, Replayed};
 use crate::cluster_state::ClusterState;
 use crate::display::Severity;
 use crate::menu::MenuId;
-use crate::plan::{Plan, TIME_MAX};
+use crate::plan::Plan;
 use crate::playback::Cursor;
 use crate::remote::ServedCluster;
 use crate::session::{AppliedAction, Session};
@@ -68,6 +68,8 @@ pub enum Message {
     Quit,
     SaveAndQuit,
     Discard,
+    /// Lets a simulated day pass.
+    WaitADay,
 }
 
 /// A side effect that the front end must perform.
@@ -134,15 +136,20 @@ impl Playground {
     /// Starts from a scenario. If `at` is given, the playground is paused at that time. Returns an error if the scenario is beyond
     /// the playground's limits.
     pub fn from_scenario(scenario: &Scenario, seed: u64, at: Option<Instant>) -> Result<Self, String> {
-        if at.is_some_and(|at| at >= TIME_MAX) {
-            return Err("the playground covers only the first two simulated hours of a run".to_owned());
-        }
         let plan = Plan::from_scenario(scenario, seed)?;
+        let too_late =
+            || Err("the playground covers only two simulated hours of a run, not counting idle time that is skipped".to_owned());
+        if at.is_some_and(|at| at >= plan.time_max()) {
+            return too_late();
+        }
         let start_time = plan.start_time();
         let mut playground =
             Self { origin: scenario.name.clone(), ..Self::new(Source::Simulated(Box::new(Session::new(plan))), start_time) };
         playground.cursor.is_playing = at.is_none();
         playground.move_to(at.unwrap_or(start_time));
+        if at.is_some_and(|at| playground.now() < at) {
+            return too_late();
+        }
         Ok(playground)
     }
 
@@ -236,6 +243,7 @@ impl Playground {
             Message::Forward => self.step_forward(),
             Message::Seek(ms) => self.move_to(Instant(ms.saturating_mul(1_000)).min(self.end())),
             Message::Passed(ms) => self.advance(Duration::from_millis(ms.min(1_000))),
+            Message::WaitADay => self.wait_a_day()?,
             Message::Undo => self.undo()?,
             Message::Replay => self.replay()?,
             Message::Reset => {
@@ -296,7 +304,7 @@ impl Playground {
         if actions.len() >= ACTIONS_MAX {
             return Err(format!("A session has at most {ACTIONS_MAX} actions. Save it, and start a new session from the file."));
         }
-        if now.now.plus(Duration::from_secs(1)) >= TIME_MAX {
+        if session.is_over(now.now.plus(Duration::from_secs(1))) {
             return Err(crate::playback::TIME_IS_UP.to_owned());
         }
         let at = Instant((now.now.0 / 1_000 + 1) * 1_000);

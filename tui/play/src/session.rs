@@ -17,7 +17,7 @@ use tribunal::trace::Recorder;
 use tribunal_screen::flow::LiveFlow;
 
 use crate::action::Action;
-use crate::plan::Plan;
+use crate::plan::{BUSY_TIME_MAX, Plan};
 
 /// The simulated time in one batch of events. Checkpoints are taken between batches.
 const BATCH: Duration = Duration::from_millis(250);
@@ -45,6 +45,8 @@ pub(crate) struct AppliedAction {
 #[derive(Clone)]
 struct SimulationState {
     at: Instant,
+    /// The part of the time up to `at` that was not skipped.
+    busy: Duration,
     world: World,
     checks: Checks,
     flow: LiveFlow,
@@ -99,8 +101,17 @@ impl SimulationState {
         });
     }
 
-    fn advance(&mut self, actions: &[Arc<AppliedAction>]) {
-        let (end, mut batch) = (self.at.plus(BATCH), Vec::new());
+    /// Simulates one batch. While idle time is skipped, the batch extends to the next event, but not beyond `target`.
+    fn advance(&mut self, actions: &[Arc<AppliedAction>], target: Instant) {
+        let (mut end, mut batch) = (self.at.plus(BATCH), Vec::new());
+        let limit = actions.get(self.applied_actions).map_or(target, |next| next.at.min(target));
+        while end < limit && self.world.idle_since().is_some_and(|since| end.since(since) > LOOKBEHIND) {
+            self.run(end, &mut batch);
+            if !batch.is_empty() {
+                break;
+            }
+            end = end.plus(BATCH);
+        }
         while let Some(AppliedAction { at, plan, .. }) =
             actions.get(self.applied_actions).map(Arc::as_ref).filter(|next| next.at <= end)
         {
@@ -114,6 +125,9 @@ impl SimulationState {
             self.applied_actions += 1;
         }
         self.run(end, &mut batch);
+        if self.world.idle_since().is_none() {
+            self.busy = self.busy.plus(BATCH);
+        }
         self.flow.extend(batch, end);
         self.at = end;
     }
@@ -124,7 +138,15 @@ impl Session {
         let mut flow = LiveFlow::new(base.start_time());
         flow.set_scenario(Arc::clone(&base.scenario), base.aliases());
         let (world, checks) = (World::new(&base.scenario, base.seed, &[], true), base.scenario.checks());
-        let head = SimulationState { at: Instant::ZERO, world, checks, flow, recorder: Recorder::new(false), applied_actions: 0 };
+        let head = SimulationState {
+            at: Instant::ZERO,
+            busy: Duration::ZERO,
+            world,
+            checks,
+            flow,
+            recorder: Recorder::new(false),
+            applied_actions: 0,
+        };
         Self {
             base,
             actions: Vec::new(),
@@ -174,16 +196,20 @@ impl Session {
         }
     }
 
-    /// Simulates or restores whatever is needed to show the run at `time`.
-    pub fn simulate_to(&mut self, time: Instant) {
+    /// Simulates or restores whatever is needed to show the run at `time`. Returns an earlier time if the session ends first, or
+    /// if more than `budget` would have to be simulated without skipping.
+    pub fn simulate_to(&mut self, time: Instant, budget: Duration) -> Instant {
+        let time = time.min(self.base.time_max());
         let target = time.plus(LOOKAHEAD).plus(LiveFlow::DELAY);
         let retained_from = self.head.flow.retained_from();
         let is_evicted = retained_from > Instant::ZERO && time < retained_from.plus(LOOKBEHIND);
         if let Some(nearest) = self.checkpoints.iter().rfind(|it| it.at <= time).filter(|it| is_evicted || it.at > self.head.at) {
             self.head = nearest.clone();
         }
-        while self.head.at < target {
-            self.head.advance(&self.actions);
+        let margin = target.since(time);
+        let busy_max = self.head.busy.plus(budget).min(BUSY_TIME_MAX).plus(margin);
+        while self.head.at < target && self.head.busy < busy_max {
+            self.head.advance(&self.actions, target);
             // A long jump needs only a few checkpoints on its way, and the frame after an action should not wait for one.
             let is_fast_forward = self.head.at.since(self.changed.0) < LOOKAHEAD.plus(LiveFlow::DELAY).plus(LOOKAHEAD);
             let interval = Duration(CHECKPOINT_INTERVAL.0 * if is_fast_forward { 3 } else { 1 });
@@ -192,6 +218,12 @@ impl Session {
         if self.results.1.is_none_or(|until| until < time) {
             self.results = (self.head.checks.results(), Some(self.head.at));
         }
+        time.min(Instant(self.head.at.0.saturating_sub(margin.0)))
+    }
+
+    /// Returns whether the session has ended by `time`.
+    pub fn is_over(&self, time: Instant) -> bool {
+        time >= self.base.time_max() || self.head.busy >= BUSY_TIME_MAX.plus(self.head.at.since(time))
     }
 
     /// Takes a checkpoint if the previous one is at least `interval` old. Checkpoints get sparser with their distance from it.

@@ -126,7 +126,7 @@ impl Editor<'_> {
         self.stop_loads(|instance| instance.name == LOAD);
         let (mut table, from) = (self.new_producer(), time_value(self.at));
         let load = Document::from_entry("from", from).with("rate", rate).with("keys", LOAD_KEYS);
-        table.set("load", load.with_some("until", self.plan.load_end().map(time_value)));
+        table.set("load", load);
         self.start(("producers", LOAD), table, None, self.at);
     }
 

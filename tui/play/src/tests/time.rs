@@ -115,3 +115,21 @@ fn long_session_evicts_old_events_but_can_still_rewind_to_them() {
     playground.update(Message::Seek(20_000));
     assert_eq!(render(&playground), early);
 }
+
+#[test]
+fn waiting_for_eight_days_expires_a_record_and_is_saved_exactly() {
+    let mut playground = started_playground();
+    let start = playground.now();
+    for _ in 0..8 {
+        playground.attempt(Message::WaitADay).expect("the cluster is idle");
+    }
+    assert_eq!(playground.now().since(start), Duration::from_secs(8 * 86_400));
+    playground.update(Message::Send);
+    playground.wait(2_000);
+    let narrative = playground.narrative();
+    assert!(narrative.contains("days later") && narrative.contains("delete offset 0"), "{narrative}");
+    assert_eq!(playground.counts().acknowledged, 2);
+    playground.update(Message::Load);
+    assert!(playground.attempt(Message::WaitADay).is_err_and(|reason| reason.contains("Stop the load")));
+    playground.save_and_verify();
+}
