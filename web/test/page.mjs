@@ -106,6 +106,7 @@ const tests = {
     await key("Enter");
     await until("shown.link.includes('fault=')");
     await key("ArrowRight");
+    await until("shown.link.includes('&at=')");
     const there = await link();
     const frame = await rows();
     assert.match(there, /^#00-tour\?fault=at=/);
