@@ -128,6 +128,7 @@ pub(super) const CONSUMERS: &[Exhibit] = &[
             line("c1   · starts reading orders-1"),
         ],
     ),
+    exhibit("c14", "processed", &[line("wall clock jump by"), line("session"), line("c2   · starts reading orders-0")]),
     exhibit("s6", "segments-deleted", &[("p1   ⇒ sends \"a\"", "acknowledgment for \"a\"")]),
     exhibit(
         "s7",

@@ -227,6 +227,7 @@ pub(super) const SERVERS: &[Exhibit] = &[
             ("k4   · adopts the voter set k1, k2, k3, k4, k5", "k4   · adopts the voter set"),
         ],
     ),
+    exhibit("k13", "quorum-elections", &[line("wall clock jump by"), line("resigns")]),
     exhibit(
         "k5",
         REPLAY,
