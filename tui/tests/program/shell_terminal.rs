@@ -44,7 +44,8 @@ fn ctrl_c_ends_command_and_not_session() {
     let state = Directory::empty();
     let mut terminal = Terminal::shell(&state);
     terminal.type_and_wait("topics create t\r", "Created topic t.");
-    // Each of these commands takes several seconds.
+    terminal.type_and_wait("pause b3\r", "until `resume`");
+    // Each of these commands takes several seconds, because time is not skipped while a broker is paused.
     for command in ["wait 24h\r", "kafka-console-consumer.sh --topic t --timeout-ms 86400000\r"] {
         terminal.type_and_wait(command, "\n");
         // The line editor may consume the Ctrl-C, so press it again if nothing happens for ten seconds.

@@ -155,8 +155,13 @@ impl Disruptions {
         }
     }
 
-    /// Treats a forward jump as a momentary disruption. A backward jump stops timers until the clock has caught up.
-    pub(super) fn record_clock_jump(&mut self, event: &Event, by_us: i64) {
+    /// Treats a backward jump as a disruption until the clock has caught up, unless it stops timers only briefly. A forward jump delays
+    /// nothing, and an election or a rebalance that it causes is a separate disruption.
+    pub(super) fn record_clock_jump(&mut self, event: &Event, by_us: i64, heal_time: Duration) {
+        let is_behind = self.clocks.get(&event.process).is_some_and(|until| *until > event.at);
+        if !is_behind && (by_us >= 0 || by_us.unsigned_abs() <= heal_time.0 / SHORT_DELAY_DIVISOR) {
+            return;
+        }
         let until = self.clocks.entry(event.process).or_default();
         *until = Instant(event.at.max(*until).0.saturating_add_signed(by_us.saturating_neg())).max(event.at);
     }

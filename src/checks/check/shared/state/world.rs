@@ -63,7 +63,7 @@ impl SharedState {
             WorldFact::DiskFaulted { file, fault } => self.fail_disk(checks, *file, *fault),
             WorldFact::ClockJumped { by_us } if self.tolerances.has_wall_clock_timers => {
                 self.retention_state.set_clock(event, fact);
-                self.disruptions.record_clock_jump(event, *by_us);
+                self.disruptions.record_clock_jump(event, *by_us, self.guarantees.heal_time);
             }
             WorldFact::ClockSet { .. } | WorldFact::ClockJumped { .. } => self.retention_state.set_clock(event, fact),
             _ => {}
