@@ -74,9 +74,9 @@ impl<'a> Excerpt<'a> {
     fn is_routine(&self, event: &Event) -> bool {
         match &event.fact {
             _ if event.is_key_event() => false,
-            // The report on regions counts the batches that each consumer fetched.
+            // The report on regions counts the batches that each consumer fetched, and a loss starts at a Produce response.
             Fact::Network(NetworkFact::MessageSent { to: ProcessId::Client(_), message }) => {
-                message.api != ApiKey::Fetch || message.batches == 0
+                message.api != ApiKey::Produce && (message.api != ApiKey::Fetch || message.batches == 0)
             }
             Fact::Network(_)
             | Fact::Raft(RaftFact::MetadataApplied { .. } | RaftFact::SnapshotTaken { .. })
@@ -102,6 +102,7 @@ impl<'a> Excerpt<'a> {
 /// Returns the routine event that the description of `event` reads.
 fn reference(event: &Event) -> Option<Step> {
     match &event.fact {
+        Fact::Client(ClientFact::SendAcknowledged { .. }) => Some(event.trail.cause),
         Fact::Network(
             NetworkFact::MessageDelivered { sent, .. }
             | NetworkFact::MessageDropped { sent, .. }

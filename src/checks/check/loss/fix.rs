@@ -38,7 +38,10 @@ pub(super) fn cause(loss: &LossHistory<'_>, names: &Names) -> String {
         () if is_lost_by_last_replica(loss) => {
             "The last in-sync replica lost power before it had flushed the record, and then became the leader again."
         }
-        () if loss.was_unclean && !is_lost_on_every_disk => {
+        () if is_lost_by_all_eligible(loss) && !is_lost_on_every_disk => {
+let rack = loss.failed_rack.map(|rack| format!(" Those replicas were all in rack {rack}.")).unwrap_or_default();
+return format!("The last in-sync replicas lost the record from their disks, and the controller elected the last known leader again.{rack}"); }
+() if loss.was_unclean && !is_lost_on_every_disk => {
             "In an unclean election, a replica that did not have the record became the leader."
         }
         () if replicas_with_record < 2 => {
@@ -88,7 +91,7 @@ pub(super) fn suggestions(loss: &LossHistory<'_>, names: &Names) -> Vec<Suggesti
     if is_lost_by_last_replica(loss) && loss.replicas >= 2 {
         suggest(&[&min_insync], "a second replica then stays eligible for election when the ISR shrinks");
     }
-    if loss.was_unclean {
+    if loss.was_unclean && !is_lost_by_all_eligible(loss) {
         let key = "unclean.leader.election.enable";
         // A topic's value overrides the broker default, so the setting must be changed where it is set.
         let is_set_on_topic = loss.topic_config.iter().any(|(topic_key, _)| topic_key == key);
@@ -118,7 +121,9 @@ pub(super) fn suggestions(loss: &LossHistory<'_>, names: &Names) -> Vec<Suggesti
 
 /// Returns the advice for a loss that no setting prevents.
 pub(super) fn fallback_advice(loss: &LossHistory<'_>) -> String {
-    if destroyed_replicas(loss) > 0 && loss.replicas >= 2 {
+    if loss.failed_rack.is_some() && is_lost_by_all_eligible(loss) {
+        "Place each replica in a different rack, so that no rack contains min.insync.replicas of them."
+    } else if destroyed_replicas(loss) > 0 && loss.replicas >= 2 {
         "No setting prevents this loss. Use more replicas on disks that fail independently, and raise \
          min.insync.replicas to match."
     } else if loss.replicas < 2 {
@@ -141,6 +146,12 @@ fn is_lost_by_last_replica(loss: &LossHistory<'_>) -> bool {
     let mut disk_losses = loss.removals.iter().filter(|removal| is_disk_loss(removal.kind));
     let only = disk_losses.next().filter(|_| disk_losses.next().is_none());
     only.is_some_and(|removal| is_power_failure(removal.kind) && Some(removal.process) == loss.reelected)
+}
+
+/// Like [`is_lost_by_last_replica`], but several replicas lost the record from their disks.
+fn is_lost_by_all_eligible(loss: &LossHistory<'_>) -> bool {
+    let disk_losses = || loss.removals.iter().filter(|removal| is_disk_loss(removal.kind));
+    loss.has_eligible_leaders && disk_losses().count() >= 2 && disk_losses().any(|removal| Some(removal.process) == loss.reelected)
 }
 
 /// Returns whether no replica ever had the record.

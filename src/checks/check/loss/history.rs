@@ -13,8 +13,8 @@ use crate::check::shared::ledger::PartitionLedger;
 use crate::check::shared::replica_log::ReplicaLog;
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{
-    Acks, ClientFact, ControllerFact, CrashKind, DiskFault, Event, Fact, LogFact, PartitionFacts, RecoveryFacts, ReplicaFact,
-    SentRecord, WorldFact,
+    Acks, ClientFact, ControllerFact, CrashKind, DiskFault, Event, Fact, LogFact, NetworkFact, PartitionFacts, RecoveryFacts,
+    ReplicaFact, SentRecord, WorldFact, event_at,
 };
 use tribunal_model::files::{DirectoryPath, FileName, FilePath};
 use tribunal_model::ids::{BrokerId, BrokerSet, Digest, LeaderEpoch, Offset, ProcessId, Step};
@@ -55,6 +55,7 @@ pub(super) struct LossHistory<'a> {
     /// Whether the controller tracks eligible leader replicas (KIP-966).
     pub(super) has_eligible_leaders: bool,
     pub(super) replicas: usize,
+    pub(super) failed_rack: Option<&'a str>,
     pub(super) topic_config: &'a [(String, String)],
     point_of_no_return: Option<&'a Event>,
 }
@@ -93,7 +94,7 @@ impl<'a> LossHistory<'a> {
             }
             _ => None,
         })?;
-        let mut tracker = LossTracker::new(location, digest, event.step);
+        let mut tracker = LossTracker::new(location, digest, response_step(events, event).unwrap_or(event.step));
         let mut was_on_other_replicas = false;
         let mut takeover = None;
         for later in events {
@@ -147,6 +148,7 @@ impl<'a> LossHistory<'a> {
             replicas: facts.map_or(tracker.ledger.replicas().len(), |facts| facts.replicas.len()),
             topic_config: topic_config(events, location),
             replicas_at_ack: tracker.replicas_at_ack,
+            failed_rack: shared_rack(events, &tracker.removals),
             removals: tracker.removals,
             point_of_no_return,
         })
@@ -438,6 +440,35 @@ impl LossTracker {
     fn is_tracked(&self, partition: tribunal_model::ids::TopicPartition) -> bool {
         partition == self.location.partition
     }
+}
+
+/// Returns the step at which the leader sent an acknowledgment. The leader can lose the record while its response is in flight.
+fn response_step(events: &[Event], acknowledgment: &Event) -> Option<Step> {
+    match event_at(events, acknowledgment.trail.cause)?.fact {
+        Fact::Network(NetworkFact::MessageDelivered { sent, .. }) => event_at(events, sent).map(|event| event.step),
+        _ => None,
+    }
+}
+
+/// Returns the rack that contained all of the replicas that lost the record from their disks, if there were several.
+fn shared_rack<'a>(events: &'a [Event], removals: &[Removal]) -> Option<&'a str> {
+    let rack = |removal: &Removal| {
+        events.iter().find_map(|event| match &event.fact {
+            Fact::Controller(ControllerFact::BrokerRegistered { broker, rack, .. })
+                if ProcessId::Broker(*broker) == removal.process =>
+            {
+                rack.as_deref().map(String::as_str)
+            }
+            _ => None,
+        })
+    };
+    let racks: Vec<_> = removals
+        .iter()
+        .filter(|removal| removal.kind.is_disk_loss() || matches!(removal.kind, RemovalKind::Recovered { .. }))
+        .map(rack)
+        .collect();
+    let (first, others) = racks.split_first()?;
+    first.filter(|_| !others.is_empty() && others.iter().all(|other| other == first))
 }
 
 /// Describes the record with this digest by the key and value with which it was sent.
