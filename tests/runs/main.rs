@@ -14,6 +14,7 @@ mod consumer_kinds;
 mod coverage;
 mod custom_checks;
 mod determinism;
+mod diagnosis;
 mod edition_differences;
 mod encodings;
 mod excerpts;

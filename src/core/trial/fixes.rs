@@ -27,6 +27,12 @@ pub fn confirm(explanation: Explanation, violated: &CheckResult, scenario: &Scen
         }
         tried.push(settings);
     }
+    // Most variants of an older release are unrelated to the failure, so a variant is mentioned only if it works.
+    let is_unrelated = |settings: &Vec<String>| {
+        variant_fixes(scenario).iter().any(|variant| variant.settings == *settings)
+            && !explanation.suggestions().iter().any(|suggested| suggested.settings == *settings)
+    };
+    tried.retain(|settings| !is_unrelated(settings));
     if explanation.suggestions().is_empty() && tried.is_empty() { explanation } else { explanation.with_failed_fixes(&tried) }
 }
 
@@ -56,7 +62,7 @@ fn variant_fixes(scenario: &Scenario) -> Vec<Suggestion> {
     replaced.map(suggestion).collect()
 }
 
-fn is_already_set(scenario: &Scenario, setting: &str) -> bool {
+pub(super) fn is_already_set(scenario: &Scenario, setting: &str) -> bool {
     apply_settings(scenario, &[setting.to_owned()]).is_some_and(|changed| {
         // The two scenarios always have different `settings` lists, so compare only their other fields.
         let settings = scenario.settings.clone();
@@ -81,7 +87,7 @@ fn has_lost_records(client_summary: &ClientSummary, producer: &str) -> bool {
     client_summary.producers.iter().any(|client_summary| client_summary.client == producer && !client_summary.lost.is_empty())
 }
 
-fn apply_settings(scenario: &Scenario, settings: &[String]) -> Option<Scenario> {
+pub(super) fn apply_settings(scenario: &Scenario, settings: &[String]) -> Option<Scenario> {
     let pairs = settings.iter().filter_map(|setting| setting.split_once('='));
     let pairs: Vec<_> = pairs.map(|(key, value)| (key.to_owned(), value.to_owned())).collect();
     scenario.with_settings(&pairs).ok()

@@ -14,6 +14,8 @@
 //! | [`what_if`] | lists the faults that can be injected at a step |
 
 pub mod batch;
+#[doc(hidden)]
+pub mod diagnosis;
 pub mod explore;
 mod failure;
 pub mod fixes;

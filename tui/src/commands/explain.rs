@@ -1,4 +1,4 @@
-//! `tribunal explain` prints the causal chain of a step or the history of a record. The output is computed from the trace.
+//! `tribunal explain` prints the diagnosis of a run, the causal chain of a step or the history of a record.
 
 use clap::Args;
 use tribunal::check::CheckResult;
@@ -8,6 +8,7 @@ use tribunal::ids::Step;
 use tribunal::time::{Duration, Instant};
 use tribunal::trace::record_history;
 use tribunal::trace::{Trace, cause, line::line};
+use tribunal::trial::diagnosis::Experiments;
 use tribunal::trial::explore::Plan;
 use tribunal_console::fingerprint::FingerprintOption;
 use tribunal_console::point_of_no_return::evaluate;
@@ -15,9 +16,9 @@ use tribunal_console::problem::{ExitVerdict, Problem};
 use tribunal_console::source::{self, RecordedRun, ScenarioOptions};
 use tribunal_console::{output, point_of_no_return};
 
-/// Print the causal chain of a step with source locations, or the history of a record.
+/// Find the cause, the trigger and a fix for each incident of a run, or explain one step or one record.
 #[derive(Args, Debug)]
-#[command(group(clap::ArgGroup::new("subject").required(true).args(["step", "follow", "doom"])))]
+#[command(group(clap::ArgGroup::new("subject").args(["step", "follow", "doom"])))]
 pub(crate) struct Explain {
     #[command(flatten)]
     options: ScenarioOptions,
@@ -38,7 +39,10 @@ pub(crate) struct Explain {
     /// The number of runs that `--doom` executes in parallel. Defaults to the number of cores.
     #[arg(long, conflicts_with_all = ["step", "follow"])]
     jobs: Option<usize>,
-    /// Print the entire chain instead of its first 16 events.
+    /// The number of events that may be simulated to test the triggers and fixes of a diagnosis.
+    #[arg(long, value_name = "EVENTS", default_value_t = Experiments::DEFAULT_BUDGET, conflicts_with = "subject")]
+    budget: u64,
+    /// Print all incidents, or the entire chain instead of its first 16 events.
     #[arg(long)]
     all: bool,
 }
@@ -62,7 +66,7 @@ impl Explain {
         match (&self.step, &self.follow) {
             (_, Some(record)) => print_record_history(&recorded.trace, record),
             (Some(step), None) => self.print_step(&recorded, step),
-            (None, None) => unreachable!("clap requires one of --step, --follow and --doom"),
+            (None, None) => tribunal_console::run::diagnosis::print(&recorded, self.budget, self.all).map(|()| ExitVerdict::Met),
         }
     }
 
