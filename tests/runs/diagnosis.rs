@@ -159,3 +159,35 @@ fn excerpt_has_same_causes_as_complete_trace() {
     assert!(!complete.is_empty());
     assert_eq!(complete, excerpt);
 }
+
+#[test]
+fn isolated_member_explains_only_stalls_of_its_own_partitions() {
+    let diagnosis = Diagnosis::from_seed(
+        &parse_valid(
+            "name = 'members'
+         edition = 3
+         duration = '40s'
+         cluster = { brokers = 3, config = { 'offsets.topic.num.partitions' = 1 } }
+         topics = [{ name = 'idle' }, { name = 't' }]
+         producers = [{ id = 'p1', topic = 't', load = { from = '10s', until = '35s', rate = 5 } }]
+         consumers = [{ id = 'c1', group = 'g', topics = ['idle'] }, { id = 'c2', group = 'g', topics = ['t'] }]
+         faults = [
+             { at = '15s', cut = ['c1', ['b1', 'b2', 'b3']], heal-after = '20s' },
+             { at = '16s', pause = 'c2', resume-after = '5s' },
+             { at = '21s', cut = ['c2', 'leader(t-0)'], heal-after = '4s' },
+         ]",
+        ),
+        1,
+    );
+    let stall = diagnosis.incidents.iter().find(|incident| incident.kind == IncidentKind::StalledReads);
+    assert!(stall.is_some_and(|stall| stall.cause().contains("c2") && !stall.cause().contains("c1")), "{diagnosis}");
+}
+
+#[test]
+fn names_crash_loop_and_random_faults() {
+    let diagnosis = Diagnosis::from_seed(&parse_valid(include_str!("../../scenarios/chaos/elections.toml")), 4402);
+    assert!(diagnosis.incidents.first().is_some_and(|worst| rules(worst).contains(&"crash-loop")), "{diagnosis}");
+    assert!(!diagnosis.to_string().contains("a fault is injected"), "{diagnosis}");
+    let single_crash = diagnose("crash = 'b1', restart-after = '1s'", IncidentKind::StalledWrites, 0);
+    assert!(single_crash.is_some_and(|stall| !rules(&stall).contains(&"crash-loop")));
+}

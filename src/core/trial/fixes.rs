@@ -63,7 +63,11 @@ fn variant_fixes(scenario: &Scenario) -> Vec<Suggestion> {
 }
 
 pub(super) fn is_already_set(scenario: &Scenario, setting: &str) -> bool {
-    apply_settings(scenario, &[setting.to_owned()]).is_some_and(|changed| {
+    are_already_set(scenario, &[setting.to_owned()])
+}
+
+pub(super) fn are_already_set(scenario: &Scenario, settings: &[String]) -> bool {
+    apply_settings(scenario, settings).is_some_and(|changed| {
         // The two scenarios always have different `settings` lists, so compare only their other fields.
         let settings = scenario.settings.clone();
         Scenario { settings, ..changed } == *scenario

@@ -73,7 +73,17 @@ impl Outcome {
     /// Like [`Outcome::explain_with_command`] for a `tribunal` command, to which the explanation adds the run's fingerprint.
     #[must_use]
     pub fn explain_with_fingerprint(&self, check: &CheckResult, command: Option<&str>) -> Explanation {
-        let explanation = self.explain_with_command(check, command);
+        self.add_fingerprint(self.explain_with_command(check, command), check)
+    }
+
+    /// Returns the events that show a violation, and the command that replays it. The diagnosis has the cause and the fix.
+    #[must_use]
+    #[doc(hidden)]
+    pub fn evidence(&self, check: &CheckResult, command: &str) -> Explanation {
+        self.add_fingerprint(Explanation::from_events(self.events(), check, Some(command)).evidence_only(), check)
+    }
+
+    fn add_fingerprint(&self, explanation: Explanation, check: &CheckResult) -> Explanation {
         let Some(scenario) = &self.scenario else { return explanation };
         // The program cannot evaluate a custom check.
         let failed = (is_violated(check) && check_info(check.name).is_some()).then_some(check.name);

@@ -434,7 +434,7 @@ impl<'a> TimelineBuilder<'a> {
                 (process, format!("becomes leader; its log ends before offset {offset}"))
             }
             Fact::Replica(ReplicaFact::BecameLeader { .. }) => {
-                (process, format!("becomes leader; its log has a different record at offset {offset}"))
+                (process, format!("becomes leader; its log lacks the record at offset {offset}"))
             }
             Fact::Log(LogFact::LogTruncated { from, to, why: reason, .. }) => (process, truncation(*to, *from, "", *reason)),
             Fact::Log(LogFact::LogRecovered { .. } | LogFact::LogCreated { .. }) => {

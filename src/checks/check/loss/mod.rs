@@ -194,6 +194,13 @@ impl Explanation {
         self.with_fix(Some(Fix::without_settings(text)))
     }
 
+    /// Removes the cause and the fix, for a report that takes them from the diagnosis.
+    #[must_use]
+    #[doc(hidden)]
+    pub fn evidence_only(self) -> Self {
+        Self { cause: None, ..self }.with_fix(None)
+    }
+
     /// Adds a fingerprint to the command that repeats the run. The command for a fix has none, because it produces another run.
     #[must_use]
     #[doc(hidden)]

@@ -16,6 +16,8 @@ use crate::trial::{Trial, shrink};
 
 /// The number of seeds with which a fix must work, because a changed setting can avoid an incident by chance.
 pub(super) const CONFIRMING_SEEDS: usize = 3;
+/// The number of runs below which no experiment starts: the original, one without a fault, and one with a fix.
+const RUNS_MIN: u64 = 3;
 /// The number of seeds that are searched for the incident.
 const SEEDS_MAX: u64 = 12;
 
@@ -99,7 +101,7 @@ impl Experiments {
         let scenario = match () {
             () if !scenario.services.is_empty()
                 || diagnosis.has_applications
-                || budget < events_per_run * 2
+                || budget < events_per_run * RUNS_MIN
                 || diagnosis.incidents.is_empty() =>
             {
                 None

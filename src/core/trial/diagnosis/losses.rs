@@ -90,7 +90,10 @@ fn incident(run: &Run<'_>, losses: &[&Loss], disruptions: &Disruptions) -> Optio
     });
     let mechanism = explain(loss).map(|first| first.and(later));
     let incident = Incident::new(IncidentKind::Lost, &run.name(loss.first.producer), (loss.time.at, count), symptom, mechanism);
-    Some(Incident { evidence: steps, record: Some(record.history), ..incident })
+    let violations =
+        run.verdict.violations.iter().filter(|it| loss.cause.is_none() && it.subject.partition == Some(loss.partition));
+    let hypotheses = violations.filter_map(|violation| super::hypotheses::for_violation(run, violation)).take(1).collect();
+    Some(Incident { evidence: steps, record: Some(record.history), hypotheses, ..incident })
 }
 
 /// Returns whether the scenario already has a variant or a topic setting, without parsing the scenario again.

@@ -106,12 +106,12 @@ impl Diagnosis {
         let omitted = incidents.drain(INCIDENTS_MAX.min(incidents.len())..).count();
         // Comparing a setting with the scenario parses the scenario, and many incidents have the same candidates.
         let mut changes = std::collections::BTreeMap::new();
-        let mut is_change = |setting: &String| {
-            *changes.entry(setting.clone()).or_insert_with(|| !super::fixes::is_already_set(run.scenario, setting))
+        let mut is_change = |settings: &Vec<String>| {
+            *changes.entry(settings.clone()).or_insert_with(|| !super::fixes::are_already_set(run.scenario, settings))
         };
         for (index, incident) in incidents.iter_mut().enumerate() {
             let mut candidates = incident.mechanism.iter().flat_map(|mechanism| &mechanism.candidates);
-            incident.fix = candidates.find(|fix| fix.settings.iter().any(&mut is_change)).cloned();
+            incident.fix = candidates.find(|fix| is_change(&fix.settings)).cloned();
             if index == 0 {
                 incident.fix = incident.fix.take().and_then(|fix| experiments::applicable(fix, run.scenario));
             }
@@ -120,7 +120,10 @@ impl Diagnosis {
                 incident.evidence.extend(run.latest_faults(incident.period.to));
             }
         }
-        incidents.iter_mut().for_each(|incident| incident.describe_steps(run.events, &run.verdict.names));
+        // The verdict has no names for random faults.
+        let mut names = run.verdict.names.clone();
+        run.events.iter().filter(|event| matches!(event.fact, crate::event::Fact::Fault(_))).for_each(|event| names.observe(event));
+        incidents.iter_mut().for_each(|incident| incident.describe_steps(run.events, &names));
         Self { incidents, omitted, has_applications, seed, event_count: run.events.last().map_or(0, |last| last.step.0.into()) }
     }
 }

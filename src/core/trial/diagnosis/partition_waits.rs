@@ -44,6 +44,7 @@ pub(super) fn with_more_replicas(run: &Run<'_>, mechanism: Mechanism, partition:
 /// Adds the periods in which a replica's broker or log was out of service.
 fn replica(run: &Run<'_>, wait: &mut Wait, partition: TopicPartition, broker: ProcessId) {
     causes::process(run, wait, broker);
+    crash_loop(run, wait, broker);
     for failure in run
         .index
         .replicas
@@ -408,4 +409,21 @@ pub(super) fn coordinator(run: &Run<'_>, wait: &mut Wait, (topic, key): (&str, &
         },
         |cause| Mechanism::new(rule, &text, []).and(Some(cause)),
     );
+}
+
+/// Adds the periods in which a broker restarted and stopped again without having been unfenced.
+fn crash_loop(run: &Run<'_>, wait: &mut Wait, broker: ProcessId) {
+    let is_unfenced = |event: &Event| match event.fact {
+        Fact::Controller(ControllerFact::BrokerUnfenced { broker: other, .. }) => ProcessId::Broker(other) == broker,
+        _ => false,
+    };
+    for (stop, next) in super::waits::periods(run.index.processes.get(broker), is_end, is_end) {
+        let period = run.period(stop, next);
+        if let Some(next) = next.filter(|next| stop.at < wait.period.to && next.at <= wait.period.to)
+            && !within(&run.index.control, period).any(is_unfenced)
+        {
+            let text = format!("{} restarted and stopped again before the controller had unfenced it.", run.name(broker));
+            wait.add(period, |_| Mechanism::new("crash-loop", text, [stop.step, next.step]));
+        }
+    }
 }

@@ -106,7 +106,11 @@ pub(super) fn read_blockers(group: &Group<'_>, wait: &mut Wait, partition: Topic
     } else {
         group.processes.iter().for_each(|owner| owner_blockers(group, wait, partition, *owner));
     }
-    group.processes.first().into_iter().for_each(|member| bootstrap(run, wait, *member));
+    // While the partition has no owner, any member that reaches a broker could take it.
+    let is_cut_off = |member: &ProcessId| explain(wait.period, |wait| bootstrap(run, wait, *member)).is_some();
+    if let Some(member) = group.processes.first().filter(|_| group.processes.iter().all(is_cut_off)) {
+        bootstrap(run, wait, *member);
+    }
     if !reads.iter().any(|event| event.at < wait.period.to && matches!(event.fact, Fact::Client(ClientFact::PositionSet { .. })))
         && let Some(rule) = reads::late_discovery(group, partition)
     {
@@ -256,6 +260,7 @@ fn owner_blockers(group: &Group<'_>, wait: &mut Wait, partition: TopicPartition,
         });
     }
     unnoticed_election(run, wait, owner, partition);
+    bootstrap(run, wait, owner);
 }
 
 /// Returns whether the poll at the end of a period started with records that the group had already received, and so had not waited for.

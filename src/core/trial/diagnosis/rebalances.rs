@@ -336,7 +336,11 @@ fn churn(group: &Group<'_>, period: Period, rebalances: usize) -> Option<Mechani
         };
         add_topic_change(group, &mut reasons, change, topic);
     }
+    let has_other_reasons = reasons.len() > 1;
     let (_, reason) = reasons.into_values().max_by_key(|(count, _)| *count).filter(|(count, _)| count * 3 >= rebalances)?;
+    let note = "This was the most frequent reason, and other rebalances had other reasons.";
+    let note = has_other_reasons.then(|| Mechanism::new(reason.rule, note, []));
+    let reason = reason.and(note);
     if reason.rule != "member-restart" {
         return Some(reason);
     }
