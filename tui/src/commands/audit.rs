@@ -208,7 +208,7 @@ impl Audit {
                 notice.iter().try_for_each(ReplayNotice::print)?;
             }
             RunReport { scenario: &run.scenario, outcome, command: command.clone(), printer: Printer::stdout() }
-                .print_short(&run.trace, false, 0)?;
+                .print_short(&run.trace, false)?;
         }
         let next = match &self.save {
             Some(path) => {

@@ -10,7 +10,8 @@ use tribunal_console::fingerprint::ReplayNotice;
 use tribunal_console::output;
 use tribunal_console::problem::{ExitVerdict, Problem};
 use tribunal_console::search::combined::CombinedRuns;
-use tribunal_console::search::commands::ReplayCommands;
+use tribunal_console::search::commands::{ReplayCommands, stored_scenario};
+use tribunal_console::search::diagnosis::SeedIncident;
 use tribunal_console::search::file::{ResultsInfo, read};
 use tribunal_console::search::missing::missing_runs;
 use tribunal_console::search::report::{SearchReport, print_verdict};
@@ -49,6 +50,9 @@ impl Merge {
         let mut verdict = Verdict::from_batch(&batch);
         missing.sentences().into_iter().for_each(|sentence| verdict.add_missing_runs(sentence));
         verdict.warnings.clone_from(&notes);
+        // A run that has changed since the search would be diagnosed wrongly.
+        let incident =
+            stored_scenario(head).filter(|_| changed.is_empty()).and_then(|scenario| SeedIncident::from_batch(&scenario, &batch));
         if self.json {
             let extra = [
                 ("scenario", json!(head.explore)),
@@ -58,6 +62,7 @@ impl Merge {
                 ("missing", json!(missing.seeds)),
                 ("missing_shards", missing.shards.iter().map(|shard| json!([shard.index, shard.of])).collect()),
                 ("notes", json!(notes)),
+                ("diagnosis", incident.iter().map(SeedIncident::json).collect()),
                 ("changed_runs", changed.iter().map(ReplayNotice::json).collect()),
             ];
             output::line(&batch_json_with(&batch, &verdict, &commands, extra).to_string())?;
@@ -66,6 +71,7 @@ impl Merge {
             let name = output::escape_line(&head.explore);
             SearchReport { name: &name, repeat: &rerun, batch: &batch, rates: None, has_marks: self.marks }
                 .print_with(&commands)?;
+            incident.iter().try_for_each(SeedIncident::print)?;
             print_verdict(&verdict)?;
         }
         Ok((&verdict).into())

@@ -70,7 +70,7 @@ pub(crate) struct Run {
     rules: bool,
     /// The number of events that may be simulated to test the diagnosis. The default is 4000000, or 200000 for a lesson, or 0 with
     /// --json.
-    #[arg(long, value_name = "EVENTS", conflicts_with_all = ["quiet", "long", "steps", "all"])]
+    #[arg(long, value_name = "EVENTS", conflicts_with = "quiet")]
     budget: Option<u64>,
 }
 
@@ -190,15 +190,14 @@ impl Run {
             outcome.met = outcome.verdict.met();
         }
         let report = RunReport { scenario, outcome, command, printer: Printer::stdout() };
+        let default = if scenario.guide.is_empty() { Experiments::DEFAULT_BUDGET } else { Experiments::LESSON_BUDGET };
+        let budget = self.budget.unwrap_or(default);
         match outcome.trace.as_ref().filter(|_| !self.quiet) {
             None => report.print_result(true),
-            Some(trace) if self.all => report.print_long(trace, Events::All),
-            Some(trace) if self.steps => report.print_long(trace, Events::Key),
-            Some(trace) if self.long => report.print_long(trace, Events::Summarized),
-            Some(trace) => {
-                let default = if scenario.guide.is_empty() { Experiments::DEFAULT_BUDGET } else { Experiments::LESSON_BUDGET };
-                report.print_short(trace, self.checks, self.budget.unwrap_or(default))
-            }
+            Some(trace) if self.all => report.print_long_with_budget(trace, Events::All, budget),
+            Some(trace) if self.steps => report.print_long_with_budget(trace, Events::Key, budget),
+            Some(trace) if self.long => report.print_long_with_budget(trace, Events::Summarized, budget),
+            Some(trace) => report.print_short_with_budget(trace, self.checks, budget),
         }
     }
 

@@ -23,7 +23,10 @@ fn only_a_failing_search_is_diagnosed() {
     };
     for (acks, fails) in [("1", true), ("all", false)] {
         directory.write("loss.toml", scenario(acks));
-        let (status, text) = directory.run("explore loss.toml --seeds 3..4");
+        let (status, text) = directory.run(&format!("explore loss.toml --seeds 3..4 --results {acks}.jsonl"));
+        for command in [&format!("merge {acks}.jsonl"), "explore loss.toml --seeds 3..4 --find any-ack-durable"] {
+            assert_eq!(directory.run(command).1.contains("With acks=1"), fails, "{command}");
+        }
         assert_eq!(
             (status != 0, text.contains("Diagnosis of seed 0x3"), text.contains("  Cause ")),
             (fails, fails, fails),

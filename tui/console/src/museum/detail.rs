@@ -4,9 +4,11 @@
 use std::collections::BTreeSet;
 
 use super::WIDTH;
+use crate::run::diagnosis::DiagnosisReport;
 use crate::text::wrapped;
 use tribunal::check::Status;
 use tribunal::scenario::Scenario;
+use tribunal::trial::diagnosis::{Diagnosis, Experiments};
 
 use super::exhibit::{Exhibit, ExhibitRun};
 use crate::output;
@@ -133,10 +135,17 @@ fn print_loss(exhibit: &Exhibit) -> Result<(), Problem> {
     };
     output::line("\nThe original failure")?;
     let rerun_command = format!("tribunal run {} --seed {:#x}", exhibit.name, run.outcome.seed);
-    for line in run.outcome.explain_with_fingerprint(check, Some(&rerun_command)).lines() {
+    for line in run.outcome.evidence(check, &rerun_command).lines() {
         output::line(&format!("  {line}"))?;
     }
-    Ok(())
+    let diagnosis = Diagnosis::from_outcome(&run.scenario, &run.outcome);
+    let report = DiagnosisReport {
+        scenario: &run.scenario,
+        diagnosis: &diagnosis,
+        budget: Experiments::DEFAULT_BUDGET,
+        command: Some(&rerun_command),
+    };
+    report.print_summary(false).map(drop)
 }
 
 fn commands(exhibit: &Exhibit) -> Vec<String> {

@@ -40,8 +40,18 @@ impl RunReport<'_> {
         verdict::leading_problems(&self.outcome.verdict).try_for_each(|problem| self.printer.row(Color::Bad, "Problem: ", &problem))
     }
 
+    /// Prints the default report without any experiment.
+    pub fn print_short(&self, trace: &Trace, lists_checks: bool) -> Result<(), Problem> {
+        self.print_short_with_budget(trace, lists_checks, 0)
+    }
+
+    /// Prints the long report without any experiment.
+    pub fn print_long(&self, trace: &Trace, events: Events) -> Result<(), Problem> {
+        self.print_long_with_budget(trace, events, 0)
+    }
+
     /// Prints the default report, which is the same on a terminal and in a pipe.
-    pub fn print_short(&self, trace: &Trace, lists_checks: bool, budget: u64) -> Result<(), Problem> {
+    pub fn print_short_with_budget(&self, trace: &Trace, lists_checks: bool, budget: u64) -> Result<(), Problem> {
         self.print_heading(embedded(&self.scenario.name).is_none())?;
         let diagnosis = Diagnosis::from_outcome(self.scenario, self.outcome);
         let loss = diagnosis.incidents.first().filter(|worst| worst.kind == IncidentKind::Lost && !worst.timeline.is_empty());
@@ -64,12 +74,15 @@ impl RunReport<'_> {
     }
 
     /// Prints the events with their steps and causes, the table of checks and the details of each violation.
-    pub fn print_long(&self, trace: &Trace, events: Events) -> Result<(), Problem> {
+    pub fn print_long_with_budget(&self, trace: &Trace, events: Events, budget: u64) -> Result<(), Problem> {
         self.print_heading(true)?;
         output::line("")?;
         self.print_events(trace, events)?;
         self.print_table()?;
         self.print_violations()?;
+        let diagnosis = Diagnosis::from_outcome(self.scenario, self.outcome);
+        DiagnosisReport { scenario: self.scenario, diagnosis: &diagnosis, budget, command: Some(&self.command) }
+            .print_summary(false)?;
         self.print_clients(trace, false)?;
         output::line("")?;
         self.print_result(true)
@@ -263,7 +276,7 @@ impl RunReport<'_> {
                 |earlier: &&&CheckResult| earlier.place.is_some() && (earlier.place, earlier.step) == (check.place, check.step);
             match explained.iter().find(is_same) {
                 Some(earlier) => output::line(&format!("{} was violated by the same record as {}", check.name, earlier.name))?,
-                None => output::line(&self.outcome.explain_with_fingerprint(check, Some(&self.command)).to_string())?,
+                None => output::line(&self.outcome.evidence(check, &self.command).lines().join("\n"))?,
             }
             explained.push(check);
         }

@@ -105,8 +105,7 @@ impl ReplayCommands {
             return (Self::without_fingerprints(&rerun), Vec::new());
         }
         let changes = stored_changes(&header.arguments);
-        let stored = Scenario::read(&header.text, &header.explore).and_then(|stored| stored.with_settings(&changes.settings));
-        let Ok(mut scenario) = stored else {
+        let Some(mut scenario) = stored_scenario(header) else {
             notes.push("the stored scenario is not valid in this release, so the commands may produce different runs".to_owned());
             let scenario = Some(ScenarioDigest::new(&run_text(&header.text), &changes.settings));
             return (Self { rerun, scenario, runs, failed: batch.lengths.keys().copied().collect() }, Vec::new());
@@ -155,4 +154,9 @@ fn stored_changes(arguments: &str) -> Changes {
         }
     }
     changes
+}
+
+/// Returns the scenario that a results file stores, unless it is invalid in this release.
+pub fn stored_scenario(header: &ResultsHeader) -> Option<Scenario> {
+    Scenario::read(&header.text, &header.explore).ok()?.with_settings(&stored_changes(&header.arguments).settings).ok()
 }

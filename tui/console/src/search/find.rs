@@ -9,6 +9,7 @@ use tribunal::trace::fingerprint::Fingerprint;
 use tribunal::trial::explore::explore;
 use tribunal::trial::reporting::scenario_digest;
 
+use super::diagnosis::SeedIncident;
 use super::run::SeedSearch;
 use crate::output::{self, escape_line};
 use crate::problem::{ExitVerdict, Problem};
@@ -40,6 +41,7 @@ impl SeedSearch<'_> {
         let fingerprint = Fingerprint::new(scenario_digest(&self.scenario), seed, digest).with_check(Some(check));
         let command = fingerprint.append_to(&self.repeat.command(seed));
         output::line(&format!("✗ {name} fails {check} with seed {seed:#x}:\n  {}\n  {command}", escape_line(&detail)))?;
+        SeedIncident::from_seed(&self.scenario, seed, [check]).iter().try_for_each(SeedIncident::print)?;
         Ok(ExitVerdict::NotMet)
     }
 }

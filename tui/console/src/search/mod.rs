@@ -7,7 +7,7 @@
 
 pub mod combined;
 pub mod commands;
-mod diagnosis;
+pub mod diagnosis;
 pub mod exhaustive;
 pub mod file;
 mod find;

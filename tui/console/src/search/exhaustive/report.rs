@@ -14,6 +14,7 @@ use crate::files::{create_or_reuse, quoted};
 use crate::fingerprint::watch_command;
 use crate::output::{self, escape_line};
 use crate::problem::{ExitVerdict, Problem};
+use crate::search::diagnosis::SeedIncident;
 
 pub(super) struct ReportOptions<'a> {
     pub name: &'a str,
@@ -36,6 +37,7 @@ impl ReportOptions<'_> {
             ));
             let example = Scenario::read(scenario, "counterexample.toml").ok();
             lines.extend(example.iter().flat_map(|example| &example.faults).map(|fault| format!("  {}", fault.text)));
+            let incident = example.as_ref().and_then(|example| SeedIncident::from_seed(example, example.seed, [check.as_ref()]));
             let command = self
                 .shrink
                 .and_then(|_| finding.shrink(check))
@@ -43,8 +45,13 @@ impl ReportOptions<'_> {
                 .ok_or_else(|| io::Error::other("it is not a valid scenario"));
             let command = command.and_then(|example| self.save(&example, check));
             let replay = command.as_ref().map_or_else(|error| format!("The counterexample was not saved: {error}"), Clone::clone);
-            lines.extend([format!("  Result: {detail}"), format!("  {replay}"), String::new()]);
-            failures.push(json!({ "check": check, "schedules": runs, "faults": faults, "detail": detail, "text": scenario, "command": command.ok() }));
+            lines.push(format!("  Result: {detail}"));
+            lines.extend(incident.as_ref().and_then(SeedIncident::cause).map(|cause| format!("  Cause: {cause}")));
+            lines.extend([format!("  {replay}"), String::new()]);
+            failures.push(json!({
+                "check": check, "schedules": runs, "faults": faults, "detail": detail, "text": scenario, "command": command.ok(),
+                "diagnosis": Vec::from_iter(incident.iter().map(SeedIncident::json)),
+            }));
         }
         if self.json {
             let object = json!({
