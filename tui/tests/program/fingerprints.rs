@@ -42,7 +42,8 @@ fn printed_commands_match_their_fingerprints() {
     ] {
         let (_, printed) = directory.run(line);
         assert!(printed.contains("--fingerprint") && !printed.contains("-saved"), "{line}: {printed}");
-        for row in printed.lines().filter(|row| row.contains("tribunal ")) {
+        // The command for a fix produces another run, so it has no fingerprint.
+        for row in printed.lines().filter(|row| row.contains("tribunal ") && !row.ends_with("enable.idempotence=true")) {
             assert_replays(&directory, command(row, "--fingerprint"));
         }
     }
