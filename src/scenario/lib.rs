@@ -73,7 +73,7 @@ pub use model::faults::{
 };
 pub use model::geography::{ClusterLink, Geography, Region};
 pub use model::guide_model::{ConsumerSelector, GuideStepSpec, Measure, QuestionSpec};
-pub use model::lesson_model::{FlowSpec, Layer, LessonSpec};
+pub use model::lesson_model::{FlowSpec, Layer, LessonSpec, QuestionOptions};
 pub use model::releases::MixedReleases;
 #[doc(hidden)]
 pub use model::releases::ReleaseInstaller;
@@ -88,6 +88,7 @@ pub use model::types::{
     ClockSpec, Cluster, Comparison, ConsumerSpec, CountSpec, DiskSpec, Expectation, Functions, Load, NetworkSpec,
     ProcessingGuarantee, ProducerSpec, RuleBlock, Scenario, ScenarioKind, ServerSpec, ServiceSpec, Vary,
 };
+pub use parser::aliases::renamed_record;
 pub use parser::client_names::is_reserved;
 pub use parser::expect::CHECKS;
 pub use parser::pair::ScenarioFile;

@@ -101,7 +101,7 @@ fn counts_rejected_sends_and_write_stalls_per_client() {
 
 #[test]
 fn suggested_fix_prevents_loss() {
-    for (name, fix) in [("06-lost-ack", "producer.p1.acks=all"), ("s1-power-failure", "topic.orders.flush.messages=1")] {
+    for (name, fix) in [("06-lost-ack", "producer.shop.acks=all"), ("s1-power-failure", "topic.orders.flush.messages=1")] {
         let scenario = embedded_scenario(name);
         let outcome = run_scenario(&scenario);
         let violated = outcome.checks.iter().find(is_violated).expect("a record is lost");

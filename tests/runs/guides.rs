@@ -94,6 +94,60 @@ fn every_lesson_asks_at_least_two_questions() {
     }
 }
 
+#[test]
+fn every_lesson_question_has_own_wording_and_feedback_for_suggested_settings() {
+    for (name, text) in LESSONS {
+        let lesson = Scenario::read(text, name).expect("embedded scenarios are well formed");
+        let mut suggestions = BTreeSet::from([Vec::new()]);
+        for question in lesson.guide.iter().filter_map(|stop| stop.question.as_ref()) {
+            assert!(question.text.is_some(), "{name}: {question:?}");
+            suggestions.insert(question.settings_to_try.clone());
+        }
+        let written: BTreeSet<String> =
+            lesson.lesson().questions.into_values().flat_map(|options| options.feedback.into_values()).collect();
+        let mut shown = BTreeSet::new();
+        for settings in suggestions {
+            let scenario = lesson.with_settings(&settings).expect("the suggestion is valid");
+            shown.extend(guide(&scenario, lesson.seed).questions().map(|question| question.answer.statement.clone()));
+        }
+        assert_eq!(shown, written, "{name}");
+    }
+}
+
+#[test]
+fn feedback_is_generated_for_changes_that_lesson_does_not_suggest() {
+    let lesson = Scenario::embedded("06-lost-ack").expect("it is embedded").expect("it is well formed");
+    let is_generated = |scenario: &Scenario| {
+        let guide = guide(scenario, lesson.seed);
+        guide.questions().last().expect("it has questions").answer.statement.starts_with("At the end of the run, ")
+    };
+    assert!(!is_generated(&lesson));
+    assert!(is_generated(&lesson.with_fault("at = \"3s\", crash = \"b2\"").expect("the fault is valid")));
+    assert!(is_generated(&lesson.with_settings(&[("replica.lag.time.max.ms".into(), "900".into())]).expect("the key exists")));
+}
+
+#[test]
+fn tour_elects_new_leader_about_nine_seconds_after_crash() {
+    let tour = Scenario::embedded("00-tour").expect("it is embedded").expect("it is well formed");
+    let outcome = tribunal::run(&tour, tour.seed);
+    let micros = |name: &str| outcome.events().iter().rfind(|event| event.fact.name() == name).expect(name).at.0;
+    assert!((8_500_000..9_500_000).contains(&(micros("LeaderElected") - micros("ProcessCrashed"))));
+}
+
+#[test]
+fn invalid_question_options_are_rejected() {
+    for (keys, expected) in [
+        ("feedback.yes = \"x\"", "`feedback` requires `ask`"),
+        ("ask = \"topic late\"\nfeedback.yes = \" \"", "`yes` must not be empty"),
+        ("ask = \"topic late\"\nsince = \"1s\"", "`since` requires a question"),
+        ("ask = \"partitions revoked in g1\"\nby = \"2s\"\nsince = \"2s\"", "`since` must be earlier than `by`"),
+    ] {
+        let text = format!("{MEASURED}[[guide]]\nat = \"1s\"\ntext = \"x\"\n{keys}\n");
+        let error = Scenario::read(&text, "lesson.toml").expect_err(keys).to_string();
+        assert!(error.contains(expected), "{error}");
+    }
+}
+
 /// A scenario in which the leader crashes at 3 s and restarts at 5 s. A consumer group processes three records and reprocesses one
 /// of them.
 const MEASURED: &str = r#"
@@ -242,7 +296,7 @@ fn questions_about_rebalance_distinguish_protocols() {
     let scenario = Scenario::embedded("10-rebalance").expect("it is embedded").expect("it is well formed");
     let guide = guide(&scenario, scenario.seed);
     let answers: Vec<&str> = guide.questions().map(|question| question.answer.right.as_str()).collect();
-    assert_eq!(answers, ["e1 and e2", "no consumer", "1", "4"]);
+    assert_eq!(answers, ["e1 and e2", "no consumer", "1", "8"]);
 }
 
 #[test]
@@ -270,4 +324,31 @@ fn lesson_with_unknown_layer_or_partition_is_rejected() {
         let error = Scenario::read(&format!("{MEASURED}{table}\n"), "lesson.toml").expect_err(table).to_string();
         assert!(error.contains(expected), "{error}");
     }
+}
+
+#[test]
+fn former_client_names_work_in_settings_and_faults() {
+    let lesson = Scenario::embedded("02-grow").expect("it is embedded").expect("it is well formed");
+    let set = |id: &str| lesson.with_settings(&[(format!("consumer.{id}.metadata.max.age.ms"), "2000".to_owned())]).expect(id);
+    assert_eq!(set("c").settings, set("warehouse").settings);
+    assert_eq!(set("c-2").settings, set("warehouse-2").settings);
+    assert!(set("c").rule().is_some());
+    let crash = |id: &str| lesson.with_fault(&format!("at = \"2.5s\", crash = \"{id}\""));
+    let crashed = |id: &str| {
+        let outcome = tribunal::run(&crash(id).expect(id), 1);
+        outcome.events().iter().filter(|event| event.fact.name() == "ProcessCrashed").map(|event| event.process).collect::<Vec<_>>()
+    };
+    for (former, current) in [("p1", "shop"), ("c", "warehouse"), ("c-2", "warehouse-2")] {
+        assert_eq!(crashed(former), crashed(current));
+    }
+    assert!(crash("c-4").is_err());
+}
+
+#[test]
+fn former_name_does_not_hide_current_client() {
+    let text = format!("{MEASURED}[former-names]\nclients = {{ c1 = \"c2\", old = \"removed\" }}\n");
+    let scenario = Scenario::read(&text, "renamed.toml").unwrap_or_else(|error| panic!("{error}"));
+    let setting = |id: &str| [(format!("consumer.{id}.max.poll.records"), "1".to_owned())];
+    assert_eq!(scenario.with_settings(&setting("c1")).expect("c1 exists").settings, setting("c1"));
+    assert!(scenario.with_settings(&setting("old")).is_err());
 }

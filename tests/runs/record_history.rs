@@ -17,12 +17,12 @@ fn texts(events: &[Event], record: tribunal::trace::record_history::RecordId) ->
 #[test]
 fn history_of_lost_record_ends_with_truncation_of_last_replica() {
     let events = events(&Scenario::embedded("06-lost-ack").expect("a story of the program").expect("a good scenario"));
-    let [lost] = with_key(&events, b"E")[..] else { panic!("one record has the key E") };
+    let [lost] = with_key(&events, b"Bob")[..] else { panic!("one record has the key Bob") };
     let texts = texts(&events, lost);
     let expected = [
-        "p1 sends the record to orders-0 with acks=1 (key \"E\", value \"5\")",
+        "shop sends the record to orders-0 with acks=1 (key \"Bob\", value \"5\")",
         "b3 appends the record at offset 1 in epoch 0",
-        "p1 receives the acknowledgment for the record",
+        "shop receives the acknowledgment for the record",
         "b3 truncates its log to offset 1, which removes the record. No replica has the record anymore",
     ];
     assert_eq!(texts, expected);

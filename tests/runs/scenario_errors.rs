@@ -1,8 +1,8 @@
 //! Tests the exact location, message and hint that the scenario parser reports for invalid files.
 //!
-//! Each test case makes one change to the `06-lost-ack` scenario file.
+//! Each test case makes one change to the `exercises/lost-ack` scenario file.
 
-use tribunal::scenario::{Scenario, builtin_scenarios};
+use tribunal::scenario::{Scenario, embedded};
 
 /// Each case holds the text to replace, its replacement, and the expected message.
 #[rustfmt::skip]
@@ -11,7 +11,7 @@ const CASES: &[(&str, &str, &str)] = &[
     ("seed  = 0x2A17", "seed  = \"0x2A17\"", "s.toml:4:9: `seed` must be an integer such as 0x2A17, not the string \"0x2A17\""),
     ("seed  = 0x2A17", "seed  = -1", "s.toml:4:9: `seed` must be an integer from 0 to 2^64 - 1, not the number -1"),
     ("profile  = \"fast\"", "profil  = \"fast\"", "s.toml:6:1: unknown key `profil` in the scenario (did you mean `profile`?)"),
-    ("profile  = \"fast\"", "quorum = 3", "s.toml:6:1: unknown key `quorum` in the scenario (the valid keys are `name`, `edition`, `kind`, `story`, `fixed-by`, `sources`, `seed`, `duration`, `profile`, `randomness`, `heal-time`, `skip-idle`, `cluster`, `servers`, `variants`, `network`, `regions`, `line`, `audit`, `disk`, `topics`, `users`, `certificates`, `producers`, `consumers`, `services`, `admin`, `clocks`, `faults`, `chaos`, `choices`, `vary`, `expect`, `rules`, `lesson`, `guide`)"),
+    ("profile  = \"fast\"", "quorum = 3", "s.toml:6:1: unknown key `quorum` in the scenario (the valid keys are `name`, `edition`, `kind`, `story`, `fixed-by`, `sources`, `seed`, `duration`, `profile`, `randomness`, `heal-time`, `skip-idle`, `cluster`, `servers`, `variants`, `network`, `regions`, `line`, `audit`, `disk`, `topics`, `users`, `certificates`, `producers`, `consumers`, `services`, `admin`, `clocks`, `faults`, `chaos`, `choices`, `vary`, `expect`, `rules`, `former-names`, `lesson`, `guide`)"),
     ("profile  = \"fast\"", "profile  = \"fats\"", "s.toml:6:12: `profile` cannot be \"fats\" (did you mean \"fast\"?)"),
     ("kind  = \"story\"", "kind  = \"novel\"", "s.toml:2:9: `kind` cannot be \"novel\" (expected one of \"story\", \"rule\", \"config\", \"boundary\", \"false-alarm\", \"measure\", \"chaos\")"),
     ("name  = \"lost-ack\"", "name  = \"Lost Ack\"", "s.toml:1:9: `Lost Ack` is not a valid scenario name (use only lowercase letters, digits and `-`, as in lost-ack)"),
@@ -236,7 +236,7 @@ const CASES: &[(&str, &str, &str)] = &[
 ];
 
 fn lost_ack() -> &'static str {
-    builtin_scenarios().find(|(name, _)| *name == "06-lost-ack").map(|(_, text)| text).expect("it is embedded")
+    embedded("exercises/lost-ack").map(|(_, text)| text).expect("it is embedded")
 }
 
 fn with_replacement(find: &str, replace: &str) -> String {

@@ -12,7 +12,7 @@ use tribunal::scenario::{FaultAction, Role, Scenario, ScenarioError, Target, Whe
 use tribunal::time::{Duration, Instant};
 
 fn lost_ack() -> Scenario {
-    Scenario::embedded("lost-ack").expect("it is embedded").expect("it is sound")
+    Scenario::embedded("exercises/lost-ack").expect("it is embedded").expect("it is sound")
 }
 
 fn set(pairs: &[(&str, &str)]) -> Vec<(String, String)> {

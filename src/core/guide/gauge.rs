@@ -4,7 +4,7 @@ use crate::check::{CheckResult, Status};
 use crate::event::{ClientFact, ControllerFact, Event, Fact, LogFact, Names, PartitionFacts, ShareFact};
 use crate::ids::{BrokerId, BrokerSet, Offset, ProcessId, Step, TopicPartition};
 use crate::protocol::NamedPartition;
-use crate::scenario::{ConsumerSelector, Measure, QuestionSpec, Scenario};
+use crate::scenario::{ConsumerSelector, Measure, QuestionOptions, QuestionSpec, Scenario};
 use crate::trace::View;
 use crate::trace::view::{PartitionView, ReplicaView};
 
@@ -33,6 +33,7 @@ pub(super) enum GaugeValue {
 pub(super) struct Gauge<'a> {
     spec: &'a QuestionSpec,
     asked_at: Step,
+    options: Option<&'a QuestionOptions>,
     until: Step,
     /// The running total, if the question asks for a count of events.
     count: u64,
@@ -74,10 +75,11 @@ pub(super) fn replay(mut gauges: Vec<&mut Gauge<'_>>, events: &[Event], checks: 
 }
 
 impl<'a> Gauge<'a> {
-    pub(super) fn new(spec: &'a QuestionSpec, asked_at: Step, until: Step) -> Self {
+    pub(super) fn new(spec: &'a QuestionSpec, asked_at: Step, options: Option<&'a QuestionOptions>, until: Step) -> Self {
         let mut gauge = Self {
             spec,
             asked_at,
+            options,
             until,
             count: 0,
             stopped: 0,
@@ -161,11 +163,13 @@ impl<'a> Gauge<'a> {
         }
     }
 
-    /// Returns the number of partitions that a member of `group` revokes or loses in an event that follows the question.
+    /// Returns the number of partitions that a member of `group` revokes or loses in an event, if the question covers that event.
     fn revoked(&self, event: &Event, group: &ConsumerSelector) -> u64 {
+        let since = self.options.and_then(|options| options.since);
+        let is_covered = since.map_or(event.step > self.asked_at, |since| event.at >= since);
         match &event.fact {
             Fact::Client(ClientFact::PartitionsRevoked { partitions, .. } | ClientFact::PartitionsLost { partitions, .. })
-                if event.step > self.asked_at && group.consumers.contains(&event.process) =>
+                if is_covered && group.consumers.contains(&event.process) =>
             {
                 partitions.len() as u64
             }
@@ -297,9 +301,10 @@ impl<'a> Gauge<'a> {
         let measure = &self.spec.measure;
         let text = |value: &GaugeValue| text::value(*value, measure, names);
         let choices = choices::choices(measure, scenario, self.value, self.initial_value, self.other);
+        let has_feedback = self.options.is_some_and(|options| !options.feedback.is_empty());
         let when = text::time_phrase(self.spec.by);
         Question {
-            text: text::question(self.spec.text.as_deref(), measure, names, &when),
+            text: text::question(self.spec.text.as_deref(), measure, names, self.spec.by, has_feedback),
             choices: choices.iter().map(text).collect(),
             takes_numbers: matches!(self.value, GaugeValue::Number(_))
                 || choices.iter().any(|value| matches!(value, GaugeValue::Number(_))),

@@ -20,17 +20,19 @@
 //! [`choices`] builds the multiple-choice options, [`gauge`] tracks the value that a question asks about, and `text` formats the
 //! text.
 //!
-//! Invariant: scenario files contain no answers. The same run always produces the same questions and answers.
+//! Invariant: only the run determines an answer. A scenario file can explain possible answers, but it cannot select one.
 
 mod choices;
 mod gauge;
 mod steps;
 mod text;
 
+use std::collections::BTreeSet;
+
 use crate::check::CheckResult;
 use crate::event::{Event, Names};
 use crate::ids::Step;
-use crate::scenario::{Scenario, format_time};
+use crate::scenario::{QuestionOptions, Scenario, format_time};
 use crate::time::{Duration, Instant};
 use gauge::Gauge;
 
@@ -73,9 +75,9 @@ pub struct Question {
 pub struct Answer {
     /// The correct option from the question's choices.
     pub right: String,
-    /// The answer stated as a full sentence.
+    /// The answer and its explanation, in full sentences.
     pub statement: String,
-    /// A sentence that introduces the steps in `because`, or explains why there are none.
+    /// A sentence that introduces the steps in `because`, or explains why there are none. It may be empty if there are none.
     pub reason: String,
     /// The most recent steps that changed the value that the question asks about. If the value did not change after the question
     /// was asked, the list holds the step that set the value or a step that explains why it stayed the same.
@@ -110,6 +112,7 @@ impl Guide {
         }
         // The sort is stable, so guide entries at the same step keep their order from the scenario file.
         found.sort_by_key(|(step, _)| *step);
+        let lesson = scenario.lesson();
         let mut gauges = Vec::new();
         for (index, (asked_at, spec)) in found.iter().enumerate() {
             let Some(question) = &spec.question else { continue };
@@ -123,18 +126,24 @@ impl Guide {
                 ));
                 continue;
             }
-            gauges.push((index, Gauge::new(question, *asked_at, until)));
+            let options = lesson.questions.get(&spec.line);
+            gauges.push((index, options, Gauge::new(question, *asked_at, options, until)));
         }
-        gauge::replay(gauges.iter_mut().map(|(_, gauge)| gauge).collect(), events, checks);
+        gauge::replay(gauges.iter_mut().map(|(.., gauge)| gauge).collect(), events, checks);
         let mut guide_steps: Vec<GuideStep> =
             found.iter().map(|(step, spec)| GuideStep { step: *step, text: spec.text.clone(), question: None }).collect();
-        let next = scenario.lesson().next;
+        let next = &lesson.next;
         if let Some(last) = guide_steps.last_mut().filter(|_| !next.is_empty()) {
             last.text = format!("{} {next}", last.text);
         }
-        for (index, gauge) in gauges {
+        let uses_feedback = is_covered_by_feedback(scenario);
+        for (index, options, gauge) in gauges {
             if let Some(guide_step) = guide_steps.get_mut(index) {
-                guide_step.question = Some(gauge.question(scenario, events, &names, checks));
+                let mut question = gauge.question(scenario, events, &names, checks);
+                if let Some(options) = options.filter(|_| uses_feedback) {
+                    question.answer.apply_feedback(options);
+                }
+                guide_step.question = Some(question);
             }
         }
         Self { moments: guide_steps, notes }
@@ -142,6 +151,30 @@ impl Guide {
 
     pub fn questions(&self) -> impl Iterator<Item = &Question> {
         self.moments.iter().filter_map(|guide_step| guide_step.question.as_ref())
+    }
+}
+
+/// Returns whether the author's feedback applies to a run. With settings that the guide does not suggest, or with faults added to
+/// a built-in lesson, the same answer may have a different cause.
+fn is_covered_by_feedback(scenario: &Scenario) -> bool {
+    let settings: BTreeSet<_> = scenario.settings.iter().collect();
+    let mut questions = scenario.guide.iter().filter_map(|stop| stop.question.as_ref());
+    let is_suggested = settings.is_empty() || questions.any(|question| settings == question.settings_to_try.iter().collect());
+    let original = Scenario::embedded(&scenario.name).and_then(Result::ok).filter(|original| original.story == scenario.story);
+    is_suggested && original.is_none_or(|original| original.faults.len() == scenario.faults.len())
+}
+
+impl Answer {
+    /// Replaces the generated explanation if the author wrote one for this answer.
+    fn apply_feedback(&mut self, options: &QuestionOptions) {
+        let Some(feedback) = options.feedback.get(&self.right) else { return };
+        self.statement.clone_from(feedback);
+        let introduction = match self.because.len() {
+            0 => "",
+            1 => "See this step:",
+            _ => "See these steps:",
+        };
+        introduction.clone_into(&mut self.reason);
     }
 }
 

@@ -8,6 +8,15 @@ use crate::scenario::Measure;
 use crate::time::Instant;
 use crate::trace::narration::join_names;
 
+/// Marks the position of the time in a question's custom wording.
+const TIME_PLACEHOLDER: &str = "{time}";
+
+/// Formats a time as a guide's prose does, such as `1.28 s`.
+fn decimal_seconds(at: Instant) -> String {
+    let number = format!("{}.{:06}", at.0 / 1_000_000, at.0 % 1_000_000);
+    format!("{} s", number.trim_end_matches('0').trim_end_matches('.'))
+}
+
 /// Formats the time that a question refers to, such as `at 3s` or `at the end of the run`.
 pub(super) fn time_phrase(deadline: Option<Instant>) -> String {
     deadline.map_or_else(|| "at the end of the run".to_owned(), |deadline| format!("at {}", seconds(deadline)))
@@ -35,8 +44,20 @@ pub(super) fn value(value: GaugeValue, measure: &Measure, names: &Names) -> Stri
 }
 
 /// Formats a question, including the time that it refers to. `custom_text` is the scenario author's own wording, if any.
-pub(super) fn question(custom_text: Option<&str>, measure: &Measure, names: &Names, when: &str) -> String {
+/// If that wording `is_complete` or has a placeholder for the time, nothing is appended to it.
+pub(super) fn question(
+    custom_text: Option<&str>,
+    measure: &Measure,
+    names: &Names,
+    deadline: Option<Instant>,
+    is_complete: bool,
+) -> String {
+    let when = time_phrase(deadline);
     let text = match custom_text {
+        Some(text) if is_complete || text.contains(TIME_PLACEHOLDER) => {
+            let time = deadline.map_or_else(|| "the end of the run".to_owned(), decimal_seconds);
+            return text.replace(TIME_PLACEHOLDER, &time);
+        }
         Some(text) => text.to_owned(),
         None => default_question(measure, names),
     };

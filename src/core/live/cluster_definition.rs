@@ -73,7 +73,7 @@ impl Default for ClusterDefinition {
 
 /// The top-level keys that hold a scenario's metadata, expected results and clients. A session ignores these keys because they do
 /// not describe the cluster.
-const IGNORED_KEYS: [&str; 19] = [
+const IGNORED_KEYS: [&str; 20] = [
     "name",
     "kind",
     "story",
@@ -85,6 +85,7 @@ const IGNORED_KEYS: [&str; 19] = [
     "heal-time",
     "expect",
     "rules",
+    "former-names",
     "lesson",
     "guide",
     "vary",

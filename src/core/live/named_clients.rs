@@ -11,7 +11,7 @@ use crate::scenario::{Document, FaultAction, FaultSpec, Role, Scenario, Scenario
 /// Returns the client names that the faults target. A target that selects several consumers is replaced with their names, because
 /// the session does not contain the scenario's `[[consumers]]` tables.
 pub(super) fn resolve(faults: &mut [Document], scenario: &Scenario) -> BTreeSet<String> {
-    let declared: BTreeSet<String> = names(scenario).collect();
+    let declared: BTreeSet<String> = names(scenario).chain(scenario.former_client_names()).collect();
     let mut targeted = BTreeSet::new();
     let mut expand = |original: &[&str]| {
         let mut targets: Vec<String> = Vec::new();

@@ -153,7 +153,10 @@ impl OverrideSpec {
 }
 
 fn is_settable(shape: Shape) -> bool {
-    !matches!(shape, Shape::Table(_) | Shape::Tables(_) | Shape::Config(_) | Shape::Settings | Shape::Counts | Shape::Times)
+    !matches!(
+        shape,
+        Shape::Table(_) | Shape::Tables(_) | Shape::Config(_) | Shape::Settings | Shape::Counts | Shape::Times | Shape::Texts
+    )
 }
 
 /// Parses the value of a `--set` option as if it appeared in the file. `--set` does not require quotes around strings, so the value

@@ -137,7 +137,7 @@ impl<'a> Settings<'a> {
 
 /// Returns the value of `key` in each table of `list`. If a table defines several clients with `count`, the result also includes
 /// the name of each client.
-fn names(root: &ValidatedTable<'_>, list: &str, key: &str) -> Vec<String> {
+pub(crate) fn names(root: &ValidatedTable<'_>, list: &str, key: &str) -> Vec<String> {
     // Errors in these tables are reported later, when the tables are parsed.
     let tables = root.get(list).and_then(|item| item.items().ok()).unwrap_or_default();
     let mut names = Vec::new();

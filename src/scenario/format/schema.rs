@@ -160,6 +160,7 @@ fn value(shape: Shape) -> Json {
                 ("additionalProperties", object([("type", text("string")), ("pattern", text("^(<=|>=|!=|<|>|=) *[0-9]+$"))])),
             ])
         }
+        Shape::Texts => object([("type", text("object")), ("additionalProperties", value(Shape::Text))]),
         Shape::Times => object([("type", text("object")), ("additionalProperties", value(Shape::Time))]),
         Shape::Settings => {
             object([("type", text("object")), ("additionalProperties", scalar()), ("minProperties", Json::Integer(1))])

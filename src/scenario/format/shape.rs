@@ -47,6 +47,8 @@ pub(crate) enum Shape {
     Counts,
     /// A table that maps the names of regions or clusters to durations.
     Times,
+    /// A table with arbitrary keys whose values are strings.
+    Texts,
 }
 
 #[derive(Debug)]
@@ -110,7 +112,7 @@ impl Shape {
             Self::Targets => "a process, a role or a list of them".to_owned(),
             Self::List(element) => format!("a list in which each element is {}", element.expected()),
             Self::Pair(element) => format!("a list of two elements, each of which is {}", element.expected()),
-            Self::Table(_) | Self::Config(_) | Self::Settings | Self::Counts | Self::Times => "a table".to_owned(),
+            Self::Table(_) | Self::Config(_) | Self::Settings | Self::Counts | Self::Times | Self::Texts => "a table".to_owned(),
             Self::Tables(_) => "a list of tables".to_owned(),
             Self::Either(shapes) => shapes.iter().map(|shape| shape.expected()).collect::<Vec<_>>().join(", or "),
         }
@@ -129,7 +131,9 @@ impl Shape {
             Self::Percent | Self::Rate => matches!(value, DeValue::Integer(_) | DeValue::Float(_)),
             Self::Bool => matches!(value, DeValue::Boolean(_)),
             Self::List(_) | Self::Pair(_) | Self::Tables(_) => matches!(value, DeValue::Array(_)),
-            Self::Table(_) | Self::Config(_) | Self::Settings | Self::Counts | Self::Times => matches!(value, DeValue::Table(_)),
+            Self::Table(_) | Self::Config(_) | Self::Settings | Self::Counts | Self::Times | Self::Texts => {
+                matches!(value, DeValue::Table(_))
+            }
             Self::Either(shapes) => shapes.iter().any(|shape| shape.is_type_of(value)),
         }
     }
@@ -152,6 +156,7 @@ impl Shape {
             Self::Time => item.time().map(|_| ()),
             Self::SignedTime => item.signed_duration().map(|_| ()),
             Self::Tables(spec) => item.items()?.iter().try_for_each(|child| Self::Table(spec).check(child)),
+            Self::Texts => item.entries()?.iter().try_for_each(|entry| Self::Text.check(&entry.item)),
             Self::Times => item.entries()?.iter().try_for_each(|entry| Self::Time.check(&entry.item)),
             Self::Targets if item.is_text() => Ok(()),
             Self::Targets => item.items()?.iter().try_for_each(|child| Self::Target.check(child)),

@@ -7,6 +7,7 @@ use crate::format::fault_tables::{CHAOS, CHOICE, DRIFT_MAX, FAULT};
 use crate::format::region_tables::{CLUSTER_LINK, REGION};
 use crate::format::security_tables::{CERTIFICATE, USER};
 use crate::format::shape::{KeySpec, Shape, TableSpec, optional, required};
+use crate::parser::aliases::FORMER_NAMES;
 use crate::parser::expect::CHECKS;
 use crate::parser::guide::GUIDE;
 use crate::parser::lesson::LESSON;
@@ -110,6 +111,7 @@ pub(crate) const SCENARIO: TableSpec = TableSpec {
             Shape::Tables(&RULE),
             "Alternative versions of the scenario, each with different settings and its own expected result.",
         ),
+        optional("former-names", Shape::Table(&FORMER_NAMES), "The former names of clients and record keys."),
         optional("lesson", Shape::Table(&LESSON), "The title of a lesson and what the Flow view shows."),
         optional(
             "guide",

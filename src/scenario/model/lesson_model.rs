@@ -1,6 +1,9 @@
 //! The data types for `[lesson]`, which gives a scenario a title and selects what the Flow view shows.
 
+use std::collections::BTreeMap;
+
 use tribunal_model::ids::PartitionIndex;
+use tribunal_model::time::Instant;
 
 /// The presentation of a scenario. No field affects a run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -17,6 +20,20 @@ pub struct LessonSpec {
     /// The selection of each guide stop, in the order of [`Scenario::guide`](crate::Scenario::guide). A selection applies until the
     /// next stop.
     pub stops: Vec<FlowSpec>,
+    /// The options of each guide stop's question, by the line number of the stop.
+    #[doc(hidden)]
+    pub questions: BTreeMap<u32, QuestionOptions>,
+}
+
+/// The keys `since` and `feedback` of a guide stop.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+#[doc(hidden)]
+pub struct QuestionOptions {
+    /// The time from which revoked partitions are counted, or `None` for the time of the stop.
+    pub since: Option<Instant>,
+    /// The author's explanation for each answer that a run can have.
+    pub feedback: BTreeMap<String, String>,
 }
 
 /// The layers and partitions that the Flow view shows. A field that is `None` leaves the choice to the lesson or to the view.

@@ -11,6 +11,7 @@ use crate::error::ParseResult;
 use crate::format::client_tables::{CONSUMER, PRODUCER, SERVICE};
 use crate::format::document::{KeyItem, ValidatedTable};
 use crate::model::types::Scenario;
+use crate::parser::aliases::Aliases;
 use crate::parser::named_list::NamedList;
 use tribunal_model::config::Owner;
 use tribunal_model::ids::ProcessId;
@@ -49,6 +50,7 @@ pub(crate) struct ClientNames {
     pub all: Vec<(String, ProcessId)>,
     /// The process of each client name.
     pub by_name: NamedList<ProcessId>,
+    pub aliases: Aliases,
     pub producers: Vec<ProcessId>,
     pub consumers: Vec<ProcessId>,
     pub services: Vec<ProcessId>,
@@ -64,7 +66,7 @@ pub(crate) struct ClientNames {
 
 impl ClientNames {
     pub(crate) fn parse(root: &ValidatedTable<'_>, settings: &Settings<'_>) -> ParseResult<Self> {
-        let mut clients = Self::default();
+        let mut clients = Self { aliases: Aliases::parse(root)?, ..Self::default() };
         let mut used: BTreeSet<String> = BTreeSet::new();
         // Reserve the explicit numbers first. Clients that do not set `number` are assigned the unused numbers.
         let numbered = explicit_numbers(root)?;
@@ -121,7 +123,7 @@ impl ClientNames {
 
     /// Collects the clients of a scenario that has already been parsed.
     pub(crate) fn from_scenario(scenario: &Scenario) -> Self {
-        let mut clients = Self::default();
+        let mut clients = Self { aliases: Aliases::from_text(&scenario.text), ..Self::default() };
         // `ProducerSpec` has no field for the ID of its table. Only a producer whose name ends in `-1` can start such a table.
         let may_be_counted = scenario.producers.iter().any(|producer| producer.setup.name.ends_with("-1"));
         let counted = if may_be_counted { counted_producers(&scenario.text) } else { BTreeSet::new() };

@@ -9,8 +9,8 @@ use crate::error::ParseResult;
 use crate::format::document::{KeyItem, ValidatedTable};
 use crate::format::shape::{Shape, TableSpec, optional, required};
 use crate::model::faults::When;
-use crate::model::guide_model::{GuideStepSpec, QuestionSpec};
-use crate::model::lesson_model::FlowSpec;
+use crate::model::guide_model::{GuideStepSpec, Measure, QuestionSpec};
+use crate::model::lesson_model::{FlowSpec, QuestionOptions};
 use crate::parser::lesson::{LAYERS, PARTITIONS, flow};
 use crate::parser::measure::{self, measure};
 use crate::parser::scope::NamesInScope;
@@ -27,15 +27,22 @@ pub(crate) const GUIDE: TableSpec = TableSpec {
         required("text", Shape::Text, "The text to show when the guide pauses the run."),
         optional("ask", Shape::Text, measure::FORMS),
         optional("by", Shape::Time, "The point in time that the question refers to. Default: the end of the run."),
-        optional("question", Shape::Text, "Custom wording for the question."),
+        optional("question", Shape::Text, "Custom wording for the question. `{time}` stands for the time in `by`."),
+        optional("since", Shape::Time, "The time from which `partitions revoked` counts. Default: the time of the stop."),
+        optional("feedback", Shape::Texts, "An explanation for each possible answer. The run determines which one is shown."),
         optional("try", Shape::Settings, "Settings that lead to a different answer to the question, in the same syntax as --set."),
         LAYERS,
         PARTITIONS,
     ],
 };
 
-/// A guide stop, and what the Flow view shows from that stop on.
-type GuideStop = (GuideStepSpec, FlowSpec);
+/// A parsed `[[guide]]` entry.
+pub(crate) struct GuideStop {
+    pub spec: GuideStepSpec,
+    /// What the Flow view shows from this stop on.
+    pub flow: FlowSpec,
+    pub options: QuestionOptions,
+}
 
 /// Returns the parsed `[[guide]]` entries, and a warning for each entry that was skipped.
 ///
@@ -64,9 +71,10 @@ fn parse_stop(table: &ValidatedTable<'_>, scope: &NamesInScope, is_changed: bool
     let when = when(table, scope)?;
     let text = plain_text(&table.required("text"))?;
     let question = question(table, scope, &when)?;
+    let options = question_options(table, scope, question.as_ref())?;
     let flow = flow(table, scope, is_changed)?;
     table.assert_all_read();
-    Ok((GuideStepSpec { when, text, question, line: table.source.line(&table.span) }, flow))
+    Ok(GuideStop { spec: GuideStepSpec { when, text, question, line: table.source.line(&table.span) }, flow, options })
 }
 
 fn when(table: &ValidatedTable<'_>, scope: &NamesInScope) -> ParseResult<When> {
@@ -83,7 +91,7 @@ fn when(table: &ValidatedTable<'_>, scope: &NamesInScope) -> ParseResult<When> {
 fn question(table: &ValidatedTable<'_>, scope: &NamesInScope, when: &When) -> ParseResult<Option<QuestionSpec>> {
     let (by_item, text, settings) = (table.get("by"), table.get("question"), table.get("try"));
     let Some(ask_item) = table.get("ask") else {
-        return match by_item.or(text).or(settings) {
+        return match by_item.or(text).or(settings).or_else(|| table.get("feedback")) {
             Some(item) => {
                 Err(item.error(format!("`{}` requires `ask`", item.key)).help("add a key such as ask = \"leader of orders-0\""))
             }
@@ -103,6 +111,28 @@ fn question(table: &ValidatedTable<'_>, scope: &NamesInScope, when: &When) -> Pa
         text: text.as_ref().map(plain_text).transpose()?,
         settings_to_try: settings.as_ref().map_or(Ok(Vec::new()), parse_settings)?.iter().map(KeyValue::pair).collect(),
     }))
+}
+
+fn question_options(
+    table: &ValidatedTable<'_>,
+    scope: &NamesInScope,
+    question: Option<&QuestionSpec>,
+) -> ParseResult<QuestionOptions> {
+    let mut options = QuestionOptions::default();
+    if let Some(item) = table.get("since") {
+        let Some(QuestionSpec { measure: Measure::Revoked(_), by, .. }) = question else {
+            return Err(item.error("`since` requires a question of the form `partitions revoked in GROUP`"));
+        };
+        let since = scope.start_time(&item)?;
+        if by.is_some_and(|by| by <= since) {
+            return Err(item.error("`since` must be earlier than `by`"));
+        }
+        options.since = Some(since);
+    }
+    for entry in table.get_or("feedback", Vec::new(), KeyItem::entries)? {
+        options.feedback.insert(entry.item.key.to_owned(), plain_text(&entry.item)?);
+    }
+    Ok(options)
 }
 
 /// Returns the settings of every `try` key with their source locations. The caller checks that the settings can be applied.

@@ -45,8 +45,9 @@ impl Scenario {
             let document = parse(source)?;
             let (root, scope) =
                 (ValidatedTable::open(source, document.get_ref(), document.span(), &SCENARIO)?, NamesInScope::from_scenario(self));
-            let stops = guide(&root, &scope, true)?.0.into_iter().map(|(_, flow)| flow).collect();
-            Ok(LessonSpec { stops, ..lesson(&root, &scope, true)? })
+            let (stops, _) = guide(&root, &scope, true)?;
+            let (stops, questions) = stops.into_iter().map(|stop| (stop.flow, (stop.spec.line, stop.options))).unzip();
+            Ok(LessonSpec { stops, questions, ..lesson(&root, &scope, true)? })
         };
         try_parse().unwrap_or_default()
     }
@@ -60,7 +61,7 @@ pub(crate) fn lesson(root: &ValidatedTable<'_>, scope: &NamesInScope, is_changed
     let flow = flow(&table, scope, is_changed)?;
     let follows_record = table.get_or("follow-record", false, KeyItem::boolean)?;
     table.assert_all_read();
-    Ok(LessonSpec { title, next, follows_record, flow, stops: Vec::new() })
+    Ok(LessonSpec { title, next, follows_record, flow, ..LessonSpec::default() })
 }
 
 /// Parses the keys `layers` and `partitions` of a table.

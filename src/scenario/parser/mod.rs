@@ -1,6 +1,7 @@
 //! The scenario parser, with one module for each table of the format. [`read`] parses the tables in order.
 
 pub(super) mod admin;
+pub(super) mod aliases;
 mod all_errors;
 pub(super) mod applications;
 pub(super) mod chaos;

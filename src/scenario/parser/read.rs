@@ -21,6 +21,7 @@ use crate::model::security_model::TokenSpec;
 use crate::model::tolerances::default_heal_time;
 use crate::model::types::{Expectation, Functions, Scenario, ScenarioKind};
 use crate::parser::admin::{admin, ignored_keys, max_partition_counts};
+use crate::parser::aliases::Aliases;
 use crate::parser::chaos::{ParsedChaos, chaos, complete_chaos};
 use crate::parser::client_names::{ADMIN_ID, ClientNames};
 use crate::parser::clients::ClientParser;
@@ -191,6 +192,7 @@ pub(super) fn read_root(
         |(key, value): &(String, String)| (key.clone(), if is_password(key) { HIDDEN.to_owned() } else { value.clone() });
     let settings: Vec<(String, String)> = settings.iter().map(redacted).collect();
     let root = ValidatedTable::open(source, table, 0..0, &SCENARIO)?;
+    let settings = Aliases::parse(&root)?.settings(&settings);
     let setting_texts: Vec<String> = settings.iter().map(|(key, value)| format!("{key}={value}")).collect();
     let overrides: Vec<KeyValue<'_>> =
         settings.iter().zip(&setting_texts).map(|((key, value), text)| command_line_setting(key, value, text)).collect();
@@ -379,7 +381,7 @@ fn with_guide(
 ) -> ParseResult<Scenario> {
     lesson(root, scope, has_settings)?;
     let (stops, skipped) = guide(root, scope, has_settings)?;
-    scenario.guide = stops.into_iter().map(|(stop, _)| stop).collect();
+    scenario.guide = stops.into_iter().map(|stop| stop.spec).collect();
     scenario.notes.extend(skipped);
     Ok(scenario)
 }

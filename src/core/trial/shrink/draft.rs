@@ -64,7 +64,10 @@ impl Draft {
         for client in scenario.omissions(seed).clients {
             draft.disable(&client);
         }
-        Some(draft)
+        // The former names are needed only if a fault uses one of them.
+        let mut shorter = draft.clone();
+        let is_unused = shorter.0.remove("former-names").is_some() && shorter.to_scenario().is_some();
+        Some(if is_unused { shorter } else { draft })
     }
 
     pub(super) fn parse(scenario: &Scenario) -> Option<Self> {

@@ -218,6 +218,9 @@ impl<'a> Search<'a> {
             let candidates: Vec<Draft> = candidates.flat_map(|draft| edits::with_other_seeds(draft, self.other_seeds)).collect();
             match self.first_reproducing(&candidates) {
                 Some((index, draft, measurement)) => {
+                    // An edit that changes nothing, such as disabling a disabled client, would alternate between two seeds forever.
+                    let edit = candidates.get(index - index % (self.other_seeds + 1));
+                    done += usize::from(edit == Some(&self.best));
                     self.accept(draft, measurement);
                     // Each edit appears once for each seed, so convert the candidate's index back to the edit's index.
                     done += index / (self.other_seeds + 1);
