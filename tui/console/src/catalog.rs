@@ -1,4 +1,4 @@
-//! Groups the embedded scenarios by category for the scenario picker and the web page.
+//! Groups the embedded scenarios by category for the home screen and the web page.
 
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
@@ -65,6 +65,23 @@ pub fn summary(choice: &Choice) -> String {
 #[must_use]
 pub fn first_sentence(text: &str) -> &str {
     text.split_inclusive(". ").next().unwrap_or(text).trim_end()
+}
+
+/// The chapters of the book that are not named after a scenario, each with the first scenario that it shows.
+const CHAPTER_SCENARIOS: [(&str, &str); 7] = [
+    ("08-quorum", "08-three-controllers"),
+    ("08-unclean-election", "r12a"),
+    ("13-transactions", "13-transfers"),
+    ("17-outside", "03-commit-crash"),
+    ("18-running-it", "rolling-restart"),
+    ("19-throughput", "metrics"),
+    ("21-regions", "21-three-regions"),
+];
+
+/// Returns the full name and the text of a built-in scenario. `name` can also be the name of a chapter of the book.
+#[must_use]
+pub fn builtin(name: &str) -> Option<(&'static str, &'static str)> {
+    scenario::embedded(CHAPTER_SCENARIOS.iter().find(|(chapter, _)| *chapter == name).map_or(name, |(_, scenario)| scenario))
 }
 
 /// Returns a hint such as `did you mean …?` for a name that matches no embedded scenario.

@@ -1,9 +1,11 @@
-//! Parses a position in a run, which users write as a step or a time.
+//! Parses a position in a run, which users write as a step, a time or a record.
 
-use tribunal::event::Event;
+use tribunal::event::{Event, Names};
 use tribunal::ids::Step;
+use tribunal::scenario::renamed_record;
 use tribunal::time::{Duration, Instant};
 use tribunal::trace::Trace;
+use tribunal::trace::record_history::{self, RecordError, RecordId};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RunPosition {
@@ -60,6 +62,14 @@ pub fn read_time(text: &str) -> Result<Instant, String> {
         Some(RunPosition::Time(time)) => Ok(time),
         _ => Err(format!("invalid time `{text}`: expected a time such as 1.284s")),
     }
+}
+
+/// Returns the records that match a reference such as `orders-0@1` or `key=Bob`, which may use a key's former name.
+pub fn find_records(trace: &Trace, names: &Names, text: &str) -> Result<Vec<RecordId>, RecordError> {
+    record_history::find(&trace.events, names, text).or_else(|error| {
+        let renamed = trace.run().and_then(|run| renamed_record(run, text)).ok_or(error)?;
+        record_history::find(&trace.events, names, &renamed)
+    })
 }
 
 #[cfg(test)]

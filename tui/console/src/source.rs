@@ -14,7 +14,7 @@ use tribunal::live::RecordingExtent;
 use tribunal::live::replay::{Replay, SessionError, SessionFile, is_session_file};
 use tribunal::scenario::{self, Scenario, ScenarioFile, ScenarioKind};
 use tribunal::sim::inputs::WorldInput;
-use tribunal::trace::record_history::{self, RecordId};
+use tribunal::trace::record_history::RecordId;
 use tribunal::trace::{Names, PROGRAM, REVISION, Trace, TraceError, revision};
 use tribunal::trial::{Outcome, Trial};
 
@@ -162,7 +162,7 @@ pub fn find_file(name: &str) -> Result<ScenarioFile, Problem> {
     if Path::new(name).exists() {
         return Ok(ScenarioFile::load(Path::new(name))?);
     }
-    if let Some((name, text)) = scenario::embedded(name) {
+    if let Some((name, text)) = crate::catalog::builtin(name) {
         return Ok(ScenarioFile { name: format!("{name}.toml"), text: text.to_owned() });
     }
     if name.contains('/') || name.ends_with(".toml") {
@@ -359,7 +359,7 @@ fn fault(text: &str) -> Result<String, std::convert::Infallible> {
 
 /// Returns the records that match the argument of `--follow`.
 pub fn records(trace: &Trace, names: &Names, text: &str) -> Result<Vec<RecordId>, Problem> {
-    record_history::find(&trace.events, names, text).map_err(|error| Problem::new(format!("`--follow {text}`: {error}")))
+    crate::position::find_records(trace, names, text).map_err(|error| Problem::new(format!("`--follow {text}`: {error}")))
 }
 
 /// Resolves a step number (`412` or `#412`) or a time (`1.284s`). A time resolves to the last key event whose displayed timestamp
