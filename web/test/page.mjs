@@ -79,11 +79,11 @@ const tests = {
     await until("document.querySelectorAll('#list a').length > 70");
     await picture("list");
     await run("document.querySelector('a[href=\"#06-lost-ack\"]').click()");
-    await said("The leader acknowledges a record that no follower has fetched");
+    await said("A leader is partitioned from its followers");
     assert.match(await rows(), /Topic orders/, "the first frame shows the Flow view");
     await key("ArrowRight");
     await key("ArrowRight");
-    await said('p1 writes "a" to partition 0');
+    await said('shop writes "Alice" to partition 0');
     await picture("desktop");
   },
 
@@ -95,11 +95,11 @@ const tests = {
     await picture("question");
     // By its button, as on a phone.
     await run("document.querySelector('#keys button[data-name=a]').click()");
-    await until("/^(Correct|The answer is not)/.test(document.getElementById('says').textContent)");
+    await until("/^(Correct|Incorrect)/.test(document.getElementById('says').textContent)");
   },
 
   async "a fault is added, and its link shows the same frame"() {
-    await visit("#00-tour?at=1.5s&view=cluster");
+    await visit("#00-tour?at=2.2s&view=cluster");
     await key("f");
     await said("What if");
     await picture("what-if");
@@ -200,7 +200,7 @@ const tests = {
     await visit("#06-lost-ack?view=logs");
     await run("document.querySelector('#keys button[data-name=\"→ l\"]').focus()");
     await key("Enter");
-    await said("p1 receives the acknowledgment for offset 0");
+    await said("shop receives the acknowledgment for offset 0");
     assert.equal(await run("document.activeElement.dataset.name"), "→ l");
   },
 
@@ -210,7 +210,7 @@ const tests = {
     await tap("f");
     await said("What if");
     await tap("Enter");
-    await until("shown.link.includes('set=producer.p1.acks=all')");
+    await until("shown.link.includes('set=producer.shop.acks=all')");
     await picture("futures");
     await link();
     await run("history.back()");
@@ -242,7 +242,7 @@ const tests = {
     })()`);
     await tap("fault: 1.284s crash");
     await until(`shown.link.endsWith('at=${crash}&view=logs')`);
-    await tap("(E=5)");
+    await tap("Bob=5");
     await until("shown.link.includes('follow=orders-0')");
   },
 

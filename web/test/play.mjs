@@ -60,7 +60,7 @@ const tests = {
   async "a record is lost, and a replay with acks=all keeps it"() {
     await visit("#play");
     await shows("c1 processes");
-    await click("Add a consumer to billing");
+    await click("Add a consumer to warehouse");
     await shows("partition 2 moves from c1 to c2");
     await shows("kafka-console-consumer.sh");
     await picture("rebalanced");
@@ -135,6 +135,18 @@ const tests = {
     await shows("cannot run [chaos]");
   },
 
+  async "the welcome stays, and a solution appears only on request"() {
+    await visit("#play");
+    await shows("c1 processes");
+    await shows("Welcome!");
+    await click("Dismiss");
+    await until("!playReply.display.notice");
+    await click("Leave a consumer with nothing to do");
+    assert.ok(!(await run("document.body.innerText")).includes("Keep adding consumers"));
+    await click("Show the solution");
+    await shows("Keep adding consumers");
+  },
+
   async "a run continues in the playground"() {
     await visit("#play");
     await run("location.hash = '06-lost-ack?at=1.204s'");
@@ -148,7 +160,7 @@ const tests = {
     await browser.size(390, 780, 2);
     await visit("#play");
     await click("Consumers");
-    await click("Add a consumer to billing");
+    await click("Add a consumer to warehouse");
     await shows("c2 joins");
     assert.equal(await run("[...document.querySelectorAll('#playground section')].filter((it) => it.checkVisibility()).length"), 1);
     assert.ok(await run("document.documentElement.scrollWidth <= innerWidth"));

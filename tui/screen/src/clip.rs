@@ -16,7 +16,7 @@ pub fn key_events(model: &Model, from: Step, to: Step) -> Result<Vec<Step>, Prob
     if from > to {
         return Err(Problem::new(format!("the recording would end at step {}, before it begins at step {}", to.0, from.0)));
     }
-    let flow_steps = model.steps_through_flow().then(|| model.flow().steps().iter().map(|it| it.step).collect::<Vec<_>>());
+    let flow_steps = model.steps_through_flow().then(|| model.shown_steps().map(|(it, _)| it.step).collect::<Vec<_>>());
     // If the range has no step of the Flow view, the view is recorded at the key events.
     let flow_steps = flow_steps.filter(|steps| steps.iter().any(|step| (from..=to).contains(step)));
     let all = flow_steps.as_ref().unwrap_or(&model.recording.beats);

@@ -25,11 +25,17 @@ pub fn has_terminal() -> bool {
 
 /// Shows a model until the user quits. Returns an error if standard output is not an interactive terminal.
 pub fn open(model: Model, appearance: Appearance, has_mouse: bool, playground: Playground) -> Result<(), Problem> {
+    require_terminal()?;
+    Ok(screen::terminal::run_with(model, appearance, has_mouse, playground)?)
+}
+
+/// Returns an error if standard output is not an interactive terminal.
+pub fn require_terminal() -> Result<(), Problem> {
     if !has_terminal() {
         let help = "print a single frame instead: tribunal watch … --snapshot 80x24";
         return Err(Problem::with_help("an interactive terminal is required to show the run", help));
     }
-    Ok(screen::terminal::run_with(model, appearance, has_mouse, playground)?)
+    Ok(())
 }
 
 /// Shows a session at its last step. If there is no terminal, the last step is printed as a single frame.

@@ -153,9 +153,11 @@ impl<O: Write> PlainNarrator<'_, O> {
                 self.out.flush()?;
                 continue;
             };
-            let verdict = if reply.is_right { "Correct.".to_owned() } else { format!("The answer is not {}.", reply.chosen) };
+            let verdict = if reply.is_right { "Correct." } else { "Incorrect." };
             self.line(&format!("{verdict} {}", question.answer.statement))?;
-            self.line(&question.answer.reason)?;
+            if !question.answer.reason.is_empty() {
+                self.line(&question.answer.reason)?;
+            }
             for step in &question.answer.because {
                 self.event(*step)?;
             }

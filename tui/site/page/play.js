@@ -13,7 +13,7 @@ const MENU_PLACES = {
   consumers: "play-right", challenges: "play-right", more: "play-right",
 };
 /** The message that each key sends. */
-const PLAY_KEYS = { " ": "play-or-pause", ArrowLeft: "back", ArrowRight: "forward", "<": "slower", ">": "faster", s: "send", l: "load", u: "undo", w: "why", r: "replicas" };
+const PLAY_KEYS = { " ": "play-or-pause", ArrowLeft: "back", ArrowRight: "forward", "<": "slower", ">": "faster", s: "send", l: "load", u: "undo", w: "why", r: "replicas", Escape: "close" };
 const narrowPlayground = matchMedia("(max-width: 900px)");
 
 /** The latest reply. */
@@ -201,6 +201,12 @@ function drawTimeline({ times: [start, now, end], signs, is_playing: isPlaying, 
   $("play-undo").disabled = !canUndo;
 }
 
+async function dismissNotice() {
+  // If the explanation is open, the first message closes only the explanation.
+  if (playReply.display.why.length > 0) await sendPlay("close");
+  await sendPlay("close");
+}
+
 function drawPlayground(reply) {
   if (!reply) return;
   const { title, playback, totals, captions, notice, challenge, why } = reply.display;
@@ -211,8 +217,8 @@ function drawPlayground(reply) {
   $("play-state").textContent = playback;
   redraw($("play-totals"), totals, () => totals.map(([words, mood]) => element("span", { className: mood }, words)));
   $("play-goal").hidden = !challenge;
-  redraw($("play-goal"), challenge, () => (challenge ? [element("b", {}, `Challenge: ${challenge[0]}.`), element("details", {}, element("summary", {}, "Hint"), challenge[1])] : []));
-  redraw($("play-notice"), notice, () => (notice ? [element("span", { className: notice[0] }, notice[1])] : []));
+  redraw($("play-goal"), challenge, () => (challenge ? [element("b", {}, `Challenge: ${challenge[0]}.`), element("details", {}, element("summary", {}, "Show the solution"), challenge[1])] : []));
+  redraw($("play-notice"), notice, () => (notice ? [element("span", { className: notice[0] }, notice[1]), " ", button("Dismiss", dismissNotice)] : []));
   redraw($("play-causes"), why, () => why.map((paragraph) => element("p", {}, paragraph)));
   $("play-why").ariaExpanded = why.length > 0;
   redraw($("play-captions"), captions, () => captions.map(({ at, text: words, mood }) => element("li", { className: mood }, element("time", {}, at), words)));

@@ -13,7 +13,12 @@ const FIXED_SPACE: &str = "\u{a0}";
 
 /// Renders a page as plain text. The answers to the page's questions are moved to the end, because a terminal cannot collapse them.
 pub fn plain(page: &str) -> String {
-    let mut text = PlainText::default();
+    plain_within(page, WIDTH)
+}
+
+/// Like [`plain`], but wraps the text at `columns` columns. Code blocks are not wrapped.
+pub fn plain_within(page: &str, columns: usize) -> String {
+    let mut text = PlainText { columns, ..PlainText::default() };
     for (event, range) in Parser::new_ext(page, Options::ENABLE_TABLES).into_offset_iter() {
         text.add(event, page.get(range).unwrap_or_default());
     }
@@ -22,6 +27,7 @@ pub fn plain(page: &str) -> String {
 
 #[derive(Debug, Default)]
 struct PlainText {
+    columns: usize,
     output: String,
     /// The answers. While an answer is being rendered, this field is swapped with `output`.
     answers: String,
@@ -70,7 +76,7 @@ impl PlainText {
                 self.table.last_mut().into_iter().for_each(|row| row.push(std::mem::take(&mut self.inline)));
             }
             Event::End(TagEnd::Table) => {
-                self.output.extend(table(&std::mem::take(&mut self.table)).iter().map(|line| format!("{line}\n")));
+                self.output.extend(table(&std::mem::take(&mut self.table), self.columns).iter().map(|line| format!("{line}\n")));
                 self.end_block();
             }
             Event::Html(line) => self.add_html(line.trim_end()),
@@ -99,7 +105,9 @@ impl PlainText {
         if !self.inline.is_empty() {
             let first: String = self.prefixes.iter_mut().map(|(next, later)| std::mem::replace(next, later.clone())).collect();
             let later: String = self.prefixes.iter().map(|(_, later)| later.as_str()).collect();
-            self.output.extend(wrapped(&std::mem::take(&mut self.inline), &first, &later).iter().map(|line| format!("{line}\n")));
+            self.output.extend(
+                wrapped(&std::mem::take(&mut self.inline), &first, &later, self.columns).iter().map(|line| format!("{line}\n")),
+            );
         }
     }
 
@@ -124,13 +132,13 @@ fn address_of(target: &str) -> String {
     }
 }
 
-/// Wraps `text` at spaces into lines of at most [`WIDTH`] columns. A word that exceeds the width is placed on a separate line.
-fn wrapped(text: &str, first: &str, others: &str) -> Vec<String> {
+/// Wraps `text` at spaces into lines of at most `columns` columns. A word that exceeds the width is placed on a separate line.
+fn wrapped(text: &str, first: &str, others: &str, columns: usize) -> Vec<String> {
     let mut lines = Vec::new();
     let mut line = first.to_owned();
     let mut is_empty = true;
     for word in text.split_ascii_whitespace() {
-        if !is_empty && line.width() + 1 + word.width() > WIDTH {
+        if !is_empty && line.width() + 1 + word.width() > columns {
             lines.push(std::mem::replace(&mut line, others.to_owned()));
             is_empty = true;
         }
@@ -148,15 +156,15 @@ fn wrapped(text: &str, first: &str, others: &str) -> Vec<String> {
 
 /// Renders a table. A table that is too wide is rendered as a list, with each cell on a separate line and labeled with its column
 /// header.
-fn table(rows: &[Vec<String>]) -> Vec<String> {
+fn table(rows: &[Vec<String>], columns: usize) -> Vec<String> {
     let Some((head, rows)) = rows.split_first() else { return Vec::new() };
     let widest = |column: usize| {
         let cells = std::iter::once(head).chain(rows).filter_map(|row| row.get(column));
         cells.map(|cell| cell.width()).max().unwrap_or(0)
     };
     let widths: Vec<usize> = (0..head.len()).map(widest).collect();
-    if widths.iter().sum::<usize>() + GAP.len() * widths.len().saturating_sub(1) > WIDTH {
-        return rows.iter().flat_map(|row| row_as_list(head, row)).collect();
+    if widths.iter().sum::<usize>() + GAP.len() * widths.len().saturating_sub(1) > columns {
+        return rows.iter().flat_map(|row| row_as_list(head, row, columns)).collect();
     }
     let aligned = |row: &Vec<String>| {
         let cells = row.iter().zip(&widths).map(|(cell, width)| format!("{cell}{}", " ".repeat(width - cell.width())));
@@ -169,12 +177,12 @@ fn table(rows: &[Vec<String>]) -> Vec<String> {
 }
 
 /// Renders one row of a wide table as a list item.
-fn row_as_list(head: &[String], row: &[String]) -> Vec<String> {
+fn row_as_list(head: &[String], row: &[String], columns: usize) -> Vec<String> {
     let mut lines = Vec::new();
     for (column, (head, cell)) in head.iter().zip(row).enumerate().filter(|(_, (_, cell))| !cell.is_empty()) {
         let text = if head.is_empty() { cell.clone() } else { format!("{head}: {cell}") };
         let (first, others) = if column == 0 { ("* ", "  ") } else { ("    ", "      ") };
-        lines.extend(wrapped(&text, first, others));
+        lines.extend(wrapped(&text, first, others, columns));
     }
     lines
 }

@@ -110,7 +110,7 @@ fn why_begins_with_a_rule_at_every_step_of_every_lesson() {
 
 #[test]
 fn why_explains_a_guide_stop_until_escape() {
-    let (mut model, _) = walk(&RUNS["12-price-list"]).find(|(_, caption)| caption.contains("the jug remains")).expect("a stop");
+    let (mut model, _) = walk(&RUNS["12-price-list"]).find(|(_, caption)| caption.contains("price of the jug")).expect("a stop");
     let before = text(&model, (80, 24));
     update(&mut model, ScreenMessage::Why);
     let screen = text(&model, (80, 24));

@@ -92,9 +92,12 @@ impl LessonScript {
         self.layers(step).is_none_or(|layers| layers.contains(&layer))
     }
 
+    fn partitions(&self, step: Step) -> &FlowSpec {
+        self.selection(step).filter(|flow| flow.partitions.is_some()).unwrap_or(&self.lesson.flow)
+    }
+
     pub fn is_visible(&self, participants: &Participants, partition_row: usize, step: Step) -> bool {
-        let flow = self.selection(step).filter(|flow| flow.partitions.is_some()).unwrap_or(&self.lesson.flow);
-        participants.partition_rows.get(partition_row).is_some_and(|partition_row| selects(flow, partition_row))
+        participants.partition_rows.get(partition_row).is_some_and(|partition_row| selects(self.partitions(step), partition_row))
     }
 
     pub fn is_ever_visible(&self, participants: &Participants, partition_row: usize) -> bool {
@@ -148,10 +151,21 @@ impl Flow {
 
     pub(super) fn focus(&self, step: Step, options: &FlowOptions) -> Focus {
         let participants = &self.participants;
-        let selected = options.selected.and_then(|partition| participants.partition_row_index(partition));
+        let walkthrough = self.walkthrough.as_ref().filter(|_| self.follows_walkthrough(step));
+        let selected =
+            options.selected.or_else(|| walkthrough?.partition).and_then(|partition| participants.partition_row_index(partition));
         let is_shown =
             |partition_row: &usize| self.script.is_visible(participants, *partition_row, step) || Some(*partition_row) == selected;
-        let partition_rows: Vec<usize> = (0..participants.partition_rows.len()).filter(is_shown).collect();
+        let (spec, mut partition_rows) = (self.script.partitions(step), Vec::new());
+        let [mut has_transactions, mut is_compacted, mut has_deletions] = [false; 3];
+        for (index, row) in participants.partition_rows.iter().enumerate() {
+            if selects(spec, row) || Some(index) == selected {
+                partition_rows.push(index);
+                has_transactions |= row.has_transactions;
+                is_compacted |= row.is_compacted;
+                has_deletions |= row.has_deletions;
+            }
+        }
         let visible = || partition_rows.iter().filter_map(|partition_row| participants.partition_rows.get(*partition_row));
         let past = self.steps.get(..self.steps.partition_point(|it| it.step <= step)).unwrap_or_default();
         let recent = past.iter().rev().take(64).find_map(|it| participants.partition_row_index(it.partition?).filter(is_shown));
@@ -164,16 +178,25 @@ impl Flow {
             Some(layers) => layers.iter().copied().collect(),
             // A fixed set of layers keeps the rows in place, because the steps of a live run cannot be foreseen.
             None if self.is_live => {
-                let transactions = visible().any(|partition_row| partition_row.has_transactions).then_some(Layer::Transactions);
-                transactions.into_iter().chain(has_share_groups.then_some(Layer::Share)).chain([Layer::Group]).collect()
+                let needed = [(Layer::Transactions, has_transactions), (Layer::Share, has_share_groups), (Layer::Group, true)];
+                needed.into_iter().filter_map(|(layer, is_needed)| is_needed.then_some(layer)).collect()
             }
             None => {
                 let current = past.last().map_or(StepKind::Opening, |it| it.kind);
+                let is_replicated = partition_rows.len() == 1 && visible().any(|row| row.brokers.len() > 1);
+                let subject =
+                    self.walkthrough.as_ref().map_or(is_replicated.then_some(Layer::Replicas), |walkthrough| walkthrough.layer);
                 let needed = [
-                    (Layer::Replicas, partition_rows.len() == 1 && visible().any(|partition_row| partition_row.brokers.len() > 1)),
-                    (Layer::Time, self.history.has_clock_skew && self.is_low_traffic),
-                    (Layer::Keys, self.is_low_traffic && visible().any(|partition_row| partition_row.is_compacted)),
-                    (Layer::Transactions, visible().any(|partition_row| partition_row.has_transactions)),
+                    (
+                        subject.unwrap_or(Layer::Base),
+                        subject != Some(Layer::Replicas) || !matches!(current.layer(), Layer::Group | Layer::Share),
+                    ),
+                    (
+                        Layer::Time,
+                        self.history.has_clock_skew && (self.is_low_traffic || (has_deletions && subject != Some(Layer::Replicas))),
+                    ),
+                    (Layer::Keys, is_compacted),
+                    (Layer::Transactions, has_transactions),
                     (Layer::Share, has_share_groups),
                     (current.layer(), true),
                 ];

@@ -1,4 +1,4 @@
-//! The model that both renderers draw: shapes on a grid of columns and rows.
+//! The result of the layout: shapes on a grid of columns and rows.
 //!
 //! A terminal draws one character per column. The SVG renderer multiplies the coordinates by the size of a character. Neither
 //! renderer reads events or decides what happened to a record.
@@ -30,7 +30,7 @@ pub struct Item {
 /// A part of the diagram. A later variant is drawn on top of an earlier one.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Shape {
-    /// The background of a process or a log. A terminal does not draw it.
+    /// The box of a process or a topic, including its border.
     Card {
         width: i32,
         height: i32,
@@ -273,7 +273,7 @@ impl FlowFrame {
         let mut texts: Vec<(i32, i32, &str)> = Vec::new();
         for Item { shape, at: (x, y) } in &self.items {
             if let Shape::Text { text, .. } | Shape::Note { text, .. } | Shape::Record { label: text, .. } = shape {
-                texts.extend((!text.is_empty()).then_some((*y, *x, text.as_str())));
+                texts.extend((!text.is_empty() && !text.starts_with(['█', '░'])).then_some((*y, *x, text.as_str())));
             }
         }
         texts.sort_unstable();

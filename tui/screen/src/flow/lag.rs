@@ -1,6 +1,6 @@
 //! Computes consumer lag.
 //!
-//! For a group that commits offsets, this is the lag that `kafka-consumer-groups.sh` reports, and it is measured from the group's start
+//! For a consumer group, this is the lag that `kafka-consumer-groups.sh` reports, and it is measured from the group's start
 //! position until the first commit. For any other consumer, the lag is measured from its position. The lag of a share group is the
 //! number of offsets from its start offset that are neither acknowledged nor archived.
 
@@ -50,6 +50,8 @@ impl History {
 
 fn consumer_lag(subscriber: &Subscriber, partition: &PartitionView, track: Option<&ConsumerProgress>, step: Step) -> u64 {
     let committed = subscriber.group().and_then(|group| partition.committed_by(group));
-    let position = || track.and_then(|track| if track.commits { track.floor.at(step) } else { track.position.at(step) }).copied();
+    let position = || {
+        track.and_then(|track| if subscriber.group().is_some() { track.floor.at(step) } else { track.position.at(step) }).copied()
+    };
     partition.committed_end().0.saturating_sub(committed.or_else(position).unwrap_or_else(|| partition.start()).0)
 }

@@ -99,6 +99,7 @@ impl LiveFlow {
     pub fn set_scenario(&mut self, scenario: Arc<Scenario>, aliases: BTreeMap<String, String>) {
         self.flow.regions.clone_from(&scenario.geography.regions);
         self.flow.read_committed = scenario.guarantees().read_committed;
+        self.flow.scenario = Some(Arc::clone(&scenario));
         (self.scenario, self.aliases) = (Some(scenario), Arc::new(aliases));
         self.apply_aliases();
     }
@@ -144,6 +145,7 @@ impl LiveFlow {
         history.consumption.resize_with(participants.subscribers.len(), Consumption::default);
         let mut builder = HistoryBuilder { history, state: &mut self.state, events: &self.events, participants };
         new.iter().for_each(|event| builder.add(event));
+        new.last().into_iter().for_each(|last| builder.sample(last.step));
         self.classify();
         self.finish_steps();
         self.evict_old();
@@ -333,6 +335,12 @@ impl LiveFlow {
     #[must_use]
     pub fn frame(&self, view: &View, step: Step, options: &FlowOptions) -> FlowFrame {
         self.flow.frame(&self.events, view, step, options)
+    }
+
+    /// Returns the run at `step`. `view` must be the state of the cluster at that step.
+    #[must_use]
+    pub fn snapshot<'a>(&'a self, view: &'a View, step: Step) -> super::diagram::Snapshot<'a> {
+        self.flow.snapshot(&self.events, view, step)
     }
 
     /// Returns the value of a topic's configuration key at `step`, if the topic overrides the default.

@@ -1,13 +1,12 @@
-//! The Flow view: producers on the left, partitions as rows of records in the middle, and consumers on the right.
+//! The Flow view, which draws each broker, controller, producer and consumer as an object.
 //!
-//! [`Flow::new`] reads the events of a run once. It lists the participants (`participants`), indexes what happened to each record (`history`)
-//! and chooses the steps that are worth showing (`steps`). [`Flow::frame`] then turns the trace view at any step into a
-//! [`FlowFrame`]: it decides which layers and partitions to show (`focus`), gives everything its place (`layout`) and fills those
-//! places (`draw`). [`Flow::caption`] describes a step in a sentence or two. [`LiveFlow`] keeps the same index for a run in progress.
+//! [`Flow::new`] indexes a run. It lists the participants (`participants`), notes what happened to each record and process (`history`),
+//! chooses the steps that are worth showing (`steps`, `walkthrough`) and describes them (`caption`). [`LiveFlow`] keeps the same index for
+//! a run in progress. At any step, `focus` chooses the layers and partitions, and [`diagram`] builds a model without coordinates.
 //!
 //! ```text
-//! events ──▶ Flow ──▶ FlowFrame ──┬─▶ panes::flow (terminal)
-//!                                 └─▶ scene::flow (SVG)
+//! events ──▶ Flow ──▶ Diagram ── layout ──▶ FlowFrame ──┬─▶ panes::flow (terminal)
+//!                                                       └─▶ scene::flow (SVG)
 //! ```
 //!
 //! Invariant: the time that a frame takes depends on its size and on the number of partitions, but not on the length of the run.
@@ -15,23 +14,30 @@
 mod caption;
 #[cfg(test)]
 mod claim_tests;
-mod draw;
+pub mod diagram;
 mod focus;
 mod frame;
+mod graphs;
 mod history;
 mod lag;
-mod layout;
+pub(crate) mod layout;
+#[cfg(test)]
+mod layout_tests;
 mod live;
 mod participants;
 mod phrases;
-mod scale;
+
 mod steps;
 #[cfg(test)]
 mod tests;
+mod walkthrough;
+#[cfg(test)]
+mod walkthrough_tests;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
-use tribunal::event::{Event, Names};
+use tribunal::event::{Event, FaultFact, Names};
 use tribunal::ids::{ProcessId, Step};
 use tribunal::scenario::{Region, Scenario};
 use tribunal::trace::View;
@@ -45,6 +51,7 @@ use history::History;
 pub use live::{LiveFlow, Totals};
 use participants::Participants;
 pub use steps::{FlowStep, StepKind};
+pub(crate) use walkthrough::Walkthrough;
 
 /// The maximum number of steps in a lesson or an animation, unless the guide alone has more stops.
 pub const STEPS_MAX: usize = 32;
@@ -67,15 +74,19 @@ pub struct FlowInput<'a> {
 /// The index from which the Flow view of any step of a run is computed.
 #[derive(Clone, Debug, Default)]
 pub struct Flow {
-    names: Names,
+    pub(crate) names: Names,
     participants: Participants,
     history: History,
     script: LessonScript,
     steps: Vec<FlowStep>,
+    /// The caption of each step. A live run stores its captions itself.
+    captions: Vec<String>,
+    walkthrough: Option<Walkthrough>,
+    scenario: Option<Arc<Scenario>>,
     /// Whether the run has so few records that each of them is shown and named.
     is_low_traffic: bool,
     /// Whether the run is still in progress (see [`LiveFlow`]).
-    is_live: bool,
+    pub(crate) is_live: bool,
     /// The scenario's description, or an empty string if it does not apply to this run.
     description: String,
     violations: BTreeMap<Step, (String, String)>,
@@ -86,12 +97,23 @@ pub struct Flow {
 impl Flow {
     #[must_use]
     pub fn new(input: FlowInput<'_>) -> Self {
+        Self::with_walkthrough(input, None)
+    }
+
+    pub(crate) fn with_walkthrough(input: FlowInput<'_>, mut walkthrough: Option<Walkthrough>) -> Self {
         let FlowInput { events, names, scenario, is_as_written, .. } = input;
         let participants = Participants::from_events(events, names);
         let history = History::from_events(events, &participants, names);
         let script = scenario.map(|scenario| LessonScript::from_scenario(scenario, events, is_as_written)).unwrap_or_default();
         let is_lesson = !script.texts.is_empty() || !script.lesson.title.is_empty();
-        let violations: Vec<Step> = input.violations.iter().map(|(step, _)| *step).collect();
+        let mut violations: Vec<Step> = input.violations.iter().map(|(step, _)| *step).collect();
+        if let Some(walkthrough) = &mut walkthrough {
+            walkthrough.resolve_faults(
+                events,
+                |fact| matches!(fact, FaultFact::FaultStruck { fault, .. } if history.faults.contains_key(fault)),
+            );
+            violations.extend(&walkthrough.events);
+        }
         let budget = (is_lesson || input.is_brief).then_some(STEPS_MAX);
         let source = steps::StepInputs {
             events,
@@ -101,8 +123,11 @@ impl Flow {
             violations: &violations,
             budget,
         };
-        Self {
+        let mut flow = Self {
             names: names.clone(),
+            captions: Vec::new(),
+            walkthrough,
+            scenario: scenario.map(|it| Arc::new(it.clone())),
             steps: source.steps(),
             is_low_traffic: source.is_low_traffic(),
             is_live: false,
@@ -113,7 +138,9 @@ impl Flow {
             participants,
             history,
             script,
-        }
+        };
+        flow.narrate(events);
+        flow
     }
 
     /// Returns the steps that the arrow keys and the animation visit, in order.
@@ -150,13 +177,29 @@ impl Flow {
     /// Returns the diagram at `step`. `view` must be the state of the cluster at that step.
     #[must_use]
     pub fn frame(&self, events: &[Event], view: &View, step: Step, options: &FlowOptions) -> FlowFrame {
-        draw::frame(self, events, view, step, options)
+        layout::lay_out(&self.snapshot(events, view, step).diagram(options, diagram::Selection::default()), options, self.is_live)
+            .frame
+    }
+
+    /// Returns the run at `step`. `view` must be the state of the cluster at that step.
+    #[must_use]
+    pub fn snapshot<'a>(&'a self, events: &'a [Event], view: &'a View, step: Step) -> diagram::Snapshot<'a> {
+        diagram::Snapshot { flow: self, events, view, step }
+    }
+
+    pub(crate) fn captioned_step(&self, index: usize) -> Option<(&FlowStep, &str)> {
+        Some((self.steps.get(index)?, self.captions.get(index)?))
+    }
+
+    /// Returns the steps of a complete run with their captions.
+    pub(crate) fn captioned_steps(&self) -> impl DoubleEndedIterator<Item = (&FlowStep, &str)> + Clone {
+        self.steps.iter().zip(self.captions.iter().map(String::as_str))
     }
 
     /// Describes the step with the given index. `view` must be the state of the cluster at that step.
     #[must_use]
     pub fn caption(&self, events: &[Event], view: &View, index: usize) -> String {
-        caption::caption(self, events, view, index)
+        self.captions.get(index).cloned().unwrap_or_else(|| caption::caption(self, events, view, index))
     }
 }
 

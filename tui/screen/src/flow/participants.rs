@@ -10,8 +10,6 @@ use tribunal::ids::{BrokerId, Offset, ProcessId, TopicPartition};
 
 /// The maximum number of characters of a key or a value in a cell.
 pub(super) const LABEL_MAX: usize = 9;
-/// The maximum number of distinct keys that are tracked for each partition.
-const KEYS_MAX: usize = 32;
 
 /// A partition and the space that its records need.
 #[derive(Clone, Debug, Default)]
@@ -25,24 +23,14 @@ pub(super) struct PartitionRow {
     pub end: u64,
     /// The number of records that leaders append.
     pub records: u64,
-    /// The first few distinct keys, as text.
-    pub keys: BTreeSet<String>,
+
     pub key_width: i32,
-    pub value_width: i32,
+
     /// The offsets of the transaction markers.
     pub markers: BTreeSet<Offset>,
     pub has_transactions: bool,
     pub has_deletions: bool,
     pub is_compacted: bool,
-}
-
-impl PartitionRow {
-    /// Returns whether the first character of a key is enough to identify it.
-    pub fn has_distinct_initials(&self) -> bool {
-        let initials: BTreeSet<char> =
-            self.keys.iter().filter_map(|key| key.chars().next()).filter(|it| it.is_alphanumeric()).collect();
-        self.keys.len() < KEYS_MAX && initials.len() == self.keys.len()
-    }
 }
 
 #[derive(Clone, Debug)]
@@ -73,8 +61,7 @@ pub(super) struct Subscriber {
     pub members: Vec<ProcessId>,
     /// The indexes of the partitions that the reader consumes.
     pub partition_rows: BTreeSet<usize>,
-    /// The number of characters in the longest name of a member.
-    pub member_width: i32,
+
     /// Whether the application reports each record that it has processed. Otherwise, a record counts as consumed when it is read.
     pub reports_processing: bool,
     pub is_share_group: bool,
@@ -159,7 +146,7 @@ impl Participants {
                 Fact::Log(fact) => self.observe_log(fact, names),
                 Fact::Client(fact) => self.observe_client(event.process, fact, names),
                 Fact::Group(fact) => self.observe_group(fact),
-                Fact::Share(fact) => self.observe_share(event.process, fact, names),
+                Fact::Share(fact) => self.observe_share(event.process, fact),
                 _ => {}
             }
         }
@@ -232,15 +219,11 @@ impl Participants {
                 let width = |bytes: &Bytes| columns(label(bytes).chars().count());
                 if let Some(key) = record.key.as_ref().or(record.value.as_ref()) {
                     partition_row.key_width = partition_row.key_width.max(width(key));
-                    if partition_row.keys.len() < KEYS_MAX {
-                        partition_row.keys.insert(label(key));
-                    }
                 }
-                partition_row.value_width = partition_row.value_width.max(record.value.as_ref().map_or(1, width));
             }
             ClientFact::Subscribed { group, .. } | ClientFact::GroupJoined { group, .. } => {
                 let subscriber = self.add(SubscriberId::Group(Arc::clone(group)), group);
-                self.add_member(subscriber, process, names);
+                self.add_member(subscriber, process);
             }
             ClientFact::PartitionsAssigned { partitions, .. } => {
                 partitions.iter().for_each(|partition| self.consume(process, *partition, names));
@@ -268,9 +251,6 @@ impl Participants {
                 let index = self.add(SubscriberId::Group(Arc::clone(group)), group);
                 self.by_client.entry(Arc::clone(&member.client)).or_insert(index);
                 self.clients.insert(Arc::clone(&member.member), Arc::clone(&member.client));
-                if let Some(subscriber) = self.subscribers.get_mut(index).filter(|subscriber| subscriber.members.is_empty()) {
-                    subscriber.member_width = subscriber.member_width.max(columns(member.client.chars().count()));
-                }
             }
             GroupFact::AssignmentDecided { group, assignment } => {
                 let subscriber = self.add(SubscriberId::Group(Arc::clone(group)), group);
@@ -284,7 +264,7 @@ impl Participants {
         }
     }
 
-    fn observe_share(&mut self, process: ProcessId, fact: &ShareFact, names: &Names) {
+    fn observe_share(&mut self, process: ProcessId, fact: &ShareFact) {
         let (ShareFact::ShareSubscribed { group, .. }
         | ShareFact::ShareMemberJoined { group, .. }
         | ShareFact::ShareAssignmentDecided { group, .. }) = fact
@@ -303,12 +283,11 @@ impl Participants {
                     .flat_map(|(_, assigned)| assigned)
                     .for_each(|partition| self.add_partition_row(index, *partition));
             }
-            _ => self.add_member(index, process, names),
+            _ => self.add_member(index, process),
         }
-        // A share group is labeled with the number of its members instead of a member's name.
+
         if let Some(subscriber) = self.subscribers.get_mut(index) {
-            (subscriber.is_share_group, subscriber.reports_processing, subscriber.member_width) =
-                (true, true, columns("99 members".len()));
+            (subscriber.is_share_group, subscriber.reports_processing) = (true, true);
         }
     }
 
@@ -320,7 +299,7 @@ impl Participants {
                 name,
                 members: Vec::new(),
                 partition_rows: BTreeSet::new(),
-                member_width: 0,
+
                 reports_processing: false,
                 is_share_group: false,
             });
@@ -328,11 +307,10 @@ impl Participants {
         })
     }
 
-    fn add_member(&mut self, index: usize, process: ProcessId, names: &Names) {
+    fn add_member(&mut self, index: usize, process: ProcessId) {
         self.by_process.insert(process, index);
         if let Some(subscriber) = self.subscribers.get_mut(index).filter(|subscriber| !subscriber.members.contains(&process)) {
             subscriber.members.insert(subscriber.members.partition_point(|member| *member < process), process);
-            subscriber.member_width = subscriber.member_width.max(columns(names.process(process).chars().count()));
         }
     }
 
@@ -347,7 +325,7 @@ impl Participants {
         let existing = self.by_process.get(&process).copied();
         let subscriber = existing.unwrap_or_else(|| {
             let subscriber = self.add(SubscriberId::Consumer(process), &names.process(process));
-            self.add_member(subscriber, process, names);
+            self.add_member(subscriber, process);
             subscriber
         });
         self.add_partition_row(subscriber, partition);
@@ -370,4 +348,10 @@ pub(super) fn format_truncated(bytes: &[u8], max: usize) -> String {
 /// Converts a count to a number of columns or rows.
 pub(super) fn columns(count: usize) -> i32 {
     i32::try_from(count).unwrap_or(i32::MAX / 4)
+}
+
+/// Formats a value with as many whole words as fit in a cell. The text is empty if the first word is too long.
+pub(super) fn value_label(bytes: &Bytes) -> String {
+    let text = format_truncated(bytes, LABEL_MAX + 4);
+    if text.ends_with('…') { text.rsplit_once(' ').map(|(words, _)| format!("{words} …")).unwrap_or_default() } else { text }
 }

@@ -68,12 +68,5 @@ pub(super) fn inflect(count: usize, singular: &'static str, plural: &'static str
 }
 
 pub(super) fn width(text: &str) -> i32 {
-    columns(text.chars().count())
-}
-
-/// Returns the first text that has at most `max_width` characters. If none is short enough, the last one is truncated.
-pub(super) fn first_that_fits<T: AsRef<str>>(texts: &[T], max_width: i32) -> String {
-    let mut texts = texts.iter().map(AsRef::as_ref);
-    let last = texts.clone().next_back().unwrap_or_default();
-    texts.find(|text| width(text) <= max_width).map_or_else(|| crate::panes::canvas::shortened(last, max_width), str::to_owned)
+    columns(if text.is_ascii() { text.len() } else { text.chars().count() })
 }

@@ -8,14 +8,14 @@ use tribunal::check::Status;
 use tribunal::scenario::{LESSONS, Layer, MUSEUM};
 use tribunal::{Scenario, Step};
 
-use super::phrases::width;
-use super::{FlowFrame, FlowOptions, Item, Marker, RecordState, Shape, StepKind};
+use super::layout_tests::collisions;
+use super::{FlowFrame, FlowOptions, Marker, RecordState, Shape, StepKind};
 use crate::screen::result::Evaluation;
 use crate::screen::tests::text;
 use crate::screen::{Model, Recording, ScreenMessage, ViewKind, update};
 
 /// The sizes of the diagram in terminals of 80x24 and 140x45, and in the four forms of the animation.
-const SIZES: [(i32, i32); 6] = [(80, 16), (132, 34), (84, 22), (96, 19), (66, 20), (52, 26)];
+pub(super) const SIZES: [(i32, i32); 6] = [(80, 18), (132, 34), (84, 22), (96, 19), (66, 20), (52, 26)];
 
 fn model_of(scenario: Scenario) -> Model {
     let mut outcome = tribunal::run(&scenario, scenario.seed);
@@ -33,7 +33,7 @@ pub(super) fn read(text: &str) -> Model {
 pub(super) static RUNS: LazyLock<BTreeMap<&str, Model>> =
     LazyLock::new(|| LESSONS.iter().map(|(name, text)| (*name, read(text))).collect());
 
-fn frame(model: &Model, size: (i32, i32)) -> FlowFrame {
+pub(super) fn frame(model: &Model, size: (i32, i32)) -> FlowFrame {
     model.flow().frame(model.recording.events(), &model.view, model.cursor(), &model.flow_options(size))
 }
 
@@ -47,38 +47,16 @@ pub(super) fn walk(model: &Model) -> impl Iterator<Item = (Model, String)> {
 }
 
 /// Returns the screen at the first step of a lesson whose caption contains `needle`.
-fn screen(lesson: &str, needle: &str) -> String {
+pub(super) fn screen(lesson: &str, needle: &str) -> String {
     let (model, _) =
         walk(&RUNS[lesson]).find(|(_, caption)| caption.contains(needle)).unwrap_or_else(|| panic!("{lesson}: {needle}"));
     text(&model, (80, 24))
 }
 
 /// Returns the words of the first row that contains `needle`, without the arrows.
-fn row(screen: &str, needle: &str) -> String {
+pub(super) fn row(screen: &str, needle: &str) -> String {
     let line = screen.lines().find(|line| line.contains(needle)).unwrap_or_else(|| panic!("no row with `{needle}`:\n{screen}"));
-    line.replace(['─', '━', '╌', '▶', '┌', '┐', '└', '├', '┬', '┴', '┼'], " ").split_whitespace().collect::<Vec<_>>().join(" ")
-}
-
-/// Returns the texts and records that leave the frame or cover each other.
-fn collisions(frame: &FlowFrame) -> Vec<String> {
-    let (mut occupied, mut problems) = (BTreeMap::new(), Vec::new());
-    for item @ Item { shape, at: (x, y) } in &frame.items {
-        let (available, needed) = match shape {
-            Shape::Text { text, .. } => (width(text), width(text)),
-            Shape::Note { text, width: available, .. } | Shape::Record { label: text, width: available, .. } => {
-                (*available, width(text))
-            }
-            Shape::Sparkline(levels) => (super::participants::columns(levels.len()), 0),
-            Shape::Marker(_) => (1, 1),
-            Shape::Card { .. } | Shape::Arrow { .. } | Shape::Bar { .. } => continue,
-        };
-        if needed > available || *x < 0 || x + available > frame.columns || !(0..frame.rows).contains(y) {
-            problems.push(format!("{item:?} does not fit"));
-        }
-        let other = (*x..x + available).filter_map(|x| occupied.insert((x, *y), item)).find(|other| *other != item);
-        problems.extend(other.map(|other| format!("{item:?} covers {other:?}")));
-    }
-    problems
+    line.replace(|glyph| "─━╌▶◀┌┐└┘├┤┬┴┼│╭╮╰╯".contains(glyph), " ").split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
 #[test]
@@ -110,59 +88,28 @@ fn guide_explains_every_violated_check() {
 }
 
 #[test]
-fn lessons_have_no_overlap_or_truncation() {
-    for (name, model) in RUNS.iter() {
-        for (model, caption) in walk(model) {
-            for size in SIZES {
-                let frame = frame(&model, size);
-                assert!(frame.rows <= size.1, "{name} at {size:?} has {} rows: {caption}", frame.rows);
-                assert_eq!(collisions(&frame), [""; 0], "{name} at {size:?}: {caption}");
-                let is_truncated = |item: &&Item| matches!(&item.shape, Shape::Text { text, .. } | Shape::Record { label: text, .. } if text.len() > 3 && text.contains('…'));
-                assert_eq!(frame.items.iter().find(is_truncated), None, "{name} at {size:?}");
-            }
-            let rendered = text(&model, (80, 24)).split_whitespace().collect::<Vec<_>>().join(" ");
-            assert!(rendered.contains(&caption), "{name}: the caption is cut: {caption}");
-        }
-    }
-}
-
-#[test]
-fn row_positions_are_stable_within_lesson() {
-    for name in ["02-grow", "06-lost-ack", "10-rebalance", "13-transfers"] {
-        let mut rows = BTreeMap::new();
-        for (model, _) in walk(&RUNS[name]) {
-            for target in frame(&model, SIZES[0]).targets {
-                if let super::Target::Partition { partition, at, .. } = target {
-                    assert_eq!(*rows.entry(partition).or_insert(at), at, "{name}: {partition:?}");
-                }
-            }
-        }
-        assert!(!rows.is_empty());
-    }
-}
-
-#[test]
 fn new_partition_and_record_loss_are_not_shown_ahead_of_time() {
-    assert!(!screen("02-grow", "about to get a third partition").contains("partition 2  "));
-    assert_eq!(row(&screen("02-grow", "This is out of order"), "c-3"), "Bob ┃ c-3 lag 0");
-    assert!(!screen("06-lost-ack", "b3 crashes").contains("E✗"));
-    let lost = screen("06-lost-ack", "does not have \"E\"");
-    assert!(row(&lost, "b1 leader").contains("a ┃ E✗") && row(&lost, "(E)").contains("b3 down a ┃ (E)"), "{lost}");
-    assert!(!row(&lost, "b2 follower").contains('✗'), "only the leader's log shows the hole:\n{lost}");
+    assert!(!screen("02-grow", "about to get a third partition").contains("#2"));
+    assert!(screen("02-grow", "This is out of order").contains("│ out of order"));
+    assert!(!screen("06-lost-ack", "b3 crashes").contains("✗ lost"));
+    let lost = screen("06-lost-ack", "does not have \"");
+    assert!(row(&lost, "★ leader").contains('✗') && row(&lost, "not in ISR").contains('≠'), "{lost}");
+    assert!(!row(&lost, "follower").contains('✗'), "only the leader's log shows the hole:\n{lost}");
 }
 
 #[test]
 fn consumer_row_shows_reprocessed_and_skipped_records() {
     let end = screen("03-commit-crash", "Result");
-    assert!(row(&end, "c1 in packers").contains("2× 2× 2× 2× 2× 2× 2× ✓ ✓ ✓ ▲"), "{end}");
-    assert!(row(&end, "c2 in billers").contains("✓ ✓ ✓ ✓ ✓ ✓ ✓ ! ! ! ▲"), "{end}");
-    // Until the consumer restarts, its committed records may still be processed.
-    assert!(!row(&screen("03-commit-crash", "c2 crashes"), "c2 in billers").contains('!'));
+    assert!(row(&end, "2×").contains("2× 2× 2× ✓ ✓ ✓▲") && end.contains("7 repeated"), "{end}");
+    assert!(row(&end, "! !").contains("✓ ✓ ✓ ! ! !▲") && end.contains("3 skipped"), "{end}");
+    assert!(!screen("03-commit-crash", "crashes.").contains("! !"));
 }
 
 #[test]
 fn only_eager_rebalance_stops_all_partitions() {
-    let stopped = |screen: &str| screen.lines().filter(|line| line.contains("▶ partition") && line.contains("no owner")).count();
+    let stopped = |screen: &str| {
+        screen.lines().filter(|line| line.contains('★') && (line.contains("unowned") || line.contains(" none "))).count()
+    };
     assert_eq!(stopped(&screen("10-rebalance", "In group eager, e1 and e2 revoke")), 4);
     let cooperative =
         walk(&RUNS["10-rebalance"]).find(|(_, caption)| caption.contains("cooperative") && caption.contains("revokes partition"));
@@ -171,37 +118,37 @@ fn only_eager_rebalance_stops_all_partitions() {
 
 #[test]
 fn diagram_matches_caption() {
-    assert!(screen("02-grow", "expands topic orders").contains("partition 2  "));
-    assert!(screen("10-rebalance", "e3 leaves").contains("e3 left"));
-    // The acknowledgment comes from the leader that has been replaced.
-    assert!(screen("08-cut-leader", "only b1 has the record").contains("━▶ b1 old leader"));
-    // The partition's new owner is not the consumer that processes this record.
-    assert!(!screen("09-slow-poll", "c1 processes \"Niaj\" (a tray)").contains("━▶ c2"));
-    assert!(screen("00-tour", "b1 crashes").contains("ISR: 2 up, 1 down"));
-    assert!(row(&screen("21-two-regions", "b1 recovers partition 0 without offsets 0 to 124"), "b3 east").contains('▆'));
+    assert!(screen("02-grow", "expands topic orders").contains("#2"));
+    assert!(screen("10-rebalance", "e3 leaves").contains("e3 leaves group"));
+    assert!(screen("08-cut-leader", "only b1 has the record").contains("▶│ old leader"));
+    assert!(row(&screen("00-tour", "b1 crashes"), "╭ b1").contains("crashed"));
+    assert!(screen("21-two-regions", "b1 recovers partition 0 without offsets 0 to 124").contains("recovered 0 of 125 offsets"));
 }
 
 #[test]
 fn group_lag_includes_uncommitted_records() {
     let read = screen("03-commit-crash", "Group billers commits offset 10");
-    assert!(row(&read, "c1 in packers").ends_with("lag 10") && row(&read, "c2 in billers").ends_with("lag 0"), "{read}");
+    assert!(
+        read.split_once("group billers").is_some_and(|(packers, billers)| packers.contains("lag 10") && billers.contains("lag 0")),
+        "{read}"
+    );
 }
 
 #[test]
 fn time_layer_shows_clocks_and_segment_ages() {
     let skewed = screen("11-retention-skew", "b1 deletes offsets 0 to 10");
-    assert!(row(&skewed, "6 s ahead").contains("clock 00:00:11 00:00:17 (6 s ahead) 00:00:05 (6 s behind)"), "{skewed}");
-    assert!(row(&skewed, "b2 follower").contains("deleted") && !row(&skewed, "b3 leader").contains("deleted"), "{skewed}");
-    assert!(row(&screen("11-retention", "The first segment is closed"), " s old").contains("0.8 s old active, 0.1 s old"));
+    assert!(skewed.contains("clock 00:00:17, 6 s ahead") && skewed.contains("clock 00:00:05, 6 s behind"), "{skewed}");
+    assert!(row(&skewed, "follower").contains("---") && !row(&skewed, "★ leader").contains("---"), "{skewed}");
+    assert!(row(&screen("11-retention", "The first segment is closed"), "oldest segment").contains("0.8 of 3 s"));
 }
 
 #[test]
 fn shows_latest_value_per_key_and_transaction_outcomes() {
     let compacted = screen("12-price-list", "Result");
-    assert!(row(&compacted, "pan ").contains("· pan · · jug cup lid pot jug"), "{compacted}");
-    assert_eq!(row(&compacted, "Table of late"), "Table of late cup=4 jug=6 pan=9 pot=8");
+    assert!(row(&compacted, "★").contains("· pan · · jug cup lid∅ pot jug"), "{compacted}");
+    assert_eq!([compacted.matches("cup=4 jug=6").count(), compacted.matches("pan=9 pot=8").count()], [2, 2]);
     let transfers = screen("13-transfers", "Result");
-    assert!(row(&transfers, "Alice").contains("Alice ◆ Carol× ◇ Erin× ◇ Erin ◆┃"), "{transfers}");
+    assert!(row(&transfers, "★").contains("Alice ◆ Carol× ◇ Erin× ◇ Erin ◆┃"), "{transfers}");
     let (open, _) =
         walk(&RUNS["13-transfers"]).find(|(_, caption)| caption.starts_with("Both records")).expect("the guide stops there");
     let items = frame(&open, SIZES[0]).items;
@@ -240,51 +187,37 @@ fn animates_record_along_arrow() {
     let mut columns = Vec::new();
     while model.animation_progress().is_some() {
         let rendered = text(&model, (80, 24));
-        columns.extend(
-            rendered
-                .lines()
-                .find(|line| line.contains("(Alice)") || line.contains("Alice"))
-                .and_then(|line| Some(line[..line.find("Alice")?].chars().count())),
-        );
+        let line = rendered.lines().find(|line| line.contains("Alice"));
+        columns.extend(line.and_then(|line| Some(line[..line.find("Alice")?].chars().count())));
         update(&mut model, ScreenMessage::Passed(tribunal::Duration::from_millis(200)));
     }
     assert!(columns.len() > 3 && columns.is_sorted() && columns[0] + 10 < columns[columns.len() - 1], "{columns:?}");
 }
 
 #[test]
-fn enter_and_tab_toggle_layers() {
+fn tab_changes_the_arrangement_and_back_tab_the_layers() {
     let mut model = RUNS["02-grow"].clone();
-    let layers = |model: &Model| model.flow().layers(model.cursor(), &model.flow_options((80, 16)));
-    update(&mut model, ScreenMessage::Open);
-    assert!(text(&model, (80, 24)).contains("follower"));
-    update(&mut model, ScreenMessage::NextPane);
-    assert!(layers(&model).contains(&Layer::Group) && text(&model, (100, 40)).contains("c-1 partition 0"));
-    update(&mut model, ScreenMessage::Open);
+    for is_by_broker in [true, false] {
+        update(&mut model, ScreenMessage::NextPane);
+        assert_eq!(text(&model, (80, 24)).contains("follower"), is_by_broker);
+    }
     update(&mut model, ScreenMessage::PreviousPane);
-    assert_eq!(layers(&model), layers(&RUNS["02-grow"]));
+    assert!(model.flow().layers(model.cursor(), &model.flow_options((80, 16))).contains(&Layer::Group));
 }
 
 #[test]
 fn share_layer_shows_owner_and_delivery_count() {
     let third = screen("22-share-groups", "(delivery 3)");
-    assert!(row(&third, "●3").contains("✓ ✓ △●3") && row(&third, "offset 2: w-").contains(", delivery 3"), "{third}");
+    assert!(row(&third, "●3").contains("✓ △ ●3") && third.contains("holds offset 2") && third.contains("lock "), "{third}");
     let end = screen("22-share-groups", "Share group workers accepted 5 and archived 1.");
-    assert!(row(&end, "in workers").contains("✓ ✓ ✗ ✓ ✓ ✓ △") && row(&end, "in packers").contains("stuck"), "{end}");
-}
-
-#[test]
-fn no_overlap_with_share_groups_and_random_faults() {
-    let model = read(tribunal::scenario::embedded("shares").expect("it is built in").1);
-    for (model, caption) in walk(&model).step_by(7).take(40) {
-        SIZES.into_iter().for_each(|size| assert_eq!(collisions(&frame(&model, size)), [""; 0], "{size:?}: {caption}"));
-    }
+    assert!(row(&end, "│ workers").contains("† ✓ ✓ ✓ △") && end.contains("stuck"), "{end}");
 }
 
 const CLUSTER: &str = "name = \"test\"\nedition = 2\nduration = \"4s\"\ncluster = { brokers = 3 }\n";
 
 #[test]
 fn shows_notice_if_run_has_no_topics_or_no_consumers() {
-    assert!(text(&read(CLUSTER), (80, 24)).contains("This run has no topic, so there are no records to show."));
+    assert!(text(&read(CLUSTER), (80, 24)).contains("The cluster has no topic at this step."));
     let producer =
         "topics = [{ name = \"t\" }]\nproducers = [{ id = \"p\", topic = \"t\", send = [{ at = \"1s\", value = \"v\" }] }]";
     assert!(text(&read(&format!("{CLUSTER}{producer}")), (80, 24)).contains("No consumer reads the records in this run."));
@@ -302,9 +235,9 @@ fn paginates_partitions_of_large_run() {
     model.move_to(model.recording.last());
     model.chosen = model.recording.partitions.iter().position(|partition| partition.name == "orders-47");
     let rendered = text(&model, (80, 24));
-    assert!(rendered.contains("partition 47") && !rendered.contains("partition 0 "), "{rendered}");
+    assert!(rendered.contains("#47 ★") && !rendered.contains("#0  ★"), "{rendered}");
     assert!(
-        row(&rendered, "more partitions").contains("not in sync") && row(&rendered, "Brokers").contains("b12 down"),
+        row(&rendered, "more partitions").contains("not in sync") && row(&rendered, "b12").contains("b12 crashed"),
         "{rendered}"
     );
     for (model, caption) in walk(&model) {

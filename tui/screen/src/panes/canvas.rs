@@ -11,6 +11,13 @@ use crate::screen::theme;
 
 pub use tribunal_console::text::wrapped;
 
+#[derive(Clone, Copy)]
+pub(crate) enum Border {
+    Solid,
+    Dashed,
+    Heavy,
+}
+
 /// A rectangular part of a buffer. Coordinates are relative to the pane's top-left corner.
 pub struct Pane<'a> {
     buffer: &'a mut Buffer,
@@ -128,6 +135,54 @@ impl<'a> Pane<'a> {
         }
     }
 
+    /// Draws a border along the edges of the pane. A pane with one row gets brackets.
+    pub(crate) fn border(&mut self, border: Border, style: Style) {
+        let (right, bottom) = (self.width() - 1, self.height() - 1);
+        let (horizontal, vertical, corners) = match border {
+            Border::Solid => ("─", '│', ['╭', '╮', '╰', '╯']),
+            Border::Dashed => ("╌", '╎', ['╭', '╮', '╰', '╯']),
+            Border::Heavy => ("━", '┃', ['┏', '┓', '┗', '┛']),
+        };
+        if bottom == 0 {
+            self.glyph(0, 0, '[', style);
+            return self.glyph(right, 0, ']', style);
+        }
+        for y in [0, bottom] {
+            self.fill((1, right), y, horizontal, style);
+        }
+        for y in 1..bottom {
+            self.glyph(0, y, vertical, style);
+            self.glyph(right, y, vertical, style);
+        }
+        for ((x, y), corner) in [(0, 0), (right, 0), (0, bottom), (right, bottom)].into_iter().zip(corners) {
+            self.glyph(x, y, corner, style);
+        }
+    }
+
+    /// Repeats a symbol in a range of columns.
+    pub(crate) fn fill(&mut self, (from, end): (i32, i32), y: i32, symbol: &str, style: Style) {
+        let Some(first) = self.cell(from, y).map(|cell| cell.set_symbol(symbol).set_style(style).clone()) else { return };
+        for x in from + 1..end {
+            if let Some(cell) = self.cell(x, y) {
+                cell.clone_from(&first);
+            }
+        }
+    }
+
+    pub(crate) fn is_border(&mut self, x: i32, y: i32) -> bool {
+        self.cell(x, y).is_some_and(|cell| matches!(cell.symbol(), "─" | "╌" | "━"))
+    }
+
+    /// Draws a box with a title and a note, and returns the space within it.
+    pub fn panel(&mut self, title: &str, note: &str) -> Pane<'_> {
+        self.border(Border::Solid, theme::faint());
+        let end = self.put(1, 0, &format!(" {} ", shortened(title, self.width() - 4)), theme::strong());
+        if !note.is_empty() && end + width(note) + 3 < self.width() {
+            self.put_left_of(self.width() - 1, 0, &format!(" {note} "), theme::dim());
+        }
+        self.part(1, 1, self.width() - 2, self.height() - 2)
+    }
+
     pub fn clear(&mut self) {
         for y in 0..self.height() {
             for x in 0..self.width() {
@@ -164,7 +219,9 @@ impl<'a> Pane<'a> {
         let overflows = i32::try_from(lines.len()).unwrap_or(i32::MAX) > rows;
         for line in lines.iter().take(usize::try_from(rows).unwrap_or(0)) {
             let is_last = overflows && used + 1 == rows;
-            let line = if is_last { shortened(&format!("{line} …"), self.width() - x - 1) } else { line.clone() };
+            // The ellipsis replaces a whole word if the line has no room for it.
+            let kept = line.rsplit_once(' ').filter(|_| width(line) + 3 > self.width() - x).map_or(line.as_str(), |(kept, _)| kept);
+            let line = if is_last { shortened(&format!("{kept} …"), self.width() - x - 1) } else { line.clone() };
             self.put(x, y + used, &line, style);
             used += 1;
         }
@@ -252,7 +309,13 @@ pub fn short_time(us: u64) -> String {
 
 /// Returns `?` in place of any character that is not exactly one column wide.
 fn single_width(glyph: char) -> char {
-    if unicode_width::UnicodeWidthChar::width(glyph) == Some(1) && tribunal::trace::keys::is_printable(glyph) { glyph } else { '?' }
+    if matches!(glyph, ' '..='~')
+        || (unicode_width::UnicodeWidthChar::width(glyph) == Some(1) && tribunal::trace::keys::is_printable(glyph))
+    {
+        glyph
+    } else {
+        '?'
+    }
 }
 
 // These former names remain available for existing programs.
@@ -281,7 +344,7 @@ mod tests {
         assert_eq!(shortened("abcdef", 4), "abc…");
         let mut buffer = Buffer::empty(Rect::new(0, 0, 9, 1));
         assert_eq!(Pane::new(&mut buffer, Rect::new(0, 0, 9, 1)).put_wrapped(0, 0, 1, "one two three", Style::new()), 1);
-        assert_eq!((0..9).map(|x| buffer[(x, 0)].symbol()).collect::<String>(), "one two… ");
+        assert_eq!((0..9).map(|x| buffer[(x, 0)].symbol()).collect::<String>(), "one …    ");
     }
 
     #[test]

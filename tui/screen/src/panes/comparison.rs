@@ -35,7 +35,6 @@ impl ScreenView for ComparisonView {
             name: "Futures",
             option: "futures",
             about: "The run with your changes, side by side with the original run",
-            key: "Futures: compare two runs",
             symbols: SYMBOLS,
         }
     }

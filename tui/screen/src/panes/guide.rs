@@ -29,7 +29,10 @@ impl GuideParagraph {
 /// Returns whether the guide is shown instead of the explanation pane.
 #[must_use]
 pub fn is_shown(model: &Model) -> bool {
-    model.guide_step().is_some() && !model.shows_causes && model.followed.is_none()
+    model.guide_step().is_some()
+        && !model.shows_causes
+        && model.followed.is_none()
+        && !(model.is_at_ending() && model.guide_step().is_some_and(|stop| stop.question.is_none()))
 }
 
 /// Enlarges the guide pane by taking as many rows as the event list and the view can spare.
@@ -48,7 +51,7 @@ pub(super) fn grow_explanation(areas: &mut Areas, needed: u16, view_rows: u16) {
     let from_view = (needed - from_events).min(areas.logs.height.saturating_sub(view_rows));
     areas.events.height -= from_events;
     areas.logs.height -= from_view;
-    areas.events.y -= from_view;
+    areas.events.y = areas.events.y.saturating_sub(from_view);
     let used = from_events + from_view;
     areas.side.height = areas.side.height.saturating_sub(used);
     (areas.story.y, areas.story.height) = (areas.story.y - used, areas.story.height + used);
@@ -133,11 +136,8 @@ fn side_by_side(parts: &[String], columns: i32) -> Vec<String> {
 
 fn answer(model: &Model, question: &Question, reply: &Reply, columns: i32) -> Vec<GuideParagraph> {
     let recording = model.whole_recording();
-    let (verdict, style) = if reply.is_right {
-        ("✓ Correct.".to_owned(), theme::text().fg(theme::GOOD))
-    } else {
-        (format!("✗ The answer is not {}.", reply.chosen), theme::fault())
-    };
+    let (verdict, style) =
+        if reply.is_right { ("✓ Correct.", theme::text().fg(theme::GOOD)) } else { ("✗ Incorrect.", theme::fault()) };
     let mut paragraphs = vec![
         GuideParagraph::new(&format!("{verdict} {}", question.answer.statement), columns, style),
         GuideParagraph::new(&question.answer.reason, columns, theme::text()),

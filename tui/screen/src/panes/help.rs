@@ -8,17 +8,18 @@ use tribunal_console::text::wrapped;
 use super::canvas::{Pane, width};
 use super::symbols;
 use super::targets::{ClickTarget, Targets};
-use crate::screen::keys::{BINDINGS, KeyContext};
+use crate::screen::command::{ClusterCommand, Command};
+use crate::screen::keys::help_rows;
 use crate::screen::model::{ScreenOverlay, SettingPrompt};
 use crate::screen::shortcuts::{fit_to_width, shortcuts};
 use crate::screen::what_if::{Menu, MenuEntry};
-use crate::screen::{Model, theme};
+use crate::screen::{Model, ScreenMessage, ViewKind, theme};
 
 /// The maximum number of rows for a notice.
 const NOTICE_ROWS_MAX: u16 = 3;
 
 /// The screen area for overlays, and the list that collects their click targets.
-type Screen<'a> = (Rect, Option<&'a Targets>);
+pub type Screen<'a> = (Rect, Option<&'a Targets>);
 
 /// Returns the footer area, which ends with the `keys` row. A long notice, such as the reason why a rerun failed, extends upward
 /// over the timeline.
@@ -36,7 +37,7 @@ pub fn footer(model: &Model, pane: &mut Pane<'_>) {
     pane.row_style(0, theme::text().bg(theme::BAR));
     let bar = theme::BAR;
     let prompt = match &model.overlay {
-        ScreenOverlay::GoTo(text) => Some(("go to step, time or record: ", text, "412 · 1.284s · orders-0@1 · key=E")),
+        ScreenOverlay::GoTo(text) => Some(("go to step, time or record: ", text, "412 · 1.284s · orders-0@1 · key=Bob")),
         ScreenOverlay::Search(text) => Some(("find: ", text, "event text, client name, record key or value")),
         _ => None,
     };
@@ -76,12 +77,8 @@ pub fn overlay(model: &Model, area: Rect, buffer: &mut Buffer, targets: Option<&
         | ScreenOverlay::Search(_)
         | ScreenOverlay::Question
         | ScreenOverlay::Answer => {}
-        ScreenOverlay::Help => {
-            let keys = BINDINGS.iter().filter(|binding| binding.context == KeyContext::Screen && !binding.help.is_empty());
-            let rows: Vec<(&str, &str)> = keys.map(|binding| (binding.name, binding.help)).collect();
-            page((area, targets), buffer, "Keys (press ? again for symbols)", &rows);
-        }
-        ScreenOverlay::Shapes => page((area, targets), buffer, &symbols::title(model.shows), &symbols::for_view(model.shows)),
+        ScreenOverlay::Help => keys_page((area, targets), buffer, |message| is_available(model, message)),
+        ScreenOverlay::Shapes => symbols_page((area, targets), buffer, model.shows),
         ScreenOverlay::WhatIf(menu) => what_if(menu, model, (area, targets), buffer),
         ScreenOverlay::Setting(prompt) => setting(prompt, (area, targets), buffer),
         ScreenOverlay::Kinds(selection) => {
@@ -163,18 +160,53 @@ fn setting(prompt: &SettingPrompt, area: Screen<'_>, buffer: &mut Buffer) {
     }
 }
 
-/// Draws a list of terms and descriptions, using two columns if the list is too long for one.
+fn is_available(model: &Model, message: &ScreenMessage) -> bool {
+    let recording = &model.recording;
+    match message {
+        ScreenMessage::Command(Command::Change(ClusterCommand::Challenges)) => false,
+        ScreenMessage::Command(Command::Change(_)) | ScreenMessage::Playground => {
+            recording.scenario.as_ref().is_some_and(|it| it.chaos.is_none())
+        }
+        ScreenMessage::Command(Command::Leave(_)) => model.is_lesson(),
+        ScreenMessage::Command(Command::TryFix) | ScreenMessage::TryFault => recording.scenario.is_some(),
+        ScreenMessage::Command(Command::AllSteps) => !model.shows.is_flow() || model.flow().has_walkthrough(),
+        ScreenMessage::MomentForward | ScreenMessage::MomentBack => !recording.guide.moments.is_empty(),
+        ScreenMessage::Undo | ScreenMessage::Save | ScreenMessage::Show(ViewKind::Futures) => {
+            model.fork.is_some() || model.is_shrunk()
+        }
+        ScreenMessage::Shrink | ScreenMessage::Doom => recording.violated_checks().next().is_some(),
+        ScreenMessage::VerdictBack | ScreenMessage::VerdictForward => !recording.troubles.is_empty(),
+        _ => true,
+    }
+}
+
+pub fn keys_page(area: Screen<'_>, buffer: &mut Buffer, is_available: impl Fn(&ScreenMessage) -> bool) {
+    let rows = help_rows(is_available);
+    page(area, buffer, "Keys (press ? again for symbols)", &Vec::from_iter(rows.iter().map(|(keys, help)| (keys.as_str(), *help))));
+}
+
+pub fn symbols_page(area: Screen<'_>, buffer: &mut Buffer, view: ViewKind) {
+    page(area, buffer, &symbols::title(view), &symbols::for_view(view));
+}
+
+/// Draws a list of terms and descriptions, using two columns if the list is too long for one. A row without a term is a heading.
 fn page(area: Screen<'_>, buffer: &mut Buffer, title: &str, rows: &[(&str, &str)]) {
     let available = usize::from(area.0.height).saturating_sub(2).max(1);
-    let lists = if rows.len() > available { 2 } else { 1 };
-    let mut pane = frame(area, buffer, 78, rows.len().div_ceil(lists), title);
-    let max_width = (pane.width() - 2) / i32::try_from(lists).unwrap_or(1);
-    let key = rows.iter().map(|(key, _)| width(key)).max().unwrap_or(0) + 1;
-    for (x, column) in (0..).zip(rows.chunks(rows.len().div_ceil(lists).max(1))) {
-        let left = 1 + x * max_width;
-        for (y, (name, help)) in (1..).zip(column) {
-            pane.put_within(left, y, key, name, theme::leader());
-            pane.put_within(left + key, y, max_width - key, help, theme::text());
+    let is_heading = |index: &usize| rows.get(*index).is_some_and(|(term, _)| term.is_empty());
+    let heading =
+        (rows.len().saturating_sub(available)..=available).filter(is_heading).min_by_key(|index| index.abs_diff(rows.len() / 2));
+    let (left, right) = rows.split_at(heading.unwrap_or(if rows.len() > available { rows.len().div_ceil(2) } else { rows.len() }));
+    let mut pane = frame(area, buffer, 80, left.len().max(right.len()), title);
+    let max_width = (pane.width() - 2) / if right.is_empty() { 1 } else { 2 };
+    for (x, column) in [(2, left), (1 + max_width, right)] {
+        let key = column.iter().map(|(key, _)| width(key)).max().unwrap_or(0) + 1;
+        for (y, (name, help)) in (1..pane.height() - 1).zip(column) {
+            if name.is_empty() {
+                pane.put(x, y, help, theme::client());
+                continue;
+            }
+            pane.put_within(x, y, key, name, theme::leader());
+            pane.put_within(x + key, y, max_width - key, help, theme::text());
         }
     }
 }
@@ -196,8 +228,8 @@ fn frame<'a>((area, targets): Screen<'a>, buffer: &'a mut Buffer, columns: u16, 
     }
     for x in 0..width {
         let (top, bottom) = match x {
-            0 => ('┌', '└'),
-            _ if x == width - 1 => ('┐', '┘'),
+            0 => ('╭', '╰'),
+            _ if x == width - 1 => ('╮', '╯'),
             _ => ('─', '─'),
         };
         pane.glyph(x, 0, top, theme::dim());

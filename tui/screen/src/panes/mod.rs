@@ -1,24 +1,29 @@
 //! The panes of the terminal UI. Each pane is a pure function that draws the model into part of a buffer.
 //!
-//! To add a view, implement [`ScreenView`] in a new file and add a line to the `views!` list in this module. The title bar, the key
-//! bindings, the help and `--view` are all generated from that list.
+//! To add a view, implement [`ScreenView`] in a new file and add a line to the `views!` list in this module. The values of
+//! `--view` are generated from that list.
 //!
 //! Invariant: a pane draws only through [`canvas::Pane`], so it never writes outside its area and never panics.
 
 pub mod canvas;
 pub mod cluster;
 pub mod comparison;
+mod diagram;
 pub mod events;
 pub mod explanation;
 pub mod flow;
 pub mod groups;
 pub mod guide;
 pub mod help;
+mod inspector;
 pub mod logs;
 pub mod messages;
 pub mod record_history;
 pub mod side;
+#[doc(hidden)]
+pub mod stage;
 pub mod symbols;
+mod table;
 pub mod targets;
 pub mod text;
 pub mod timeline;
@@ -31,7 +36,7 @@ use ratatui_core::buffer::Buffer;
 use ratatui_core::layout::Rect;
 
 use crate::screen::layout::{self, Areas, BodyRows};
-use crate::screen::{Model, ScreenMessage, theme};
+use crate::screen::{Model, theme};
 use canvas::Pane;
 use targets::Targets;
 use view::ScreenView;
@@ -50,22 +55,19 @@ macro_rules! views {
                 match self { $(Self::$kind => &$view),* }
             }
 
-            /// Returns the action that is bound to the view's number key.
-            pub(crate) fn action(self) -> fn() -> ScreenMessage {
-                match self { $(Self::$kind => || ScreenMessage::Show(Self::$kind)),* }
-            }
+
         }
     };
 }
 
-// The order determines the number keys: `0` selects the first view.
+// The order determines the number keys.
 views! {
-    #[default] Flow: flow::FlowView,
-    Cluster: cluster::ClusterView,
+    #[default] Flow: flow::FlowView::Automatic,
+    Cluster: flow::FlowView::ByBroker,
     Logs: logs::LogsView,
     Messages: messages::MessagesView,
     Groups: groups::GroupsView,
-    Story: text::NarrativeView,
+    Story: text::StepsView,
     Futures: comparison::ComparisonView,
 }
 

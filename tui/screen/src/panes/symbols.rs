@@ -20,7 +20,7 @@ pub(crate) const TIMELINE_SYMBOLS: &[(&str, &str)] = &[
     ("✖ ↺", "crash; recovery"),
     ("★ ≠ ⇤", "election; fault; truncation"),
     ("◷ ◆", "clock change; rebalance"),
-    ("▽", "retention or compaction"),
+    ("▽ ▸", "cleanup; your action"),
 ];
 
 // These former names remain available for existing programs.

@@ -69,7 +69,7 @@ pub(super) fn row<'a>(rendered: &'a str, needle: &str) -> &'a str {
 }
 
 #[test]
-fn brokers_heading_shows_active_link_faults() {
+fn inspector_shows_active_link_faults() {
     let faults = r#"
         name = "links"
         duration = "5s"
@@ -84,10 +84,10 @@ fn brokers_heading_shows_active_link_faults() {
     let mut model = Model::new(Arc::new(Recording::from_run(trace, scenario, None)));
     model.shows = ViewKind::Cluster;
     model.with_internals = true;
-    for (time, fault) in [("1.5s", "lose 5%"), ("4s", "forget the connections")] {
+    for (time, fault) in [("1.5s", "5%"), ("4s", "connections")] {
         assert!(model.move_to_text(time), "{time}");
         let rendered = text(&model);
-        assert!(row(&rendered, "metadata HW").contains(fault), "{rendered}");
+        assert!(row(&rendered, "Fault: ").contains(fault), "{rendered}");
     }
 }
 

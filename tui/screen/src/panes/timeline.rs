@@ -17,6 +17,8 @@ const LEVELS: [char; 9] = [' ', '▁', '▂', '▃', '▄', '▅', '▆', '▇',
 /// The minimum height at which the explanation pane is still useful.
 const EXPLANATION_ROWS_MIN: u16 = 4;
 
+/// The number of columns for the step counter of a timeline that has only one row.
+pub(crate) const STATUS_WIDTH: i32 = 13;
 /// The margin on each side of the bar, in columns.
 const MARGIN: i32 = 2;
 
@@ -26,10 +28,15 @@ pub fn draw(model: &Model, has_command: bool, pane: &mut Pane<'_>) {
     let key_events = &model.recording.beats;
     let key_event = key_events.partition_point(|key_event| *key_event <= model.cursor());
     let (step, last) = (model.cursor().0, model.recording.last().0);
-    let key_events = match model.steps_through_flow().then(|| model.flow().steps()) {
-        Some(steps) => format!("{} of {}", steps.partition_point(|it| it.step <= model.cursor()), steps.len()),
+    let key_events = match model.steps_through_flow().then(|| model.step_number()) {
+        Some((number, total)) => format!("{number} of {total}"),
         None => format!("key event {key_event}/{}", key_events.len()),
     };
+    if pane.height() == 1 {
+        let status = if model.is_playing { format!("{} {key_events}", speed_label(model.speed)) } else { key_events };
+        pane.put_left_of(pane.width() - 1, 0, &status, theme::dim());
+        return bar(model, end(model), &mut pane.part(0, 0, pane.width() - STATUS_WIDTH, 1), 0);
+    }
     let counts = format!("step {step}/{last} · {key_events} · {playing} {}", speed_label(model.speed));
     let command = title::for_timeline(model, pane.width(), has_command);
     match (model.recording.violation_by(model.cursor()), command) {

@@ -1,8 +1,6 @@
 //! The trait that defines the behavior of a view. Each view implements the trait in its own file, and [`panes`](super) lists all
 //! views.
 
-use tribunal::ids::ProcessId;
-
 use super::ViewKind;
 use super::canvas::Pane;
 use crate::screen::Model;
@@ -16,8 +14,7 @@ pub(crate) struct ViewText {
     pub option: &'static str,
     /// The description for `--help`, without a final period.
     pub about: &'static str,
-    /// The help text for the number key that selects the view.
-    pub key: &'static str,
+
     /// The view's symbols with their meanings, most frequent first. A test checks that no glyph is missing.
     pub symbols: &'static [(&'static str, &'static str)],
 }
@@ -42,11 +39,6 @@ pub(crate) trait ScreenView {
     /// Returns whether the view extends over the side panel, which normally lists the processes and checks.
     fn covers_side(&self) -> bool {
         false
-    }
-
-    /// Returns the selected server. The what-if menu (`f`) offers faults for this server.
-    fn selected_server(&self, _model: &Model) -> Option<ProcessId> {
-        None
     }
 
     /// Called after the user selects the view with its number key.
@@ -95,7 +87,7 @@ impl ViewKind {
     /// Returns the view's number key and name, such as `2 Logs`.
     #[must_use]
     pub fn name(self) -> String {
-        format!("{} {}", self.index(), self.view().text().name)
+        format!("{} {}", self.index().max(1), self.view().text().name)
     }
 
     /// Returns the view's name on the command line.
@@ -112,7 +104,21 @@ impl ViewKind {
 
     #[must_use]
     pub fn next(self) -> Self {
-        Self::ALL.into_iter().cycle().nth(self.index() + 1).unwrap_or_default()
+        match self {
+            Self::Flow | Self::Cluster | Self::Story => Self::Logs,
+            Self::Logs => Self::Messages,
+            Self::Messages => Self::Groups,
+            Self::Groups | Self::Futures => Self::Flow,
+        }
+    }
+
+    /// The views that always have a tab.
+    pub const TABS: [Self; 4] = [Self::Flow, Self::Logs, Self::Messages, Self::Groups];
+
+    /// Returns whether the view follows the steps and captions of the Flow view.
+    #[must_use]
+    pub fn is_flow(self) -> bool {
+        matches!(self, Self::Flow | Self::Cluster | Self::Story)
     }
 
     fn index(self) -> usize {

@@ -16,7 +16,7 @@ use super::targets::ClickTarget;
 use crate::flow::{FlowStep, StepKind};
 use crate::rules;
 use crate::screen::layout::Areas;
-use crate::screen::{Model, ViewKind, theme};
+use crate::screen::{Model, theme};
 
 /// The column at which the text begins, to the right of the labels.
 const TEXT_COLUMN: i32 = 10;
@@ -55,7 +55,7 @@ pub fn text(model: &Model) -> String {
 }
 
 fn rows(model: &Model) -> Vec<Row> {
-    let flow_index = (model.shows == ViewKind::Flow).then(|| model.flow().index_of(model.cursor())).flatten();
+    let flow_index = model.shows.is_flow().then(|| model.flow().index_of(model.cursor())).flatten();
     // When two runs are compared, the current event may exist in only one of them.
     let model = if flow_index.is_some() { model } else { model.model_with_event() };
     let (recording, events) = (&model.recording, model.recording.events());
@@ -72,7 +72,9 @@ fn rows(model: &Model) -> Vec<Row> {
     let is_past_result = || model.flow().steps().iter().any(|step| step.kind == StepKind::Result && step.step <= model.cursor());
     let has_ended = model.cursor() == recording.last() || (flow_step.is_some() && is_past_result());
     let incidents = model.incidents();
-    if let Some(incident) = incidents.iter().find(|incident| has_ended || contains(model, incident, &steps)) {
+    if let Some(incident) =
+        model.main_incident().into_iter().chain(incidents).find(|incident| has_ended || contains(model, incident, &steps))
+    {
         rows.extend(incident_rows(incident));
         if has_ended && incidents.len() > 1 {
             let others = format!("The explain command also describes {}.", counted(incidents.len() - 1, "less severe incident"));
@@ -99,7 +101,7 @@ fn rows(model: &Model) -> Vec<Row> {
 /// Returns the rule behind a caption. A guide stop is at an arbitrary event, such as an empty fetch, so its text selects the rule.
 fn flow_rule(model: &Model, step: &FlowStep, caption: &str) -> Option<&'static str> {
     let events = model.whole_recording().events();
-    if step.stop.is_none() && step.kind != StepKind::Opening {
+    if step.stop.is_none() && !step.is_wait() && step.kind != StepKind::Opening {
         return rules::for_step(step, events);
     }
     rules::for_terms(caption).or_else(|| {

@@ -96,7 +96,7 @@ impl Model {
         true
     }
 
-    pub(super) fn is_shrunk(&self) -> bool {
+    pub(crate) fn is_shrunk(&self) -> bool {
         self.before_shrink.is_some()
     }
 

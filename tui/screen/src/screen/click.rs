@@ -30,7 +30,8 @@ pub fn click(model: &mut Model, area: Rect, position: Position) -> bool {
         return false;
     }
     let column = i32::from(position.x) - i32::from(areas.timeline.x);
-    let time = panes::timeline::time_at(model, i32::from(areas.timeline.width), column);
+    let width = i32::from(areas.timeline.width) - if areas.timeline.height == 1 { panes::timeline::STATUS_WIDTH } else { 0 };
+    let time = panes::timeline::time_at(model, width, column);
     model.is_playing = false;
     model.move_to(model.recording.trace.step_at(time));
     true
@@ -102,18 +103,19 @@ mod tests {
     #[test]
     fn events_records_partitions_and_shortcuts_are_clickable() {
         let mut model = lost_ack();
-        assert!(click_on(&mut model, "receives the acknowledgment for \"E\""));
+        assert!(click_on(&mut model, "receives the acknowledgment for \"Bob\""));
         assert_eq!(model.cursor(), last(&model, "SendAcknowledged"));
-        assert!(click_on(&mut model, "(E=5)"));
+        assert!(click_on(&mut model, "Bob=5"));
         assert_eq!(model.followed.as_ref().map(|followed| followed.place.as_str()), Some("orders-0@1"));
         assert!(click_on(&mut model, "truncates its log to offset 1"));
         let truncated = last(&model, "LogTruncated");
         assert_eq!(model.cursor(), truncated);
         assert!(click_on(&mut model, "Esc stop following") && model.followed.is_none());
-        assert!(click_on(&mut model, "1 Cluster") && model.shows == ViewKind::Cluster);
-        assert!(click_on(&mut model, "b2 ───") && model.focus == Focus::Servers);
-        assert!(click_on(&mut model, "orders-0  ") && model.focus == Focus::Partitions);
-        assert!(click_on(&mut model, "orders-0  ") && model.shows == ViewKind::Logs);
+        assert!(click_on(&mut model, "Flow") && model.shows == ViewKind::Flow);
+        assert!(click_on(&mut model, "b2 ───") && panes::cluster::selected_server(&model).is_some_and(|it| it.to_string() == "b2"));
+        assert!(click_on(&mut model, "b2 ━━━") && matches!(model.overlay, ScreenOverlay::WhatIf(_)));
+        update(&mut model, ScreenMessage::Close);
+        assert!(click_on(&mut model, "orders-0  ") && model.chosen == Some(0));
         assert!(click_on(&mut model, "←→ step"));
         assert!(model.cursor() < truncated, "the left sign of a pair goes back");
     }
@@ -125,7 +127,7 @@ mod tests {
         let cursor = model.cursor();
         assert!(!click_on(&mut model, "What if …") && !click_on(&mut model, &format!("#{}", cursor.0)));
         assert_eq!(model.cursor(), cursor);
-        assert!(click_on(&mut model, "p1 acks=all"));
+        assert!(click_on(&mut model, "shop acks=all"));
         assert!(model.fork.is_some(), "{:?}", model.notice);
         assert!(click_on(&mut model, "crashes; its disk is intact"));
         assert_eq!(model.shows, ViewKind::Futures);

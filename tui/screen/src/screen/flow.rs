@@ -6,9 +6,9 @@ use tribunal::ids::{Offset, Step};
 use tribunal::time::Duration;
 use tribunal::trial::diagnosis::{Diagnosis, Incident};
 
+use super::Model;
 use super::model::Zoom;
 use super::update::step_duration;
-use super::{Model, ViewKind};
 use crate::flow::{CellSize, Flow, FlowInput, FlowOptions};
 
 /// The factor by which playback is slower in the Flow view, where every step has a caption to read.
@@ -19,16 +19,22 @@ const ANIMATION_FRAMES: u64 = 12;
 /// The Flow view's index and the diagnosis of a recording. Each is computed when it is first shown.
 #[derive(Clone, Debug, Default)]
 pub struct FlowCache {
+    pub(crate) share_groups: OnceLock<Arc<crate::panes::groups::ShareGroups>>,
     index: OnceLock<Arc<Flow>>,
     pub(super) diagnosis: OnceLock<Diagnosis>,
+    pub(super) incident: OnceLock<Option<Incident>>,
 }
 
 impl Model {
     /// Returns the incidents of the run. The list is empty while a question hides later events, because an incident reveals them.
     pub(crate) fn incidents(&self) -> &[Incident] {
-        let recording = &self.recording;
-        let Some(scenario) = recording.scenario.as_deref().filter(|_| !self.is_future_hidden()) else { return &[] };
-        &recording.flow.diagnosis.get_or_init(|| Diagnosis::from_trace(scenario, &recording.trace)).incidents
+        (!self.is_future_hidden()).then(|| self.recording.diagnosis()).flatten().map_or(&[], |diagnosis| &diagnosis.incidents)
+    }
+
+    /// Returns the run at the cursor.
+    #[must_use]
+    pub fn snapshot(&self) -> crate::flow::diagram::Snapshot<'_> {
+        self.flow().snapshot(self.recording.events(), &self.view, self.cursor())
     }
 
     /// Returns the index of the whole run. While a question hides later events, the layout still reserves their space.
@@ -39,14 +45,17 @@ impl Model {
             let scenario = recording.scenario.as_deref();
             let violated =
                 recording.violated_checks().map(|(step, finding)| (step, (finding.name.clone(), finding.detail.clone())));
-            Arc::new(Flow::new(FlowInput {
-                events: recording.events(),
-                names: &recording.names,
-                scenario,
-                violations: &violated.collect::<Vec<_>>(),
-                is_as_written: self.fork.is_none() && scenario.is_some_and(|scenario| scenario.settings.is_empty()),
-                is_brief: false,
-            }))
+            Arc::new(Flow::with_walkthrough(
+                FlowInput {
+                    events: recording.events(),
+                    names: &recording.names,
+                    scenario,
+                    violations: &violated.collect::<Vec<_>>(),
+                    is_as_written: self.fork.is_none() && scenario.is_some_and(|scenario| scenario.settings.is_empty()),
+                    is_brief: false,
+                },
+                recording.walkthrough(),
+            ))
         })
     }
 
@@ -77,23 +86,21 @@ impl Model {
     /// Returns whether the arrow keys and playback move through the steps of the Flow view.
     #[must_use]
     pub fn steps_through_flow(&self) -> bool {
-        self.shows == ViewKind::Flow && !self.flow().steps().is_empty()
+        self.shows.is_flow() && !self.flow().steps().is_empty()
     }
 
     /// Returns the first step of the Flow view after `step`, unless a question hides it.
     pub(super) fn flow_step_after(&self, step: Step) -> Option<Step> {
-        let steps = self.flow().steps();
-        steps.get(steps.partition_point(|it| it.step <= step)).map(|it| it.step).filter(|next| *next <= self.recording.last())
+        self.shown_steps().map(|(it, _)| it.step).find(|next| *next > step).filter(|next| *next <= self.recording.last())
     }
 
     pub(super) fn flow_step_before(&self, step: Step) -> Option<Step> {
-        let steps = self.flow().steps();
-        Some(steps.get(steps.partition_point(|it| it.step < step).checked_sub(1)?)?.step)
+        self.shown_steps().map(|(it, _)| it.step).rfind(|previous| *previous < step)
     }
 
     /// Returns the time for which playback shows each step.
     pub(super) fn step_length(&self) -> Duration {
-        Duration(step_duration(self.speed).0 * if self.shows == ViewKind::Flow { SLOWDOWN } else { 1 })
+        Duration(step_duration(self.speed).0 * if self.shows.is_flow() { SLOWDOWN } else { 1 })
     }
 
     /// Returns how far the records of the current step have traveled, in thousandths of their way. They travel during the first
@@ -101,7 +108,7 @@ impl Model {
     #[must_use]
     pub fn animation_progress(&self) -> Option<i64> {
         let frame = self.waited.0 * 3 * ANIMATION_FRAMES / self.step_length().0.max(1);
-        let is_animating = self.is_playing && self.shows == ViewKind::Flow && frame < ANIMATION_FRAMES;
+        let is_animating = self.is_playing && self.shows.is_flow() && frame < ANIMATION_FRAMES;
         is_animating.then(|| i64::try_from(frame * 1_000 / (ANIMATION_FRAMES - 1)).unwrap_or(0))
     }
 }

@@ -15,7 +15,7 @@ fn setting(key: &str, value: &str) -> Change {
 #[test]
 fn run_comparison_ignores_timing_changes_of_routine_events() {
     let mut model = lost_ack();
-    model.fork(&setting("producer.p1.linger.ms", "0")).expect("other times are another run");
+    model.fork(&setting("producer.shop.linger.ms", "0")).expect("other times are another run");
     let fork = model.fork.clone().expect("a fork");
     assert!(!fork.comparison.has_difference(), "{:?}", fork.comparison.rows.get(fork.comparison.first));
     assert_eq!(model.cursor(), fork.difference);
@@ -31,7 +31,7 @@ fn run_comparison_ignores_timing_changes_of_routine_events() {
 fn undoing_comparison_opens_original_run_at_its_start() {
     let original = lost_ack().recording;
     let mut changed = Model::new(Arc::clone(&original));
-    changed.fork(&setting("producer.p1.acks", "all")).expect("another run");
+    changed.fork(&setting("producer.shop.acks", "all")).expect("another run");
     let mut model = Model::new(Arc::clone(&changed.recording)).compared_with(Arc::clone(&original));
     model.shows = ViewKind::Futures;
     press(&mut model, &[ScreenMessage::Undo]);
@@ -56,8 +56,8 @@ fn run_over_event_limit_is_aborted_and_error_is_shown_in_full() {
 #[test]
 fn displayed_command_has_only_last_value_of_setting_changed_twice() {
     let mut model = lost_ack();
-    model.fork(&setting("producer.p1.acks", "all")).expect("another run");
-    model.fork(&setting("producer.p1.acks", "0")).expect("another run");
+    model.fork(&setting("producer.shop.acks", "all")).expect("another run");
+    model.fork(&setting("producer.shop.acks", "0")).expect("another run");
     assert!(model.command().contains("acks=0") && !model.command().contains("acks=all"), "{}", model.command());
 }
 

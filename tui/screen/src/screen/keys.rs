@@ -6,7 +6,9 @@
 
 use std::sync::LazyLock;
 
+use super::command::{ClusterCommand, Command};
 use super::message::ScreenMessage;
+use super::model::Exit;
 use super::model::{ScreenOverlay, ViewKind};
 use super::shortcuts::Shortcut;
 use crate::panes::symbols;
@@ -72,9 +74,14 @@ pub enum KeyCode {
 }
 
 macro_rules! bindings {
-    ($($context:ident [$($key:expr),+] $name:literal $action:ident $help:literal $footer:literal;)*) => {
+    ($($context:ident [$($key:expr),+] $name:literal $action:ident $(($argument:expr))? $help:literal $footer:literal;)*) => {
         &[$(Binding {
-            context: KeyContext::$context, keys: &[$($key),+], name: $name, action: || ScreenMessage::$action, help: $help, footer: $footer,
+            context: KeyContext::$context,
+            keys: &[$($key),+],
+            name: $name,
+            action: || ScreenMessage::$action $(($argument))?,
+            help: $help,
+            footer: $footer,
         }),*]
     };
 }
@@ -82,75 +89,103 @@ macro_rules! bindings {
 use PressedKey::{Char, Code, Control, Shift};
 
 /// All key bindings, in the order in which the help lists them.
-pub static BINDINGS: LazyLock<Vec<Binding>> = LazyLock::new(|| {
-    let views = VIEW_KEYS.into_iter().zip(ViewKind::ALL).map(|((keys, name), view)| Binding {
-        context: KeyContext::Screen,
-        keys,
-        name,
-        action: view.action(),
-        help: view.view().text().key,
-        footer: "",
-    });
-    BEFORE_VIEWS.iter().cloned().chain(views).chain(AFTER_VIEWS.iter().cloned()).collect()
-});
+pub static BINDINGS: LazyLock<Vec<Binding>> =
+    LazyLock::new(|| GROUPS.iter().flat_map(|(_, bindings)| *bindings).chain(DIALOGS).cloned().collect());
 
-const BEFORE_VIEWS: &[Binding] = bindings! {
-    Screen [Code(KeyCode::Right), Char('l')] "→ l" BeatForward "next key event" "";
-    Screen [Code(KeyCode::Left), Char('h')] "← h" BeatBack "previous key event" "";
-    Screen [Shift(KeyCode::Right), Char('L')] "⇧→ L" EventForward "next event" "";
-    Screen [Shift(KeyCode::Left), Char('H')] "⇧← H" EventBack "previous event" "";
+/// The keys of the main screen with their headings. A key means the same in a recorded run and in the playground.
+const GROUPS: [(&str, &[Binding]); 5] =
+    [("Move", MOVE), ("Look", LOOK), ("Change the run", CHANGE), ("Investigate", INVESTIGATE), ("Learn", LEARN)];
+
+const MOVE: &[Binding] = bindings! {
+    Screen [Code(KeyCode::Left), Char('h')] "← h" BeatBack "previous or next step" "";
+    Screen [Code(KeyCode::Right), Char('l')] "→ l" BeatForward "" "";
+    Screen [Shift(KeyCode::Left), Char('H')] "⇧← H" EventBack "previous or next event" "";
+    Screen [Shift(KeyCode::Right), Char('L')] "⇧→ L" EventForward "" "";
     Screen [Char(' ')] "Space" PlayOrPause "play or pause" "";
-    Screen [Char(']')] "]" KindForward "next match or chosen event type" "";
-    Screen [Char('[')] "[" KindBack "previous match or event type" "";
-    Screen [Char('e')] "e" ChooseKind "choose the event type for [ ]" "";
-    Screen [Char('}')] "}" VerdictForward "next loss, violation or error" "";
-    Screen [Char('{')] "{" VerdictBack "previous loss, violation, error" "";
-    Screen [Char(':')] ":" AskPosition "go to a step, time or record" "";
-    Screen [Char('/')] "/" AskText "search events and records" "";
-    Screen [Char('w')] "w" Why "show why this event happened" "";
-    Screen [Char('r')] "r" Follow "follow or unfollow a record" "";
-    Screen [Char('f')] "f" TryFault "rerun with a setting or fault" "";
-    Screen [Char('p')] "p" Playground "continue in the playground" "";
-    Screen [Char('u')] "u" Undo "undo the last change" "";
-    Screen [Char('m')] "m" Shrink "shrink the failing run" "";
-    Screen [Char('d')] "d" Doom "find the point of no return" "";
-    Screen [Char('S')] "S" Save "save the changes as a scenario" "";
-    Screen [Char('y')] "y" CopyCommand "copy the command for this frame" "";
-    Screen [Char('n')] "n" MomentForward "next guide stop (N: previous)" "";
-    Screen [Char('N')] "N" MomentBack "" "";
-    Screen [Code(KeyCode::Esc)] "Esc" Close "exit the guide, or unfollow" "";
+    Screen [Char('<')] "<" Slower "play slower or faster" "";
+    Screen [Char('>')] ">" Faster "" "";
+    Screen [Code(KeyCode::Home)] "Home" Start "go to the start or the end" "";
+    Screen [Code(KeyCode::End), Char('G')] "End G" End "" "";
+    Screen [Char('a')] "a" Command(Command::AllSteps) "show all steps, or fewer" "";
+    Screen [Code(KeyCode::Esc)] "Esc" Close "go back" "";
+    Screen [Char('q'), Control('c')] "q" Quit "quit" "";
 };
 
-/// The number keys that select the views, in view order.
-const VIEW_KEYS: [(&[PressedKey], &str); 10] = [
-    (&[Char('0')], "0"),
-    (&[Char('1')], "1"),
-    (&[Char('2')], "2"),
-    (&[Char('3')], "3"),
-    (&[Char('4')], "4"),
-    (&[Char('5')], "5"),
-    (&[Char('6')], "6"),
-    (&[Char('7')], "7"),
-    (&[Char('8')], "8"),
-    (&[Char('9')], "9"),
-];
+const LOOK: &[Binding] = bindings! {
+    Screen [Code(KeyCode::Up), Char('k')] "↑ k" SelectPrevious "select an object or a row" "";
+    Screen [Code(KeyCode::Down), Char('j')] "↓ j" SelectNext "" "";
+    Screen [Char('i')] "i" Command(Command::Inspect) "inspect the selection" "";
+    Screen [Code(KeyCode::Tab)] "Tab" NextPane "next arrangement or pane" "";
+    Screen [Code(KeyCode::BackTab)] "⇧Tab" PreviousPane "next layer; previous pane" "";
+    Screen [Char('1'), Char('0')] "1" Show(ViewKind::Flow) "choose a view, or the next" "";
+    Screen [Char('2')] "2" Show(ViewKind::Logs) "" "";
+    Screen [Char('3')] "3" Show(ViewKind::Messages) "" "";
+    Screen [Char('4')] "4" Show(ViewKind::Groups) "" "";
+    Screen [Char('v')] "v" NextView "" "";
+    Screen [Char('5')] "5" Show(ViewKind::Story) "list the steps" "";
+    Screen [Char('6')] "6" Show(ViewKind::Futures) "compare the two runs" "";
+    Screen [Char('z')] "z" Zoom "zoom, or scroll the log" "";
+    Screen [Char(',')] "," ScrollLeft "" "";
+    Screen [Char('.')] "." ScrollRight "" "";
+};
 
-const AFTER_VIEWS: &[Binding] = bindings! {
-    Screen [Char('v')] "v" NextView "next view" "";
-    Screen [Code(KeyCode::Tab)] "Tab" NextPane "next pane or layer (⇧Tab: back)" "";
-    Screen [Code(KeyCode::BackTab)] "⇧Tab" PreviousPane "" "";
-    Screen [Code(KeyCode::Down), Char('j')] "↓ j" SelectNext "select the next row" "";
-    Screen [Code(KeyCode::Up), Char('k')] "↑ k" SelectPrevious "select the previous row" "";
-    Screen [Code(KeyCode::Enter)] "Enter" Open "expand, or show the replicas" "";
-    Screen [Char('z')] "z" Zoom "zoom, or toggle details" "";
-    Screen [Char('<')] "<" ScrollLeft "earlier offsets (>: later)" "";
-    Screen [Char('>')] ">" ScrollRight "" "";
-    Screen [Char('g'), Code(KeyCode::Home)] "g" Start "go to the start of the run" "";
-    Screen [Char('G'), Code(KeyCode::End)] "G" End "go to the end of the run" "";
-    Screen [Char('+'), Char('=')] "+" Faster "play faster (-: slower)" "";
-    Screen [Char('-')] "-" Slower "" "";
-    Screen [Char('?')] "?" Help "show the keys, then the symbols" "";
-    Screen [Char('q'), Control('c')] "q" Quit "quit" "";
+const CHANGE: &[Binding] = bindings! {
+    Screen [Code(KeyCode::Enter)] "Enter" Open "act on the selection" "";
+    Screen [Char('f')] "f" TryFault "what if: change a setting" "";
+    Screen [Char('x')] "x" Command(Command::TryFix) "try the fix" "";
+    Screen [Char('s')] "s" Command(Command::Change(ClusterCommand::Send)) "send a record, or a load" "";
+    Screen [Char('T')] "T" Command(Command::Change(ClusterCommand::Load)) "" "";
+    Screen [Char('+'), Char('=')] "+" Command(Command::Change(ClusterCommand::Add)) "add or remove an object" "";
+    Screen [Char('-')] "-" Command(Command::Change(ClusterCommand::Remove)) "" "";
+    Screen [Char('p')] "p" Playground "open a playground menu" "";
+    Screen [Char('t')] "t" Command(Command::Change(ClusterCommand::Topic)) "" "";
+    Screen [Char('c')] "c" Command(Command::Change(ClusterCommand::Clients)) "" "";
+    Screen [Char('b')] "b" Command(Command::Change(ClusterCommand::Brokers)) "" "";
+    Screen [Char('o')] "o" Command(Command::Change(ClusterCommand::More)) "" "";
+    Screen [Char('u')] "u" Undo "undo or save the changes" "";
+    Screen [Char('S')] "S" Save "" "";
+};
+
+const INVESTIGATE: &[Binding] = bindings! {
+    Screen [Char('w')] "w" Why "explain why this happens" "";
+    Screen [Char('r')] "r" Follow "follow a record" "";
+    Screen [Char('{')] "{" VerdictBack "previous or next problem" "";
+    Screen [Char('}')] "}" VerdictForward "" "";
+    Screen [Char('/')] "/" AskText "find text or an event type" "";
+    Screen [Char('e')] "e" ChooseKind "" "";
+    Screen [Char('[')] "[" KindBack "previous or next match" "";
+    Screen [Char(']')] "]" KindForward "" "";
+    Screen [Char(':')] ":" AskPosition "go to a step, time or key" "";
+    Screen [Char('m')] "m" Shrink "shrink the failing run" "";
+    Screen [Char('d')] "d" Doom "point of no return" "";
+    Screen [Char('y')] "y" CopyCommand "copy this frame's command" "";
+};
+
+const LEARN: &[Binding] = bindings! {
+    Screen [Char('n')] "n" MomentForward "step through the guide" "";
+    Screen [Char('N')] "N" MomentBack "" "";
+    Screen [Char('E')] "E" Command(Command::Leave(Exit::Exercise)) "exercise; next lesson" "";
+    Screen [Char('C')] "C" Command(Command::Leave(Exit::NextLesson)) "" "";
+    Screen [Char('g')] "g" Command(Command::Change(ClusterCommand::Challenges)) "choose a challenge" "";
+    Screen [Char('?')] "?" Help "show the keys or symbols" "";
+};
+
+/// Returns the keys that are available, with their descriptions. A row without keys is a heading.
+pub fn help_rows(is_available: impl Fn(&ScreenMessage) -> bool) -> Vec<(String, &'static str)> {
+    let mut rows = Vec::new();
+    for (heading, bindings) in GROUPS {
+        rows.push((String::new(), heading));
+        for related in bindings.chunk_by(|_, next| next.help.is_empty()) {
+            let names: Vec<&str> =
+                related.iter().filter(|it| is_available(&(it.action)())).filter_map(|it| it.name.split(' ').next()).collect();
+            rows.extend(related.first().filter(|_| !names.is_empty()).map(|first| (names.join(" "), first.help)));
+        }
+        rows.pop_if(|(keys, _)| keys.is_empty());
+    }
+    rows
+}
+
+const DIALOGS: &[Binding] = bindings! {
     Help [Char('?'), Code(KeyCode::Tab)] "?" Help "next page" "next page";
     Help [Code(KeyCode::Esc), Code(KeyCode::Enter), Char(' ')] "Esc" Close "close the help" "close";
     Help [Char('q'), Control('c')] "q" Quit "quit" "quit";
@@ -251,8 +286,9 @@ const BOOK_KEYS: [(KeyContext, &str, &str); 5] = [
     (
         KeyContext::Screen,
         "Keys",
-        "Where a row lists two keys, either key works. In the Logs and Groups views, `z` changes the zoom level. In the Cluster, \
-         Messages and Story views, `z` shows or hides details. The *point of no return* is the step at which a failure became \
+        "The keys mean the same in the playground, and `h`, `j`, `k` and `l` act as arrow keys. In a recorded run, the keys that need \
+         a running cluster continue the run in the playground. The help lists only the keys that are available. \
+         The *point of no return* is the step at which a failure became \
          inevitable: almost every rerun from that step fails, even with different random choices.",
     ),
     (
@@ -284,6 +320,13 @@ pub fn book_page() -> String {
     let mut page = String::from(BOOK_INTRODUCTION);
     for (context, title, about) in BOOK_KEYS {
         page.push_str(&format!("\n## {title}\n\n{about}\n\n| Key | Action |\n|---|---|\n"));
+        if context == KeyContext::Screen {
+            let row = |(keys, help): (String, &str)| {
+                if keys.is_empty() { format!("| | **{help}** |\n") } else { format!("| `{keys}` | {help} |\n") }
+            };
+            page.extend(help_rows(|_| true).into_iter().map(row));
+            continue;
+        }
         for binding in BINDINGS.iter().filter(|binding| binding.context == context && !binding.help.is_empty()) {
             page.push_str(&format!("| `{}` | {} |\n", binding.name, binding.help));
         }
@@ -291,7 +334,7 @@ pub fn book_page() -> String {
     let about = "The timeline appears below every view. In all symbol tables, semicolons separate the meanings of different symbols \
                  in the same row.";
     page.push_str(&symbol_table("Symbols in the timeline", about, symbols::TIMELINE_SYMBOLS));
-    for view_kind in ViewKind::ALL {
+    for view_kind in ViewKind::TABS.into_iter().chain([ViewKind::Futures]) {
         let text = view_kind.view().text();
         let (first, rest) = text.about.split_at(1);
         let about = format!("The {} view shows {}{rest}.", text.name, first.to_lowercase());

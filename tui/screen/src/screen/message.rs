@@ -73,6 +73,7 @@ pub enum ScreenMessage {
     Quit,
     /// A character key that has no binding.
     Unknown(char),
+    Command(super::command::Command),
 }
 
 #[allow(non_upper_case_globals, reason = "the deprecated names must keep working")]

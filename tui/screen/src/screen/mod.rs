@@ -8,6 +8,7 @@
 
 pub mod analysis;
 mod click;
+pub mod command;
 pub mod compare;
 pub mod flow;
 pub mod follow;
@@ -34,6 +35,7 @@ mod steps;
 pub mod terminal;
 pub mod theme;
 pub mod update;
+mod walkthrough;
 pub mod what_if;
 
 use ratatui_core::buffer::Buffer;

@@ -26,6 +26,17 @@ use super::recording::{RecordedPartition, Recording};
 use super::what_if::Menu;
 pub use crate::panes::ViewKind;
 
+/// Where the user goes after leaving a run.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Exit {
+    #[default]
+    Quit,
+    Back,
+    NextLesson,
+    Exercise,
+}
+
 #[derive(Clone, Debug)]
 pub struct Model {
     pub recording: Arc<Recording>,
@@ -35,9 +46,9 @@ pub struct Model {
     pub before: View,
     pub story: EventExplanation,
     pub shows: ViewKind,
-    /// The list in the Cluster view that the `↑` and `↓` keys navigate.
+    /// No view uses this field anymore (see `selection`).
     pub focus: Focus,
-    /// The index of the selected server in the Cluster view.
+    /// No view uses this field anymore (see `selection`).
     pub server: usize,
     /// The index of the partition that the user selected. If this is `None`, [`Model::partition`] chooses a default.
     pub chosen: Option<usize>,
@@ -45,8 +56,9 @@ pub struct Model {
     pub chosen_group: Option<usize>,
     /// The index of the selected partition within the selected group.
     pub row: usize,
-    /// The expanded lines of the Story view, identified by their first step.
+    /// The collapsed events that the arrow keys visit anyway, identified by their first step.
     pub unfolded: BTreeSet<Step>,
+    /// Whether the arrow keys visit all steps, instead of only those that matter.
     pub unfolds_all: bool,
     /// The zoom level of the ownership chart. Level 0 shows the whole run, and each further level shows a quarter of the previous
     /// span.
@@ -58,7 +70,7 @@ pub struct Model {
     pub zoom: Zoom,
     /// The layers of the Flow view that the user has switched on or off.
     pub layers: BTreeSet<Layer>,
-    /// Whether the Cluster view shows epochs, metadata images and latencies.
+    /// Whether the user has opened the inspector.
     pub with_internals: bool,
     /// Whether the Messages view shows routine messages, such as heartbeats.
     pub with_routine: bool,
@@ -91,6 +103,13 @@ pub struct Model {
     /// A message that the footer shows until the next key press.
     pub notice: Option<String>,
     pub is_done: bool,
+    /// Where the user goes when `is_done` is set.
+    pub exit: Exit,
+    /// Whether `Esc` has a home screen to return to.
+    pub has_home: bool,
+    pub selection: crate::flow::diagram::Selection,
+    /// The command that the playground executes first when it continues this run.
+    pub pending: Option<super::command::ClusterCommand>,
     cursor: Step,
     /// The step at which the terminal UI opened.
     pub(super) initial_step: Step,
@@ -237,6 +256,10 @@ impl Model {
             overlay: ScreenOverlay::None,
             notice: None,
             is_done: false,
+            exit: Exit::Quit,
+            has_home: false,
+            selection: crate::flow::diagram::Selection::default(),
+            pending: None,
             cursor: Step(0),
             initial_step: Step(0),
             recording,
@@ -275,16 +298,16 @@ impl Model {
         command
     }
 
-    /// Moves the cursor to the position at which the UI opens. If the run has a guide, that position is the last key event before
+    /// Moves the cursor to the position at which the UI opens. The Flow view opens at its introduction.
+    ///
+    /// If the run has a guide, that position is the last key event before
     /// the first record or fault, because everything earlier is setup. Without a guide, the position is the last key event before
     /// the first problem, which may be thousands of events into the run. If the run has no record, fault or problem, the cursor
     /// stays at the start.
     pub fn move_to_initial_step(&mut self) {
         let problem = self.recording.troubles.first().filter(|_| self.recording.guide.moments.is_empty());
         let before_problem = problem.and_then(|problem| self.recording.key_event_before(*problem));
-        let flow_start = self.steps_through_flow().then(|| {
-            problem.and_then(|problem| self.flow_step_before(*problem)).or(self.flow().steps().first().map(|first| first.step))
-        });
+        let flow_start = self.steps_through_flow().then(|| self.flow().steps().first().map(|first| first.step));
         if let Some(step) = flow_start.flatten().or(before_problem).or_else(|| fold::before_first_activity(self.recording.events()))
         {
             self.initial_step = step;
@@ -299,7 +322,7 @@ impl Model {
         let events = self.recording.events();
         let mut after_send = events.iter().skip_while(|event| !matches!(event.fact, Fact::Client(ClientFact::SendInvoked { .. })));
         if let Some(step) =
-            after_send.find(is_record).map(|event| event.step).filter(|step| *step > self.cursor && self.shows != ViewKind::Flow)
+            after_send.find(is_record).map(|event| event.step).filter(|step| *step > self.cursor && !self.shows.is_flow())
         {
             self.initial_step = step;
             self.move_to(step);

@@ -35,7 +35,7 @@ fn go_to(model: &mut Model, position: &str) {
 #[test]
 fn follows_record_history_in_every_view() {
     let mut model = lost_ack();
-    go_to(&mut model, "key=E");
+    go_to(&mut model, "key=Bob");
     insta::assert_snapshot!("follow-80x24", text(&model));
     let history = [
         "sends the record to orders-0",
@@ -88,24 +88,14 @@ fn jump_to_nonexistent_record_shows_error_and_does_not_move_cursor() {
 }
 
 #[test]
-fn setup_events_are_collapsed_until_enter_is_pressed() {
+fn list_of_steps_moves_the_cursor_and_opens_the_diagram() {
     let mut model = lost_ack();
     model.shows = ViewKind::Story;
-    let folded = text(&model);
-    insta::assert_snapshot!("story-80x24", folded);
+    press(&mut model, &[ScreenMessage::End, ScreenMessage::SelectPrevious]);
+    insta::assert_snapshot!("story-80x24", text(&model));
+    assert_eq!(model.step_number().0 + 1, model.step_number().1);
     update(&mut model, ScreenMessage::Open);
-    let open = text(&model);
-    assert!(folded.contains("⋯ setup: ") && !open.contains("⋯ setup: ") && open.contains("creates topic orders"), "{open}");
-    press(&mut model, &[ScreenMessage::Zoom, ScreenMessage::Zoom]);
-    model.unfolded.clear();
-    assert_eq!(text(&model).lines().skip(1).take(12).collect::<Vec<_>>(), folded.lines().skip(1).take(12).collect::<Vec<_>>());
-    // Move down to the first record and press Enter to show its logs.
-    press(&mut model, &[ScreenMessage::SelectNext, ScreenMessage::Open]);
-    assert_eq!(model.shows, ViewKind::Logs);
-    assert!(text(&model).contains("p1 sends a record with key \"a\""), "{}", text(&model));
-    update(&mut model, ScreenMessage::Show(ViewKind::Story));
-    update(&mut model, ScreenMessage::SelectPrevious);
-    assert!(text(&model).contains("▶    0.000s ⋯"), "{}", text(&model));
+    assert_eq!(model.shows, ViewKind::Flow);
 }
 
 /// Returns every fault entry of the menu at the cursor, formatted as `target … change`.
@@ -148,7 +138,7 @@ fn saved_fork_replays_same_run() {
     go_to(&mut model, "1.190s");
     let entries = menu(&model);
     for description in
-        ["p1 … crashes and restarts", "is isolated", "pauses", "has its messages delayed", "has its clock jump", "stalls"]
+        ["shop … crashes and restarts", "is isolated", "pauses", "has its messages delayed", "has its clock jump", "stalls"]
     {
         assert!(entries.iter().any(|entry| entry.contains(description)), "{description}: {entries:?}");
     }
@@ -180,10 +170,10 @@ fn suggests_loss_preventing_setting_first() {
     model.notice = None;
     insta::assert_snapshot!("settings-80x24", text(&model));
     let fork = model.fork.clone().expect("a fork");
-    assert_eq!(fork.names, ["p1 acks=1", "p1 acks=all"]);
+    assert_eq!(fork.names, ["shop acks=1", "shop acks=all"]);
     let results = [&fork.original, &model.recording].map(|recording| recording.result.lost);
     assert_eq!(results, [1, 0]);
-    assert!(model.command().contains("--set producer.p1.acks=all"), "{}", model.command());
+    assert!(model.command().contains("--set producer.shop.acks=all"), "{}", model.command());
     update(&mut model, ScreenMessage::Show(ViewKind::Logs));
     insta::assert_snapshot!("settings-logs-80x24", text(&model));
     // The saved scenario reproduces the run without options.
@@ -231,10 +221,10 @@ fn accepts_typed_setting_and_rejects_invalid_one() {
         update(model, ScreenMessage::Accept);
     };
     for (invalid, reason) in [
-        ("producer.p1.ack=all", "did you mean `acks`"),
-        ("producer.p1.acks", "KEY=VALUE"),
+        ("producer.shop.ack=all", "did you mean `acks`"),
+        ("producer.shop.acks", "KEY=VALUE"),
         ("producer.p9.acks=all", "unknown producer `p9`"),
-        ("producer.p1.acks=1", "the run is identical"),
+        ("producer.shop.acks=1", "the run is identical"),
         ("num.network.threads=5", "has no effect in this simulation"),
     ] {
         let before = (model.cursor(), model.command());
@@ -248,9 +238,9 @@ fn accepts_typed_setting_and_rejects_invalid_one() {
     write(&mut model, "topic.orders.min.insync.replicas=3");
     assert!(model.fork.is_some() && model.overlay == ScreenOverlay::None, "{:?}", model.overlay);
     // A fork of a fork is compared with the original run, and each change is undone separately.
-    write(&mut model, "producer.p1.acks=all");
+    write(&mut model, "producer.shop.acks=all");
     let names = model.fork.as_ref().map(|fork| fork.names.clone()).expect("a fork");
-    assert_eq!(names[1], "orders min.insync.replicas=3; p1 acks=all");
+    assert_eq!(names[1], "orders min.insync.replicas=3; shop acks=all");
     press(&mut model, &[ScreenMessage::Undo, ScreenMessage::Undo]);
     assert!(model.fork.is_none() && model.other.is_none());
 }
@@ -276,9 +266,9 @@ fn searches_events_records_and_values() {
     assert!(model.searched.is_none(), "[ and ] go back to the chosen kind");
     // A record key must not match inside other words.
     press(&mut model, &[ScreenMessage::Start]);
-    search(&mut model, "E");
+    search(&mut model, "Bob");
     for _ in 0..4 {
-        assert!(description(&model).contains("(E)") || description(&model).contains("key \"E\""), "{}", description(&model));
+        assert!(description(&model).contains("(Bob)") || description(&model).contains("key \"Bob\""), "{}", description(&model));
         update(&mut model, ScreenMessage::KindForward);
     }
 }

@@ -1,7 +1,7 @@
 //! Handles the messages for overlays, which are the help, the menus and the prompts.
 
 use tribunal::trace::find::Kind;
-use tribunal::trace::record_history::{self, RecordError};
+use tribunal::trace::record_history::RecordError;
 
 use tribunal::trial::what_if::{Argument, Change};
 
@@ -137,7 +137,14 @@ fn accept(model: &mut Model) {
 /// produced.
 fn apply_change(model: &mut Model, change: &Change) -> Result<(), String> {
     let is_second = model.fork.is_some();
+    let (view, now) = (model.shows, model.now());
     model.fork(change)?;
+    // An action on an object continues the run in the diagram.
+    if view.is_flow() && model.selection.object.is_some() && matches!(change.argument, Argument::Fault(_)) {
+        model.shows = view;
+        let next = model.flow().steps().iter().find(|step| step.at > now).map(|step| step.step);
+        next.into_iter().for_each(|step| model.move_to(step));
+    }
     let has_difference = model.fork.as_ref().is_some_and(|fork| fork.comparison.has_difference());
     let description = match (has_difference, is_second) {
         (true, false) => "the runs diverge",
@@ -153,12 +160,12 @@ fn go_to(model: &mut Model, text: &str) {
     if model.move_to_text(text) {
         return;
     }
-    match record_history::find(model.recording.events(), &model.recording.names, text.trim()) {
+    match super::position::find_records(&model.recording.trace, &model.recording.names, text.trim()) {
         Ok(records) => records.first().into_iter().for_each(|record| model.follow(*record)),
         Err(RecordError::Missing) => model.notice = Some(format!("this run has no record that matches `{text}`")),
         Err(RecordError::Form) => {
             model.notice = Some(format!(
-                "`{text}` is not a step (412), a time (1.284s) or a record (orders-0@1, key=E); press / to search for text"
+                "`{text}` is not a step (412), a time (1.284s) or a record (orders-0@1, key=Bob); press / to search for text"
             ));
         }
     }

@@ -20,26 +20,38 @@ pub struct Shortcut {
 /// offering the entry.
 type ShortcutRow = (&'static [&'static str], &'static str, &'static str, u8, fn(&Model) -> bool);
 
-const SCREEN: [ShortcutRow; 20] = [
+const SCREEN: [ShortcutRow; 27] = [
     (&["← h", "→ l"], "←→", "step", 0, |_| true),
-    (&["Space"], "Space", "play", 3, |model| model.shows == ViewKind::Flow),
-    (&["}"], "}", "next problem", 1, |model| model.next_problem().is_some()),
+    (&["x"], "x", "try the fix", 0, |model| model.is_at_ending() && model.fix().is_some()),
+    (&["E"], "E", "exercise", 0, |model| model.is_at_ending() && model.is_lesson()),
+    (&["C"], "C", "next lesson", 0, |model| model.is_at_ending() && model.is_lesson()),
+    (&["Space"], "Space", "play", 3, |model| model.shows.is_flow()),
+    (&["↑ k", "↓ j"], "↑↓", "select", 3, |model| model.shows.is_flow()),
+    (&["Enter"], "Enter", "actions", 3, |model| model.shows == ViewKind::Flow),
+    (&["}"], "}", "next problem", 1, |model| !model.shows.is_flow() && model.next_problem().is_some()),
     (&["u"], "u", "undo", 1, |model| model.fork.is_some()),
     (&["[", "]"], "[ ]", "other matches", 1, |model| model.searched.is_some()),
-    (&["<", ">"], "< >", "other records", 1, |model| model.followed.is_some()),
+    (&[",", "."], ", .", "other records", 1, |model| model.followed.is_some()),
     (&["Esc"], "Esc", "close", 1, |model| model.shows_causes),
     (&["Esc"], "Esc", "stop following", 1, |model| !model.shows_causes && model.followed.is_some()),
     (&["Esc"], "Esc", "exit guide", 1, |model| !model.shows_causes && model.followed.is_none() && model.guide.index.is_some()),
     (&["n"], "n", "guide", 5, |model| !model.recording.guide.moments.is_empty() && model.fork.is_none()),
-    (&["f"], "f", "what if", 3, |model| model.recording.scenario.is_some()),
-    (&["Enter"], "Enter", "replicas", 4, |model| model.shows == ViewKind::Flow),
+    (&["f"], "f", "what if", 5, |model| model.recording.scenario.is_some()),
+    (&["Tab"], "Tab", "arrange", 6, |model| model.shows == ViewKind::Flow),
     (&["w"], "w", "why", 4, |_| true),
+    (&["a"], "a", "all steps", 4, |model| model.shows.is_flow() && model.flow().has_walkthrough()),
     (&["/"], "/", "find", 6, |_| true),
     (&["r"], "r", "record", 7, |model| model.followed.is_none()),
-    (&["Space"], "Space", "play", 8, |model| model.shows != ViewKind::Flow),
+    (&["Space"], "Space", "play", 8, |model| !model.shows.is_flow()),
     (&[":"], ":", "go to", 9, |_| true),
     (&["v"], "v", "view", 10, |_| true),
     (&["?"], "?", "help", 2, |_| true),
+    (&["Esc"], "Esc", "back", 4, |model| {
+        !model.shows_causes
+            && model.followed.is_none()
+            && model.guide.index.is_none()
+            && (model.has_home || model.selection.object.is_some() || model.with_internals)
+    }),
     (&["q"], "q", "quit", 11, |_| true),
 ];
 

@@ -1,6 +1,6 @@
 //! Determines the steps at which the arrow keys and playback stop. The cursor moves from one key event to the next, skipping the
-//! setup and routine events that `tribunal run` collapses into one line. `⇧→` still stops at every event, and the Story view can
-//! expand collapsed lines.
+//! setup and routine events that `tribunal run` collapses into one line. `⇧→` still stops at every event, and `a` expands the
+//! collapsed lines.
 
 use tribunal::ids::Step;
 

@@ -7,6 +7,7 @@ use std::io::{self, Write, stdout};
 use std::ops::ControlFlow;
 use std::panic::PanicHookInfo;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration as RealDuration;
 
 use crossterm::clipboard::CopyToClipboard;
@@ -21,7 +22,7 @@ use ratatui_crossterm::CrosstermBackend;
 use tribunal::time::Duration;
 
 use super::keys::{KeyCode, PressedKey};
-use super::model::ScreenEffect;
+use super::model::{Exit, ScreenEffect};
 use super::theme::Appearance;
 use super::{Model, ScreenMessage, click, frame, keys, update};
 
@@ -37,15 +38,40 @@ pub fn run(model: Model, appearance: Appearance, with_mouse: bool) -> io::Result
 }
 
 /// Like [`run`], but the user can continue in `playground`. The program supplies that function, because it is in a separate crate.
-pub fn run_with(mut model: Model, appearance: Appearance, with_mouse: bool, playground: Playground) -> io::Result<()> {
-    with_raw_terminal(with_mouse, || {
-        event_loop(&mut model, &mut Terminal::new(CrosstermBackend::new(stdout()))?, appearance, playground)
+pub fn run_with(model: Model, appearance: Appearance, with_mouse: bool, playground: Playground) -> io::Result<()> {
+    run_observed(model, appearance, with_mouse, playground, &mut |_| {}).map(drop)
+}
+
+/// Like [`run_with`], but calls `observe` after each change of the model, and returns where the user wants to go next.
+pub fn run_observed(
+    mut model: Model,
+    appearance: Appearance,
+    with_mouse: bool,
+    playground: Playground,
+    observe: &mut dyn FnMut(&Model),
+) -> io::Result<Exit> {
+    with_terminal(with_mouse, || {
+        event_loop(&mut model, &mut Terminal::new(CrosstermBackend::new(stdout()))?, appearance, playground, observe)?;
+        Ok(model.exit)
     })
 }
 
 /// Switches the terminal to raw mode and the alternate screen, runs `body`, and restores the terminal. Returns an error if terminal
 /// I/O or `body` fails.
 pub fn with_raw_terminal(with_mouse: bool, body: impl FnOnce() -> io::Result<()>) -> io::Result<()> {
+    with_terminal(with_mouse, body)
+}
+
+/// Whether a [`TerminalGuard`] exists.
+static IS_HELD: AtomicBool = AtomicBool::new(false);
+
+/// Like [`with_raw_terminal`], but returns the result of `body`. A nested call only clears the screen, so that the shell does not
+/// appear between two screens.
+pub fn with_terminal<T, E: From<io::Error>>(with_mouse: bool, body: impl FnOnce() -> Result<T, E>) -> Result<T, E> {
+    if IS_HELD.load(Ordering::Relaxed) {
+        queue!(stdout(), terminal::Clear(terminal::ClearType::All))?;
+        return body();
+    }
     let guard = TerminalGuard::enter(with_mouse)?;
     let result = body();
     drop(guard);
@@ -62,6 +88,7 @@ fn event_loop(
     terminal: &mut Terminal<CrosstermBackend<io::Stdout>>,
     appearance: Appearance,
     playground: Playground,
+    observe: &mut dyn FnMut(&Model),
 ) -> io::Result<()> {
     let mut last = std::time::Instant::now();
     draw(model, terminal, appearance)?;
@@ -89,6 +116,7 @@ fn event_loop(
             is_stale = true;
         }
         if is_stale {
+            observe(model);
             draw(model, terminal, appearance)?;
         }
     }
@@ -222,14 +250,14 @@ pub fn present(
 type Hook = Arc<dyn Fn(&PanicHookInfo<'_>) + Send + Sync>;
 
 /// A guard that restores the terminal when it is dropped.
-pub(super) struct TerminalGuard {
+struct TerminalGuard {
     previous_hook: Hook,
     #[cfg(unix)]
     signal_handle: signal_hook::iterator::Handle,
 }
 
 impl TerminalGuard {
-    pub(super) fn enter(with_mouse: bool) -> io::Result<Self> {
+    fn enter(with_mouse: bool) -> io::Result<Self> {
         terminal::enable_raw_mode()?;
         let previous_hook: Hook = Arc::from(std::panic::take_hook());
         let guard = Self {
@@ -237,6 +265,7 @@ impl TerminalGuard {
             #[cfg(unix)]
             signal_handle: watch_signals()?,
         };
+        IS_HELD.store(true, Ordering::Relaxed);
         // Restore the terminal first, or the panic message would disappear with the alternate screen.
         std::panic::set_hook(Box::new(move |panic| {
             restore_terminal();
@@ -252,6 +281,7 @@ impl TerminalGuard {
 
 impl Drop for TerminalGuard {
     fn drop(&mut self) {
+        IS_HELD.store(false, Ordering::Relaxed);
         restore_terminal();
         #[cfg(unix)]
         self.signal_handle.close();

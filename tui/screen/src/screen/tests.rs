@@ -254,7 +254,7 @@ static RUNS: LazyLock<[Arc<Recording>; 4]> = LazyLock::new(|| {
 fn clicking_tab_selects_view() {
     let mut model = crash();
     let area = Rect::new(0, 0, 120, 30);
-    for view_kind in ViewKind::ALL {
+    for view_kind in ViewKind::TABS {
         let title: Vec<char> = text(&model, (120, 30)).lines().next().expect("a title").chars().collect();
         let number = view_kind.name().chars().next();
         let column = title.iter().rposition(|ch| Some(*ch) == number).expect("the title has every view");
@@ -262,7 +262,7 @@ fn clicking_tab_selects_view() {
         assert_eq!(model.shows, view_kind);
     }
     assert!(!click(&mut model, area, Position::new(3, 0)), "the command is no view");
-    let names = text(&model, (80, 24)).lines().next().is_some_and(|title| title.contains("1 Cluster  2 Logs  3 Messages"));
+    let names = text(&model, (80, 24)).lines().next().is_some_and(|title| title.contains("Flow  Logs  Messages [Groups]"));
     assert!(names, "{}", text(&model, (80, 24)));
 }
 
@@ -272,11 +272,15 @@ fn help_lists_all_keys_and_symbols_on_small_screen() {
     update(&mut model, ScreenMessage::Help);
     let rendered = text(&model, (80, 24));
     insta::assert_snapshot!("help-80x24", rendered);
+    assert!(!rendered.contains("guide") && !rendered.contains("undo"), "the run has no guide and no change:\n{rendered}");
+    let mut buffer = Buffer::empty(Rect::new(0, 0, 80, 24));
+    panes::help::keys_page((buffer.area, None), &mut buffer, |_| true);
+    let rendered = Format::Text.print(&buffer);
     for binding in keys::BINDINGS.iter().filter(|binding| binding.context == keys::KeyContext::Screen) {
         assert!(rendered.contains(binding.help), "`{}` is cut:\n{rendered}", binding.help);
     }
     update(&mut model, ScreenMessage::Help);
-    for view_kind in ViewKind::ALL {
+    for view_kind in ViewKind::TABS.into_iter().chain([ViewKind::Futures]) {
         model.shows = view_kind;
         let rendered = text(&model, (80, 24));
         insta::assert_snapshot!(format!("shapes-{view_kind:?}-80x24"), rendered);
@@ -291,7 +295,7 @@ fn help_lists_all_keys_and_symbols_on_small_screen() {
 #[test]
 fn help_documents_every_drawn_glyph() {
     // Borders need no explanation, and event descriptions have their own symbols.
-    let plain = "─│├┤┼┬┌┐└┘·…→←↑↓⇒⇐⇧«»’–—−";
+    let plain = "╭╮╰╯◀─│├┤┼┬┌┐└┘·…→←↑↓⇒⇐⇧«»’–—−";
     for recording in &RUNS[..2] {
         let mut model = Model::new(Arc::clone(recording));
         while let Some(step) = model.recording.key_event_after(model.cursor()) {

@@ -116,6 +116,8 @@ pub enum Colors {
     Ansi16,
     /// No color. Only bold, dim, reverse and underline are used.
     Mono,
+    /// 24-bit color on a light background.
+    Light,
 }
 
 /// The color and glyph filters for a terminal.
@@ -170,6 +172,7 @@ impl Appearance {
             }
             match self.colours {
                 Colors::True => {}
+                Colors::Light => (cell.fg, cell.bg) = (light(cell.fg), light(cell.bg)),
                 Colors::Contrast => (cell.fg, cell.bg) = (contrasting(cell.fg), contrasting_background(cell.bg)),
                 Colors::Ansi256 => (cell.fg, cell.bg) = (ansi256(cell.fg), ansi256(cell.bg)),
                 Colors::Ansi16 => (cell.fg, cell.bg) = (ansi16(cell.fg), ansi16(cell.bg)),
@@ -207,6 +210,25 @@ fn contrasting(color: Color) -> Color {
         BACKGROUND => Color::Rgb(0, 0, 0),
         other => other,
     }
+}
+
+/// Returns the counterpart of a color for a light background.
+fn light(color: Color) -> Color {
+    Color::from_u32(match role(color) {
+        Some("text") => 0x1B_2330,
+        Some("dim") => 0x58_6376,
+        Some("faint") => 0x9A_A6B6,
+        Some("bar") => 0xE8_ECF2,
+        Some("here") => 0xDA_E2EE,
+        Some("ink") => 0xFF_FFFF,
+        Some("leader") => 0x7A_5200,
+        Some("fault") => 0xB3_300C,
+        Some("client") => 0x8F_2A64,
+        Some("good") => 0x00_684A,
+        Some("epoch-0") => 0x00_68A3,
+        Some("epoch-1") => 0xA8_5F00,
+        _ => return color,
+    })
 }
 
 fn contrasting_background(color: Color) -> Color {
@@ -247,6 +269,7 @@ fn ascii_glyph(glyph: char) -> char {
         // A period at the end of truncated text would look like the end of a sentence.
         '…' => '~',
         '▪' | '■' => '#',
+        '┏' | '┓' | '┗' | '┛' => '#',
         '□' | '◇' => 'o',
         '∅' => '0',
         '▒' => '=',

@@ -4,6 +4,7 @@ use tribunal::ids::Step;
 use tribunal::time::Duration;
 use tribunal::trace::find::{self, Kind};
 
+use super::ViewKind;
 use super::message::ScreenMessage;
 use super::model::{ManualWindow, Model, ScreenEffect, ScreenOverlay};
 use super::overlay;
@@ -18,6 +19,7 @@ pub fn update(model: &mut Model, message: ScreenMessage) {
     // Playback sends `Passed` on every frame, which would otherwise clear a notice immediately.
     if !matches!(message, ScreenMessage::Passed(_)) {
         model.notice = None;
+        model.pending = None;
     }
     let has_no_dialog = matches!(model.overlay, ScreenOverlay::None | ScreenOverlay::Question | ScreenOverlay::Answer);
     match message {
@@ -33,8 +35,9 @@ pub fn update(model: &mut Model, message: ScreenMessage) {
         },
         ScreenMessage::EventForward => forward(model, Some(Step(model.cursor().0.saturating_add(1)))),
         ScreenMessage::EventBack => back(model, model.cursor().0.checked_sub(1).map(Step)),
-        ScreenMessage::Start => pause_and_move(model, Step(0)),
-        ScreenMessage::End => pause_and_move(model, model.recording.last()),
+        ScreenMessage::Command(command) => model.execute(command),
+        ScreenMessage::Start => pause_and_move(model, bounds(model).0),
+        ScreenMessage::End => pause_and_move(model, bounds(model).1),
         ScreenMessage::KindForward if model.searched.is_some() => model.find(true),
         ScreenMessage::KindBack if model.searched.is_some() => model.find(false),
         ScreenMessage::KindForward => {
@@ -49,11 +52,8 @@ pub fn update(model: &mut Model, message: ScreenMessage) {
         ScreenMessage::Faster => model.speed = model.speed.saturating_add(1).min(FASTEST),
         ScreenMessage::Slower => model.speed = model.speed.saturating_sub(1).max(SLOWEST),
         ScreenMessage::Passed(span) => advance_playback(model, span),
-        ScreenMessage::Show(view) => {
-            model.shows = view;
-            view.view().enter(model);
-        }
-        ScreenMessage::NextView => model.shows = model.shows.next(),
+        ScreenMessage::Show(view) => show(model, view),
+        ScreenMessage::NextView => model.shows = next_view(model),
         ScreenMessage::NextPane if matches!(model.overlay, ScreenOverlay::WhatIf(_)) => overlay::update(model, &message),
         ScreenMessage::NextPane => model.shows.view().next_pane(model, 1),
         ScreenMessage::PreviousPane => model.shows.view().next_pane(model, -1),
@@ -67,10 +67,7 @@ pub fn update(model: &mut Model, message: ScreenMessage) {
         ScreenMessage::ScrollRight => scroll(model, 5),
         ScreenMessage::Follow => follow(model),
         ScreenMessage::TryFault => try_change(model),
-        ScreenMessage::Undo => {
-            let is_undone = model.undo_fork() || model.restore_unshrunk();
-            model.notice = Some(if is_undone { "the last change was undone" } else { "there is nothing to undo" }.to_owned());
-        }
+        ScreenMessage::Undo => undo(model),
         ScreenMessage::Save => save(model),
         ScreenMessage::Playground => model.effect = Some(ScreenEffect::Playground),
         ScreenMessage::Shrink => model.request_analysis(ScreenEffect::Shrink),
@@ -81,6 +78,9 @@ pub fn update(model: &mut Model, message: ScreenMessage) {
         ScreenMessage::MomentBack => model.previous_guide_step(),
         ScreenMessage::Close if model.shows_causes && has_no_dialog => model.shows_causes = false,
         ScreenMessage::Close if model.overlay == ScreenOverlay::None && model.followed.is_some() => model.followed = None,
+        ScreenMessage::Close if model.overlay == ScreenOverlay::None && (model.shows.is_flow() || model.guide.index.is_none()) => {
+            model.go_back();
+        }
         ScreenMessage::Up
         | ScreenMessage::Down
         | ScreenMessage::Typed(_)
@@ -105,6 +105,26 @@ pub fn update(model: &mut Model, message: ScreenMessage) {
         ScreenMessage::Unknown(ch) => model.notice = Some(format!("{ch} does nothing here; press ? to see the keys")),
     }
     model.sync_guide_with_cursor();
+}
+
+/// Returns the first and the last step of the current view.
+fn bounds(model: &Model) -> (Step, Step) {
+    let steps = model.steps_through_flow().then(|| model.flow_step_after(Step(0)).zip(model.flow_step_before(Step(u32::MAX))));
+    steps.flatten().unwrap_or((Step(0), model.recording.last()))
+}
+
+fn next_view(model: &Model) -> ViewKind {
+    if model.shows == ViewKind::Groups && model.fork.is_some() { ViewKind::Futures } else { model.shows.next() }
+}
+
+fn show(model: &mut Model, view: ViewKind) {
+    model.shows = view;
+    view.view().enter(model);
+}
+
+fn undo(model: &mut Model) {
+    let is_undone = model.undo_fork() || model.restore_unshrunk();
+    model.notice = Some(if is_undone { "the last change was undone" } else { "there is nothing to undo" }.to_owned());
 }
 
 fn is_kind(kind: Kind) -> impl Fn(&tribunal::event::Event) -> bool {
@@ -151,7 +171,7 @@ fn follow(model: &mut Model) {
         None => {
             model.notice = Some(
                 "no record has been written yet; press → to continue, or press : and enter a record such as orders-0@1 or \
-                 key=E"
+                 key=Bob"
                     .to_owned(),
             );
         }

@@ -69,16 +69,19 @@ impl Model {
         let scenario = self.recording.scenario.as_ref()?;
         let (events, names) = (self.recording.events(), &self.recording.names);
         let mut targets = what_if::targets(events, self.cursor());
-        // Also offer the selected server and the leader of the selected partition.
-        let selected = self.shows.view().selected_server(self);
+        // A selected process has a dedicated menu. Otherwise, also offer the leader of the selected partition.
+        let selected = crate::panes::cluster::selected_server(self).filter(|_| self.shows.is_flow());
+        if selected.is_some() {
+            targets.clear();
+        }
         let leader = self
             .selected_partition()
             .and_then(|recorded| self.view.partition(recorded.id?)?.leader_id())
             .map(tribunal::ProcessId::Broker);
-        for target in selected.into_iter().chain(leader).map(Target::Process) {
-            if !targets.contains(&target) {
-                targets.push(target);
-            }
+        if let Some(target) = selected.or(leader).map(Target::Process)
+            && !targets.contains(&target)
+        {
+            targets.push(target);
         }
         let named = targets.into_iter().map(|target| {
             let name = match target {
@@ -90,7 +93,7 @@ impl Model {
             (name, what_if::changes(scenario, events, names, &self.view, target))
         });
         let targets: Vec<_> = named.filter(|(_, changes)| !changes.is_empty()).collect();
-        let settings = self.settings_to_try();
+        let settings = if selected.is_some() { Vec::new() } else { self.settings_to_try() };
         // If the run has a suggested fix, preselect that fix. Otherwise, preselect the first fault.
         let has_fix = !self.recording.remedies.all.is_empty() && !settings.is_empty();
         let selection = if has_fix || targets.is_empty() { 0 } else { settings.len() + 1 };

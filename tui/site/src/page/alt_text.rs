@@ -66,8 +66,8 @@ fn guide(model: &Model) -> Vec<String> {
     let result = model.guide.index.and_then(|index| model.guide.results.get(&index));
     match (&guide_step.question, result) {
         (Some(question), Some(QuestionResult::Answered(reply))) => {
-            let verdict = if reply.is_right { "Correct.".to_owned() } else { format!("The answer is not {}.", reply.chosen) };
-            vec![verdict, question.answer.statement.clone(), question.answer.reason.clone()]
+            let verdict = if reply.is_right { "Correct." } else { "Incorrect." };
+            vec![verdict.to_owned(), question.answer.statement.clone(), question.answer.reason.clone()]
         }
         (Some(question), None) => vec![guide_step.text.clone(), question_text(question)],
         (_, _) => vec![guide_step.text.clone()],

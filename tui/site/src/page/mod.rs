@@ -437,7 +437,7 @@ impl Page {
 /// Describes the input that the open prompt expects. Returns an empty string if no prompt is open.
 fn prompt_of(overlay: &ScreenOverlay) -> &'static str {
     match overlay {
-        ScreenOverlay::GoTo(_) => "Enter a step, time or record, such as 412, 1.284s, orders-0@1 or key=E",
+        ScreenOverlay::GoTo(_) => "Enter a step, time or record, such as 412, 1.284s, orders-0@1 or key=Bob",
         ScreenOverlay::Search(_) => "Enter text to find in events and records",
         ScreenOverlay::Setting(_) => "Enter a setting for the whole run, such as producer.p1.acks=all",
         _ => "",

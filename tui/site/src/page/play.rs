@@ -115,7 +115,7 @@ fn render(playground: &Playground, is_narrow: bool) -> PlayReply {
     PlayReply {
         display: playground.display(),
         columns: playground.columns().iter().filter_map(|id| playground.menu(id)).collect(),
-        settings: Setting::ALL.into_iter().filter_map(|setting| playground.menu(&MenuId::Setting(setting))).collect(),
+        settings: Setting::OFFERED.iter().copied().filter_map(|setting| playground.menu(&MenuId::Setting(setting))).collect(),
         svg: render_frame(&frame, progress),
         size: canvas(grid),
         says: frame.description(),

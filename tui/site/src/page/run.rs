@@ -6,10 +6,9 @@ use std::sync::Arc;
 use tribunal::choice::Randomness;
 use tribunal::event::Event;
 use tribunal::scenario::{Scenario, ScenarioError, embedded};
-use tribunal::trace::record_history;
 use tribunal_console::catalog::suggestion;
 use tribunal_console::files::quoted;
-use tribunal_console::position::find_step;
+use tribunal_console::position::{find_records, find_step};
 use tribunal_screen::screen::record::{TooLong, record as record_run};
 use tribunal_screen::screen::{Model, Recording, ViewKind};
 
@@ -130,7 +129,7 @@ fn show(model: &mut Model, link: &FrameLink) -> Result<(), PageError> {
         model.chosen = Some(index.ok_or_else(|| format!("there is no partition `{name}` in this run"))?);
     }
     if let Some(text) = link.get("follow") {
-        let records = record_history::find(model.recording.events(), &model.recording.names, text);
+        let records = find_records(&model.recording.trace, &model.recording.names, text);
         let records = records.map_err(|error| format!("`{text}`: {error}"))?;
         records.first().into_iter().for_each(|record| model.follow(*record));
     }

@@ -64,7 +64,7 @@ fn link_to_question_reopens_it_and_alt_text_lists_its_choices() {
     assert_eq!(text(&open_in_new_page(&question)), text(&question));
     assert_eq!((question.buttons[0].name.as_str(), question.buttons[0].word.as_str()), ("a", "0"));
     let answered = send(&mut page, PageRequest::Button { name: "a".to_owned() }).shown.expect("a run is shown");
-    assert!(answered.says.starts_with("Correct.") || answered.says.starts_with("The answer is not "), "{}", answered.says);
+    assert!(answered.says.starts_with("Correct.") || answered.says.starts_with("Incorrect."), "{}", answered.says);
 }
 
 #[test]

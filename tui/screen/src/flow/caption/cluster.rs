@@ -1,6 +1,6 @@
 //! The captions for faults, elections and changes of the in-sync replicas.
 
-use tribunal::event::{ControllerFact, CrashKind, DiskFault, Event, Fact, FaultFact, NetworkFact, WorldFact};
+use tribunal::event::{ControllerFact, CrashKind, DiskFault, Event, Fact, FaultFact, NetworkFact, RaftFact, WorldFact};
 use tribunal::ids::{BrokerSet, ProcessId};
 use tribunal::trace::view::{PartitionView, ProcessView};
 
@@ -19,7 +19,10 @@ impl CaptionWriter<'_> {
             (StepKind::Down | StepKind::Up, _) => self.outage(),
             (StepKind::Election, _) => Some(self.election()),
             (StepKind::Isr, _) => Some(self.isr()),
-            (StepKind::Controller, _) => {
+            (_, Fact::Raft(RaftFact::VoteCast { epoch, candidate })) if candidate.voter == first.process => {
+                Some(format!("{} becomes a candidate in epoch {} and votes for itself.", first.process, epoch.0))
+            }
+            (StepKind::Controller, Fact::Controller(_)) => {
                 Some(format!("The controllers elect {} as the new active controller.", self.name(first.process)))
             }
             (_, Fact::Controller(ControllerFact::PasswordChanged { user, .. })) => {

@@ -207,7 +207,7 @@ impl CaptionWriter<'_> {
             0 => "The whole group has stopped consuming.".to_owned(),
             owned => format!("The group still consumes {}.", counted(owned, "partition")),
         };
-        let protocol = crate::flow::draw::panels::protocol(group);
+        let protocol = crate::flow::diagram::protocol(group);
         let protocol = if protocol.is_empty() || subscriber.name.eq_ignore_ascii_case(protocol) {
             String::new()
         } else {

@@ -151,7 +151,9 @@ impl CaptionWriter<'_> {
                 ProcessId::World => {
                     format!("{}{}.", text.get(..1).unwrap_or_default().to_uppercase(), text.get(1..).unwrap_or_default())
                 }
-                ProcessId::Controller(_) => format!("The controller {text}."),
+                ProcessId::Controller(_) if matches!(event.fact, tribunal::Fact::Controller(_)) => {
+                    format!("The controller {text}.")
+                }
                 process => format!("{} {text}.", self.name(process)),
             }
         };
@@ -160,6 +162,10 @@ impl CaptionWriter<'_> {
 
     fn intro(&self) -> String {
         let (flow, participants) = (self.flow, &self.flow.participants);
+        let is_random = flow.scenario.as_ref().is_some_and(|scenario| scenario.chaos.is_some());
+        if let Some(walkthrough) = flow.walkthrough.as_ref().filter(|_| is_random || flow.description.is_empty()) {
+            return format!("The next steps lead to the main problem of this run. {}.", walkthrough.symptom);
+        }
         match (participants.producers.is_empty(), participants.subscribers.is_empty()) {
             _ if !flow.description.is_empty() => flow.description.clone(),
             _ if flow.is_empty() => "The cluster has started. No topic is created in this run.".to_owned(),

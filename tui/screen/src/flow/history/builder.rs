@@ -12,7 +12,7 @@ use tribunal::ids::{Digest, Offset, ProcessId, SendId, Step, TopicPartition};
 use tribunal::time::{Duration, Instant};
 use tribunal::trace::View;
 
-use super::{Anomaly, History, Key, RecordSends, SendState, ShareHistory};
+use super::{Anomaly, History, Key, RecordSends, RecordStatus, SendState, ShareHistory};
 use crate::flow::frame::COLORS;
 use crate::flow::participants::Participants;
 
@@ -45,6 +45,7 @@ impl HistoryBuilder<'_> {
     pub fn add(&mut self, event: &Event) {
         self.record_changes(event);
         self.state.view.apply(event);
+        self.history.activity.observe(event, self.events);
         self.observe(event);
     }
 
@@ -64,9 +65,6 @@ impl HistoryBuilder<'_> {
             Fact::Group(GroupFact::OffsetCommitted { group, partition, offset, .. }) => {
                 let before = self.state.view.partition(*partition).and_then(|partition| partition.committed_by(group));
                 self.history.new_commits.extend((before.unwrap_or_default() != *offset).then_some(event.step));
-                if let Some(track) = self.participants.subscriber_of(event).zip(self.participants.partition_row_index(*partition)) {
-                    self.history.tracks.entry(track).or_default().commits = true;
-                }
             }
             Fact::Log(LogFact::LogRecovered { recovery }) => {
                 let replicas = self.state.view.partition(recovery.partition).into_iter().flat_map(|partition| &partition.replicas);
@@ -160,6 +158,7 @@ impl HistoryBuilder<'_> {
             ClientFact::SendRetried { first, .. } => {
                 if let Some((at, digest)) = self.state.pending.get(&event.process).and_then(|pending| pending.get(first)) {
                     self.history.outcomes.insert(event.step, (*digest, event.at.since(*at)));
+                    self.history.activity.add_record(event, *digest, RecordStatus::Retried);
                 }
             }
             ClientFact::TransactionReturned { code: Some(ErrorCode::ProducerFenced | ErrorCode::InvalidProducerEpoch), .. } => {
@@ -246,10 +245,12 @@ impl HistoryBuilder<'_> {
                 }
                 for record in poll.records.iter().filter(|_| !subscriber.reports_processing) {
                     self.consume(event.step, index, (poll.partition, record.offset), Some(record.digest));
+                    self.history.activity.add_record(event, record.digest, RecordStatus::Consumed);
                 }
             }
             ClientFact::RecordProcessed { partition, offset, digest } => {
                 self.consume(event.step, index, (*partition, *offset), Some(*digest));
+                self.history.activity.add_record(event, *digest, RecordStatus::Consumed);
             }
             ClientFact::RecordsFetched { partition, from, to, .. } => {
                 self.advance(event.step, index, *partition, *to);

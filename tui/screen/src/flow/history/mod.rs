@@ -2,6 +2,7 @@
 //!
 //! Invariant: every query takes a step and ignores later events, so a frame never reveals what happens next.
 
+mod activity;
 mod builder;
 mod shares;
 
@@ -15,11 +16,12 @@ use tribunal::time::{Duration, Instant};
 use tribunal::trace::View;
 
 use super::participants::{Participants, Subscriber};
+pub(super) use activity::{RECENT_RECORDS, RecordStatus, Signal};
 pub(super) use builder::{BuilderState, HistoryBuilder};
 pub(super) use shares::{Delivery, ShareHistory, ShareTrack};
 
 /// The number of times at which each reader's lag is sampled.
-const LAG_SAMPLES: u64 = 48;
+const LAG_SAMPLES: u64 = 96;
 /// The number of sends, and the number of consumed offsets in each partition, that [`History::evict_before`] keeps.
 const SENDS_RETAINED: usize = 2_000;
 const OFFSETS_RETAINED: usize = 500;
@@ -127,8 +129,7 @@ pub(super) struct ConsumerProgress {
     pub position: TimeSeries<Offset>,
     /// The latest offset to which the position was set explicitly. An unconsumed record below it has been skipped.
     pub floor: TimeSeries<Offset>,
-    /// Whether the reader commits an offset for the partition at any time in the run.
-    pub commits: bool,
+
     /// The steps at which each offset was consumed. The digest is unknown for external consumers.
     consumed: BTreeMap<Offset, Vec<(Step, Option<Digest>)>>,
     /// The offset below which [`History::evict_before`] has dropped the entries of `consumed`. Those records count as consumed once.
@@ -172,6 +173,7 @@ pub(super) struct FaultScope {
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct History {
+    pub activity: activity::Activity,
     pub sent: BTreeMap<Digest, RecordSends>,
     pub keys: BTreeMap<Bytes, Key>,
     pub anomalies: BTreeMap<Step, Anomaly>,
@@ -245,6 +247,8 @@ impl History {
         let mut history = Self { traffic, consumption, correct_clock_offset, ..Self::default() };
         let mut builder = HistoryBuilder { history: &mut history, state: &mut BuilderState::default(), events, participants };
         let samples = traffic
+            .zip(events.last())
+            .map(|((from, _), last)| (from, last.at))
             .into_iter()
             .flat_map(|(from, to)| (0..LAG_SAMPLES).map(move |index| from.0 + to.since(from).0 / LAG_SAMPLES * index));
         let mut samples = samples.map(Instant).peekable();
@@ -276,6 +280,7 @@ impl History {
             self.keys.retain(|key, _| used.contains(key));
             self.consumption.iter_mut().for_each(|totals| totals.newest.retain(|key, _| used.contains(key)));
         }
+        self.activity.evict_before(step);
         self.anomalies = self.anomalies.split_off(&step);
         self.batch_producers = self.batch_producers.split_off(&step);
         self.outcomes = self.outcomes.split_off(&step);
@@ -293,7 +298,9 @@ impl History {
             }
         }
         for totals in &mut self.consumption {
-            [&mut totals.consumed, &mut totals.repeated].into_iter().for_each(|timeline| timeline.evict_before(step));
+            [&mut totals.consumed, &mut totals.repeated, &mut totals.lag]
+                .into_iter()
+                .for_each(|timeline| timeline.evict_before(step));
             totals.table.values_mut().for_each(|timeline| timeline.evict_before(step));
         }
     }

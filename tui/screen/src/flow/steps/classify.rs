@@ -1,8 +1,8 @@
 //! Decides which kind of step each event belongs to.
 
 use tribunal::event::{
-    ClientFact, ControllerFact, Event, Fact, FailureAction, FaultFact, GroupFact, LogFact, NetworkFact, ReplicaFact, SettleReason,
-    ShareFact, TransactionCall, TransactionFact, WorldFact,
+    ClientFact, ControllerFact, Event, Fact, FailureAction, FaultFact, GroupFact, LogFact, NetworkFact, RaftFact, ReplicaFact,
+    SettleReason, ShareFact, TransactionCall, TransactionFact, WorldFact,
 };
 use tribunal::ids::{Digest, ProcessId, Step, TopicPartition};
 use tribunal::scenario::Layer;
@@ -39,6 +39,7 @@ impl StepInputs<'_> {
             Fact::Log(LogFact::RecordsAppended { batch, .. } | LogFact::RecordsReplicated { batch, .. }) => {
                 batch.records.iter().any(|record| will_be_lost(record.digest))
             }
+            Fact::Controller(ControllerFact::ControllerActivated { .. }) => true,
             // A consumer that catches up shows what the log still contains.
             Fact::Client(ClientFact::PollReturned { poll }) => poll.records.len() > 1,
             _ => false,
@@ -180,6 +181,9 @@ impl StepInputs<'_> {
                 | WorldFact::TokenRefreshFailed { .. }
                 | WorldFact::TokenExpired { .. },
             ) => StepKind::Admin,
+            Fact::Raft(
+                RaftFact::VoteCast { .. } | RaftFact::VoteRefused { pre_vote: false, .. } | RaftFact::QuorumLeaderResigned { .. },
+            ) => StepKind::Controller,
             Fact::Transaction(TransactionFact::TransactionTimedOut { .. }) => StepKind::Error,
             Fact::Network(
                 NetworkFact::AccessDenied { is_repeated: false, .. }

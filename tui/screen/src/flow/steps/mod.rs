@@ -32,6 +32,8 @@ const IMPORTANCE_MIN: i32 = 40;
 const END_WINDOW: Duration = Duration::from_millis(1_100);
 /// The time that an operator's change is given to take effect before its step is shown.
 const ADMIN_DELAY: Duration = Duration::from_millis(25);
+/// The importance from which a step can add context to a walkthrough.
+pub(super) const CONTEXT_IMPORTANCE: i32 = 60;
 /// The importance of a step that is never dropped.
 const ESSENTIAL: i32 = 10_000;
 
@@ -128,6 +130,7 @@ impl StepKind {
             | Self::Release
             | Self::Commit
             | Self::Error
+            | Self::Controller
             | Self::Position => 12,
             _ => 5,
         }
@@ -205,6 +208,8 @@ pub struct FlowStep {
     /// The index of the consumer or group that the step concerns.
     pub(super) subscriber: Option<usize>,
     pub(super) anomaly: Option<Anomaly>,
+    /// Whether the step belongs to the walkthrough. In a run without an incident, every step does.
+    pub(crate) matters: bool,
     /// The time of the first event.
     started_at: Instant,
     /// Whether the step concerns a record that is lost, duplicated or delayed.
@@ -230,6 +235,7 @@ impl FlowStep {
             started_at: event.at,
             has_problem: false,
             is_essential: false,
+            matters: true,
             process: event.process,
         }
     }
@@ -243,6 +249,11 @@ impl FlowStep {
     #[must_use]
     pub fn is_duplicate(&self) -> bool {
         matches!(self.anomaly, Some(Anomaly::Duplicate | Anomaly::Reprocessed))
+    }
+
+    /// Returns whether the step only shows a timer that is running out.
+    pub(crate) fn is_wait(&self) -> bool {
+        self.kind == StepKind::Guide && self.stop.is_none()
     }
 
     /// Appends a later step to this one.
@@ -265,7 +276,7 @@ pub(super) struct StepInputs<'a> {
     pub participants: &'a Participants,
     pub history: &'a History,
     pub script: &'a LessonScript,
-    /// The steps at which a check is violated.
+    /// The events that always get a step, because they violate a check or belong to the walkthrough.
     pub violations: &'a [Step],
     /// The maximum number of steps, if any.
     pub budget: Option<usize>,
@@ -367,6 +378,7 @@ impl StepInputs<'_> {
         let first = tribunal::trace::fold::first_activity(self.events)
             .into_iter()
             .chain(self.script.guide_steps.iter().map(|guide_step| guide_step.step))
+            .chain(self.violations.iter().copied())
             .min();
         // Without records or faults, the groups and topics are all that there is to see.
         let created = || self.events.iter().find(|event| matches!(event.fact, Fact::Replica(ReplicaFact::BecameLeader { .. })));
@@ -414,13 +426,16 @@ impl StepInputs<'_> {
 pub(super) fn merge(steps: &mut Vec<FlowStep>, mut new: FlowStep) {
     let is_about_group = |step: &FlowStep| step.kind.layer() == Layer::Group;
     for (index, old) in steps.iter().enumerate().rev().take(LOOKBACK) {
-        if old.stop.is_some() || new.at.since(old.at) > Duration::from_secs(1) {
+        // Each vote has its own step.
+        if old.stop.is_some() || new.kind == StepKind::Controller || new.at.since(old.at) > Duration::from_secs(1) {
             break;
         }
         // Each group's rebalance has its own steps, so that the protocols can be compared.
         let is_same_group = old.subscriber == new.subscriber || !is_about_group(&new) || new.kind == StepKind::Join;
+        let needs_own_caption =
+            (old.is_essential || new.is_essential) && (new.partition.is_some() || new.kind == StepKind::Violation);
         let is_near = new.at.since(old.at) <= new.kind.window() && new.at.since(old.started_at) <= Duration::from_secs(1);
-        if old.class() == new.class() && is_same_group && is_near {
+        if old.class() == new.class() && !needs_own_caption && is_same_group && is_near {
             let mut old = steps.remove(index);
             old.absorb(new);
             new = old;
@@ -464,7 +479,7 @@ fn reduce(steps: &mut Vec<FlowStep>, budget: usize) {
     steps.retain(|step| kept.binary_search(&step.step).is_ok());
 }
 
-fn importances(steps: &[FlowStep]) -> Vec<i32> {
+pub(super) fn importances(steps: &[FlowStep]) -> Vec<i32> {
     let mut seen: Vec<(_, i32)> = Vec::new();
     let importance = |step: &FlowStep| {
         // Each reader's first steps, and each broker's first deletions, are new to the learner.

@@ -7,7 +7,7 @@ use tribunal::trace::view::{ConsumerView, MemberView, ProcessState};
 use tribunal::trace::{Names, View};
 
 use super::super::canvas::{Pane, width};
-use super::super::cluster::{ClusterSpan, row};
+use super::super::table::{ClusterSpan, row};
 use super::{GroupContext, is_dead};
 use crate::screen::theme;
 

@@ -19,6 +19,7 @@
 
 mod members;
 mod ownership_chart;
+mod shares;
 mod summary;
 mod transactions;
 
@@ -30,6 +31,7 @@ use tribunal::trace::view::GroupView;
 use super::canvas::{Pane, short_time, width};
 use super::view::{ScreenView, ViewText, move_clamped, move_wrapping};
 use crate::screen::{Model, ViewKind, theme};
+pub(crate) use shares::ShareGroups;
 
 /// The letters that identify consumers, assigned in join order.
 const LETTERS: &str = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
@@ -49,7 +51,6 @@ impl ScreenView for GroupsView {
             name: "Groups",
             option: "groups",
             about: "The members of each consumer group, with their assignments and offsets",
-            key: "Groups: members, offsets",
             symbols: SYMBOLS,
         }
     }
@@ -72,7 +73,8 @@ impl ScreenView for GroupsView {
     }
 
     fn next_pane(&self, model: &mut Model, by: isize) {
-        (model.chosen_group, model.row) = (Some(move_wrapping(model.group(), by, model.recording.groups.len())), 0);
+        (model.chosen_group, model.row) =
+            (Some(move_wrapping(model.group(), by, model.recording.groups.len() + shares::groups(model).len())), 0);
     }
 
     fn select(&self, model: &mut Model, by: isize) {
@@ -140,13 +142,15 @@ pub fn preferred_rows(model: &Model, max_rows: i32) -> i32 {
         }
         rows += height;
     }
-    (rows + transactions::preferred_rows(model)).clamp(8, max_rows.max(8))
+    (rows + shares::preferred_rows(model) + transactions::preferred_rows(model)).clamp(8, max_rows.max(8))
 }
 
 /// Returns the number of rows that the selected group needs to show all its members and partitions.
 #[must_use]
 pub fn minimum_rows(model: &Model) -> i32 {
-    from_selected(model).next().map_or(0, |last| preferred_rows_of(last) - 2) + transactions::preferred_rows(model).min(4)
+    from_selected(model).next().map_or(0, |last| preferred_rows_of(last) - 2)
+        + shares::preferred_rows(model).min(6)
+        + transactions::preferred_rows(model).min(4)
 }
 
 /// Returns the number of rows needed for a group's summary, members, partitions and legend.
@@ -159,19 +163,22 @@ fn from_selected(model: &Model) -> impl Iterator<Item = &GroupView> {
     model.recording.groups.iter().skip(model.group())
 }
 
-/// Draws the selected group, as many of the following groups as fit, and the transactions.
+/// Draws the selected group, as many of the following groups as fit, the share groups and the transactions.
 pub fn draw(model: &Model, pane: &mut Pane<'_>) {
     let (columns, height) = (pane.width(), pane.height());
-    let preferred = transactions::preferred_rows(model);
+    let (share_rows, transaction_rows) = (shares::preferred_rows(model), transactions::preferred_rows(model));
+    let preferred = share_rows + transaction_rows;
     let (top, rows) = match from_selected(model).next() {
         None => (0, preferred.min(height)),
         Some(selected) => {
-            let rows = preferred.min((height - preferred_rows_of(selected)).max(height / 3));
+            let rows = preferred.min((height - preferred_rows_of(selected) + share_rows.min(2)).max(height / 3));
             (height - rows, rows)
         }
     };
     draw_groups(model, &mut pane.part(0, 0, columns, if top == 0 { height } else { top }));
-    transactions::draw(model, &mut pane.part(0, top, columns, rows));
+    let share_rows = share_rows.min((rows - transaction_rows).max(rows / 2));
+    shares::draw(model, &mut pane.part(0, top, columns, share_rows));
+    transactions::draw(model, &mut pane.part(0, top + share_rows, columns, rows - share_rows));
 }
 
 fn draw_groups(model: &Model, pane: &mut Pane<'_>) {
@@ -185,7 +192,7 @@ fn draw_groups(model: &Model, pane: &mut Pane<'_>) {
         draw_group(model, last, y == 0, &mut pane.part(0, y, pane.width(), height));
         y += height;
     }
-    if model.recording.groups.is_empty() && model.recording.transactional_ids.is_empty() {
+    if model.recording.groups.is_empty() && model.recording.transactional_ids.is_empty() && shares::groups(model).is_empty() {
         pane.heading(0, "Groups", "");
         let label = "This run has no consumer groups. Standalone consumers appear in the Logs view (press 2), below the replicas.";
         pane.put_wrapped(2, 2, pane.height() - 2, label, theme::dim());

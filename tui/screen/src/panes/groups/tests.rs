@@ -156,3 +156,18 @@ fn renders_at_any_size_and_without_groups() {
     update(&mut model, ScreenMessage::SelectNext);
     assert!(text(&model, (80, 24)).contains("This run has no consumer groups."));
 }
+
+#[test]
+fn lists_share_group_below_consumer_group() {
+    let scenario = tribunal_console::source::find("22-share-groups").expect("the lesson is built in");
+    let seed = scenario.seed;
+    let mut model = Model::new(Arc::new(crate::launch::recording(tribunal_console::source::record_scenario(scenario, seed))));
+    model.shows = ViewKind::Groups;
+    let render = |model: &Model| Format::Text.print(&frame(model, Rect::new(0, 0, 80, 24)));
+    assert!(render(&model).contains("share group · does not exist yet"));
+    model.move_to(model.recording.last());
+    let screen = render(&model);
+    for expected in ["Ownership", "─ workers ", "assigned orders-0", "1 archived"] {
+        assert!(screen.contains(expected), "{expected}:\n{screen}");
+    }
+}

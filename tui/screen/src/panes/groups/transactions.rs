@@ -12,7 +12,7 @@ use tribunal::event::{TransactionFacts, TransactionState, TransactionalId};
 use tribunal::trace::View;
 
 use super::super::canvas::{Pane, short_time};
-use super::super::cluster::{ClusterSpan, row};
+use super::super::table::{ClusterSpan, row};
 use super::members::partitions_text;
 use crate::screen::{Model, theme};
 

@@ -55,7 +55,6 @@ impl ScreenView for LogsView {
             name: "Logs",
             option: "logs",
             about: "The logs of all replicas of a partition, aligned by offset",
-            key: "Logs: each replica's records",
             symbols: SYMBOLS,
         }
     }

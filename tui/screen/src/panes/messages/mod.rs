@@ -40,7 +40,6 @@ impl ScreenView for MessagesView {
             name: "Messages",
             option: "messages",
             about: "A sequence diagram of the requests and responses between processes",
-            key: "Messages: requests, responses",
             symbols: SYMBOLS,
         }
     }

@@ -72,7 +72,7 @@ fn single_replica_animation_loses_record_to_disk_failure() {
 fn flow_animation_is_clickable_and_compares_runs() {
     let plain = animation("picture/02-grow");
     let labels: Vec<&str> = plain.futures[0].targets.iter().map(|target| target.label.as_str()).collect();
-    assert!(labels.contains(&"Crash b1") && labels.contains(&"Cut the link between p1 and b1"), "{labels:?}");
+    assert!(labels.contains(&"Crash b1") && labels.contains(&"Cut the link between shop and b1"), "{labels:?}");
     let has_caption =
         |address: &str, needle: &str| animation(address).futures[0].sentences.iter().any(|it| it.text.contains(needle));
     assert!(
@@ -93,7 +93,7 @@ fn flow_animation_is_clickable_and_compares_runs() {
 #[test]
 fn thumbnail_is_static_frame_of_lesson_animation() {
     let svg = thumbnail("06-lost-ack").expect("the lesson is built in");
-    assert!(svg.contains(">lost: E<") && !svg.contains("@keyframes"), "{svg}");
+    assert!(svg.contains("✗ lost Bob") && !svg.contains("@keyframes"), "{svg}");
 }
 
 #[test]

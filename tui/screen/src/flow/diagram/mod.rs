@@ -1,0 +1,249 @@
+//! Builds the [`Diagram`] of a step from the state of the cluster and the index of the run.
+
+mod clients;
+mod links;
+mod model;
+mod notes;
+mod partitions;
+mod servers;
+mod timers;
+
+use tribunal::event::{CrashKind, Event, Fact, event_at};
+use tribunal::ids::{ProcessId, Step};
+use tribunal::scenario::Layer;
+use tribunal::trace::View;
+use tribunal::trace::view::ProcessState;
+
+use super::focus::Focus;
+use super::phrases::{format_time_of_day, skew, some, wall_clock};
+use super::{Flow, FlowOptions, FlowStep, StepKind, Tone};
+pub(super) use clients::protocol;
+pub use model::*;
+
+/// A run at one of its steps.
+#[derive(Clone, Copy, Debug)]
+pub struct Snapshot<'a> {
+    pub(crate) flow: &'a Flow,
+    pub(crate) events: &'a [Event],
+    pub(crate) view: &'a View,
+    pub(crate) step: Step,
+}
+
+struct Builder<'a> {
+    flow: &'a Flow,
+    view: &'a View,
+    step: Step,
+    focus: Focus,
+    options: &'a FlowOptions,
+    selection: Selection,
+    /// The events that the current step combines.
+    current: Vec<&'a Event>,
+    transfers: Vec<links::Transfer>,
+}
+
+impl<'a> Snapshot<'a> {
+    pub(crate) fn current(self) -> Option<&'a FlowStep> {
+        self.flow.steps.get(self.flow.index_of(self.step)?)
+    }
+
+    fn builder(self, options: &'a FlowOptions, selection: Selection) -> Builder<'a> {
+        let Self { flow, events, view, step } = self;
+        let selected = if let Some(ObjectId::Partition(id)) = selection.object { Some(id) } else { options.selected };
+        Builder {
+            flow,
+            view,
+            step,
+            options,
+            selection,
+            focus: flow.focus(step, &FlowOptions { selected, ..options.clone() }),
+            current: self
+                .current()
+                .iter()
+                .flat_map(|it| &it.events)
+                .take(links::CURRENT_MAX)
+                .filter_map(|it| event_at(events, *it))
+                .collect(),
+            transfers: self.current().map(|current| links::transfers(flow, events, current)).unwrap_or_default(),
+        }
+    }
+
+    /// Returns the model of this step. The size in `options` only limits the numbers of partitions and offsets.
+    #[must_use]
+    pub fn diagram(self, options: &'a FlowOptions, selection: Selection) -> Diagram {
+        let builder = self.builder(options, selection);
+        let arrangement = selection.arrangement.unwrap_or_else(|| builder.arrangement(self.current()));
+        let (subscribers, groups): (Vec<usize>, Vec<Group>) = builder.groups().into_iter().unzip();
+        let (partitions, main) = builder.partitions(&subscribers, arrangement);
+        let mut diagram = Diagram {
+            at: self.view.at(),
+            arrangement,
+            servers: builder.servers(arrangement, &partitions),
+            producers: builder.producers(&groups),
+            totals: builder.totals(),
+            groups,
+            partitions,
+            main,
+            links: Vec::new(),
+        };
+        diagram.links = builder.links(&diagram, &subscribers);
+        diagram
+    }
+
+    /// Selects the next or the previous object: the servers, then the clients, and then the partitions.
+    pub fn select(self, options: &'a FlowOptions, selection: &mut Selection, is_next: bool) {
+        let diagram = self.diagram(options, *selection);
+        let processes = diagram.objects().filter_map(|object| object.process).map(ObjectId::Process);
+        let partitions = self.flow.partitions(self.step, options).0.into_iter().filter(|id| self.view.partition(*id).is_some());
+        let mut all: Vec<ObjectId> = processes.chain(partitions.map(ObjectId::Partition)).collect();
+        if !is_next {
+            all.reverse();
+        }
+        let next = all.iter().position(|id| Some(*id) == selection.object).and_then(|index| all.get(index + 1));
+        selection.object = next.or(all.first()).copied();
+    }
+
+    /// Switches to the next arrangement. Returning to the arrangement of the current step lets the steps choose again.
+    pub fn rearrange(self, options: &'a FlowOptions, selection: &mut Selection) {
+        let automatic = self.builder(options, *selection).arrangement(self.current());
+        let next = match selection.arrangement.unwrap_or(automatic) {
+            Arrangement::Topics => Arrangement::Brokers,
+            Arrangement::Brokers if self.view.quorum().count() > 1 => Arrangement::Quorum,
+            _ => Arrangement::Topics,
+        };
+        selection.arrangement = (next != automatic).then_some(next);
+    }
+}
+
+impl Diagram {
+    /// Returns every process once.
+    pub fn objects(&self) -> impl Iterator<Item = &Object> {
+        self.servers.iter().chain(&self.producers).chain(self.groups.iter().flat_map(|group| &group.members))
+    }
+
+    pub fn timers(&self) -> impl Iterator<Item = &Timer> {
+        let logs = self.partitions.get(self.main).into_iter().flat_map(|partition| &partition.logs).flat_map(|log| &log.details);
+        self.objects()
+            .flat_map(|object| &object.details)
+            .chain(logs)
+            .filter_map(|detail| if let Detail::Timer(timer) = detail { Some(timer) } else { None })
+    }
+}
+
+fn plain(text: impl Into<String>) -> Label {
+    Label::new(text, Tone::Plain)
+}
+
+fn dim(text: impl Into<String>) -> Label {
+    Label::new(text, Tone::Dim)
+}
+
+fn bad(text: impl Into<String>) -> Label {
+    Label::new(text, Tone::Bad)
+}
+
+impl Object {
+    fn new(name: &str) -> Self {
+        let name = tribunal::event::keys::one_line(name).into_owned();
+        Self { process: None, name, state: None, is_down: false, is_voter: false, color: None, details: Vec::new(), priority: 0 }
+    }
+
+    fn add(&mut self, labels: impl IntoIterator<Item = Label>) {
+        self.details.extend(labels.into_iter().map(Detail::Text));
+    }
+}
+
+impl Builder<'_> {
+    fn arrangement(&self, current: Option<&FlowStep>) -> Arrangement {
+        let has_replicas = self.focus.has(Layer::Replicas);
+        let is_election = current.is_some_and(|step| step.kind == StepKind::Controller)
+            || self.current.iter().any(|event| matches!(event.fact, Fact::Raft(_)));
+        let is_subject = match &self.flow.walkthrough {
+            Some(walkthrough) => walkthrough.is_about_quorum,
+            None if self.flow.script.texts.is_empty() => self.active_controller().is_none(),
+            None => self.flow.history.has_controller_faults,
+        };
+        if self.view.quorum().count() > 1 && (is_election || (is_subject && !has_replicas)) {
+            Arrangement::Quorum
+        } else if has_replicas {
+            Arrangement::Brokers
+        } else {
+            Arrangement::Topics
+        }
+    }
+
+    fn active_controller(&self) -> Option<ProcessId> {
+        self.view
+            .quorum()
+            .filter(|it| it.is_up())
+            .filter_map(|it| Some((it.quorum.active?, it.process)))
+            .max()
+            .map(|(_, process)| process)
+    }
+
+    fn name(&self, process: ProcessId) -> String {
+        tribunal::event::keys::one_line(self.flow.names.process(process)).into_owned()
+    }
+
+    /// Returns the state of a process that has started but is not running.
+    fn outage(&self, process: ProcessId) -> Option<Label> {
+        Some(match self.view.process(process)?.state {
+            ProcessState::Down(CrashKind::Process) => bad("crashed").or("down"),
+            ProcessState::Down(CrashKind::Power) => bad("lost power").or("down"),
+            ProcessState::Down(_) => bad("disk lost").or("down"),
+            ProcessState::Halted => bad("halted"),
+            ProcessState::Stopped if matches!(process, ProcessId::Client(_)) => dim("closed"),
+            ProcessState::Stopped => bad("shut down").or("down"),
+            ProcessState::Paused => bad("paused"),
+            ProcessState::NotStarted | ProcessState::Up => return None,
+        })
+    }
+
+    /// Returns the object of a process with the details that any process can have.
+    fn object(&self, process: ProcessId, timers: impl IntoIterator<Item = Timer>) -> Object {
+        let state = self.outage(process);
+        let mut object = Object { process: Some(process), is_down: state.is_some(), state, ..Object::new(&self.name(process)) };
+        object.add(self.current.iter().rev().find_map(|event| self.note(event, process)));
+        object.details.extend(timers.into_iter().map(Detail::Timer));
+        if !object.is_down {
+            object.add(self.network_problems(process));
+        }
+        let error = self.flow.history.clock_error(self.view, process);
+        if error != 0 && self.flow.history.has_clock_skew && self.focus.has(Layer::Time) {
+            let time = format_time_of_day(wall_clock(self.view, process));
+            object.add([bad(format!("clock {time}, {}", skew(error))).or(format!("clock {}", skew(error)))]);
+        }
+        if self.view.process(process).is_none_or(|it| it.state == ProcessState::NotStarted) {
+            (object.state, object.is_down) = (Some(dim("not started")), true);
+        } else {
+            object.priority = if self.current.iter().any(|event| event.process == process) {
+                3
+            } else {
+                1 + u8::from(object.state.as_ref().is_some_and(|state| state.tone == Tone::Bad) || !object.details.is_empty())
+            };
+        }
+        if self.selection.object == Some(ObjectId::Process(process)) {
+            object.priority = u8::MAX;
+        }
+        object
+    }
+
+    fn network_problems(&self, process: ProcessId) -> Vec<Label> {
+        let scopes = self.view.faults().iter().filter_map(|fault| self.flow.history.faults.get(fault));
+        let mut peers = [const { std::collections::BTreeSet::new() }; 3];
+        for scope in scopes {
+            let effects = [&scope.cut, &scope.lossy, &scope.slow];
+            for (peers, links) in peers.iter_mut().zip(effects).take(if scope.cut.is_empty() { 3 } else { 1 }) {
+                peers.extend(
+                    links.iter().filter(|(from, _)| *from == process).map(|(_, to)| self.name(*to)).filter(|name| name != "admin"),
+                );
+            }
+        }
+        let wordings = [("cannot reach", "╳"), ("loses messages to", "lossy to"), ("slow link to", "slow to")];
+        let label = |(peers, (long, short)): (std::collections::BTreeSet<String>, (&str, &str))| {
+            let peers = Vec::from_iter(peers);
+            let brief = if peers.len() > 4 { format!("{} links", peers.len()) } else { peers.join(" ") };
+            bad(format!("{long} {}", some(&peers, "process"))).or(format!("{short} {brief}"))
+        };
+        peers.into_iter().zip(wordings).filter(|(peers, _)| !peers.is_empty()).map(label).collect()
+    }
+}

@@ -1,0 +1,201 @@
+//! Indexes what each process has recently done: the events that reset its timers, its last records, its errors and its votes.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use tribunal::error::ErrorCode;
+use tribunal::event::{
+    ApiKey, ClientFact, ControllerFact, Event, Fact, LogFact, NetworkFact, Purpose, RaftFact, ShareFact, event_at,
+};
+use tribunal::ids::{Digest, LeaderEpoch, Offset, ProcessId, Step, TopicPartition};
+use tribunal::time::{Duration, Instant};
+
+use super::TimeSeries;
+
+/// The number of changes to a client's records that a frame examines, and that a live run therefore keeps.
+pub(in crate::flow) const RECENT_RECORDS: usize = 24;
+/// The number of records at the end of a metadata log that a frame can show.
+const METADATA_RECORDS: u64 = 12;
+
+/// An event that resets a timer of a process. A variant with a process names the receiver of the request.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(in crate::flow) enum Signal {
+    BrokerHeartbeat(ProcessId),
+    Fetch(ProcessId),
+    MemberHeartbeat,
+    /// A voter changed its role or received a response from its leader.
+    QuorumContact,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(in crate::flow) enum RecordStatus {
+    Sent,
+    Retried,
+    Acknowledged,
+    Failed,
+    Consumed,
+}
+
+#[derive(Clone, Debug, Default)]
+pub(in crate::flow) struct Activity {
+    pub signals: BTreeMap<(Signal, ProcessId), TimeSeries<Instant>>,
+    pub records: BTreeMap<ProcessId, TimeSeries<(Digest, RecordStatus)>>,
+    pub errors: BTreeMap<ProcessId, TimeSeries<Option<ErrorCode>>>,
+    pub member_ids: BTreeMap<ProcessId, TimeSeries<Arc<String>>>,
+    /// The time of the poll whose records a consumer is still processing.
+    pub busy_since: BTreeMap<ProcessId, TimeSeries<Option<Instant>>>,
+    last_polled: BTreeMap<ProcessId, (TopicPartition, Offset)>,
+    /// The start and the length of each share consumer's latest lock.
+    pub locks: BTreeMap<ProcessId, TimeSeries<(Instant, Duration)>>,
+    /// The producer that has last used each transactional ID successfully.
+    pub transactions: BTreeMap<Arc<String>, TimeSeries<ProcessId>>,
+    /// The voters of each candidate in each epoch.
+    pub votes: BTreeMap<(ProcessId, LeaderEpoch), TimeSeries<ProcessId>>,
+    /// The first offset of each series of records with the same epoch in a metadata log.
+    epochs: BTreeMap<ProcessId, TimeSeries<(Offset, LeaderEpoch)>>,
+    /// The committed end of the metadata log, and the leader that committed it.
+    committed: TimeSeries<(Offset, ProcessId)>,
+    pub isr_sizes: BTreeMap<TopicPartition, TimeSeries<u64>>,
+}
+
+impl<T: PartialEq> TimeSeries<T> {
+    fn change(&mut self, step: Step, value: T) {
+        if self.last() != Some(&value) {
+            self.set(step, value);
+        }
+    }
+}
+
+impl Activity {
+    fn signal(&mut self, signal: Signal, process: ProcessId, event: &Event) {
+        self.signals.entry((signal, process)).or_default().set(event.step, event.at);
+    }
+
+    pub(super) fn add_record(&mut self, event: &Event, digest: Digest, status: RecordStatus) {
+        self.records.entry(event.process).or_default().set(event.step, (digest, status));
+    }
+
+    pub(super) fn observe(&mut self, event: &Event, events: &[Event]) {
+        let (step, process) = (event.step, event.process);
+        match &event.fact {
+            Fact::Network(NetworkFact::MessageDelivered { sent, from, .. }) => {
+                let Some(Event { fact: Fact::Network(NetworkFact::MessageSent { message, .. }), .. }) = event_at(events, *sent)
+                else {
+                    return;
+                };
+                match (message.api, message.purpose, message.is_response) {
+                    (ApiKey::BrokerHeartbeat, _, false) => self.signal(Signal::BrokerHeartbeat(process), *from, event),
+                    (ApiKey::Fetch, Purpose::Fetcher, false) => self.signal(Signal::Fetch(process), *from, event),
+                    (ApiKey::Fetch, Purpose::Quorum, true) if message.error.is_none() => {
+                        self.signal(Signal::QuorumContact, process, event);
+                    }
+                    (ApiKey::Heartbeat | ApiKey::ConsumerGroupHeartbeat | ApiKey::SyncGroup | ApiKey::OffsetCommit, _, false) => {
+                        self.signal(Signal::MemberHeartbeat, *from, event);
+                    }
+                    _ => {}
+                }
+            }
+            Fact::Client(fact) => self.observe_client(event, fact),
+            Fact::Raft(RaftFact::QuorumRoleChanged { .. }) | Fact::Controller(ControllerFact::ControllerActivated { .. }) => {
+                self.signal(Signal::QuorumContact, process, event);
+            }
+            Fact::Raft(RaftFact::VoteCast { epoch, candidate }) => {
+                self.votes.entry((candidate.voter, *epoch)).or_default().change(step, process);
+            }
+            Fact::Raft(RaftFact::MetadataCommitted { end, .. }) => self.committed.set(step, (*end, process)),
+            Fact::Log(
+                LogFact::RecordsAppended { partition: TopicPartition::METADATA, batch }
+                | LogFact::RecordsReplicated { partition: TopicPartition::METADATA, batch, .. },
+            ) => {
+                let epochs = self.epochs.entry(process).or_default();
+                if epochs.last().is_none_or(|(base, epoch)| *epoch != batch.leader_epoch || *base > batch.base) {
+                    epochs.set(step, (batch.base, batch.leader_epoch));
+                }
+            }
+            Fact::Controller(ControllerFact::PartitionChanged { partition, now }) => {
+                self.isr_sizes.entry(*partition).or_default().change(step, now.isr.len() as u64);
+            }
+            Fact::Share(ShareFact::RecordsAcquired { client, lock, .. }) => {
+                self.locks.entry(*client).or_default().set(step, (event.at, *lock));
+            }
+            Fact::World(fact) if fact.is_end_of_process() => {
+                self.busy_since.entry(process).or_default().change(step, None);
+                self.errors.entry(process).or_default().change(step, None);
+            }
+            _ => {}
+        }
+    }
+
+    fn observe_client(&mut self, event: &Event, fact: &ClientFact) {
+        let (step, process) = (event.step, event.process);
+        let error = match fact {
+            ClientFact::SendInvoked { record, .. } => return self.add_record(event, record.digest, RecordStatus::Sent),
+            ClientFact::SendAcknowledged { digest, .. } => {
+                self.add_record(event, *digest, RecordStatus::Acknowledged);
+                None
+            }
+            ClientFact::SendFailed { digest, code, .. } | ClientFact::SendUnknown { digest, code, .. } => {
+                self.add_record(event, *digest, RecordStatus::Failed);
+                Some(*code)
+            }
+            ClientFact::PollReturned { poll } => {
+                let Some(last) = poll.records.last() else { return };
+                self.last_polled.insert(process, (poll.partition, last.offset));
+                self.busy_since.entry(process).or_default().change(step, Some(event.at));
+                None
+            }
+            ClientFact::RecordProcessed { partition, offset, .. }
+                if self.last_polled.get(&process) != Some(&(*partition, *offset)) =>
+            {
+                return;
+            }
+            ClientFact::RecordProcessed { .. } | ClientFact::RecordFailed { .. } | ClientFact::PartitionsPaused { .. } => {
+                return self.busy_since.entry(process).or_default().change(step, None);
+            }
+            ClientFact::GroupJoined { member, .. } => {
+                self.member_ids.entry(process).or_default().change(step, Arc::clone(member));
+                None
+            }
+            ClientFact::TransactionReturned { id, code: None, .. } => {
+                self.transactions.entry(Arc::clone(id)).or_default().change(step, process);
+                None
+            }
+            ClientFact::TransactionReturned { code, .. } | ClientFact::CommitAnswered { code, .. } => *code,
+            ClientFact::SendRetried { code, .. }
+            | ClientFact::SendRefused { code, .. }
+            | ClientFact::ReadFailed { code, .. }
+            | ClientFact::MembershipLost { code, .. } => Some(*code),
+            _ => return,
+        };
+        self.errors.entry(process).or_default().change(step, error);
+    }
+
+    /// Returns the epoch of each of a voter's last metadata records, and whether the quorum has committed that record.
+    pub fn metadata_log(&self, voter: ProcessId, end: Offset, step: Step) -> Vec<(u32, bool)> {
+        let epoch = |process, offset, step| {
+            self.epochs.get(&process)?.until(step).iter().rfind(|(_, (base, _))| *base <= offset).map(|(_, (_, epoch))| *epoch)
+        };
+        let commit = self.committed.until(step).last();
+        let record = |offset| {
+            let own = epoch(voter, offset, step)?;
+            Some((
+                own.0,
+                commit.is_some_and(|(at, (end, leader))| {
+                    offset < *end && epoch(*leader, offset, *at).is_none_or(|other| other == own)
+                }),
+            ))
+        };
+        (end.0.saturating_sub(METADATA_RECORDS)..end.0).map(Offset).filter_map(record).collect()
+    }
+
+    pub(super) fn evict_before(&mut self, step: Step) {
+        self.signals.values_mut().for_each(|series| series.evict_before(step));
+        self.errors.values_mut().for_each(|series| series.evict_before(step));
+        self.busy_since.values_mut().for_each(|series| series.evict_before(step));
+        self.locks.values_mut().for_each(|series| series.evict_before(step));
+        self.committed.evict_before(step);
+        for series in self.records.values_mut() {
+            series.0.drain(..series.until(step).len().saturating_sub(RECENT_RECORDS));
+        }
+    }
+}

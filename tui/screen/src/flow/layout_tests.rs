@@ -1,0 +1,181 @@
+//! Tests the layout at every step of every lesson and exhibit.
+
+#![allow(clippy::indexing_slicing, reason = "a test may panic")]
+
+use std::collections::BTreeMap;
+use std::sync::LazyLock;
+
+use ratatui_core::layout::Rect;
+use tribunal::scenario::MUSEUM;
+
+use super::diagram::{Arrangement, Diagram};
+use super::layout::{Layout, lay_out};
+use super::phrases::width;
+use super::tests::{RUNS, SIZES, read};
+use super::{FlowFrame, Item, Shape};
+use crate::screen::tests::text;
+use crate::screen::{Model, ScreenMessage, update};
+
+pub(super) static EXHIBITS: LazyLock<BTreeMap<&str, Model>> =
+    LazyLock::new(|| MUSEUM.iter().map(|(name, text)| (*name, read(text))).collect());
+
+/// Returns the texts that overlap, leave the frame or touch the side of a box, and the boxes that overlap each other or a link.
+pub(super) fn collisions(frame: &FlowFrame) -> Vec<String> {
+    let (mut occupied, mut problems) = (vec![None; (frame.columns * frame.rows).unsigned_abs() as usize], Vec::new());
+    let mut boxes: Vec<[i32; 4]> = Vec::new();
+    let overlap = |a: [i32; 4], b: [i32; 4]| a[0] <= b[1] && b[0] <= a[1] && a[2] <= b[3] && b[2] <= a[3];
+    for item @ Item { shape, at: (x, y) } in &frame.items {
+        let row = |columns: i32| (*x..x + columns).map(|x| (x, *y)).collect::<Vec<_>>();
+        let cells = match shape {
+            Shape::Text { text, .. } => row(width(text)),
+            Shape::Note { text, width: available, .. } | Shape::Record { label: text, width: available, .. } => {
+                row(width(text).max(*available))
+            }
+            Shape::Marker(_) => row(1),
+            Shape::Card { width, height, .. } => {
+                let area = [*x, x + width - 1, *y, y + height - 1];
+                problems.extend(boxes.iter().any(|other| overlap(area, *other)).then(|| format!("{item:?} covers another box")));
+                boxes.push(area);
+                (*y..y + height).flat_map(|y| [(area[0], y), (area[1], y)]).collect()
+            }
+            Shape::Arrow { path, .. } => {
+                let mut segments = path
+                    .windows(2)
+                    .map(|it| [it[0].0.min(it[1].0), it[0].0.max(it[1].0), it[0].1.min(it[1].1), it[0].1.max(it[1].1)]);
+                problems.extend(
+                    segments
+                        .any(|segment| boxes.iter().any(|area| overlap(segment, *area)))
+                        .then(|| format!("{item:?} crosses a box")),
+                );
+                continue;
+            }
+            Shape::Bar { .. } | Shape::Sparkline(_) => continue,
+        };
+        for (x, y) in cells {
+            if !(0..frame.columns).contains(&x) || !(0..frame.rows).contains(&y) {
+                problems.push(format!("{item:?} does not fit"));
+                break;
+            }
+            if let Some(other) = occupied[(y * frame.columns + x).unsigned_abs() as usize].replace(item) {
+                problems.push(format!("{item:?} covers {other:?}"));
+                break;
+            }
+        }
+    }
+    problems
+}
+
+/// Returns the words that are cut, the objects that appear twice, and the partitions that lack their leader or their offsets.
+fn omissions(diagram: &Diagram, Layout { frame, objects }: &Layout) -> Vec<String> {
+    let texts = || {
+        frame.items.iter().filter_map(|item| match &item.shape {
+            Shape::Text { text, .. } | Shape::Note { text, .. } | Shape::Record { label: text, .. } => {
+                Some((item.at, text.as_str()))
+            }
+            _ => None,
+        })
+    };
+    let mut problems: Vec<String> = texts()
+        .filter(|(_, text)| text.split(' ').any(|word| word.contains('…') && word != "…"))
+        .map(|(_, text)| format!("`{text}` is cut"))
+        .collect();
+    problems.extend(
+        objects
+            .iter()
+            .filter(|(id, _)| objects.iter().filter(|(other, _)| other == id).count() > 1)
+            .map(|(id, _)| format!("{id:?} is repeated")),
+    );
+    for (index, partition) in diagram.partitions.iter().enumerate() {
+        let Some((_, area)) = objects.iter().find(|(id, _)| *id == super::diagram::ObjectId::Partition(partition.id)) else {
+            problems.extend((index == diagram.main).then(|| "the main partition is missing".to_owned()));
+            continue;
+        };
+        let is_offset =
+            |text: &str| text == "empty" || text.trim_start_matches("ends at ").starts_with(|first: char| first.is_ascii_digit());
+        let is_leader = |text: &str| text == "★ leader" || partition.leader.texts.iter().any(|own| own == text);
+        let has_offsets = texts().any(|((x, y), text)| y == area.y && (area.x..frame.columns).contains(&x) && is_offset(text));
+        let has_leader = texts().any(|((_, y), text)| y >= area.y && is_leader(text));
+        problems.extend(
+            (!has_offsets || !has_leader).then(|| format!("{:?} has offsets: {has_offsets}, a leader: {has_leader}", partition.id)),
+        );
+    }
+    problems
+}
+
+fn problems(model: &Model, size: (i32, i32)) -> Vec<String> {
+    let options = model.flow_options(size);
+    let diagram = model.snapshot().diagram(&options, model.selection);
+    let layout = lay_out(&diagram, &options, false);
+    [collisions(&layout.frame), omissions(&diagram, &layout)].concat()
+}
+
+/// Returns the problems at the steps that `key` visits, at most one for each run.
+fn check(runs: &BTreeMap<&str, Model>, key: &ScreenMessage, other_sizes: &[(i32, i32)]) -> Vec<String> {
+    let first_problem = |(name, model): (&&str, &Model)| {
+        let mut model = model.clone();
+        loop {
+            let terminals = [(80, 24), (120, 32), (200, 60)].map(|(width, height)| {
+                let areas = crate::panes::areas(&model, Rect::new(0, 0, width, height)).expect("the terminal is large enough");
+                crate::panes::stage::diagram_size((width.into(), areas.logs.height.into()))
+            });
+            for size in terminals.iter().chain(other_sizes) {
+                if let Some(problem) = problems(&model, *size).first() {
+                    return Some(format!("{name} --at {} {size:?}: {problem}", model.cursor().0));
+                }
+            }
+            let caption = crate::panes::flow::caption(&model)
+                .filter(|text| text.len() > 150 && model.guide.index.is_none() && model.ending().len() < 2);
+            let words = |text: &str| text.split_whitespace().collect::<String>();
+            if caption.is_some_and(|caption| !words(&text(&model, (80, 24))).contains(&words(&caption))) {
+                return Some(format!("{name} --at {}: the caption is cut", model.cursor().0));
+            }
+            let before = (model.cursor(), model.guide.index, model.guide.results.len());
+            let message = if model.open_question().is_some() { ScreenMessage::Accept } else { key.clone() };
+            update(&mut model, message);
+            if before == (model.cursor(), model.guide.index, model.guide.results.len()) {
+                return None;
+            }
+        }
+    };
+    runs.iter().filter_map(first_problem).collect()
+}
+
+#[test]
+fn every_step_of_every_lesson_is_complete_and_has_no_overlap() {
+    let found = [check(&RUNS, &ScreenMessage::BeatForward, &SIZES[4..]), check(&RUNS, &ScreenMessage::MomentForward, &[])].concat();
+    assert!(found.is_empty(), "{found:#?}");
+}
+
+#[test]
+fn every_step_of_every_exhibit_is_complete_and_has_no_overlap() {
+    let found = check(&EXHIBITS, &ScreenMessage::BeatForward, &[]);
+    assert!(found.is_empty(), "{found:#?}");
+}
+
+#[test]
+fn random_faults_cause_no_overlap_in_any_arrangement_or_size() {
+    for name in ["shares", "transactions", "quorum"] {
+        let mut model = read(tribunal::scenario::embedded(name).expect("it is built in").1);
+        let steps: Vec<_> = model.flow().steps().iter().map(|step| step.step).collect();
+        for (index, step) in (0..).zip(steps.iter().step_by(1 + steps.len() / 60)) {
+            model.move_to(*step);
+            for arrangement in [Arrangement::Brokers, Arrangement::Topics, Arrangement::Quorum] {
+                model.selection.arrangement = Some(arrangement);
+                let size = (48 + index * 37 % 110, 8 + index * 7 % 30);
+                assert_eq!(problems(&model, size), [""; 0], "{name} at {step}, {arrangement:?}, {size:?}");
+            }
+        }
+    }
+}
+
+#[test]
+fn wide_characters_keep_the_boxes_aligned() {
+    let mut model = read("name = 'wide'\nedition = 3\nduration = '9s'\ncluster = { brokers = 1, config = { 'offsets.topic.replication.factor' = 1 } }\ntopics = [{ name = 't' }]
+         producers = [{ id = 'p', topic = 't', send = [{ at = '6s', key = '日本🎉' }, { at = '7s', key = 'e\u{301}' }] }]
+         consumers = [{ id = 'c', group = '倉庫', topics = ['t'] }]");
+    update(&mut model, ScreenMessage::End);
+    let rendered = text(&model, (80, 24));
+    let widths =
+        Vec::from_iter(rendered.lines().filter(|line| line.ends_with(['│', '╮', '╯'])).map(unicode_width::UnicodeWidthStr::width));
+    assert!(widths.iter().filter(|width| **width == 80).count() > 10 && widths.iter().all(|width| *width <= 80), "{rendered}");
+}

@@ -1,0 +1,204 @@
+//! Turns the steps of a run into a walkthrough: it marks the steps that lead to an incident, adds a step for each long wait, writes the
+//! captions and merges repetitions.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use tribunal::event::{ClientFact, Event, Fact, FaultFact, LogFact, event_at};
+use tribunal::ids::{Offset, Step, TopicPartition};
+use tribunal::scenario::Layer;
+use tribunal::time::{Duration, Instant};
+use tribunal::trace::View;
+use tribunal::trial::diagnosis::{Incident, IncidentKind};
+
+use super::diagram::Selection;
+use super::{Flow, FlowOptions, FlowStep, StepKind, caption, steps};
+
+/// The number of steps up to which the walkthrough of a scripted run adds context to the steps of its incident.
+const SCRIPTED_STEPS: usize = 16;
+const WAITS_MAX: usize = 3;
+const WAIT_MIN: Duration = Duration::from_millis(300);
+
+/// The incident that a walkthrough leads to.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Walkthrough {
+    pub symptom: String,
+    /// The events that matter.
+    pub events: BTreeSet<Step>,
+    pub partition: Option<TopicPartition>,
+    pub offset: Option<Offset>,
+    /// The layer that shows the symptom.
+    pub layer: Option<Layer>,
+    pub is_about_quorum: bool,
+}
+
+/// Returns the position in a log that an event concerns.
+fn position(event: &Event) -> Option<(TopicPartition, Option<Offset>)> {
+    match &event.fact {
+        Fact::Client(ClientFact::SendAcknowledged { partition, offset, .. }) => Some((*partition, *offset)),
+        Fact::Client(ClientFact::PollReturned { poll }) => Some((poll.partition, poll.records.first().map(|first| first.offset))),
+        Fact::Log(LogFact::RecordsAppended { partition, batch }) => Some((*partition, Some(batch.base))),
+        Fact::Client(ClientFact::PositionSet { partition, offset, .. } | ClientFact::RecordProcessed { partition, offset, .. })
+        | Fact::Log(LogFact::TransactionBegan { partition, first: offset, .. }) => Some((*partition, Some(*offset))),
+        fact => tribunal::trace::fold::partition(fact).map(|partition| (partition, None)),
+    }
+}
+
+impl Walkthrough {
+    /// `place` is the position at which the incident violates a check, if it does.
+    pub fn new(incident: &Incident, events: &[Event], place: Option<(TopicPartition, Offset)>) -> Self {
+        use IncidentKind as Kind;
+        let steps: BTreeSet<Step> =
+            incident.timeline.iter().filter(|line| line.mark.is_some()).filter_map(|line| line.step).collect();
+        let positions = steps.iter().filter_map(|step| position(event_at(events, *step)?));
+        let shown = positions.max_by_key(|(_, offset)| offset.is_some());
+        let place = place.map(|(partition, offset)| (partition, Some(offset)));
+        let (partition, offset) = if incident.kind == Kind::Violation { place.or(shown) } else { shown.or(place) }.unzip();
+        let has_quorum = steps.iter().filter_map(|step| event_at(events, *step)).any(|event| matches!(event.fact, Fact::Raft(_)));
+        let is_about_quorum = incident.kind == Kind::NoController
+            || partition == Some(TopicPartition::METADATA)
+            || (has_quorum && offset.flatten().is_none());
+        let layer = match incident.kind {
+            _ if is_about_quorum => None,
+            Kind::Lost | Kind::NoLeader | Kind::StalledWrites | Kind::UnderReplicated | Kind::FailedSends => Some(Layer::Replicas),
+            Kind::Violation => incident
+                .check
+                .filter(|check| {
+                    ["isr", "log-matching", "kept", "leader", "replica", "recovery", "compaction"]
+                        .iter()
+                        .any(|part| check.contains(part))
+                })
+                .map(|_| Layer::Replicas),
+            Kind::Lag | Kind::Skew => Some(Layer::Backlog),
+            Kind::DeletedEarly | Kind::NeverDeleted | Kind::TimestampsGoBack => Some(Layer::Time),
+            _ => Some(Layer::Group),
+        };
+        Self {
+            symptom: incident.symptom.trim_end_matches('.').to_owned(),
+            events: steps,
+            partition,
+            offset: offset.flatten(),
+            layer,
+            is_about_quorum,
+        }
+    }
+
+    /// Replaces each fault that only stops a process or moves its clock with that effect, which the diagram can show.
+    pub(super) fn resolve_faults(&mut self, events: &[Event], has_scope: impl Fn(&FaultFact) -> bool) {
+        let resolve = |step: Step| {
+            let (event, later) = tribunal::event::split_at_step(events, step).1.split_first()?;
+            let is_indirect = matches!(&event.fact, Fact::Fault(fault) if !has_scope(fault));
+            later
+                .iter()
+                .take_while(|next| is_indirect && next.at == event.at)
+                .find(|next| matches!(next.fact, Fact::World(_)))
+                .map(|effect| effect.step)
+        };
+        self.events = self.events.iter().map(|step| resolve(*step).unwrap_or(*step)).collect();
+    }
+}
+
+impl Flow {
+    pub(crate) fn has_walkthrough(&self) -> bool {
+        self.walkthrough.is_some()
+    }
+
+    /// Returns whether the latest step up to `step` belongs to the walkthrough.
+    pub(super) fn follows_walkthrough(&self, step: Step) -> bool {
+        self.steps.get(self.steps.partition_point(|it| it.step <= step).saturating_sub(1)).is_some_and(|it| it.matters)
+    }
+
+    pub(super) fn narrate(&mut self, events: &[Event]) {
+        self.mark_steps();
+        self.add_waits(events);
+        let (mut view, mut ahead) = (View::new(), events.iter().peekable());
+        let mut narrated: Vec<(FlowStep, String, u32)> = Vec::new();
+        let mut waits = 0;
+        for (index, step) in self.steps.iter().enumerate() {
+            while let Some(event) = ahead.next_if(|event| event.step <= step.shown) {
+                view.apply(event);
+            }
+            let text = if step.is_wait() {
+                let Some(text) = self.wait_caption(events, &view, step.step).filter(|_| waits < WAITS_MAX) else { continue };
+                waits += 1;
+                text
+            } else {
+                caption::caption(self, events, &view, index)
+            };
+            let mut step = step.clone();
+            let repeated = narrated.pop_if(|(earlier, other, _)| *other == text && earlier.stop.is_none());
+            step.matters |= repeated.as_ref().is_some_and(|(earlier, ..)| earlier.matters);
+            narrated.push((step, text, repeated.map_or(1, |(.., count)| count + 1)));
+        }
+        // A repetition can also be separated from its predecessor by steps that do not matter.
+        let mut previous = None;
+        for (step, text, _) in narrated.iter_mut().filter(|(step, ..)| step.matters) {
+            step.matters = previous.replace(text.as_str()) != Some(text.as_str()) || step.stop.is_some();
+        }
+        let counted = |(step, text, count)| {
+            (
+                step,
+                match count {
+                    1 => text,
+                    2 => format!("{text} This has happened twice."),
+                    _ => format!("{text} This has happened {count} times."),
+                },
+            )
+        };
+        (self.steps, self.captions) = narrated.into_iter().map(counted).unzip();
+    }
+
+    fn mark_steps(&mut self) {
+        let Some(walkthrough) = &self.walkthrough else { return };
+        for step in &mut self.steps {
+            step.matters = matches!(step.kind, StepKind::Opening | StepKind::Result)
+                || step.events.iter().any(|event| walkthrough.events.contains(event));
+        }
+        // Most random faults are unrelated to the incident, but the author of a script has chosen each fault for a reason.
+        if self.scenario.as_ref().is_some_and(|scenario| scenario.chaos.is_none()) {
+            let spare = SCRIPTED_STEPS.saturating_sub(self.steps.iter().filter(|step| step.matters).count());
+            let ranks = steps::importances(&self.steps);
+            let others: BTreeMap<_, _> = ranks
+                .into_iter()
+                .zip(&mut self.steps)
+                .filter(|(rank, step)| *rank >= steps::CONTEXT_IMPORTANCE && !step.matters)
+                .map(|(rank, step)| ((-rank, step.step), step))
+                .collect();
+            others.into_values().take(spare).for_each(|step| step.matters = true);
+        }
+    }
+
+    /// Adds a step three quarters of the way to each step that a timeout may have caused. It stays only if a timer is running there.
+    fn add_waits(&mut self, events: &[Event]) {
+        use StepKind as Kind;
+        let shown = || self.steps.iter().filter(|step| step.matters);
+        let mut waits = Vec::new();
+        for (before, after) in shown().zip(shown().skip(1)) {
+            let gap = after.at.since(before.at);
+            if gap >= WAIT_MIN
+                && before.kind != Kind::Guide
+                && matches!(
+                    after.kind,
+                    Kind::Election | Kind::Loss | Kind::Isr | Kind::Leave | Kind::Controller | Kind::Release | Kind::Error
+                )
+            {
+                let at = Instant(before.at.0 + gap.0 / 4 * 3);
+                waits.extend(
+                    events
+                        .get(events.partition_point(|event| event.at <= at).saturating_sub(1))
+                        .filter(|event| event.at > before.at),
+                );
+            }
+        }
+        for event in waits.into_iter().take(4 * WAITS_MAX) {
+            if let Err(index) = self.steps.binary_search_by_key(&event.step, |step| step.step) {
+                self.steps.insert(index, FlowStep::pause(event, Kind::Guide));
+            }
+        }
+    }
+
+    fn wait_caption(&self, events: &[Event], view: &View, step: Step) -> Option<String> {
+        let diagram = self.snapshot(events, view, step).diagram(&FlowOptions::default(), Selection::default());
+        let timers = diagram.timers().filter(|timer| (timer.limit.0 / 2..timer.limit.0).contains(&timer.elapsed.0));
+        timers.min_by_key(|timer| timer.limit.0 - timer.elapsed.0).map(|timer| timer.caption.clone())
+    }
+}

@@ -1,0 +1,139 @@
+//! Selects the incident that a run is about, and provides the list of its steps and its ending.
+
+use tribunal::check::loss::advice;
+use tribunal::trial::diagnosis::{Diagnosis, Experiments, Incident, IncidentKind};
+use tribunal_console::incidents::for_check;
+
+use super::{Model, Recording};
+use crate::flow::{FlowStep, Walkthrough};
+use crate::panes::stage::{LISTED_STEPS, StepList};
+
+/// The number of events above which only a run that violates a check is diagnosed when it opens.
+const DIAGNOSED_EVENTS_MAX: usize = 400_000;
+/// The number of events that may be simulated to prove a cause that the events only suggest.
+const EXPERIMENT_BUDGET: u64 = 500_000;
+
+impl Recording {
+    pub(super) fn diagnosis(&self) -> Option<&Diagnosis> {
+        let scenario = self.scenario.as_deref()?;
+        Some(self.flow.diagnosis.get_or_init(|| Diagnosis::from_trace(scenario, &self.trace)))
+    }
+
+    /// Returns the incident behind the violation that fails the run or, without a violation, the most severe incident.
+    fn incident(&self) -> Option<&Incident> {
+        let scenario =
+            self.scenario.as_deref().filter(|_| self.events().len() <= DIAGNOSED_EVENTS_MAX || !self.result.is_good())?;
+        let diagnosis = self.diagnosis()?;
+        let violations = self.violated_checks().filter_map(|(_, check)| {
+            Some((
+                scenario.chaos.is_some() && scenario.expect.may_violate.contains(&check.name),
+                for_check(diagnosis, &check.name)?,
+            ))
+        });
+        let rank = |incident| diagnosis.incidents.iter().position(|other| std::ptr::eq(other, incident));
+        violations
+            .min_by_key(|(is_allowed, incident)| {
+                (*is_allowed, incident.mechanism.is_none() && incident.kind != IncidentKind::Violation, rank(*incident))
+            })
+            .map(|(_, incident)| incident)
+            .or(diagnosis.incidents.first())
+    }
+
+    pub(super) fn walkthrough(&self) -> Option<Walkthrough> {
+        self.scenario.as_deref().filter(|scenario| scenario.guide.is_empty())?;
+        let incident = self.incident()?;
+        let violation = self.violated_checks().find(|(_, check)| incident.check == Some(check.name.as_str()));
+        let mut walkthrough = Walkthrough::new(incident, self.events(), violation.and_then(|(_, check)| check.place));
+        walkthrough.events.extend(violation.filter(|_| incident.kind == IncidentKind::Violation).map(|(step, _)| step));
+        // The last event belongs to the ending.
+        walkthrough.events.remove(&self.last());
+        Some(walkthrough)
+    }
+}
+
+impl Model {
+    pub(crate) fn is_lesson(&self) -> bool {
+        !self.recording.guide.moments.is_empty() && !self.flow().title().is_empty()
+    }
+
+    /// Returns the incident that the run is about, unless a question hides it.
+    pub(crate) fn main_incident(&self) -> Option<&Incident> {
+        let recording = Some(&self.recording).filter(|_| !self.is_future_hidden())?;
+        let tested = || {
+            let mut incident = recording.incident()?.clone();
+            if incident.has_hypothesis() {
+                Experiments::new(recording.scenario.as_deref()?, recording.diagnosis()?, EXPERIMENT_BUDGET).test(&mut incident);
+            }
+            Some(incident)
+        };
+        recording.flow.incident.get_or_init(tested).as_ref()
+    }
+
+    /// Returns the settings that the `x` key tries. An alternative that the scenario expects to pass comes before an untested fix.
+    pub(super) fn fix(&self) -> Option<Vec<String>> {
+        let (suggested, fixes) = (self.main_incident()?.fix.as_ref(), &self.recording.remedies);
+        let alternative = fixes.all.first().filter(|_| fixes.at.is_none() && suggested.is_none_or(|fix| fix.seeds == 0));
+        alternative.map(|it| &it.settings).or(suggested.map(|fix| &fix.settings)).cloned()
+    }
+
+    /// Returns the steps that the arrow keys visit, with their captions.
+    pub(crate) fn shown_steps(&self) -> impl DoubleEndedIterator<Item = (&FlowStep, &str)> + Clone {
+        self.flow().captioned_steps().filter(|(step, _)| step.matters || self.unfolds_all)
+    }
+
+    /// Returns the number of the current step, and the number of steps.
+    pub(crate) fn step_number(&self) -> (usize, usize) {
+        let (mut number, mut total) = (0, 0);
+        for step in self.flow().steps() {
+            if step.matters || self.unfolds_all {
+                total += 1;
+                number += usize::from(step.step.0 <= self.cursor().0);
+            }
+        }
+        (number, total)
+    }
+
+    pub(crate) fn step_list(&self) -> StepList<'_> {
+        let (all, shown) = (self.flow().steps(), self.step_number().1);
+        let split = all.partition_point(|step| step.step <= self.cursor());
+        let is_shown = |(step, _): &(&FlowStep, &str)| step.matters || self.unfolds_all;
+        let at = |index| self.flow().captioned_step(index);
+        // A lesson does not reveal its outcome.
+        let hides_future = !self.recording.guide.moments.is_empty();
+        let future = (split..all.len())
+            .filter_map(at)
+            .filter(is_shown)
+            .map(|(step, caption)| (step, if hides_future { "…" } else { caption }));
+        StepList {
+            past: (0..split).rev().filter_map(at).filter(is_shown).take(LISTED_STEPS).collect(),
+            future: future.take_while(|(step, _)| step.step <= self.recording.last()).take(LISTED_STEPS).collect(),
+            note: if shown < all.len() { format!("{shown} of {} matter", all.len()) } else { String::new() },
+        }
+    }
+
+    pub(crate) fn is_at_ending(&self) -> bool {
+        self.shows.is_flow() && self.flow().steps().last().is_some_and(|last| last.step == self.cursor())
+    }
+
+    /// Returns the labeled paragraphs of the ending, if the cursor is there. The key point of a lesson already states its cause.
+    #[must_use]
+    pub fn ending(&self) -> Vec<(&'static str, String)> {
+        let Some(incident) = self.is_at_ending().then(|| self.main_incident()).flatten() else { return Vec::new() };
+        let fix = self.fix().map(|settings| {
+            let text = if settings.len() > 3 {
+                format!("{}, and {} similar settings", advice(settings.get(..1).unwrap_or_default()), settings.len() - 1)
+            } else {
+                advice(&settings)
+            };
+            ("Fix", format!("Press x to try this: {text}."))
+        });
+        if self.is_lesson() {
+            return fix.into_iter().collect();
+        }
+        let advice = || incident.fix_rows().into_iter().next();
+        [("Problem", incident.symptom.clone()), ("Cause", incident.cause().to_owned())]
+            .into_iter()
+            .chain(fix.or_else(advice))
+            .collect()
+    }
+}
