@@ -6,7 +6,8 @@ use tribunal::ids::ProcessId;
 use tribunal::trace::narration::join_names;
 
 use crate::cluster_state::{ClusterState, SHARE_GROUP};
-use crate::setting::{KIP_848, Setting};
+use crate::edit::transactions::{Phase, transactional_id};
+use crate::setting::{COMPACT, KIP_848, Setting};
 
 /// A change to the cluster. Processes are identified by their displayed names.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -49,6 +50,15 @@ pub enum Action {
         seconds: i32,
     },
     Set(Setting, String),
+    /// Sends a record without a value, which deletes its key from a compacted topic.
+    SendTombstone {
+        producer: String,
+        key: String,
+    },
+    /// Begins a transaction in this producer, which first restarts with a `transactional.id` if it has none.
+    BeginTransaction(String),
+    CommitTransaction(String),
+    AbortTransaction(String),
 }
 
 const SERVER: &str = "--bootstrap-server b1:9092";
@@ -81,6 +91,10 @@ impl Action {
                 format!("Move the clock of {process} {} s {}", seconds.unsigned_abs(), if *seconds < 0 { "back" } else { "ahead" })
             }
             Self::Set(setting, value) => format!("Set {} to {value}", setting.name()),
+            Self::SendTombstone { key, .. } => format!("Send a tombstone for \"{key}\""),
+            Self::BeginTransaction(_) => "Begin a transaction".to_owned(),
+            Self::CommitTransaction(_) => "Commit the transaction".to_owned(),
+            Self::AbortTransaction(_) => "Abort the transaction".to_owned(),
         }
     }
 
@@ -95,6 +109,16 @@ impl Action {
         let firewall = |verb: &str, peers: &[String]| format!("iptables {verb} INPUT -s {} -j DROP (and OUTPUT)", peers.join(","));
         match self {
             Self::Send { key, .. } => format!("producer.send(new ProducerRecord<>(\"{topic}\", \"{key}\", value))"),
+            Self::SendTombstone { key, .. } => format!("producer.send(new ProducerRecord<>(\"{topic}\", \"{key}\", null))"),
+            Self::BeginTransaction(producer) if cluster.transaction_phase(producer) == Phase::Ready => {
+                "producer.beginTransaction()".to_owned()
+            }
+            Self::BeginTransaction(producer) => {
+                format!("transactional.id={}; producer.initTransactions(); producer.beginTransaction()", transactional_id(producer))
+            }
+            Self::CommitTransaction(_) => "producer.commitTransaction()".to_owned(),
+            Self::AbortTransaction(_) => "producer.abortTransaction()".to_owned(),
+            Self::Set(Setting::IsolationLevel, value) => format!("isolation.level={value} in the consumer's configuration"),
             Self::StartLoad(rate) => format!(
                 "kafka-producer-perf-test.sh {SERVER} --topic {topic} --throughput {rate} --num-records 100000 --record-size 16"
             ),
@@ -143,6 +167,16 @@ impl Action {
 
 /// Returns the configuration keys and values for a topic setting.
 pub(crate) fn topic_keys(setting: Setting, value: &str) -> Vec<(&'static str, String)> {
+    if setting == Setting::CleanupPolicy && value == COMPACT {
+        // With the defaults, the active segment stays open for a week, and a tombstone stays for a day.
+        let keys = [
+            (setting.name(), value),
+            ("max.compaction.lag.ms", "5000"),
+            ("min.cleanable.dirty.ratio", "0.01"),
+            ("delete.retention.ms", "30000"),
+        ];
+        return keys.map(|(key, value)| (key, value.to_owned())).into();
+    }
     // Retention deletes only whole segments, so a short retention needs short segments to have a visible effect.
     let segment =
         value.parse::<u64>().ok().filter(|_| setting == Setting::Retention).map(|ms| ("segment.ms", (ms / 2).to_string()));

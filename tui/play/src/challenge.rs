@@ -19,6 +19,7 @@ const RECORDS_COMPARED: u64 = 32;
 
 pub(crate) struct Challenge {
     pub goal: &'static str,
+    /// The solution, which a front end shows only on request.
     pub hint: &'static str,
     /// What the solution shows about Kafka.
     lesson: &'static str,
@@ -140,13 +141,19 @@ impl Playground {
         (self.flow().totals(&self.cursor.view).lost > 0).then(|| step.map_or(self.cursor.now, |(step, _)| step.at))
     }
 
-    /// Shows the goal and the hint of a challenge, or its lesson if it is already solved.
+    /// Shows the goal of a challenge, or its lesson if it is already solved.
     pub(crate) fn choose_challenge(&mut self, index: usize) {
         let Some(challenge) = CHALLENGES.get(index) else { return };
         if self.progress.solved.contains(&index) {
             self.notify(Severity::Good, format!("You have solved this challenge. {}", challenge.lesson));
         } else {
             self.progress.current = Some(index);
+        }
+    }
+
+    pub(crate) fn show_solution(&mut self, index: usize) {
+        if let Some(challenge) = CHALLENGES.get(index) {
+            self.pin(Severity::Plain, format!("Solution: {}", challenge.hint));
         }
     }
 

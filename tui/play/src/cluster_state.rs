@@ -11,10 +11,12 @@ use tribunal::trace::View;
 use tribunal::trace::view::{PartitionView, ProcessState};
 use tribunal_screen::flow::LiveFlow;
 
-use crate::plan::{Instance, Plan};
-use crate::setting::Setting;
+use crate::plan::{Instance, LOAD, Plan};
+use crate::setting::{COMPACT, Setting};
 
-const GROUP_NAMES: [&str; 3] = ["billing", "shipping", "audit"];
+/// The producer of the default cluster, which stays the first producer when the user adds others.
+const SHOP: &str = "shop";
+const GROUP_NAMES: [&str; 3] = ["warehouse", "billing", "audit"];
 /// The name of the share group that the user can add.
 pub(crate) const SHARE_GROUP: &str = "queue";
 
@@ -71,7 +73,7 @@ impl<'a> ClusterState<'a> {
         let is_present = |it: &&Instance| !matches!(self.state(it.process), ProcessState::NotStarted | ProcessState::Stopped);
         let mut all: Vec<_> =
             self.plan.iter().flat_map(|plan| plan.current(self.now)).filter(|it| it.list == list).filter(is_present).collect();
-        all.sort_by_key(|instance| (instance.name.len(), &instance.name));
+        all.sort_by_key(|instance| (instance.name == LOAD, instance.name != SHOP, instance.name.len(), &instance.name));
         all.into_iter()
     }
 
@@ -165,9 +167,14 @@ impl<'a> ClusterState<'a> {
             Setting::MinInsyncReplicas => defaults.min_insync_replicas.text(),
             Setting::UncleanElection => defaults.unclean_leader_election.text(),
             Setting::Retention => defaults.retention_ms.text(),
+            Setting::CleanupPolicy => defaults.cleanup_policy.text(),
             _ => return plan.client_settings.get(&setting).cloned().unwrap_or_default(),
         };
         self.flow.config(&plan.topic, setting.name(), self.view.step().unwrap_or_default()).map_or(default, str::to_owned)
+    }
+
+    pub fn is_compacted(&self) -> bool {
+        self.setting(Setting::CleanupPolicy).contains(COMPACT)
     }
 
     /// Returns whether a producer with `acks=all` can write to a partition.

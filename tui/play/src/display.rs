@@ -136,6 +136,7 @@ impl Playground {
         let playback = match (&self.source, self.slowdown()) {
             _ if !self.is_running() => "paused".to_owned(),
             (Source::Served(_), _) => "live".to_owned(),
+            _ if self.is_fast_forwarding() => "fast-forwarding".to_owned(),
             (_, Some(reason)) => format!("slowed for {reason}"),
             (_, None) => format!("playing {}", self.cursor.speed()),
         };
@@ -207,16 +208,18 @@ impl Playground {
     /// Returns the diagram for a grid of the given size, and how far its records have traveled in thousandths of their way.
     #[must_use]
     pub fn diagram(&self, (columns, rows): (i32, i32)) -> (FlowFrame, Option<i64>) {
+        let options = FlowOptions { columns, rows, ..self.flow_options() };
+        (self.flow().frame(&self.cursor.view, self.cursor.step, &options), self.cursor.animation_progress())
+    }
+
+    pub(crate) fn flow_options(&self) -> FlowOptions {
         let selected = self.selected.and_then(|index| self.visible_partitions().nth(index)).map(|it| it.partition);
-        let options = FlowOptions {
-            columns,
-            rows,
+        FlowOptions {
             selected: selected.or_else(|| self.unhealthy_partition()),
             toggled: self.has_replicas().then_some(Layer::Replicas).into_iter().collect(),
             hidden: self.cluster_state().hidden(),
             ..FlowOptions::default()
-        };
-        (self.flow().frame(&self.cursor.view, self.cursor.step, &options), self.cursor.animation_progress())
+        }
     }
 
     /// Returns the name and the menu of a process in the diagram, unless the user has removed the process.

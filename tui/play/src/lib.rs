@@ -11,6 +11,7 @@
 //! * `plan` is the scenario that results from the actions so far, and `edit` adds an action to it.
 //! * `session` runs the plan and keeps checkpoints. `remote` takes its place for a served cluster.
 //! * `playground` handles the messages of both front ends. `playback` moves its cursor, and `challenge` grades the run.
+//! * `waiting` finds the times that playback passes quickly.
 //! * `display` and `explanation` produce what both front ends show.
 //!
 //! Invariant: the scenario that [`Playground::save`] returns produces the same events as the session, apart from the first event,
@@ -36,6 +37,7 @@ mod setting;
 pub mod terminal;
 #[cfg(test)]
 mod tests;
+mod waiting;
 
 pub use action::Action;
 pub use display::{Caption, Display, Severity, TimelineMarker};

@@ -4,6 +4,7 @@
 
 use serde::{Deserialize, Serialize};
 use tribunal::client::partitioner::partition_of_key;
+use tribunal::event::keys::one_line;
 use tribunal::ids::ProcessId;
 use tribunal::trace::narration::join_names;
 use tribunal::trace::view::ProcessState;
@@ -11,6 +12,7 @@ use tribunal::trace::view::ProcessState;
 use crate::action::Action;
 use crate::challenge::CHALLENGES;
 use crate::cluster_state::{ClusterState, Participant};
+use crate::edit::transactions::Phase;
 use crate::plan::LOAD;
 use crate::playground::{Message, Playground};
 use crate::setting::Setting;
@@ -132,6 +134,30 @@ impl ClusterState<'_> {
         self.partitions().filter_map(send).take(KEYS_OFFERED).chain([other]).collect()
     }
 
+    /// Returns a producer's transaction calls, followed by tombstones for the keys that were sent last.
+    fn transaction_and_tombstone_choices(&self, producer: &str) -> Vec<Choice> {
+        let name = || producer.to_owned();
+        let mut actions = match self.transaction_phase(producer) {
+            Phase::Scripted => Vec::new(),
+            Phase::Open => vec![Action::CommitTransaction(name()), Action::AbortTransaction(name())],
+            Phase::NotTransactional | Phase::Ready | Phase::Expired => vec![Action::BeginTransaction(name())],
+        };
+        let producers = self.plan.iter().flat_map(|plan| &plan.scenario.producers);
+        let mut sends: Vec<_> = producers.flat_map(|it| &it.sends).filter(|(at, _)| *at <= self.now).collect();
+        sends.sort_by_key(|(at, _)| *at);
+        let limit = actions.len() + if self.is_compacted() { KEYS_OFFERED } else { 1 };
+        for key in sends.iter().rev().filter_map(|(_, record)| str::from_utf8(record.key.as_deref()?).ok()) {
+            let tombstone = Action::SendTombstone { producer: name(), key: key.to_owned() };
+            if one_line(key) == key && !actions.contains(&tombstone) {
+                actions.push(tombstone);
+            }
+            if actions.len() == limit {
+                break;
+            }
+        }
+        actions.into_iter().map(|action| self.action_choice(action)).collect()
+    }
+
     pub fn has_load(&self) -> bool {
         self.plan.is_some_and(|plan| plan.loads().any(|(_, load)| load.until > self.now))
     }
@@ -139,8 +165,11 @@ impl ClusterState<'_> {
     fn process_choices(&self, participant: &Participant) -> Vec<Choice> {
         let (name, is_client) = (|| participant.name.clone(), matches!(participant.process, ProcessId::Client(_)));
         let is_producer = self.producers().any(|producer| producer.name == participant.name && participant.name != LOAD);
-        let mut choices =
-            if is_producer && participant.state == ProcessState::Up { self.send_choices(&participant.name) } else { Vec::new() };
+        let mut choices = Vec::new();
+        if is_producer && participant.state == ProcessState::Up {
+            choices.extend(self.send_choices(&participant.name));
+            choices.extend(self.transaction_and_tombstone_choices(&participant.name));
+        }
         // A served cluster controls only the connections of an application.
         let is_external = is_client && self.plan.is_none();
         let mut actions = match participant.state {
@@ -194,8 +223,9 @@ impl ClusterState<'_> {
             MenuId::Producers => {
                 let loads = RATES.into_iter().map(Action::StartLoad).chain(self.has_load().then_some(Action::StopLoad));
                 let sends = self.default_producer().map(|producer| self.send_choices(&producer)).unwrap_or_default();
+                let calls = self.default_producer().map(|it| self.transaction_and_tombstone_choices(&it)).unwrap_or_default();
                 let producers = self.submenus(|it| self.producers().any(|producer| producer.name == it.name));
-                ("Producers", vec![sends, to_choices(loads.chain([Action::AddProducer]).collect()), producers])
+                ("Producers", vec![sends, calls, to_choices(loads.chain([Action::AddProducer]).collect()), producers])
             }
             MenuId::Topic => ("Topic", vec![to_choices(vec![Action::AddPartition, Action::RemovePartition])]),
             MenuId::Consumers => {
@@ -217,7 +247,7 @@ impl ClusterState<'_> {
                     let detail = Action::Set(setting, value.clone()).kafka_equivalent(self);
                     Choice::new(setting.name(), &detail, Message::Open(MenuId::Setting(setting))).with_note(value)
                 };
-                ("Settings", vec![Setting::ALL.map(choice).into()])
+                ("Settings", vec![Setting::OFFERED.iter().copied().map(choice).collect()])
             }
             MenuId::Setting(setting) => {
                 let choice = |(value, note): &(&str, &str)| Choice {
@@ -235,14 +265,19 @@ impl ClusterState<'_> {
     /// Returns every action that a menu offers.
     pub fn available_actions(&self) -> Vec<Action> {
         let columns = [MenuId::Producers, MenuId::Topic, MenuId::Consumers, MenuId::Brokers].into_iter();
-        let menus = columns.chain(Setting::ALL.map(MenuId::Setting)).chain(self.participants().map(|it| MenuId::Process(it.name)));
+        let menus = columns
+            .chain(Setting::OFFERED.iter().copied().map(MenuId::Setting))
+            .chain(self.participants().map(|it| MenuId::Process(it.name)));
         let choices = menus.filter_map(|id| self.cluster_menu(&id)).flat_map(|(_, choices)| choices);
         choices.filter_map(|choice| if let Message::Act(action) = choice.message { Some(action) } else { None }).collect()
     }
 
     pub fn is_available(&self, action: &Action) -> bool {
         self.available_actions().iter().any(|available| match (available, action) {
-            (Action::Send { producer, .. }, Action::Send { producer: requested, .. }) => producer == requested,
+            (
+                Action::Send { producer, .. },
+                Action::Send { producer: requested, .. } | Action::SendTombstone { producer: requested, .. },
+            ) => producer == requested,
             _ => available == action,
         })
     }
@@ -260,6 +295,7 @@ impl ClusterState<'_> {
             (MenuId::Consumers, false) => self.consumers().last().map(|it| Action::Remove(it.name.clone())),
             (MenuId::Brokers, true) => Some(Action::AddBroker),
             (MenuId::Brokers, false) => self.brokers().last().map(|broker| Action::Remove(broker.to_string())),
+            (MenuId::Settings | MenuId::Challenges | MenuId::More, true) => self.shortcut(&MenuId::Consumers, true),
             (MenuId::Process(name), false) => Some(Action::Remove(name.clone())),
             _ => None,
         }
@@ -286,9 +322,20 @@ impl Playground {
             MenuId::Challenges if self.has_challenges => {
                 let choice = |(index, challenge): (usize, &crate::challenge::Challenge)| Choice {
                     is_marked: self.progress.solved.contains(&index),
-                    ..Choice::new(challenge.goal, &format!("Hint: {}", challenge.hint), Message::Challenge(index))
+                    ..Choice::new(
+                        challenge.goal,
+                        "Starts this challenge. If you get stuck, this menu then offers the solution.",
+                        Message::Challenge(index),
+                    )
                 };
-                ("Challenges".to_owned(), CHALLENGES.iter().enumerate().map(choice).collect())
+                let solution = self.progress.current.map(|index| {
+                    Choice::new(
+                        "Show the solution",
+                        "Reveals the steps that solve the current challenge.",
+                        Message::Solution(index),
+                    )
+                });
+                ("Challenges".to_owned(), CHALLENGES.iter().enumerate().map(choice).chain(solution).collect())
             }
             MenuId::More if self.session().is_some() => {
                 let replay = "Starts again with the current settings, and repeats all other actions at the same intervals.";

@@ -66,6 +66,8 @@ pub(crate) struct Plan {
     spares: u16,
     /// The duration of the scenario from which the session started.
     duration: Duration,
+    /// The latest time from which the run is shown.
+    pub setup_end: Instant,
 }
 
 /// Formats a time for a scenario.
@@ -98,6 +100,8 @@ impl Plan {
                 .faults
                 .iter()
                 .any(|fault| matches!(fault.action, FaultAction::RollingRestart { .. } | FaultAction::Upgrade { .. }));
+        // With Kafka's timeouts, the default cluster needs four seconds to elect a controller and to form its group.
+        let is_slow_to_start = original.name == "playground" && values.string("profile") == Some("kafka");
         let mut plan = Self {
             values,
             seed,
@@ -109,6 +113,7 @@ impl Plan {
             used_spares,
             spares: used_spares + if is_fixed { 0 } else { BROKERS_MAX.saturating_sub(cluster.brokers) },
             duration: scenario.duration,
+            setup_end: Instant(if is_slow_to_start { 5_000_000 } else { 1_000_000 }),
             scenario: Arc::new(scenario),
         };
         // A load ends with its scenario by default, and the session is longer than the scenario.
@@ -162,7 +167,7 @@ impl Plan {
     pub fn start_time(&self) -> Instant {
         let sends = self.scenario.producers.iter().flat_map(|producer| &producer.sends).map(|(at, _)| *at);
         let faults = self.scenario.faults.iter().filter_map(|fault| fault.when.time());
-        let first = sends.chain(faults).fold(Instant(1_050_000), Instant::min);
+        let first = sends.chain(faults).fold(self.setup_end.plus(Duration::from_millis(50)), Instant::min);
         Instant(first.0.saturating_sub(50_000).max(1_000))
     }
 
@@ -264,5 +269,13 @@ fn client_settings(scenario: &Scenario) -> BTreeMap<Setting, String> {
     });
     let time = member.map_or(Duration::from_millis(1), |setup| setup.application.per_record);
     let assignor = assignor.unwrap_or_else(|| "range".to_owned());
-    [(Setting::Acks, acks.to_owned()), (Setting::Assignor, assignor), (Setting::ProcessingTime, time.to_string())].into()
+    let consumer = scenario.consumers.iter().rfind(|it| it.setup.share.is_none());
+    let isolation = consumer.map_or_else(|| "read_uncommitted".to_owned(), |it| it.setup.config.isolation_level.text());
+    [
+        (Setting::Acks, acks.to_owned()),
+        (Setting::Assignor, assignor),
+        (Setting::ProcessingTime, time.to_string()),
+        (Setting::IsolationLevel, isolation),
+    ]
+    .into()
 }

@@ -1,7 +1,7 @@
 //! Moves the cursor through the run.
 //!
-//! Simulated time follows the wall clock, with two exceptions that give the user time to read. Playback stops for a moment at each
-//! step, and it slows down around an election or a rebalance.
+//! Simulated time follows the wall clock, with three exceptions. Playback stops for a moment at each step, slows down around an
+//! election or a rebalance, and speeds up while the cluster waits for a timer.
 
 use tribunal::ids::Step;
 use tribunal::time::{Duration, Instant};
@@ -25,8 +25,10 @@ const OTHER_PAUSE: Duration = Duration::from_millis(1_800);
 const ANIMATION_TIME: Duration = Duration::from_millis(450);
 /// The time after an action within which its first effect is shown immediately.
 const EFFECT_WINDOW: Duration = Duration::from_millis(100);
-/// The time for which a step forward searches for the next step.
-const STEP_SEARCH_WINDOW: Duration = Duration::from_secs(8);
+/// The time for which a step forward searches for the next step. The time covers a session timeout and a transaction timeout.
+const STEP_SEARCH_WINDOW: Duration = Duration::from_secs(75);
+/// The time by which a step back moves if there is no earlier step.
+const REWIND_TIME: Duration = Duration::from_secs(8);
 /// The maximum simulated time between two frames, which bounds the work for a frame.
 const FRAME_ADVANCE_MAX: Duration = Duration::from_secs(4);
 
@@ -189,8 +191,10 @@ impl Playground {
         self.move_to_step(step);
         let captions: Vec<&str> = self.past_steps().take(4).map(|(_, caption)| caption).collect();
         let is_repeated = captions.split_first().is_some_and(|(caption, earlier)| earlier.contains(caption));
+        let is_same_kind = self.past_steps().skip(1).take(3).any(|(earlier, _)| earlier.kind == step.kind);
         let length = match step.kind {
             StepKind::Summary | StepKind::Commit => Duration::ZERO,
+            StepKind::Retry | StepKind::SendError if is_same_kind && self.is_fast_forwarding() => Duration::ZERO,
             _ if is_repeated => Duration::ZERO,
             kind if kind.is_traffic() || matches!(kind, StepKind::Retry | StepKind::Retention | StepKind::SendError) => {
                 RECORD_PAUSE
@@ -238,7 +242,7 @@ impl Playground {
             self.cursor.pause.0 = waited.plus(scaled);
             return;
         }
-        let span = Duration(scaled.0 / if self.slowdown().is_some() { SLOWDOWN } else { 1 });
+        let span = Duration(scaled.0 * self.speedup().unwrap_or(1) / if self.slowdown().is_some() { SLOWDOWN } else { 1 });
         let target = self.simulate_to(self.cursor.now.plus(span.min(FRAME_ADVANCE_MAX)));
         match self.next_step(target).filter(|_| scaled < OTHER_PAUSE) {
             Some(step) => self.pause_at(&step),
@@ -264,7 +268,8 @@ impl Playground {
         }
         let next = now.plus(Duration::from_secs(1));
         self.move_to(if self.session().is_some() { next } else { next.min(self.end()) });
-        self.notify(Severity::Plain, "Nothing happens in the next few seconds.");
+        let text = if self.session().is_some() { "Nothing happens in the next minute." } else { "There is no later step yet." };
+        self.notify(Severity::Plain, text);
     }
 
     pub(crate) fn step_back(&mut self) {
@@ -272,7 +277,7 @@ impl Playground {
         let previous = self.past_steps().map(|(step, _)| step).find(|step| step.step < self.cursor.step && step.at >= self.start());
         match previous.cloned() {
             Some(step) => self.move_to_step(&step),
-            None => self.move_to(Instant(self.cursor.now.0.saturating_sub(STEP_SEARCH_WINDOW.0))),
+            None => self.move_to(Instant(self.cursor.now.0.saturating_sub(REWIND_TIME.0))),
         }
     }
 

@@ -21,6 +21,8 @@ use crate::session::{AppliedAction, Session};
 use crate::setting::Setting;
 
 const DEFAULT: &str = include_str!("../playground.toml");
+const WELCOME: &str =
+    "Welcome! The shop writes orders, and the warehouse reads them. Send a record, add a consumer or crash a broker.";
 const ACTIONS_MAX: usize = 300;
 const UNDO_MAX: usize = 1_000;
 /// The time that a replay leaves after each setting, and before the first other action.
@@ -43,7 +45,7 @@ pub enum Message {
     /// Asks for a key that this producer should send.
     AskKey(String),
     Open(MenuId),
-    /// Closes the menu, the key prompt and the explanation.
+    /// Closes the menu, the key prompt and the explanation. If none of them is open, dismisses the notice.
     Close,
     PlayOrPause,
     Faster,
@@ -70,6 +72,8 @@ pub enum Message {
     Discard,
     /// Lets a simulated day pass.
     WaitADay,
+    /// Reveals the solution of this challenge.
+    Solution(usize),
 }
 
 /// A side effect that the front end must perform.
@@ -115,6 +119,8 @@ pub struct Playground {
     pub(crate) shows_replicas: Option<bool>,
     pub(crate) selected: Option<usize>,
     pub(crate) notice: Option<(Severity, String)>,
+    /// The notice that stays until the user dismisses it or changes the run. Another notice covers it only until the next input.
+    pinned: Option<(Severity, String)>,
     effect: Option<Effect>,
 }
 
@@ -127,7 +133,8 @@ impl fmt::Debug for Playground {
 impl Default for Playground {
     fn default() -> Self {
         let scenario = Scenario::read(DEFAULT, "playground.toml").expect("a test reads the default scenario");
-        let playground = Self::from_scenario(&scenario, scenario.seed, None).expect("a test starts the default scenario");
+        let mut playground = Self::from_scenario(&scenario, scenario.seed, None).expect("a test starts the default scenario");
+        playground.pin(Severity::Plain, WELCOME.to_owned());
         Self { has_challenges: true, origin: String::new(), ..playground }
     }
 }
@@ -136,7 +143,8 @@ impl Playground {
     /// Starts from a scenario. If `at` is given, the playground is paused at that time. Returns an error if the scenario is beyond
     /// the playground's limits.
     pub fn from_scenario(scenario: &Scenario, seed: u64, at: Option<Instant>) -> Result<Self, String> {
-        let plan = Plan::from_scenario(scenario, seed)?;
+        let mut plan = Plan::from_scenario(scenario, seed)?;
+        plan.setup_end = plan.setup_end.min(at.unwrap_or(plan.setup_end).max(Instant(1_000_000)));
         let too_late =
             || Err("the playground covers only two simulated hours of a run, not counting idle time that is skipped".to_owned());
         if at.is_some_and(|at| at >= plan.time_max()) {
@@ -174,6 +182,7 @@ impl Playground {
             shows_replicas: None,
             selected: None,
             notice: None,
+            pinned: None,
             effect: None,
         }
     }
@@ -200,9 +209,27 @@ impl Playground {
         self.cursor.now
     }
 
-    /// Shows a message until the user's next input.
+    /// Shows a message until the user's next input. A success stays until the user dismisses it or changes the run.
     pub fn notify(&mut self, severity: Severity, text: impl Into<String>) {
         self.notice = Some((severity, text.into()));
+        if severity == Severity::Good {
+            self.pinned.clone_from(&self.notice);
+        }
+    }
+
+    /// Shows a message until the user dismisses it or changes the run.
+    pub(crate) fn pin(&mut self, severity: Severity, text: String) {
+        self.notice = Some((severity, text));
+        self.pinned.clone_from(&self.notice);
+    }
+
+    fn dismisses_notice(&self, message: &Message) -> bool {
+        match message {
+            Message::Close => self.menu.is_none() && self.key_prompt.is_none() && !self.shows_explanation,
+            Message::Act(_) | Message::Send | Message::Load | Message::Add(_) | Message::Remove(_) => true,
+            Message::Undo | Message::Replay | Message::Reset | Message::WaitADay | Message::Challenge(_) => true,
+            _ => false,
+        }
     }
 
     /// Returns the side effect that the last message has requested, if any.
@@ -212,7 +239,10 @@ impl Playground {
 
     pub fn update(&mut self, message: Message) {
         if !matches!(message, Message::Passed(_)) {
-            (self.notice, self.key_prompt, self.menu) = (None, None, None);
+            if self.dismisses_notice(&message) {
+                self.pinned = None;
+            }
+            (self.notice, self.key_prompt, self.menu) = (self.pinned.clone(), None, None);
         }
         let explains = matches!(message, Message::Passed(_) | Message::Back | Message::Forward) && self.shows_explanation;
         let was_explaining = std::mem::replace(&mut self.shows_explanation, explains);
@@ -254,6 +284,7 @@ impl Playground {
             Message::Replicas => self.shows_replicas = Some(!self.has_replicas()),
             Message::Select { is_next } => self.select(is_next),
             Message::Challenge(index) => self.choose_challenge(index),
+            Message::Solution(index) => self.show_solution(index),
             Message::Save | Message::SaveAndQuit => {
                 self.effect = Some(Effect::Save { then_quits: message == Message::SaveAndQuit });
             }
@@ -353,7 +384,8 @@ impl Playground {
         let done = session.actions_until(now.now).iter().filter(|it| !matches!(it.action, Action::Set(..)));
         let done: Vec<(Instant, Action)> = done.map(|it| (it.at, it.action.clone())).collect();
         let (first, _) = *done.first().ok_or("There is nothing to replay yet. Change the cluster first.")?;
-        let (settings, loss) = (Setting::ALL.map(|setting| (setting, now.setting(setting))), self.loss_time());
+        let settings: Vec<_> = Setting::OFFERED.iter().map(|setting| (*setting, now.setting(*setting))).collect();
+        let loss = self.loss_time();
         let playback_start =
             loss.and_then(|loss| start_of_burst(done.iter().map(|(at, _)| *at).filter(|at| *at <= loss))).unwrap_or(first);
         self.replace_actions(Vec::new())?;

@@ -13,12 +13,31 @@ pub enum Setting {
     Assignor,
     /// The time that a consumer's application needs for one record.
     ProcessingTime,
+    CleanupPolicy,
+    IsolationLevel,
 }
 
 /// The value of [`Setting::Assignor`] that selects the consumer rebalance protocol.
 pub(crate) const KIP_848: &str = "KIP-848";
+/// The value of [`Setting::CleanupPolicy`] that enables compaction.
+pub(crate) const COMPACT: &str = "compact";
 
 impl Setting {
+    /// The settings in the order of the menu.
+    pub const OFFERED: &[Self] = &[
+        Self::Acks,
+        Self::ReplicationFactor,
+        Self::MinInsyncReplicas,
+        Self::UncleanElection,
+        Self::Retention,
+        Self::Assignor,
+        Self::ProcessingTime,
+        Self::CleanupPolicy,
+        Self::IsolationLevel,
+    ];
+
+    /// The first seven entries of [`Setting::OFFERED`]. Existing programs depend on the length of this array.
+    #[doc(hidden)]
     pub const ALL: [Self; 7] = [
         Self::Acks,
         Self::ReplicationFactor,
@@ -39,6 +58,8 @@ impl Setting {
             Self::Retention => "retention.ms",
             Self::Assignor => "assignor",
             Self::ProcessingTime => "consumer's time per record",
+            Self::CleanupPolicy => "cleanup.policy",
+            Self::IsolationLevel => "isolation.level",
         }
     }
 
@@ -54,6 +75,8 @@ impl Setting {
                 &[("range", "eager"), ("roundrobin", "eager"), ("cooperative-sticky", ""), (KIP_848, "assigned by the broker")]
             }
             Self::ProcessingTime => &[("1ms", "fast"), ("200ms", "slow"), ("1s", "very slow")],
+            Self::CleanupPolicy => &[("delete", "delete old segments"), (COMPACT, "keep each key's latest record")],
+            Self::IsolationLevel => &[("read_uncommitted", "read every record"), ("read_committed", "only committed transactions")],
         }
     }
 }

@@ -7,6 +7,7 @@ use tribunal::time::{Duration, Instant};
 use tribunal::trace::narration::join_names;
 use tribunal::trace::view::ProcessState;
 
+use super::transactions::Phase;
 use super::{Editor, Outcome, check_limit};
 use crate::cluster_state::SHARE_GROUP;
 use crate::plan::{Instance, LOAD, time_value};
@@ -50,7 +51,7 @@ impl Editor<'_> {
     }
 
     /// Returns the keys of an instance that another client can share.
-    fn shared_keys(&self, instance: &Instance) -> Document {
+    pub(super) fn shared_keys(&self, instance: &Instance) -> Document {
         let mut table = self.plan.values.find_table(instance.list, "id", &instance.table).unwrap_or_default();
         table.retain(|key| !PER_CLIENT_KEYS.contains(&key));
         table
@@ -65,8 +66,14 @@ impl Editor<'_> {
         (1..).map(|number: u32| format!("{prefix}{number}")).find(|name| !self.is_taken(name)).unwrap_or_default()
     }
 
-    /// Adds an instance with the displayed name `name`.
-    fn start(&mut self, (list, name): (&'static str, &str), mut table: Document, group: Option<String>, start: Instant) {
+    /// Adds an instance with the displayed name `name`, and returns its name in the scenario.
+    pub(super) fn start(
+        &mut self,
+        (list, name): (&'static str, &str),
+        mut table: Document,
+        group: Option<String>,
+        start: Instant,
+    ) -> String {
         let versions = (2..).map(|version: u32| format!("{name}-v{version}"));
         let id = std::iter::once(name.to_owned()).chain(versions).find(|id| !self.is_taken(id)).unwrap_or_default();
         // An explicit number leaves the IDs of the existing clients unchanged. The admin client has a number too.
@@ -79,7 +86,7 @@ impl Editor<'_> {
         self.plan.instances.push(Instance {
             name,
             table: id.clone(),
-            id,
+            id: id.clone(),
             process,
             list,
             group,
@@ -87,16 +94,28 @@ impl Editor<'_> {
             start,
             retired: None,
         });
+        id
     }
 
-    pub(super) fn send(&mut self, producer: &str, key: &str) -> Outcome {
+    pub(super) fn send(&mut self, producer: &str, key: &str, has_value: bool) -> Outcome {
         if key.is_empty() || key.chars().count() > KEY_MAX || one_line(key) != key {
             return Err(format!("A key in the playground has 1 to {KEY_MAX} printable characters."));
         }
-        let producer = self.find(producer)?;
+        let needs_transaction = matches!(self.cluster.transaction_phase(producer), Phase::Ready | Phase::Expired);
+        let id = if needs_transaction { self.open_transaction(producer)? } else { self.find(producer)?.id };
         let value = format!("record {}", self.plan.scenario.producers.iter().map(|it| it.sends.len()).sum::<usize>() + 1);
-        let record = Document::from_entry("at", time_value(self.at)).with("key", key).with("value", value);
-        self.plan.edit_client("producers", &producer.id, |table| table.append("send", [record]));
+        let mut record = Document::from_entry("at", time_value(self.at)).with("key", key);
+        if has_value {
+            record.set("value", value);
+        }
+        self.plan.edit_client("producers", &id, |table| table.append("send", [record]));
+        if needs_transaction {
+            self.call(&id, "commit");
+            return Ok(format!("{producer} has a transactional.id, so it begins and commits a transaction for this record."));
+        }
+        if !has_value && !self.cluster.is_compacted() {
+            return Ok("A tombstone removes the earlier records of its key only if cleanup.policy is compact.".to_owned());
+        }
         Ok(String::new())
     }
 
@@ -207,7 +226,7 @@ impl Editor<'_> {
         if members.is_empty() {
             table.retain(|key| ["config", "user"].contains(&key));
             table.set("topics", vec![self.plan.topic.as_str()]);
-            [Setting::Assignor, Setting::ProcessingTime]
+            [Setting::Assignor, Setting::ProcessingTime, Setting::IsolationLevel]
                 .into_iter()
                 .for_each(|it| configure(&mut table, it, &self.cluster.setting(it)));
         }
@@ -225,7 +244,7 @@ impl Editor<'_> {
     }
 
     /// Retires an instance. A simulated producer has no shutdown, so it only completes its pending sends, as `close()` does.
-    fn close(&mut self, instance: &Instance) {
+    pub(super) fn close(&mut self, instance: &Instance) {
         self.retire(instance, self.at);
         match self.cluster.state(instance.process) {
             _ if instance.list == "producers" => {}
@@ -237,12 +256,13 @@ impl Editor<'_> {
     }
 
     /// Replaces the clients that a setting applies to, and returns a remark about them.
-    pub(super) fn set_for_clients(&mut self, setting: Setting, value: &str) -> String {
+    pub(super) fn set_for_clients(&mut self, setting: Setting, value: &str) -> Outcome {
         self.plan.client_settings.insert(setting, value.to_owned());
         let mut names = Vec::new();
         let applies = |instance: &Instance| match setting {
             Setting::Acks => instance.list == "producers",
             Setting::Assignor => instance.group.is_some() && !instance.is_share_consumer,
+            Setting::IsolationLevel => instance.list == "consumers" && !instance.is_share_consumer,
             _ => instance.group.is_some(),
         };
         for old in self.instances(applies) {
@@ -252,6 +272,12 @@ impl Editor<'_> {
                 continue;
             }
             let mut table = self.shared_keys(&old);
+            match self.cluster.transaction_phase(&old.name) {
+                Phase::Open => return Err(format!("{} has an open transaction. Commit or abort it first.", old.name)),
+                // Only `acks=all` supports transactions.
+                Phase::Ready | Phase::Expired => table.edit_table("config", |config| config.remove("transactional.id")),
+                Phase::Scripted | Phase::NotTransactional => {}
+            }
             configure(&mut table, setting, value);
             if let Some(load) = self.take_load(&old) {
                 table.set("load", load);
@@ -263,13 +289,13 @@ impl Editor<'_> {
             self.start((old.list, &old.name), table, old.group.clone(), self.at.plus(delay));
             names.push(old.name);
         }
-        match names.len() {
+        Ok(match names.len() {
             0 => String::new(),
             count => format!(
                 "A client reads its settings at startup, so {} {}.",
                 join_names(&names),
                 if count == 1 { "restarts" } else { "restart" }
             ),
-        }
+        })
     }
 }

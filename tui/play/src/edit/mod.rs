@@ -3,6 +3,7 @@
 //! Invariant: an edit changes only what happens at or after the time of its action, so a running simulation can adopt the plan.
 
 mod clients;
+pub(crate) mod transactions;
 
 use tribunal::error::ErrorCode;
 use tribunal::event::is_internal;
@@ -15,12 +16,12 @@ use tribunal::trace::view::ProcessState;
 use crate::action::{Action, topic_keys};
 use crate::cluster_state::{ClusterState, Participant, target_replicas};
 use crate::plan::{BROKERS_MAX, Plan, time_value};
-use crate::setting::Setting;
+use crate::setting::{COMPACT, Setting};
 
 /// The number of partitions up to which the user can add partitions.
 const PARTITIONS_MAX: usize = 12;
 /// The time for which a removed broker keeps running, so that the new replicas can copy its data.
-const DECOMMISSION_TIME: Duration = Duration::from_secs(1);
+const DECOMMISSION_TIME: Duration = Duration::from_secs(3);
 
 /// A remark for the user about an action, or the reason why the action is rejected.
 type Outcome = Result<String, String>;
@@ -62,7 +63,11 @@ fn check_factor(factor: usize, brokers: usize) -> Result<(), String> {
 impl Editor<'_> {
     fn apply(&mut self, action: &Action) -> Outcome {
         match action {
-            Action::Send { producer, key } => return self.send(producer, key),
+            Action::Send { producer, key } => return self.send(producer, key, true),
+            Action::SendTombstone { producer, key } => return self.send(producer, key, false),
+            Action::BeginTransaction(producer) => return self.begin_transaction(producer),
+            Action::CommitTransaction(producer) => self.call(&self.find(producer)?.id, "commit"),
+            Action::AbortTransaction(producer) => self.call(&self.find(producer)?.id, "abort"),
             Action::StartLoad(rate) => self.start_load(*rate),
             Action::StopLoad => self.stop_loads(|_| true),
             Action::AddProducer => return self.add_producer(),
@@ -80,7 +85,7 @@ impl Editor<'_> {
             },
             Action::Crash(name) => self.fault(self.at, "crash", self.find(name)?.id),
             Action::ReplaceDisk(name) => self.fault(self.at, "replace-disk", self.find(name)?.id),
-            Action::Restart(name) => self.fault(self.at, "restart", self.find(name)?.id),
+            Action::Restart(name) => return self.restart(name),
             Action::Pause(name) => self.open_ended_fault("pause", self.find(name)?.id.into()),
             Action::Resume(name) => self.end_faults(name, true)?,
             Action::Cut { process, peers } => {
@@ -96,12 +101,18 @@ impl Editor<'_> {
                 return Err(format!("The value of {} is already {value}.", setting.name()));
             }
             Action::Set(Setting::ReplicationFactor, value) => return self.set_factor(value.parse().unwrap_or(1)),
-            Action::Set(setting @ (Setting::Acks | Setting::Assignor | Setting::ProcessingTime), value) => {
-                return Ok(self.set_for_clients(*setting, value));
+            Action::Set(
+                setting @ (Setting::Acks | Setting::Assignor | Setting::ProcessingTime | Setting::IsolationLevel),
+                value,
+            ) => {
+                return self.set_for_clients(*setting, value);
             }
             Action::Set(setting, value) => {
                 for (key, value) in topic_keys(*setting, value) {
                     self.admin(format!("set topic {} {key}={value}", self.plan.topic));
+                }
+                if *setting == Setting::CleanupPolicy && value == COMPACT {
+                    return Ok("Compaction skips the active segment. Send one key twice, wait 5 s, and send it again to start a new segment.".to_owned());
                 }
             }
         }

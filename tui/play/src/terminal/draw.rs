@@ -1,11 +1,12 @@
 //! Draws the playground into a buffer.
 //!
 //! ```text
-//! Playground   playing 1×            3 acknowledged   no check violated   title
-//! …                                                                       diagram
-//! ───◆──────◆───────────●                                                 timeline
+//! Playground   playing 1×               [Flow] Logs  Messages  Groups     title
+//! …                                                                       stage
+//! ───────────────────────── 3 acknowledged ─ no check violated ─          totals
 //! 4.120s  b1 crashes.                                                     captions, or a notice
-//! Crash b1 = kill -9 PID                                                  latest action
+//! Crash b1: kill -9 PID                                                   latest action
+//! ━━━▸━━━━━━▸━━━━━━━━━━━█╌╌╌╌                                             timeline
 //! p Producers  t Topic  c Consumers  …                                    menus
 //! s send  + - consumer  Space pause  …                                    keys
 //! ```
@@ -13,13 +14,15 @@
 use ratatui_core::buffer::Buffer;
 use ratatui_core::layout::Rect;
 use ratatui_core::style::{Modifier, Style};
-use tribunal_screen::flow::Target;
 use tribunal_screen::panes::canvas::{Pane, width, wrapped};
-use tribunal_screen::panes::flow::{self, COLUMNS_MAX};
+use tribunal_screen::panes::stage::{LISTED_STEPS, Stage, StepList};
+use tribunal_screen::panes::targets::Targets;
+use tribunal_screen::panes::{ViewKind, help, title};
+use tribunal_screen::screen::model::ScreenOverlay;
 use tribunal_screen::screen::theme;
 
 use super::PlayScreen;
-use super::keys::{KEYS, shortcut_key};
+use super::keys::{is_available, selected_menus, shortcut_key};
 use crate::display::{Display, Severity};
 use crate::menu::{Menu, MenuId};
 use crate::playground::Message;
@@ -53,13 +56,22 @@ fn rows(count: usize) -> i32 {
     i32::try_from(count).unwrap_or(i32::MAX / 2)
 }
 
-pub(super) fn frame(screen: &PlayScreen, area: Rect) -> (Buffer, Buttons) {
+pub(super) fn frame(screen: &PlayScreen, area: Rect, targets: Option<&Targets>) -> (Buffer, Buttons) {
     let mut buffer = Buffer::empty(area);
     buffer.set_style(area, theme::text().bg(theme::BACKGROUND));
-    let mut painter =
-        Painter { screen, display: screen.playground.display(), pane: Pane::new(&mut buffer, area), buttons: Vec::new() };
+    let mut painter = Painter {
+        screen,
+        display: screen.playground.display(),
+        pane: Pane::new(&mut buffer, area).with_targets(targets),
+        buttons: Vec::new(),
+    };
     painter.draw_all();
     let buttons = painter.buttons;
+    match screen.help {
+        ScreenOverlay::Help => help::keys_page((area, None), &mut buffer, |message| is_available(screen, message)),
+        ScreenOverlay::Shapes => help::symbols_page((area, None), &mut buffer, ViewKind::Flow),
+        _ => {}
+    }
     (buffer, buttons)
 }
 
@@ -79,21 +91,22 @@ impl Painter<'_> {
         self.title();
         let mut top = 1;
         if let Some((goal, _)) = self.display.challenge {
-            self.pane.put_within(1, 1, columns - 2, &format!("Challenge: {goal}. Press g for a hint."), theme::leader());
+            self.pane.put_within(1, 1, columns - 2, &format!("Challenge: {goal}. Press g for help."), theme::leader());
             top += 1;
         }
-        let caption_rows = (3 + (height - 24) / 3).clamp(2, 7);
-        let timeline = height - 4 - caption_rows;
-        self.diagram(top, timeline - top);
-        self.timeline(timeline);
+        let caption_rows = 2 + i32::from(height >= 30);
+        let rule = height - 5 - caption_rows;
+        self.stage(top, rule - top);
+        self.totals(rule);
+        self.timeline(height - 3);
         // A notice takes the row of the latest action, so that the caption that it refers to stays readable.
         let action = self.display.action.clone().filter(|_| self.display.notice.is_none());
-        self.captions(timeline + 1, caption_rows + i32::from(self.display.notice.is_some()));
+        self.captions(rule + 1, caption_rows + i32::from(self.display.notice.is_some()));
         if let Some((label, equivalent)) = action {
-            let x = self.pane.put_within(1, height - 3, columns / 2, &format!("{label}:"), theme::client()) + 1;
+            let x = self.pane.put_within(1, height - 4, columns / 2, &format!("{label}:"), theme::client()) + 1;
             self.pane.put_within(
                 x,
-                height - 3,
+                height - 4,
                 columns - 1 - x,
                 &equivalent.replace(" --bootstrap-server b1:9092", " …"),
                 theme::dim(),
@@ -106,31 +119,35 @@ impl Painter<'_> {
 
     fn title(&mut self) {
         self.pane.row_style(0, theme::text().bg(theme::BAR));
+        let scenario = self.screen.playground.cluster_state().plan.map(|plan| &plan.scenario);
+        let end = if scenario.is_some() { title::draw_tabs(ViewKind::Flow, false, &mut self.pane) } else { self.pane.width() };
+        let note = scenario.map(|scenario| title::differences(scenario)).unwrap_or_default();
+        let x = self.pane.put_within(1, 0, (end - width(&note) - 4).max(10), &self.display.title, theme::strong()) + 2;
+        self.pane.put_within(x, 0, end - x - 1, &note, theme::client());
+    }
+
+    fn totals(&mut self, y: i32) {
+        self.pane.heading_styled(y, &self.display.playback, "", theme::leader());
         let mut end = self.pane.width() - 1;
-        let totals: i32 = self.display.totals.iter().map(|(text, _)| width(text) + 2).sum();
-        let available = end - totals - width(&self.display.playback) - 4;
-        let x = if available >= 10 { self.pane.put_within(1, 0, available, &self.display.title, theme::strong()) + 2 } else { 1 };
-        let x = self.pane.put(x, 0, &self.display.playback, theme::leader()) + 2;
         for (text, severity) in self.display.totals.iter().rev() {
-            if end - width(text) >= x {
-                self.pane.put_left_of(end, 0, text, style(*severity));
-                end -= width(text) + 2;
+            if end - width(text) > width(&self.display.playback) + 5 {
+                self.pane.put_left_of(end, y, &format!(" {text} "), style(*severity));
+                end -= width(text) + 3;
             }
         }
     }
 
-    fn diagram(&mut self, top: i32, rows: i32) {
-        let columns = self.pane.width().min(COLUMNS_MAX);
-        let left = (self.pane.width() - columns) / 2;
-        let (frame, progress) = self.screen.playground.diagram((columns, rows));
-        flow::draw(&frame, progress, &mut self.pane.part(left, top, columns, rows));
-        for target in &frame.targets {
-            if let Target::Process { process, at, width } = target
-                && let Some((_, menu)) = self.screen.playground.menu_of(*process)
-            {
-                self.button((left + at.0, top + at.1), *width, Message::Open(menu));
-            }
-        }
+    fn stage(&mut self, top: i32, rows: i32) {
+        let (playground, cursor) = (&self.screen.playground, &self.screen.playground.cursor);
+        let stage = Stage {
+            run: playground.flow().snapshot(&cursor.view, cursor.step),
+            options: playground.flow_options(),
+            selection: self.screen.selection,
+            progress: cursor.animation_progress(),
+            steps: StepList { past: playground.past_steps().take(LISTED_STEPS).collect(), future: Vec::new(), note: String::new() },
+            inspector: self.screen.shows_inspector.then(Vec::new),
+        };
+        stage.draw(&mut self.pane.part(0, top, self.pane.width(), rows));
     }
 
     fn timeline(&mut self, y: i32) {
@@ -140,11 +157,11 @@ impl Painter<'_> {
         let column = |ms: u64| i32::try_from(ms.saturating_sub(start).min(span) * columns / span).unwrap_or(0);
         for x in 0..=last {
             let is_past = x <= column(now);
-            self.pane.glyph(x, y, if is_past { '━' } else { '─' }, if is_past { theme::dim() } else { theme::faint() });
+            self.pane.glyph(x, y, if is_past { '━' } else { '╌' }, if is_past { theme::dim() } else { theme::faint() });
             self.button((x, y), 1, Message::Seek(start + u64::try_from(x).unwrap_or(0) * span / columns));
         }
         for marker in &self.display.signs {
-            let (glyph, style) = if marker.mood == Severity::Bad { ('✗', theme::fault()) } else { ('◆', theme::client()) };
+            let (glyph, style) = if marker.mood == Severity::Bad { ('✗', theme::fault()) } else { ('▸', theme::client()) };
             self.pane.glyph(column(marker.ms), y, glyph, style);
         }
         self.pane.glyph(column(now), y, '█', theme::leader());
@@ -179,7 +196,7 @@ impl Painter<'_> {
         let fits = menus.iter().map(|menu| width(&menu.title) + 4).sum::<i32>() <= self.pane.width() + 1;
         let mut x = 1;
         for menu in menus {
-            let is_selected = menu.id == self.screen.column;
+            let is_selected = menu.id == self.screen.column && self.display.menu.is_some();
             let after = self.pane.put(x, y, &shortcut_key(&menu.id).to_string(), theme::leader()) + 1;
             let style = if is_selected { theme::strong().add_modifier(Modifier::REVERSED) } else { theme::text() };
             let end = self.pane.put_within(after, y, if fits { i32::MAX } else { available + 1 }, &menu.title, style);
@@ -190,7 +207,7 @@ impl Painter<'_> {
 
     fn keys(&mut self, y: i32) {
         self.pane.row_style(y, theme::text().bg(theme::BAR));
-        let subject = match self.screen.column {
+        let subject = match selected_menus(self.screen).1 {
             MenuId::Producers => "producer",
             MenuId::Topic => "partition",
             MenuId::Consumers => "consumer",
@@ -201,7 +218,7 @@ impl Painter<'_> {
             (if self.display.is_playing { "pause" } else { "play" }, self.screen.playground.session().is_some());
         let if_simulated = |label| if is_simulated { label } else { "" };
         let keys = match () {
-            () if self.screen.shows_help => vec![("any key", "close")],
+            () if self.screen.help != ScreenOverlay::None => vec![("any key", "close")],
             () if self.display.asks_key.is_some() => vec![("Enter", "send"), ("Esc", "cancel")],
             () if self.display.menu.is_some() => {
                 vec![("↑↓", "select"), ("Enter", "choose"), ("1-9", "choose a row"), ("Esc", "back")]
@@ -210,6 +227,8 @@ impl Painter<'_> {
             () => vec![
                 ("s", if_simulated("send")),
                 ("+ -", if_simulated(subject)),
+                ("↑↓", "select"),
+                ("Enter", "actions"),
                 ("Space", play),
                 ("←→", "step"),
                 ("u", if_simulated("undo")),
@@ -248,13 +267,7 @@ impl Painter<'_> {
     }
 
     fn windows(&mut self) {
-        if self.screen.shows_help {
-            let top = self.window("Keys", rows(KEYS.len()));
-            for (y, (key, text)) in (top..self.pane.height() - 2).zip(KEYS) {
-                self.pane.put(2, y, key, theme::leader());
-                self.pane.put_within(17, y, self.pane.width() - 18, text, theme::text());
-            }
-        } else if let Some(producer) = self.display.asks_key.clone() {
+        if let Some(producer) = self.display.asks_key.clone() {
             let y = self.window(&format!("Send a record from {producer}"), 1);
             self.pane.put(2, y, &format!("Key: {}█", tribunal::event::keys::one_line(self.screen.input.as_str())), theme::text());
         } else if let Some(menu) = self.display.menu.take() {

@@ -1,27 +1,32 @@
 //! Turns key presses into messages.
 
-use tribunal_screen::screen::keys::{KeyCode, PressedKey};
+use tribunal::ids::ProcessId;
+use tribunal_screen::flow::diagram::ObjectId;
+use tribunal_screen::screen::command::{ClusterCommand, Command};
+use tribunal_screen::screen::keys::{self, KeyCode, PressedKey};
+use tribunal_screen::screen::model::ScreenOverlay;
+use tribunal_screen::screen::{ScreenMessage, ViewKind};
 
 use super::PlayScreen;
 use crate::action::Action;
 use crate::menu::{Menu, MenuId};
 use crate::playground::Message;
 
-/// The keys and their descriptions, for the help and the book.
+/// A summary of the most important keys. The complete table is [`keys::BINDINGS`], which `watch` uses too.
 pub const KEYS: [(&str, &str); 15] = [
-    ("p t c b e g m", "open a menu; Tab selects one, and Enter opens it"),
-    ("1 to 9", "choose a row of the open menu"),
-    ("s", "send a record"),
-    ("l", "start or stop a steady load"),
-    ("+ -", "add or remove a producer, partition, consumer or broker"),
+    ("↑ ↓", "select an object"),
+    ("Enter", "list the actions for the selected object"),
+    ("Esc", "go back"),
+    ("p t c b f g o", "open a menu, in which a digit chooses a row"),
+    ("s T", "send a record; start or stop a steady load"),
+    ("+ -", "add or remove a consumer, or an object like the selected one"),
     ("Space", "pause or play"),
     ("← →", "go to the previous or the next step"),
     ("< >", "play slower or faster"),
-    ("Home End", "go to the start or the end of the timeline"),
+    ("Tab", "arrange the diagram by topic, by broker or by quorum"),
+    ("1 2 3 4", "choose a view"),
     ("u", "undo the last action"),
     ("w", "explain why the last step happened"),
-    ("r", "show or hide the replicas"),
-    ("↑ ↓", "select a partition, which brings it into view"),
     ("S", "save the session as a scenario"),
     ("q", "quit"),
 ];
@@ -31,17 +36,21 @@ pub(super) fn shortcut_key(menu: &MenuId) -> char {
     match menu {
         MenuId::Producers => 'p',
         MenuId::Topic => 't',
-        MenuId::Consumers => 'c',
+        MenuId::Consumers | MenuId::Applications => 'c',
         MenuId::Brokers => 'b',
-        MenuId::Settings => 'e',
+        MenuId::Settings => 'f',
         MenuId::Challenges => 'g',
-        MenuId::Applications => 'a',
-        _ => 'm',
+        _ => 'o',
     }
 }
 
 pub(super) fn press(screen: &mut PlayScreen, key: PressedKey) {
-    if std::mem::take(&mut screen.shows_help) && !matches!(key, PressedKey::Char('q') | PressedKey::Control('c')) {
+    let is_quit = matches!(key, PressedKey::Char('q') | PressedKey::Control('c'));
+    let help = std::mem::take(&mut screen.help);
+    if help != ScreenOverlay::None && !is_quit {
+        if help == ScreenOverlay::Help && key == PressedKey::Char('?') {
+            screen.help = ScreenOverlay::Shapes;
+        }
         return;
     }
     let menu = screen.playground.menu.as_ref().and_then(|id| screen.playground.menu(id));
@@ -97,41 +106,114 @@ fn handle_menu_key(screen: &mut PlayScreen, key: PressedKey, menu: &Menu) -> Opt
             });
             return Some(Message::Remove(process.unwrap_or_else(|| menu.id.clone())));
         }
+        PressedKey::Code(KeyCode::Esc) => return Some(Message::Close),
+        PressedKey::Char('+' | '=')
+            if matches!(menu.id, MenuId::Producers | MenuId::Topic | MenuId::Consumers | MenuId::Brokers) =>
+        {
+            return Some(Message::Add(menu.id.clone()));
+        }
         _ => return handle_diagram_key(screen, key),
     }
     None
 }
 
 fn handle_diagram_key(screen: &mut PlayScreen, key: PressedKey) -> Option<Message> {
-    Some(match key {
-        PressedKey::Char('s') => Message::Send,
-        PressedKey::Char('l') => Message::Load,
-        PressedKey::Char('+' | '=') => Message::Add(screen.column.clone()),
-        PressedKey::Char('-') => Message::Remove(screen.column.clone()),
-        PressedKey::Char(' ') => Message::PlayOrPause,
-        PressedKey::Char('<' | ',') => Message::Slower,
-        PressedKey::Char('>' | '.') => Message::Faster,
-        PressedKey::Char('u') => Message::Undo,
-        PressedKey::Char('w') => Message::Why,
-        PressedKey::Char('r') => Message::Replicas,
-        PressedKey::Char('S') => Message::Save,
-        PressedKey::Char('q') => Message::Quit,
-        PressedKey::Char('?') => {
-            screen.shows_help = true;
-            Message::Close
+    execute(screen, &keys::message(key, &ScreenOverlay::None)?)
+}
+
+/// Returns the menu of the selected object, and the menu for objects of its kind.
+pub(super) fn selected_menus(screen: &PlayScreen) -> (MenuId, MenuId) {
+    let clients = if screen.playground.session().is_some() { MenuId::Consumers } else { MenuId::Applications };
+    let Some(selected) = screen.selection.object else { return (clients.clone(), clients) };
+    let ObjectId::Process(process) = selected else { return (MenuId::Topic, MenuId::Topic) };
+    let kind = match process {
+        ProcessId::Client(_) if screen.playground.cluster_state().producers().any(|it| it.process == process) => MenuId::Producers,
+        ProcessId::Client(_) => clients,
+        _ => MenuId::Brokers,
+    };
+    (screen.playground.menu_of(process).map_or_else(|| kind.clone(), |(_, menu)| menu), kind)
+}
+
+/// Returns the playground's equivalent of a key's action, if it has one.
+fn translate(screen: &PlayScreen, message: &ScreenMessage) -> Option<Message> {
+    let is_simulated = screen.playground.session().is_some();
+    let open = |menu| screen.playground.columns().contains(&menu).then_some(Message::Open(menu));
+    Some(match message {
+        ScreenMessage::BeatBack => Message::Back,
+        ScreenMessage::BeatForward => Message::Forward,
+        ScreenMessage::PlayOrPause => Message::PlayOrPause,
+        ScreenMessage::Start => Message::Seek(0),
+        ScreenMessage::End => Message::Seek(u64::MAX),
+        ScreenMessage::Why => Message::Why,
+        ScreenMessage::Close => Message::Close,
+        ScreenMessage::Quit => Message::Quit,
+        ScreenMessage::Open => Message::Open(selected_menus(screen).0),
+        ScreenMessage::Command(Command::Change(ClusterCommand::Brokers)) => Message::Open(MenuId::Brokers),
+        ScreenMessage::Command(Command::Change(ClusterCommand::Clients)) => {
+            open(MenuId::Consumers).or_else(|| open(MenuId::Applications))?
         }
-        PressedKey::Char(pressed) => Message::Open(screen.playground.columns().into_iter().find(|id| shortcut_key(id) == pressed)?),
-        PressedKey::Code(KeyCode::Enter) => Message::Open(screen.column.clone()),
-        PressedKey::Code(code @ (KeyCode::Tab | KeyCode::BackTab)) => {
-            screen.column = neighbor(screen, code == KeyCode::Tab);
-            return None;
-        }
-        PressedKey::Code(KeyCode::Left) => Message::Back,
-        PressedKey::Code(KeyCode::Right) => Message::Forward,
-        PressedKey::Code(code @ (KeyCode::Up | KeyCode::Down)) => Message::Select { is_next: code == KeyCode::Down },
-        PressedKey::Code(KeyCode::Home) => Message::Seek(0),
-        PressedKey::Code(KeyCode::End) => Message::Seek(u64::MAX),
-        PressedKey::Code(KeyCode::Esc) => Message::Close,
+        ScreenMessage::Undo => Message::Undo,
+        ScreenMessage::Save => Message::Save,
+        _ if !is_simulated => return None,
+        ScreenMessage::Slower => Message::Slower,
+        ScreenMessage::Faster => Message::Faster,
+        ScreenMessage::Playground => open(MenuId::Producers)?,
+        ScreenMessage::TryFault => open(MenuId::Settings)?,
+        ScreenMessage::Command(Command::Change(command)) => match command {
+            ClusterCommand::Send => Message::Send,
+            ClusterCommand::Load => Message::Load,
+            ClusterCommand::Add => Message::Add(selected_menus(screen).1),
+            ClusterCommand::Remove => Message::Remove(selected_menus(screen).0),
+            ClusterCommand::Topic => open(MenuId::Topic)?,
+            ClusterCommand::Challenges => open(MenuId::Challenges)?,
+            _ => open(MenuId::More)?,
+        },
         _ => return None,
     })
+}
+
+/// Returns whether an action needs the recording of the session.
+fn needs_recording(message: &ScreenMessage) -> bool {
+    matches!(
+        message,
+        ScreenMessage::NextView | ScreenMessage::Show(ViewKind::Logs | ViewKind::Messages | ViewKind::Groups | ViewKind::Story)
+    )
+}
+
+pub(super) fn is_available(screen: &PlayScreen, message: &ScreenMessage) -> bool {
+    let is_local = matches!(
+        message,
+        ScreenMessage::SelectNext
+            | ScreenMessage::SelectPrevious
+            | ScreenMessage::NextPane
+            | ScreenMessage::Help
+            | ScreenMessage::Command(Command::Inspect)
+    );
+    let is_view = needs_recording(message) || *message == ScreenMessage::Show(ViewKind::Flow);
+    is_local || translate(screen, message).is_some() || (is_view && screen.playground.session().is_some())
+}
+
+/// Performs the action of a key or a click. Returns the message for the playground, unless the action concerns only the screen.
+pub(super) fn execute(screen: &mut PlayScreen, message: &ScreenMessage) -> Option<Message> {
+    let (playground, options) = (&screen.playground, screen.playground.flow_options());
+    let run = playground.flow().snapshot(&playground.cursor.view, playground.cursor.step);
+    match message {
+        ScreenMessage::SelectNext | ScreenMessage::SelectPrevious => {
+            run.select(&options, &mut screen.selection, *message == ScreenMessage::SelectNext);
+        }
+        ScreenMessage::NextPane => run.rearrange(&options, &mut screen.selection),
+        ScreenMessage::Command(Command::Select(object)) => {
+            let was_selected = screen.selection.object.replace(*object) == Some(*object);
+            return was_selected.then(|| Message::Open(selected_menus(screen).0));
+        }
+        ScreenMessage::Command(Command::Inspect) => screen.shows_inspector = !screen.shows_inspector,
+        ScreenMessage::Help => screen.help = ScreenOverlay::Help,
+        ScreenMessage::Close if playground.shows_explanation => return Some(Message::Close),
+        ScreenMessage::Close if screen.shows_inspector => screen.shows_inspector = false,
+        ScreenMessage::Close if screen.selection.object.is_some() => screen.selection.object = None,
+        ScreenMessage::Close if screen.has_parent && playground.notice.is_none() => return Some(Message::Quit),
+        _ if needs_recording(message) => screen.open_view(message),
+        _ => return translate(screen, message),
+    }
+    None
 }

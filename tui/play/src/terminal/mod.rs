@@ -12,49 +12,133 @@ use ratatui_core::terminal::Terminal;
 use ratatui_crossterm::CrosstermBackend;
 use tribunal_console::problem::Problem;
 use tribunal_console::remote::Remote;
+use tribunal_screen::flow::diagram::Selection;
+use tribunal_screen::panes::targets::{ClickTarget, Targets};
+use tribunal_screen::screen::command::Command;
 use tribunal_screen::screen::keys::PressedKey;
+use tribunal_screen::screen::model::ScreenOverlay;
 use tribunal_screen::screen::terminal::{FRAME, key, present, with_raw_terminal};
-use tribunal_screen::screen::{Appearance, Model};
+use tribunal_screen::screen::{self, Appearance, Model, ScreenMessage, ViewKind};
 
 use crate::display::Severity;
 use crate::menu::MenuId;
 use crate::playground::{Effect, Message, Playground, Source};
 pub use keys::KEYS;
 
+/// The number of events up to which a session is recorded for the other views, which takes a few seconds at most.
+const RECORDED_EVENTS_MAX: u64 = 500_000;
+
 /// The playground together with the state that only a terminal needs.
 pub struct PlayScreen {
     pub playground: Playground,
-    /// The column that `+`, `-` and `Enter` apply to.
+    /// The entry of the menu bar that was last opened.
     column: MenuId,
     /// The selected row of the open menu.
     row: usize,
     /// The menus from which the open menu was reached, with their selected rows.
     parents: Vec<(MenuId, usize)>,
     input: String,
-    shows_help: bool,
+    /// The open page of the help.
+    help: ScreenOverlay,
+    selection: Selection,
+    shows_inspector: bool,
+    /// Whether `Esc` has a screen to return to.
+    has_parent: bool,
+    /// The recording of the session, while the user looks at a view other than Flow.
+    recorded: Option<Box<Model>>,
 }
 
 impl PlayScreen {
     #[must_use]
     pub fn new(playground: Playground) -> Self {
         let column = if playground.session().is_some() { MenuId::Consumers } else { MenuId::Brokers };
-        Self { playground, column, row: 0, parents: Vec::new(), input: String::new(), shows_help: false }
+        Self {
+            playground,
+            column,
+            row: 0,
+            parents: Vec::new(),
+            input: String::new(),
+            help: ScreenOverlay::None,
+            selection: Selection::default(),
+            shows_inspector: false,
+            has_parent: false,
+            recorded: None,
+        }
     }
 
     #[must_use]
     pub fn frame(&self, area: Rect) -> Buffer {
-        draw::frame(self, area).0
+        self.recorded.as_ref().map_or_else(|| draw::frame(self, area, None).0, |model| screen::frame(model, area))
     }
 
     pub fn press(&mut self, key: PressedKey) {
-        keys::press(self, key);
+        let Some(model) = &mut self.recorded else { return keys::press(self, key) };
+        match screen::keys::message(key, &model.overlay) {
+            // A change applies to the session, not to its recording.
+            Some(
+                ScreenMessage::Command(Command::Change(_))
+                | ScreenMessage::Playground
+                | ScreenMessage::TryFault
+                | ScreenMessage::Undo
+                | ScreenMessage::Save
+                | ScreenMessage::Quit,
+            ) => {
+                self.recorded = None;
+                keys::press(self, key);
+            }
+            message => message.into_iter().for_each(|message| screen::update(model, message)),
+        }
+        self.leave_view();
+    }
+
+    /// Records the session, and shows that recording at the cursor.
+    fn open_view(&mut self, message: &ScreenMessage) {
+        let record = || {
+            let scenario = self.playground.session().ok_or("A served cluster has only the Flow view.")?.to_saved_scenario()?;
+            let seed = scenario.seed;
+            screen::record::record(scenario, seed, RECORDED_EVENTS_MAX)
+                .map_err(|_| "This session is too long for that view. Save it, and open the file with `tribunal watch`.".to_owned())
+        };
+        match record() {
+            Ok((recording, _)) => {
+                let mut model = Model::new(recording.with_command("Playground".to_owned()).into());
+                model.shows = ViewKind::Flow;
+                model.move_to(self.playground.cursor.step);
+                screen::update(&mut model, message.clone());
+                self.recorded = Some(Box::new(model));
+            }
+            Err(reason) => self.playground.notify(Severity::Bad, reason),
+        }
+    }
+
+    fn leave_view(&mut self) {
+        self.recorded.take_if(|model| model.shows == ViewKind::Flow || model.is_done);
+        if let Some(model) = &mut self.recorded
+            && model.effect.take().is_some()
+        {
+            model.notice = Some("save the session, and open the file with `tribunal watch`".to_owned());
+        }
     }
 
     pub fn click(&mut self, area: Rect, at: Position) {
-        let (_, buttons) = draw::frame(self, area);
-        let message = buttons.into_iter().rev().find(|(area, _)| area.contains(at)).map_or(Message::Close, |(_, message)| message);
-        self.shows_help = false;
-        self.send(message);
+        if let Some(model) = &mut self.recorded {
+            screen::click(model, area, at);
+            return self.leave_view();
+        }
+        if std::mem::take(&mut self.help) != ScreenOverlay::None {
+            return;
+        }
+        let targets = Targets::default();
+        let button = draw::frame(self, area, Some(&targets)).1.into_iter().rev().find(|(area, _)| area.contains(at));
+        let message = match (button, targets.at(at).filter(|_| self.playground.menu.is_none())) {
+            (Some((_, message)), _) => Some(message),
+            (None, Some(ClickTarget::Key(message))) => keys::execute(self, &message),
+            (None, Some(ClickTarget::Step(step))) => {
+                self.playground.past_steps().find(|(it, _)| it.step == step).map(|(it, _)| Message::Seek(it.at.0.div_ceil(1_000)))
+            }
+            (None, _) => Some(Message::Close),
+        };
+        message.into_iter().for_each(|message| self.send(message));
     }
 
     /// Sends a message to the playground, and keeps track of the way through the menus.
@@ -95,7 +179,8 @@ impl PlayScreen {
         let (mut last, mut saved) = (std::time::Instant::now(), None);
         loop {
             present(&mut terminal, appearance, |area| self.frame(area))?;
-            let needs_time = !self.shows_help && self.playground.is_running() || self.playground.session().is_none();
+            let needs_time = self.help == ScreenOverlay::None && self.recorded.is_none() && self.playground.is_running()
+                || self.playground.session().is_none();
             let mut has_input = !needs_time || event::poll(FRAME)?;
             while has_input {
                 match event::read()? {
@@ -143,6 +228,14 @@ pub fn watch_served(remote: Remote) -> Result<(), Problem> {
 #[must_use]
 pub fn continue_run(model: &Model, appearance: Appearance) -> String {
     let started = model.playground_start().and_then(|(scenario, seed, at)| Playground::from_scenario(scenario, seed, Some(at)));
-    let result = started.and_then(|playground| PlayScreen::new(playground).run(appearance).map_err(|error| error.to_string()));
+    let result = started.and_then(|playground| {
+        let mut screen = PlayScreen { selection: model.selection, has_parent: true, ..PlayScreen::new(playground) };
+        if let Some(message) =
+            model.pending.and_then(|command| keys::execute(&mut screen, &ScreenMessage::Command(Command::Change(command))))
+        {
+            screen.send(message);
+        }
+        screen.run(appearance).map_err(|error| error.to_string())
+    });
     result.map_or_else(|reason| reason, |saved| saved.unwrap_or_else(|| "you have left the playground".to_owned()))
 }

@@ -16,13 +16,13 @@ fn replicas(playground: &Playground) -> Vec<Vec<u16>> {
 #[test]
 fn new_consumer_takes_over_partition() {
     let mut playground = started_playground();
-    playground.choose(&MenuId::Consumers, "Add a consumer to billing");
-    playground.wait(2_000);
+    playground.choose(&MenuId::Consumers, "Add a consumer to warehouse");
+    playground.wait(4_000);
     let narrative = playground.narrative();
-    assert!(narrative.contains("c2 joins group billing, so the group rebalances."), "{narrative}");
-    assert!(narrative.ends_with("In group billing, partition 2 moves from c1 to c2."), "{narrative}");
+    assert!(narrative.contains("c2 joins group warehouse, so the group rebalances."), "{narrative}");
+    assert!(narrative.ends_with("In group warehouse, partition 2 moves from c1 to c2."), "{narrative}");
     playground.choose(&process("c2"), "Remove c2");
-    playground.wait(2_000);
+    playground.wait(4_000);
     assert!(playground.narrative().ends_with("partition 2 moves from c2 to c1."), "{}", playground.narrative());
     assert!(!playground.diagram((80, 20)).0.description().contains("c2"));
 }
@@ -31,11 +31,11 @@ fn new_consumer_takes_over_partition() {
 fn share_group_members_acquire_new_records() {
     let mut playground = started_playground();
     playground.choose(&MenuId::Consumers, "Add a share group");
-    playground.wait(8_000);
+    playground.wait(16_000);
     playground.choose(&MenuId::Consumers, "Add a consumer to queue");
     playground.set(Setting::Assignor, "roundrobin");
     playground.wait(3_000);
-    playground.perform(Action::Send { producer: "p1".to_owned(), key: "job".to_owned() });
+    playground.perform(Action::Send { producer: "shop".to_owned(), key: "job".to_owned() });
     playground.wait(2_000);
     let narrative = playground.narrative();
     assert!(narrative.contains("c3 joins share group queue.") && narrative.contains("has accepted \"job\"."), "{narrative}");
@@ -79,7 +79,7 @@ fn rejects_invalid_actions_with_kafka_errors() {
 fn rejects_action_missing_from_menus() {
     let mut playground = started_playground();
     let name = str::to_owned;
-    let send = |key: &str| Action::Send { producer: name("p1"), key: key.to_owned() };
+    let send = |key: &str| Action::Send { producer: name("shop"), key: key.to_owned() };
     for action in [
         Action::Restart(name("b1")),
         Action::Crash(name("b4")),
@@ -121,7 +121,7 @@ fn new_broker_gets_replicas_only_by_reassignment() {
     playground.wait(2_000);
     assert_eq!(replicas(&playground), [[1, 2, 3], [2, 3, 1], [3, 1, 2]]);
     playground.perform(Action::Remove("b1".to_owned()));
-    playground.wait(4_000);
+    playground.wait(8_000);
     assert_eq!(replicas(&playground), [[2, 3, 4], [2, 3, 4], [3, 2, 4]]);
     assert!(!playground.diagram((80, 20)).0.description().contains("b1"));
     playground.set(Setting::ReplicationFactor, "1");
@@ -155,7 +155,10 @@ fn client_keeps_name_after_reconfigure_and_reload() {
             "{rendered}"
         );
         let now = playground.cluster_state();
-        assert_eq!(now.participants().map(|it| it.name).collect::<Vec<_>>(), ["b1", "b2", "b3", "k1", "p1", "load", "c1"]);
+        assert_eq!(
+            now.participants().map(|it| it.name).collect::<Vec<_>>(),
+            ["b1", "b2", "b3", "k1", "k2", "k3", "shop", "load", "c1"]
+        );
     }
     let counts = playground.counts();
     assert!(counts.acknowledged > 25 && counts.repeated + counts.skipped == 0, "{counts:?}");

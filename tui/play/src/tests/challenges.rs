@@ -16,7 +16,7 @@ fn normal_use_solves_no_challenge() {
         playground.wait(4_000);
     }
     playground.choose(&process("b2"), "Crash b2");
-    playground.wait(8_000);
+    playground.wait(50_000);
     assert_eq!(solved(&playground), [0; 0]);
 }
 
@@ -25,14 +25,14 @@ fn idle_consumer_challenge_requires_more_live_members_than_partitions() {
     let mut playground = started_playground();
     for _ in 0..2 {
         playground.update(Message::Add(MenuId::Consumers));
-        playground.wait(2_000);
+        playground.wait(4_000);
     }
     playground.choose(&process("c3"), "Crash c3");
     playground.update(Message::Add(MenuId::Consumers));
-    playground.wait(8_000);
+    playground.wait(50_000);
     assert_eq!(solved(&playground), [0; 0], "a crashed member does not count");
     playground.choose(&process("c3"), "Restart c3");
-    playground.wait(3_000);
+    playground.wait(5_000);
     assert_eq!(solved(&playground), [0]);
 }
 
@@ -56,7 +56,7 @@ fn reprocessing_challenge_requires_crash_before_offset_commit() {
         playground.wait(wait);
         playground.choose(&process("c1"), "Crash c1");
         playground.choose(&process("c1"), "Restart c1");
-        playground.wait(8_000);
+        playground.wait(50_000);
         assert_eq!(solved(&playground), expected, "{}", playground.narrative());
     }
 }
@@ -65,7 +65,7 @@ fn reprocessing_challenge_requires_crash_before_offset_commit() {
 fn second_group_does_not_count_as_reprocessing() {
     let mut playground = started_playground();
     playground.perform(Action::AddGroup);
-    playground.wait(3_000);
+    playground.wait(5_000);
     assert!(playground.narrative().contains("c2 processes \"Zoe\""), "{}", playground.narrative());
     assert_eq!(solved(&playground), [0; 0]);
 }
@@ -76,7 +76,7 @@ fn blocked_writes_challenge_requires_exactly_one_broker_crash() {
         let mut playground = started_playground();
         settings.iter().for_each(|(setting, value)| playground.set(*setting, value));
         faults.iter().for_each(|(name, fault)| playground.choose(&process(name), fault));
-        playground.wait(2_000);
+        playground.wait(11_000);
         if sends {
             playground.choose(&MenuId::Producers, "partition 0");
         }
@@ -113,7 +113,7 @@ fn loss_prevention_challenge_requires_replay_with_safe_settings() {
         let mut playground = lost.clone();
         settings.iter().for_each(|(setting, value)| playground.set(*setting, value));
         then.iter().for_each(|message| playground.update(message.clone()));
-        playground.wait(12_000);
+        playground.wait(20_000);
         playground.save_and_verify();
         solved(&playground).contains(&5)
     };
@@ -137,6 +137,6 @@ fn replay_rewinds_to_just_before_actions_that_caused_data_loss() {
     playground.set(Setting::Acks, "all");
     playground.update(Message::Replay);
     assert!(playground.narrative().contains("c2 joins") && !playground.narrative().contains("cut"), "{}", playground.narrative());
-    playground.wait(6_000);
+    playground.wait(15_000);
     assert!(solved(&playground).contains(&5));
 }

@@ -4,6 +4,8 @@
 
 mod actions;
 mod challenges;
+mod notices;
+mod records;
 mod screen;
 mod sequences;
 mod time;
@@ -16,7 +18,7 @@ use crate::{Action, MenuId, Message, Playground, Setting, Severity};
 /// Returns the default playground after its first record has been committed.
 fn started_playground() -> Playground {
     let mut playground = Playground::default();
-    playground.move_to(Instant(7_000_000));
+    playground.move_to(Instant(10_000_000));
     playground
 }
 
@@ -61,7 +63,7 @@ impl Playground {
         self.choose(&MenuId::Producers, "leader b1");
         self.wait(500);
         self.choose(&process("b1"), "Crash b1");
-        self.wait(3_000);
+        self.wait(11_000);
     }
 
     /// Returns all captions up to the cursor, in order.

@@ -1,7 +1,7 @@
 //! The terminal's frames and keys.
 
 use ratatui_core::layout::{Position, Rect};
-use tribunal_screen::export::Format;
+use tribunal_screen::export::{Format, TimedFrame, animated_svg};
 use tribunal_screen::screen::keys::{KeyCode, PressedKey};
 
 use super::started_playground;
@@ -33,7 +33,7 @@ fn text(screen: &PlayScreen) -> String {
 fn frames_match_snapshots() {
     insta::assert_snapshot!("rebalanced", text(&type_keys("s~+~")));
     insta::assert_snapshot!("broker-menu", text(&type_keys("b1")));
-    insta::assert_snapshot!("lost", text(&type_keys("e12~b13p1~b11~")));
+    insta::assert_snapshot!("lost", text(&type_keys("f12~b13p1~b11~~~~~~")));
 }
 
 #[test]
@@ -46,8 +46,8 @@ fn playground_docs_list_every_key_binding_and_challenge() {
 #[test]
 fn plus_and_minus_keys_add_and_remove_items_in_selected_column() {
     let brokers = |keys| type_keys(keys).playground.cluster_state().brokers().iter().map(|broker| broker.0).collect::<Vec<_>>();
-    assert_eq!(brokers("\t+~"), [1, 2, 3, 4]);
-    assert_eq!(brokers("\t+~-~"), [1, 2, 3]);
+    assert_eq!(brokers("j+~"), [1, 2, 3, 4]);
+    assert_eq!(brokers("j+~jjj-~"), [1, 2, 3]);
     assert_eq!(brokers("b+~bj-~"), [1, 3, 4]);
     assert!(text(&type_keys("t-")).contains("INVALID_PARTITIONS"));
 }
@@ -60,20 +60,23 @@ fn sends_typed_key_and_escape_closes_submenu() {
 }
 
 #[test]
-fn clicking_process_opens_its_menu() {
-    for name in ["b2", "p1", "c1"] {
+fn clicking_selected_process_opens_its_menu() {
+    for name in ["b2", "shop", "c1"] {
         let mut screen = type_keys("");
         let rendered = text(&screen);
-        let (row, line) = (0..).zip(rendered.lines()).find(|(_, line)| line.contains(name)).expect("the process is shown");
-        let column = line.split(name).next().unwrap_or_default().chars().count();
-        screen.click(AREA, Position::new(u16::try_from(column).expect("the line is short"), row));
+        let (row, line) =
+            (0..).zip(rendered.lines()).find(|(_, line)| line.contains(&format!("╭ {name}"))).expect("the process is shown");
+        let column = line.split(&format!("╭ {name}")).next().unwrap_or_default().chars().count();
+        for _ in 0..2 {
+            screen.click(AREA, Position::new(u16::try_from(column).expect("the line is short"), row));
+        }
         assert_eq!(screen.playground.menu, Some(super::process(name)));
     }
 }
 
 #[test]
 fn actions_have_kafka_equivalents_and_menus_render_at_any_size() {
-    let mut screen = type_keys("l+\t+~");
+    let mut screen = type_keys("T+j+~");
     let now = screen.playground.cluster_state();
     assert!(
         now.available_actions().len() > 80 && now.available_actions().iter().all(|action| action.kafka_equivalent(&now).len() > 10)
@@ -85,4 +88,48 @@ fn actions_have_kafka_equivalents_and_menus_render_at_any_size() {
             assert_eq!(rendered.contains("needs a terminal"), columns == 59, "{rendered}");
         }
     }
+}
+
+#[test]
+fn plus_adds_a_consumer_after_choosing_a_challenge() {
+    assert_eq!(type_keys("g1+~").playground.cluster_state().consumers().count(), 2);
+}
+
+#[test]
+fn number_keys_open_the_other_views_and_escape_returns() {
+    assert!(text(&type_keys("s~4")).contains("[Groups]") && text(&type_keys("s~4")).contains("warehouse"));
+    assert_eq!(text(&type_keys("s~2\u{1b}")), text(&type_keys("s~")));
+}
+
+#[test]
+fn lag_rises_only_when_a_record_is_written() {
+    let mut screen = type_keys("s");
+    let lags = Vec::from_iter((0..30).map(|_| {
+        screen.playground.wait(400);
+        text(&screen).split_once("lag ").and_then(|(_, rest)| rest.chars().next())
+    }));
+    assert!(lags.iter().rev().is_sorted() && lags.last() == Some(&Some('0')), "{lags:?}");
+}
+
+#[test]
+#[allow(clippy::disallowed_methods, reason = "the variable only decides whether the picture is rewritten")]
+fn readme_shows_a_recording_of_the_playground() {
+    let (mut screen, mut frames) = (PlayScreen::new(started_playground()), Vec::new());
+    // The user sends a record, adds a consumer and crashes a broker. Each `.` is a step, and each `~` is a wait.
+    for key in "~s..+~~j\n\n~~~~~\u{1b}~".chars() {
+        match key {
+            '~' => screen.playground.wait(2_000),
+            '.' => screen.press(PressedKey::Code(KeyCode::Right)),
+            '\n' => screen.press(PressedKey::Code(KeyCode::Enter)),
+            '\u{1b}' => screen.press(PressedKey::Code(KeyCode::Esc)),
+            key => screen.press(PressedKey::Char(key)),
+        }
+        frames.push(TimedFrame { buffer: screen.frame(Rect::new(0, 0, 104, 26)), time: tribunal::Duration::from_millis(1_600) });
+    }
+    assert!(screen.playground.narrative().contains("elects b2"));
+    let (svg, path) = (animated_svg(&frames, 12), concat!(env!("CARGO_MANIFEST_DIR"), "/../../book/src/pictures/playground.svg"));
+    if std::env::var_os("UPDATE_BOOK").is_some() {
+        std::fs::write(path, &svg).expect("the picture can be written");
+    }
+    assert!(std::fs::read_to_string(path).is_ok_and(|stored| stored == svg), "run this test with UPDATE_BOOK=1");
 }

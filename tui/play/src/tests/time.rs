@@ -1,6 +1,7 @@
 //! Playback, stepping, undo and the checkpoints behind them.
 
 use tribunal::time::{Duration, Instant};
+use tribunal_screen::flow::StepKind;
 
 use super::{process, started_playground};
 use crate::{Action, MenuId, Message, Playground};
@@ -34,8 +35,8 @@ fn playback_stops_when_paused_or_in_menu() {
 
 #[test]
 fn playback_slows_for_elections_and_rebalances() {
-    for (message, reason) in
-        [(Message::Act(Action::Crash("b1".to_owned())), "an election"), (Message::Add(MenuId::Consumers), "a rebalance")]
+    for (message, reason, timeout) in
+        [(Message::Act(Action::Crash("b1".to_owned())), "an election", 9), (Message::Add(MenuId::Consumers), "a rebalance", 3)]
     {
         let mut playground = started_playground();
         playground.update(message);
@@ -44,7 +45,7 @@ fn playback_slows_for_elections_and_rebalances() {
             states.contains(&format!("slowed for {reason}")) && states.last().is_some_and(|it| it == "playing 1×"),
             "{states:?}"
         );
-        assert!(elapsed < Duration::from_secs(9), "{elapsed}");
+        assert!(elapsed < Duration::from_secs(9 + timeout), "{elapsed}");
     }
 }
 
@@ -91,7 +92,7 @@ fn acting_after_rewind_discards_later_actions_and_undo_restores_them() {
     let mut playground = started_playground();
     playground.choose(&process("b1"), "Crash b1");
     playground.wait(1_000);
-    playground.update(Message::Seek(3_000));
+    playground.update(Message::Seek(7_000));
     playground.update(Message::Add(MenuId::Topic));
     assert!(playground.notice.as_ref().is_some_and(|(_, text)| text.contains("without 1 later action")));
     assert!(playground.save_and_verify().faults.is_empty());
@@ -132,4 +133,45 @@ fn waiting_for_eight_days_expires_a_record_and_is_saved_exactly() {
     playground.update(Message::Load);
     assert!(playground.attempt(Message::WaitADay).is_err_and(|reason| reason.contains("Stop the load")));
     playground.save_and_verify();
+}
+
+#[test]
+fn playback_passes_quickly_over_default_timeouts() {
+    for (name, kind, timeout) in [("b1", StepKind::Election, 7), ("c1", StepKind::Leave, 42)] {
+        let mut playground = started_playground();
+        playground.perform(Action::Crash(name.to_owned()));
+        let crash = playground.now();
+        play(&mut playground, 3_000);
+        assert!(playground.is_fast_forwarding(), "{name}");
+        play(&mut playground, 7_000);
+        let step = playground.past_steps().find(|(step, _)| step.kind == kind);
+        assert!(step.is_some_and(|(step, _)| step.at.since(crash) > Duration::from_secs(timeout)), "{}", playground.narrative());
+        playground.wait(3_000);
+        assert!(!playground.is_fast_forwarding(), "{name}");
+    }
+}
+
+#[test]
+fn cut_link_speeds_up_playback_only_while_send_waits() {
+    let mut playground = started_playground();
+    playground.choose(&process("b1"), "off from b2 and b3");
+    playground.wait(3_000);
+    assert!(!playground.is_fast_forwarding());
+    playground.choose(&MenuId::Producers, "leader b1");
+    playground.wait(2_000);
+    assert!(playground.is_fast_forwarding());
+}
+
+#[test]
+fn step_forward_crosses_session_timeout() {
+    let mut playground = started_playground();
+    playground.perform(Action::Crash("c1".to_owned()));
+    let crash = playground.now();
+    playground.update(Message::Forward);
+    let expiry = playground.now();
+    assert!(expiry.since(crash) > Duration::from_secs(42), "{}", playground.narrative());
+    playground.update(Message::Forward);
+    assert_eq!(playground.now().since(expiry), Duration::from_secs(1), "there is no further step");
+    (0..2).for_each(|_| playground.update(Message::Back));
+    assert_eq!(playground.now(), crash);
 }
