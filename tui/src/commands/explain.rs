@@ -30,7 +30,7 @@ pub(crate) struct Explain {
     #[arg(long, value_name = "STEP|TIME")]
     step: Option<String>,
     /// Print the complete history of a record, starting at its producer. Identify the record by its offset (`orders-0@1`) or its
-    /// key (`key=E`).
+    /// key (`key=Bob`).
     #[arg(long, value_name = "RECORD")]
     follow: Option<String>,
     /// Find the point at which a violation became inevitable, by continuing the run from several points in time with different

@@ -9,6 +9,7 @@ mod explain;
 mod explore;
 mod export;
 mod help;
+mod home;
 mod import;
 mod learn;
 mod merge;

@@ -1,20 +1,20 @@
-//! `tribunal` without a command lists the built-in scenarios. On a terminal, the user can select a scenario to open it.
+//! `tribunal` without a command opens the home screen. Without a terminal, it lists the built-in scenarios.
 
 use std::io::IsTerminal as _;
 
 use tribunal_console::catalog::{GETTING_STARTED, groups, summary};
 use tribunal_console::output;
 use tribunal_console::problem::{ExitVerdict, Problem};
-use tribunal_screen::screen::picker::choose as choose_story;
+use tribunal_screen::launch;
 
-use super::watch::Watch;
+use super::home::Application;
 
 const FIRST_STEPS: &str = "\
 Commands to try first:
   tribunal play                            build a cluster by hand, break it and rewind
   tribunal run 06-lost-ack                 see why an acknowledged record is lost
   tribunal watch 06-lost-ack               step through that run, forward and backward
-  tribunal run 06-lost-ack --set producer.p1.acks=all
+  tribunal run 06-lost-ack --set producer.shop.acks=all
   tribunal learn                           solve automatically graded exercises
   tribunal museum                          replay well-known failures and their fixes
   tribunal explore storm --seeds 0..100    check every guarantee under random faults";
@@ -26,8 +26,8 @@ pub(crate) fn getting_started() -> String {
 }
 
 pub(crate) fn browse() -> Result<ExitVerdict, Problem> {
-    if std::io::stdout().is_terminal() && std::io::stdin().is_terminal() {
-        return choose();
+    if launch::has_terminal() && std::io::stdin().is_terminal() {
+        return Application::new(launch::detect_appearance(), true).run(None);
     }
     output::line("Tribunal: a deterministic simulator of Apache Kafka")?;
     for group in groups() {
@@ -38,19 +38,4 @@ pub(crate) fn browse() -> Result<ExitVerdict, Problem> {
     }
     output::line("")?;
     output::print(&getting_started())
-}
-
-fn choose() -> Result<ExitVerdict, Problem> {
-    let groups = groups();
-    let choices: Vec<_> = groups.iter().flat_map(|group| &group.choices).collect();
-    let mut at = choices.iter().position(|choice| choice.name == "06-lost-ack").unwrap_or(0);
-    let title = format!("Tribunal: a deterministic simulator of Apache Kafka\n\n{GETTING_STARTED}");
-    while let Some(chosen) = choose_story(&title, &groups, at, tribunal_screen::launch::detect_appearance())? {
-        at = chosen;
-        if let Some(choice) = choices.get(chosen) {
-            Watch::for_scenario(&choice.name).execute()?;
-        }
-    }
-    // Print the getting-started commands again, because they disappear with the scenario picker before the user can type them.
-    output::print(GETTING_STARTED)
 }

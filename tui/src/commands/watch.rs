@@ -10,12 +10,13 @@ use tribunal_console::fingerprint::FingerprintOption;
 use tribunal_console::problem::{ExitVerdict, Problem};
 use tribunal_console::source::{self, Changes, RandomnessArg, ScenarioOptions};
 use tribunal_course::learn::RunSpec;
-use tribunal_play::terminal::continue_run;
 use tribunal_screen::export::Format;
 use tribunal_screen::launch::{self, choose_partition, comparison_model, detect_appearance, recording, size};
 use tribunal_screen::narrate::narrate;
 use tribunal_screen::screen::theme::Colors;
 use tribunal_screen::screen::{self, Appearance, ViewKind};
+
+use super::home::Application;
 
 /// Step forward and backward through a run, or print a single frame of it.
 #[derive(Args, Debug)]
@@ -60,7 +61,7 @@ pub(crate) struct FrameOptions {
     /// The partition to show, such as `orders-1`. Defaults to the first partition that receives a record.
     #[arg(long, value_name = "TOPIC-N")]
     pub(crate) partition: Option<String>,
-    /// Follow a record, identified by its offset (`orders-0@1`) or its key (`key=E`). The arrow keys then step through the record's
+    /// Follow a record, identified by its offset (`orders-0@1`) or its key (`key=Bob`). The arrow keys then step through the record's
     /// history.
     #[arg(long, value_name = "RECORD")]
     pub(crate) follow: Option<String>,
@@ -105,6 +106,8 @@ pub(crate) enum ColorChoice {
     Always,
     /// 24-bit colors with higher contrast.
     Contrast,
+    /// 24-bit colors on a light background.
+    Light,
     /// No colors.
     Never,
     /// The 256 xterm colors.
@@ -117,7 +120,7 @@ pub(crate) enum ColorChoice {
 
 impl Watch {
     /// Returns the command that shows a built-in scenario.
-    pub(crate) fn for_scenario(name: &str) -> Self {
+    fn for_scenario(name: &str) -> Self {
         Self {
             options: ScenarioOptions { scenario: name.to_owned(), seed: None, changes: Changes::default() },
             fingerprint: FingerprintOption::default(),
@@ -184,7 +187,12 @@ impl Watch {
                 let frame = screen::snapshot(&model, size, self.format.into(), self.printed_appearance());
                 std::io::stdout().lock().write_all(frame.as_bytes())?;
             }
-            None => launch::open(model, chosen_appearance(self.color, self.ascii), !self.no_mouse, continue_run)?,
+            None => {
+                launch::require_terminal()?;
+                let is_unchanged = self.options.seed.is_none() && self.options.changes.is_empty();
+                return Application::new(chosen_appearance(self.color, self.ascii), !self.no_mouse)
+                    .run(Some((model, is_unchanged)));
+            }
         }
         Ok(ExitVerdict::Met)
     }
@@ -209,6 +217,7 @@ pub(crate) fn printed_appearance(color: ColorChoice, ascii: bool) -> Appearance 
         ColorChoice::Always => Colors::True,
         ColorChoice::Contrast => Colors::Contrast,
         ColorChoice::Never => Colors::Mono,
+        ColorChoice::Light => Colors::Light,
         ColorChoice::Ansi256 => Colors::Ansi256,
         ColorChoice::Ansi16 => Colors::Ansi16,
     };

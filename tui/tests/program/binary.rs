@@ -16,7 +16,7 @@ fn open(arguments: &[&str]) -> Terminal {
 #[test]
 fn scenario_opens_at_first_record_and_can_rewind() {
     let mut terminal = open(&["watch", "06-lost-ack", "--view", "logs"]);
-    terminal.wait_for("what it is about", |screen| screen.contains("no follower has fetched"));
+    terminal.wait_for("what it is about", |screen| screen.contains("partitioned from its followers"));
     terminal.wait_for("the first record", |screen| screen.contains("RecordsAppended"));
     terminal.press("g");
     terminal.wait_for("the start", |screen| screen.contains("RunStarted") && screen.contains("step 0"));
@@ -96,7 +96,7 @@ fn saving_exercise_grades_it_and_enter_opens_failing_run() {
     terminal.wait_for("the result of the starter", |screen| screen.contains("Press Enter to open the run."));
     terminal.press("\r");
     terminal.wait_for("the run at its step", |screen| {
-        screen.contains("tribunal watch 06-lost-ack") && screen.contains("acknowledged but is lost")
+        screen.contains("tribunal watch exercises/lost-ack") && screen.contains("acknowledged but is lost")
     });
     terminal.press("q");
     terminal.wait_for("the result again", |screen| screen.contains("Press Enter to open the run."));

@@ -58,14 +58,13 @@ fn book_outputs_match_program() {
 }
 
 #[test]
-fn readme_shows_real_output_test_and_screen() {
+fn readme_shows_real_output_and_test() {
     let readme = root().join("README.md");
     let shown = fs::read_to_string(&readme).expect("the README exists");
     assert_eq!(generated_blocks(&shown).len(), 2, "the README shows an output and a test");
     let mut problems = Vec::new();
     compare(&readme, &fill_blocks(&shown, |name, _| code(name).unwrap_or_else(|| tidy(&text(&tribunal(name))))), &mut problems);
-    let screen = tribunal("watch 06-lost-ack --at 1211 --snapshot 100x24 --format svg --color always");
-    compare(&book().join("pictures/terminal.svg"), &text(&screen), &mut problems);
+
     report(&problems);
 }
 

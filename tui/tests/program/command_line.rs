@@ -118,7 +118,7 @@ fn file_that_is_not_scenario_is_error() {
     let output = tribunal(&["run", "no-such-story"]);
     assert_eq!(status(&output), 2);
     assert!(combined_output(&output).contains("06-lost-ack"), "{}", combined_output(&output));
-    let output = tribunal(&["run", "06-lost-ack", "--set", "producer.p1.ackz=all"]);
+    let output = tribunal(&["run", "06-lost-ack", "--set", "producer.shop.ackz=all"]);
     assert_eq!(status(&output), 2);
     assert!(combined_output(&output).contains("acks"), "{}", combined_output(&output));
 }
@@ -323,10 +323,10 @@ fn dumps_disk_at_given_step() {
     for expected in [
         "orders-0 on b3 at step",
         "is down",
-        "Dumping orders-0/00000000000000000000.log  (not synced yet: bytes 0 to 139)",
+        "Dumping orders-0/00000000000000000000.log  (not synced yet: bytes 0 to 145)",
         "baseOffset: 1 lastOffset: 1 count: 1",
         "isvalid: true",
-        "| offset: 1 CreateTime: 1767225601190 keySize: 1 valueSize: 1 sequence: -1 headerKeys: [] key: E payload: 5",
+        "| offset: 1 CreateTime: 1767225601190 keySize: 3 valueSize: 1 sequence: -1 headerKeys: [] key: Bob payload: 5",
         "epoch: 0 startOffset: 0",
     ] {
         assert!(text.contains(expected), "{expected}\n{text}");
@@ -336,7 +336,7 @@ fn dumps_disk_at_given_step() {
     assert!(!combined_output(&other).contains("offset: 1 "), "{}", combined_output(&other));
     // By the end of the run, b3 has truncated its log to match the new leader, so the record is no longer on its disk.
     let later = tribunal(&["dump", "06-lost-ack", "--at", "3.9s", "--log", "orders-0@b3"]);
-    assert!(!combined_output(&later).contains("key: E payload: 5"), "{}", combined_output(&later));
+    assert!(!combined_output(&later).contains("key: Bob payload: 5"), "{}", combined_output(&later));
 }
 
 #[test]
@@ -354,7 +354,7 @@ fn metadata_log_is_dumped_with_its_records_decoded() {
 fn dump_rejects_invalid_server_partition_or_step_with_reason() {
     for (at, log, expected) in [
         ("100", "orders-0@b9", "unknown server `b9`"),
-        ("100", "orders-0@p1", "only brokers and controllers have disks"),
+        ("100", "orders-0@shop", "only brokers and controllers have disks"),
         ("858", "orders-7@b1", "b1 has no log for orders-7"),
         ("858", "orders-0@k1", "k1 has no log for orders-0"),
         ("100", "orders-0@b1", "partition `orders-0` does not exist"),

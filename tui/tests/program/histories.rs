@@ -39,7 +39,7 @@ fn exported_history_has_same_verdict_as_run() {
     let (status, printed, _) = tribunal(&["check", &path]);
     assert_eq!(status, Some(1), "{printed}");
     assert!(printed.contains("violated       unseen: An acknowledged record was never read by any consumer.\n"), "{printed}");
-    assert!(printed.contains("p1 on line ") && printed.contains("sent value 1 of orders-0 (offset 1)\n"), "{printed}");
+    assert!(printed.contains("shop on line ") && printed.contains("sent value 1 of orders-0 (offset 1)\n"), "{printed}");
     assert!(
         printed.ends_with("FAILED: the history is invalid · 6 operations · 2 records acknowledged, 0 failed, 0 unknown · 2 read\n"),
         "{printed}"

@@ -14,6 +14,7 @@ mod files;
 mod fingerprints;
 mod former_names;
 mod histories;
+mod home;
 mod import;
 mod learn;
 mod open;

@@ -9,7 +9,7 @@ use crate::files::Directory;
 use crate::process::{Terminal, finish, program};
 use crate::serve::Client;
 
-fn start(directory: &Directory, arguments: &[&str]) -> Terminal {
+pub(super) fn start(directory: &Directory, arguments: &[&str]) -> Terminal {
     let mut command = CommandBuilder::new(env!("CARGO_BIN_EXE_tribunal"));
     command.args(arguments);
     command.cwd(directory.path(""));
@@ -18,7 +18,7 @@ fn start(directory: &Directory, arguments: &[&str]) -> Terminal {
     Terminal::start(command)
 }
 
-fn press_and_wait(terminal: &mut Terminal, keys: &str, text: &str) -> String {
+pub(super) fn press_and_wait(terminal: &mut Terminal, keys: &str, text: &str) -> String {
     terminal.press(keys);
     terminal.wait_for(text, |screen| screen.contains(text))
 }

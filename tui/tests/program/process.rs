@@ -98,7 +98,11 @@ pub(super) struct Terminal {
 }
 
 impl Terminal {
-    pub fn start(command: CommandBuilder) -> Self {
+    pub fn start(mut command: CommandBuilder) -> Self {
+        // A test must not change the progress of the person who runs it.
+        let state = concat!(env!("CARGO_TARGET_TMPDIR"), "/progress.txt");
+        let progress = if command.get_cwd().is_some() { "progress.txt" } else { state };
+        command.env("TRIBUNAL_PROGRESS", progress);
         let pair = native_pty_system().openpty(PtySize { rows: 24, cols: 80, ..PtySize::default() }).expect("a pseudo-terminal");
         let child = pair.slave.spawn_command(command).expect("the program starts");
         let mut reader = pair.master.try_clone_reader().expect("the terminal is readable");

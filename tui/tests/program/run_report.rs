@@ -49,16 +49,16 @@ fn report_has_timeline_cause_fix_check_counts_and_result() {
     let mut rest = report.as_str();
     for part in [
         "  1.180s  network  leader b3 is partitioned from its followers b1 and b2\n",
-        "  1.190s  p1       sends \"E\" to orders-0 with acks=1\n",
+        "  1.190s  shop     sends \"Bob\" to orders-0 with acks=1\n",
         "  1.204s  b3       acknowledges it at offset 1; no follower has it yet\n",
         "  1.284s  b3       crashes",
         "  2.012s  b1       becomes leader; its log ends before offset 1\n",
         "  2.516s  b3       truncates offset 1 to match the new leader\n",
-        "Data loss: 1 acknowledged record (orders-0, offset 1, key \"E\")\n",
+        "Data loss: 1 acknowledged record (orders-0, offset 1, key \"Bob\")\n",
         "  Cause    With acks=1, the leader responds before any follower has the record.\n",
         "  Trigger  The incident occurs with only these faults, and needs each of them:\n",
-        "  Fix      Set producer.p1.acks=all. This prevents the incident with 3 of 3 seeds.\n",
-        "tribunal run 06-lost-ack --set producer.p1.acks=all\n",
+        "  Fix      Set producer.shop.acks=all. This prevents the incident with 3 of 3 seeds.\n",
+        "tribunal run 06-lost-ack --set producer.shop.acks=all\n",
         "Checks: 24 passed, 29 not applicable, 1 violated: any-ack-durable\n",
         "AS EXPECTED: 1 acknowledged record was lost, as lost-ack expects.\n",
     ] {

@@ -81,10 +81,10 @@ pub const PRACTICE: &[Excerpt] = &[
         "17-twice.txt",
         "run 03-commit-crash --long",
         &[
-            line("c1   · finishes processing offset 6"),
-            line("c1   ✖ crashes"),
-            line("c1   · starts reading orders-0 at offset 0"),
-            line("c1   · finishes processing offset 0"),
+            line("warehouse · finishes processing offset 6"),
+            line("warehouse ✖ crashes"),
+            line("warehouse · starts reading orders-0 at offset 0"),
+            line("warehouse · finishes processing offset 0"),
         ],
     ),
     excerpt(

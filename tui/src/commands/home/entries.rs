@@ -1,0 +1,145 @@
+//! The menu of the home screen and its lists.
+
+use std::sync::LazyLock;
+
+use tribunal::scenario::{CHAOS, MUSEUM, Scenario, USE_CASES};
+use tribunal_book as book;
+use tribunal_course::learn::Exercise;
+use tribunal_course::learn::progress::CourseProgress;
+use tribunal_screen::home::{Destination, Entry};
+
+use super::lessons::{LESSONS, Lesson};
+use super::progress::Progress;
+
+static APPLICATIONS: LazyLock<Vec<Entry>> = LazyLock::new(|| scenarios("Use cases", USE_CASES));
+static EXHIBITS: LazyLock<Vec<Entry>> =
+    LazyLock::new(|| [scenarios("Known failures", MUSEUM), scenarios("Random faults", CHAOS)].concat());
+
+pub(super) fn menu(progress: &Progress, course: &CourseProgress) -> Vec<Entry> {
+    let mut lessons: Vec<Entry> = LESSONS.iter().map(|it| lesson(it, progress)).collect();
+    lessons.extend_from_slice(&APPLICATIONS);
+    let mut tour = lessons.first().cloned().unwrap_or_default();
+    tour.label = "Tour".to_owned();
+    let mut playground = Entry::new(
+        "Playground",
+        "Playground",
+        "Change a running cluster by hand. Send records, add consumers and crash brokers, and then rewind and try something else.",
+    );
+    (playground.destination, playground.diagram) = (Destination::Playground, Some(Destination::Playground));
+    (playground.command, playground.page) = ("tribunal play".to_owned(), page("playground"));
+    let exercises = Exercise::all_for(course.salt()).iter().map(|it| exercise(it, course)).collect();
+    vec![
+        continuation(progress).unwrap_or_default(),
+        tour,
+        playground,
+        list("Lessons", "Each lesson shows one idea of Kafka step by step, and asks you to predict what happens next.", lessons),
+        list(
+            "Exercises",
+            "Solve a task in your editor, and the simulator grades it. Your answers are stored in the current directory.",
+            exercises,
+        ),
+        list("Museum", "Each exhibit reproduces a well-known Kafka failure, and shows its cause and its fix.", EXHIBITS.clone()),
+        list(
+            "Book",
+            "The book explains Kafka from the first record to multiple regions. It is also the manual of this program.",
+            pages(),
+        ),
+    ]
+}
+
+fn page(name: &str) -> Option<&'static str> {
+    book::page(name).map(|(_, text)| text)
+}
+
+/// Returns a menu entry whose preview shows the first child that is not done.
+fn list(label: &str, text: &str, children: Vec<Entry>) -> Entry {
+    let mut entry = Entry::new(label, label, text);
+    if let Some(next) = children.iter().find(|child| child.is_done != Some(true)) {
+        (entry.diagram, entry.page) = (next.diagram.clone(), next.page);
+    }
+    entry.children = children;
+    entry
+}
+
+fn run(name: &str, title: &str, text: &str) -> Entry {
+    let mut entry = Entry::new(title, title, text);
+    entry.destination = Destination::Run(name.to_owned(), None);
+    entry.diagram = Some(entry.destination.clone());
+    (entry.command, entry.page) = (format!("tribunal watch {name}"), page(name));
+    entry
+}
+
+fn lesson(lesson: &Lesson, progress: &Progress) -> Entry {
+    let mut entry = run(lesson.name, &lesson.title, &lesson.description);
+    entry.label = format!("{:>2} {}", lesson.chapter, lesson.title);
+    entry.is_done = Some(progress.finished.contains(lesson.name));
+    entry.page = entry.page.or_else(|| page(&lesson.chapter.to_string()));
+    entry
+}
+
+/// Returns the entry for the lesson that the user has left midway, or else for the next unfinished lesson.
+fn continuation(progress: &Progress) -> Option<Entry> {
+    let latest = progress.latest.as_ref().and_then(|(name, step)| Some((LESSONS.iter().position(|it| it.name == name)?, *step)));
+    let (index, step) = latest.unwrap_or_default();
+    let next =
+        LESSONS.iter().cycle().skip(index).take(LESSONS.len()).find(|it| step.is_some() || !progress.finished.contains(it.name));
+    let introduction = match (latest, next) {
+        (_, None) => "You have finished every lesson. Take the tour again, or try the exercises and the museum.",
+        (None, _) => "New to Kafka? Press Enter to start the tour.",
+        (Some((_, Some(_))), _) => "Continue this lesson where you left it.",
+        (Some((_, None)), _) => "This is your next lesson.",
+    };
+    let next = next.or(LESSONS.first())?;
+    let mut entry = lesson(next, progress);
+    (entry.label, entry.text, entry.is_done) = ("Continue".to_owned(), format!("{introduction}\n{}", entry.text), None);
+    entry.destination = Destination::Run(next.name.to_owned(), step);
+    entry.diagram = Some(entry.destination.clone());
+    Some(entry)
+}
+
+fn scenarios(group: &'static str, files: &[(&str, &str)]) -> Vec<Entry> {
+    let entry = |(name, text): &(&str, &str)| {
+        let scenario = Scenario::read(text, name).ok()?;
+        let mut entry = run(name, name, &scenario.story);
+        entry.group = group;
+        // A run with random faults takes too long for a preview.
+        entry.diagram.take_if(|_| scenario.chaos.is_some());
+        Some(entry)
+    };
+    files.iter().filter_map(entry).collect()
+}
+
+fn exercise(exercise: &Exercise, course: &CourseProgress) -> Entry {
+    let Exercise { id, title, chapter, minutes, task, .. } = exercise;
+    let text = format!(
+        "{}\n\nThis exercise takes about {minutes} minutes. Your answer goes in {} in the current directory.",
+        task.trim(),
+        exercise.file()
+    );
+    let mut entry = Entry::new(&format!("{chapter:>2} {title}"), title, &text);
+    entry.group = match exercise {
+        Exercise { shop: Some(_), .. } => "Build your own shop",
+        Exercise { rust: Some(_), .. } => "In Rust (optional)",
+        _ => "",
+    };
+    entry.destination = Destination::Exercise((*id).to_owned());
+    (entry.command, entry.page) = (format!("tribunal learn next {id}"), page(&chapter.to_string()));
+    entry.is_done = Some(course.is_passed(id));
+    entry
+}
+
+fn pages() -> Vec<Entry> {
+    let (mut pages, mut part) = (Vec::new(), "");
+    for listed in book::contents() {
+        match listed {
+            book::Entry::Part(title) => part = title,
+            book::Entry::Page(name, title) => {
+                let mut entry = Entry::new(title, title, "");
+                (entry.group, entry.page) = (part, page(name));
+                entry.command = format!("tribunal book {}", book::short_name(name));
+                pages.push(entry);
+            }
+        }
+    }
+    pages
+}
