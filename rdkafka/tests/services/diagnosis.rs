@@ -17,6 +17,7 @@ fn rule(incident: &Incident) -> &'static str {
 
 #[test]
 fn common_bugs_have_distinct_causes() {
+    let mut wrong = Vec::new();
     for bug in &BUGS {
         let scenario = bug.scenario();
         let [buggy, fixed] = [true, false].map(|is_buggy| bug.trial(is_buggy).run(&scenario, 0).diagnosis(&scenario));
@@ -33,9 +34,17 @@ fn common_bugs_have_distinct_causes() {
             _ => "unknown",
         };
         let is_expected = |worst: &Incident| rule(worst) == expected || worst.to_string().contains(expected);
-        assert!(buggy.incidents.first().is_some_and(is_expected), "{}: {buggy}", bug.name);
-        assert!(fixed.incidents.iter().all(|incident| incident.kind > IncidentKind::Unread), "{}: {fixed}", bug.name);
+        if !buggy.incidents.first().is_some_and(is_expected) {
+            wrong.push(format!("{}: {buggy}", bug.name));
+        }
+        // These two fixes work by receiving the affected order again.
+        let is_intended =
+            |incident: &Incident| ["commit-first", "rebalance"].contains(&bug.name) && incident.kind == IncidentKind::Reprocessed;
+        if !fixed.incidents.iter().all(|incident| incident.kind > IncidentKind::Unread || is_intended(incident)) {
+            wrong.push(format!("{} with its fix: {fixed}", bug.name));
+        }
     }
+    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
 }
 
 /// Writes a parcel for each order, with the given bug at order 5.
@@ -78,7 +87,7 @@ async fn packer(bug: &str) -> KafkaResult<()> {
 fn pipeline(bug: &'static str, faults: &str) -> (ServiceTrial, Scenario) {
     let text = format!(
         "name = 'shop'\nduration = '25s'\ncluster = {{ brokers = 3 }}\nservices = [{{ id = 'shop' }}, {{ id = 'packer' }}]\n\
-         topics = [{{ name = 'orders', assignment = [[1]] }}, {{ name = 'parcels', assignment = [[3, 2]] }}]\nfaults = [{faults}]"
+         topics = [{{ name = 'orders', assignment = [[3]] }}, {{ name = 'parcels', assignment = [[1, 2]] }}]\nfaults = [{faults}]"
     );
     let trial = service("shop", |_| write_orders()).and("packer", move |_| packer(bug)).each("orders", "parcels");
     (trial, Scenario::read(&text, "shop.toml").unwrap_or_else(|error| panic!("{error}")))
@@ -87,7 +96,8 @@ fn pipeline(bug: &'static str, faults: &str) -> (ServiceTrial, Scenario) {
 #[test]
 fn wrong_outputs_have_distinct_causes() {
     let crash = "{ at = '9s', crash = 'packer', restart-after = '1s' }";
-    let loss = "{ after = '5 records in parcels', cut = ['b3', 'b2'], heal-after = '8s' }, { at = '8s', crash = 'b3' }";
+    // The leader must crash while the follower is still in the ISR, or the partition would have no leader instead of losing records.
+    let loss = "{ after = '5 records in parcels', cut = ['b1', 'b2'], heal-after = '8s' }, { at = '3s', crash = 'b1' }";
     for (bug, faults, expected) in [
         ("commit-first", crash, "commit-before-output"),
         ("commit-last", crash, "stopped-before-commit"),
