@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use tribunal::event::{ClientFact, Event, Fact, FaultFact, LogFact, event_at};
+use tribunal::event::{ClientFact, Event, Fact, FaultFact, LogFact, ReplicaFact, event_at};
 use tribunal::ids::{Offset, Step, TopicPartition};
 use tribunal::scenario::Layer;
 use tribunal::time::{Duration, Instant};
@@ -108,7 +108,7 @@ impl Flow {
     }
 
     pub(super) fn narrate(&mut self, events: &[Event]) {
-        self.mark_steps();
+        self.mark_steps(events);
         self.add_waits(events);
         let (mut view, mut ahead) = (View::new(), events.iter().peekable());
         let mut narrated: Vec<(FlowStep, String, u32)> = Vec::new();
@@ -147,7 +147,7 @@ impl Flow {
         (self.steps, self.captions) = narrated.into_iter().map(counted).unzip();
     }
 
-    fn mark_steps(&mut self) {
+    fn mark_steps(&mut self, events: &[Event]) {
         let Some(walkthrough) = &self.walkthrough else { return };
         for step in &mut self.steps {
             step.matters = matches!(step.kind, StepKind::Opening | StepKind::Result)
@@ -157,10 +157,16 @@ impl Flow {
         if self.scenario.as_ref().is_some_and(|scenario| scenario.chaos.is_none()) {
             let spare = SCRIPTED_STEPS.saturating_sub(self.steps.iter().filter(|step| step.matters).count());
             let ranks = steps::importances(&self.steps);
+            // A fault at time zero makes the startup of the cluster a part of the run, but the startup explains nothing.
+            let first_topic = events.iter().find(|event| matches!(event.fact, Fact::Replica(ReplicaFact::BecameLeader { .. })));
+            let is_startup = |step: &FlowStep| {
+                matches!(step.kind, StepKind::Controller | StepKind::Admin)
+                    && first_topic.is_some_and(|first| step.events.first() < Some(&first.step))
+            };
             let others: BTreeMap<_, _> = ranks
                 .into_iter()
                 .zip(&mut self.steps)
-                .filter(|(rank, step)| *rank >= steps::CONTEXT_IMPORTANCE && !step.matters)
+                .filter(|(rank, step)| *rank >= steps::CONTEXT_IMPORTANCE && !step.matters && !is_startup(step))
                 .map(|(rank, step)| ((-rank, step.step), step))
                 .collect();
             others.into_values().take(spare).for_each(|step| step.matters = true);

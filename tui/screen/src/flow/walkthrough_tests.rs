@@ -44,6 +44,18 @@ fn seed_with_random_faults_shows_the_offsets_of_its_loss() {
 }
 
 #[test]
+fn reset_skips_only_the_records_that_poll_has_not_returned() {
+    let ending = text(&after(&EXHIBITS["r19-sent-to-a-follower"], [ScreenMessage::End]), (100, 30));
+    assert!(ending.contains("3 skipped") && ending.contains("c1 skipped 3 records"), "{ending}");
+}
+
+#[test]
+fn fault_at_time_zero_does_not_add_the_startup_to_the_walkthrough() {
+    let kinds = Vec::from_iter(EXHIBITS["c9-stuck-group"].shown_steps().map(|(step, _)| step.kind));
+    assert!(kinds.contains(&StepKind::Fault) && !kinds.contains(&StepKind::Controller), "{kinds:?}");
+}
+
+#[test]
 fn ending_tries_the_fix_and_leads_to_the_next_lesson() {
     let ending = after(&RUNS["06-lost-ack"], [ScreenMessage::End]);
     let fixed = after(&ending, [ScreenMessage::Command(Command::TryFix)]);

@@ -281,6 +281,9 @@ impl Builder<'_> {
             }]),
             None => object.add(self.anomalies(index).filter(|_| subscriber.group().is_none())),
         }
+        for (topic, limit) in self.filtered_writes(Some(process)) {
+            object.add([plain(format!("values above {limit} go to {topic}")).or(format!("value > {limit}: to {topic}"))]);
+        }
         if self.focus.has(Layer::Transactions) {
             object.add([dim(if self.flow.read_committed.contains(&process) { "read_committed" } else { "read_uncommitted" })]);
         }
@@ -307,6 +310,15 @@ impl Builder<'_> {
         }
         object.state.get_or_insert(dim("consumer"));
         object
+    }
+
+    /// Returns the topic and the limit of each consumer that forwards only large values. `only` selects one consumer.
+    pub(super) fn filtered_writes(&self, only: Option<ProcessId>) -> impl Iterator<Item = (&str, i64)> {
+        let consumers = self.flow.scenario.iter().flat_map(|scenario| &scenario.consumers);
+        let selected = consumers.filter(move |consumer| only.is_none_or(|process| process == consumer.setup.process));
+        selected
+            .filter_map(|consumer| consumer.setup.application.writes.as_ref())
+            .filter_map(|it| Some((it.topic.as_str(), it.above?)))
     }
 
     fn share_consumer(&self, mut object: Object, subscriber: &Subscriber, process: ProcessId) -> Object {

@@ -93,6 +93,7 @@ impl Builder<'_> {
             () if self.focus.has(Layer::Time) && row.has_deletions => Notes::SegmentAges,
             () if self.focus.has(Layer::Time) && self.flow.is_low_traffic => Notes::Timestamps,
             () if self.focus.has(Layer::Keys)
+                || (self.flow.is_low_traffic && self.filtered_writes(None).next().is_some())
                 || (self.focus.has(Layer::Transactions) && self.flow.is_low_traffic && !self.flow.is_live) =>
             {
                 Notes::Values
@@ -283,7 +284,7 @@ impl Builder<'_> {
         details.push(dim(format!("log end {end}, high watermark {watermark}")).or(format!("log end {end}")).into());
         details.extend(match log.role {
             Role::Leader { epoch } if log.is_up => Some(dim(format!("leads in epoch {}", epoch.0)).into()),
-            Role::Follower { epoch, leader: Some(leader) } if log.is_up => {
+            Role::Follower { epoch, leader: Some(leader) } if log.is_up && source.view.leader_id() != Some(log.broker) => {
                 Some(dim(format!("follows {leader} in epoch {}", epoch.0)).into())
             }
             _ => None,

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use tribunal::error::ErrorCode;
 use tribunal::event::{
     ApiKey, BatchFacts, ClientFact, ControllerFact, DiskFault, Event, Fact, FaultFact, FaultIndex, GroupFact, LogFact, NetworkFact,
-    Purpose, ReplicaFact, WorldFact, event_at,
+    PositionReason, Purpose, ReplicaFact, WorldFact, event_at,
 };
 use tribunal::ids::{Digest, Offset, ProcessId, SendId, Step, TopicPartition};
 use tribunal::time::{Duration, Instant};
@@ -237,7 +237,9 @@ impl HistoryBuilder<'_> {
             return;
         };
         match fact {
-            ClientFact::PositionSet { partition, offset, .. } => self.set_position(event.step, index, *partition, *offset),
+            ClientFact::PositionSet { partition, offset, why, .. } => {
+                self.set_position(event.step, index, (*partition, *offset), *why)
+            }
             ClientFact::PollReturned { poll } => {
                 self.advance(event.step, index, poll.partition, poll.position);
                 if !poll.records.is_empty() {
@@ -279,7 +281,12 @@ impl HistoryBuilder<'_> {
         }
     }
 
-    fn set_position(&mut self, step: Step, subscriber: usize, partition: TopicPartition, offset: Offset) {
+    fn set_position(&mut self, step: Step, subscriber: usize, (partition, offset): (TopicPartition, Offset), why: PositionReason) {
+        let tracks = &self.history.tracks;
+        let polled =
+            self.participants.partition_row_index(partition).and_then(|row| tracks.get(&(subscriber, row))?.position.last());
+        // A reset does not take back the records that poll() has returned, so the application still processes them.
+        let delivered = polled.copied().filter(|_| why == PositionReason::Reset).unwrap_or_default();
         self.advance(step, subscriber, partition, offset);
         let Some((index, partition_row)) =
             self.participants.partition_row_index(partition).zip(self.participants.partition_row(partition))
@@ -288,7 +295,7 @@ impl HistoryBuilder<'_> {
         };
         let track = self.history.tracks.entry((subscriber, index)).or_default();
         let next = track.consumed.last_key_value().map_or(Offset::ZERO, |(last, _)| last.next());
-        let unread = offset.0.saturating_sub(next.max(track.floor.last().copied().unwrap_or_default()).0);
+        let unread = offset.0.saturating_sub(next.max(delivered).max(track.floor.last().copied().unwrap_or_default()).0);
         track.floor.set(step, offset);
         // A consumer never receives markers, aborted records or compacted records, so such a gap need not be a skip.
         if unread > 0 && !partition_row.has_transactions && !partition_row.is_compacted {
