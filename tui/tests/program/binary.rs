@@ -5,6 +5,8 @@ use portable_pty::CommandBuilder;
 use crate::files::Directory;
 use crate::process::Terminal;
 
+const HOME: &str = "\x1b[H";
+
 fn open(arguments: &[&str]) -> Terminal {
     let mut command = CommandBuilder::new(env!("CARGO_BIN_EXE_tribunal"));
     command.args(arguments);
@@ -18,7 +20,7 @@ fn scenario_opens_at_first_record_and_can_rewind() {
     let mut terminal = open(&["watch", "06-lost-ack", "--view", "logs"]);
     terminal.wait_for("what it is about", |screen| screen.contains("partitioned from its followers"));
     terminal.wait_for("the first record", |screen| screen.contains("RecordsAppended"));
-    terminal.press("g");
+    terminal.press(HOME);
     terminal.wait_for("the start", |screen| screen.contains("RunStarted") && screen.contains("step 0"));
     terminal.press("q");
     assert_eq!(terminal.wait_for_exit(), 0);
@@ -27,11 +29,11 @@ fn scenario_opens_at_first_record_and_can_rewind() {
 #[test]
 fn watch_opens_with_flow_view_and_arrow_keys_step_through_it() {
     let mut terminal = open(&["watch", "06-lost-ack"]);
-    let first = terminal.wait_for("the Flow view", |screen| screen.contains("Topic orders") && screen.contains("Producer"));
+    let first = terminal.wait_for("the Flow view", |screen| screen.contains("★ leader") && screen.contains("shop"));
     terminal.press("\x1b[C");
-    terminal.wait_for("the next step", |screen| screen != first && screen.contains("Topic orders"));
+    terminal.wait_for("the next step", |screen| screen != first && screen.contains("★ leader"));
     terminal.press("2");
-    terminal.wait_for("the Logs view", |screen| screen.contains("orders-0"));
+    terminal.wait_for("the Logs view", |screen| screen.contains("[Logs]"));
     terminal.press("q");
     assert_eq!(terminal.wait_for_exit(), 0);
 }
@@ -40,7 +42,7 @@ fn watch_opens_with_flow_view_and_arrow_keys_step_through_it() {
 #[test]
 fn signal_restores_terminal() {
     let mut terminal = open(&["watch", "06-lost-ack"]);
-    terminal.wait_for("the topic", |screen| screen.contains("Topic orders"));
+    terminal.wait_for("the leader", |screen| screen.contains("★ leader"));
     assert!(!terminal.is_restored(), "the screen is open");
     let id = terminal.child.process_id().expect("it runs");
     let printed = std::process::Command::new("kill").args(["-TERM", &id.to_string()]).status().expect("kill can be run");
@@ -52,10 +54,10 @@ fn signal_restores_terminal() {
 #[test]
 fn run_opens_and_quitting_restores_terminal() {
     let mut terminal = open(&["watch", "06-lost-ack"]);
-    let start = terminal.wait_for("the topic", |screen| screen.contains("Topic orders"));
+    let start = terminal.wait_for("the leader", |screen| screen.contains("★ leader"));
     terminal.press("G");
-    let end = terminal.wait_for("another frame", |screen| screen != start && screen.contains("Topic orders"));
-    terminal.press("g");
+    let end = terminal.wait_for("another frame", |screen| screen != start && screen.contains("★ leader"));
+    terminal.press(HOME);
     terminal.wait_for("the first frame again", |screen| screen != end);
     terminal.press("?");
     terminal.wait_for("the keys", |screen| screen.to_lowercase().contains("quit"));
@@ -68,12 +70,12 @@ fn run_opens_and_quitting_restores_terminal() {
 #[test]
 fn adapts_to_window_size() {
     let mut terminal = open(&["watch", "06-lost-ack"]);
-    terminal.wait_for("the topic", |screen| screen.contains("Topic orders"));
+    terminal.wait_for("the leader", |screen| screen.contains("★ leader"));
     for (rows, cols) in [(10, 30), (40, 140), (24, 80)] {
         terminal.resize(rows, cols);
         terminal.read();
     }
-    terminal.wait_for("the topic again", |screen| screen.contains("Topic orders"));
+    terminal.wait_for("the leader again", |screen| screen.contains("★ leader"));
     terminal.press("q");
     assert_eq!(terminal.wait_for_exit(), 0);
     assert!(terminal.is_restored());
@@ -82,7 +84,7 @@ fn adapts_to_window_size() {
 #[test]
 fn ctrl_c_exits() {
     let mut terminal = open(&["watch", "06-lost-ack"]);
-    terminal.wait_for("the topic", |screen| screen.contains("Topic orders"));
+    terminal.wait_for("the leader", |screen| screen.contains("★ leader"));
     terminal.press("\x03");
     terminal.wait_for_exit();
     assert!(terminal.is_restored());

@@ -259,7 +259,7 @@ fn snapshot_is_deterministic() {
     let (first, second) = (frame(), frame());
     assert_eq!(status(&first), 0, "{}", combined_output(&first));
     assert_eq!(first.stdout, second.stdout);
-    assert!(combined_output(&first).contains("Topic orders"), "{}", combined_output(&first));
+    assert!(combined_output(&first).contains("★ leader"), "{}", combined_output(&first));
 }
 
 #[test]
@@ -495,7 +495,7 @@ fn exports_part_of_run_as_recording() {
 #[test]
 fn export_accepts_range_that_lies_between_two_animation_steps() {
     let output = tribunal(&["export", "06-lost-ack", "--from", "900", "--to", "908"]);
-    assert!(status(&output) == 0 && combined_output(&output).contains("--at 908"), "{}", combined_output(&output));
+    assert!(status(&output) == 0 && combined_output(&output).contains("step 908"), "{}", combined_output(&output));
 }
 
 #[test]

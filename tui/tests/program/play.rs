@@ -28,7 +28,7 @@ fn saved_session_can_be_explained_and_shrunk() {
     let directory = Directory::empty();
     let mut terminal = start(&directory, &["play"]);
     press_and_wait(&mut terminal, ">>", "1 acknowledged");
-    press_and_wait(&mut terminal, "e12b13p1", "2 acknowledged");
+    press_and_wait(&mut terminal, "f12b13p1", "2 acknowledged");
     press_and_wait(&mut terminal, "b11", "1 lost");
     press_and_wait(&mut terminal, "q", "Save this session?");
     terminal.press("\r");
@@ -48,8 +48,9 @@ fn saved_session_can_be_explained_and_shrunk() {
 fn playground_opens_from_watch_command_and_quitting_returns_to_it() {
     let directory = Directory::empty();
     let mut terminal = start(&directory, &["watch", "06-lost-ack", "--at", "1.204s"]);
-    press_and_wait(&mut terminal, "", "[0 Flow]");
-    assert!(press_and_wait(&mut terminal, "p", "Playground: lost-ack  paused").contains("1.204s"));
+    press_and_wait(&mut terminal, "", "[Flow]");
+    let screen = press_and_wait(&mut terminal, "p", "+ - consumer");
+    assert!(["Playground: lost-ack", "paused", "1.204s"].iter().all(|text| screen.contains(text)), "{screen}");
     assert!(!press_and_wait(&mut terminal, "q", "you have left the playground").contains("Producers  t Topic"));
     terminal.press("q");
     assert_eq!(terminal.wait_for_exit(), 0);
@@ -59,7 +60,7 @@ fn playground_opens_from_watch_command_and_quitting_returns_to_it() {
 fn serve_watch_shows_external_client_and_injects_faults_chosen_in_menu() {
     let directory = Directory::empty();
     let mut terminal = start(&directory, &["serve", "--watch", "--port", "0"]);
-    let screen = press_and_wait(&mut terminal, "", "b3 up");
+    let screen = press_and_wait(&mut terminal, "", "╭ b3 ");
     let address = screen.split_whitespace().next().expect("the title is the address").to_owned();
     let (topic, leader) = Client::connect(&address).with_client_id("shop").leader("orders");
     let metadata: MetadataResponse =
@@ -71,9 +72,9 @@ fn serve_watch_shows_external_client_and_injects_faults_chosen_in_menu() {
     let screen = press_and_wait(&mut terminal, "", "1 acknowledged");
     assert!(screen.contains("shop") && !screen.contains("ahea"), "clocks that show the real time are correct:\n{screen}");
     let (keys, broker) = (format!("b{}1", leader + 1), format!("b{}", leader + 1));
-    press_and_wait(&mut terminal, &keys, &format!("{broker} down"));
+    press_and_wait(&mut terminal, &keys, &format!("{broker} crashes"));
     assert!(client.produce(topic, b"lid").is_none(), "the crash closes the connection");
-    press_and_wait(&mut terminal, &keys, &format!("{broker} up"));
+    press_and_wait(&mut terminal, &keys, &format!("{broker} restarts"));
     terminal.press("q");
     assert_eq!(terminal.wait_for_exit(), 0);
     terminal.wait("the restored terminal", |terminal| terminal.is_restored());
