@@ -89,6 +89,12 @@ impl SessionFile {
         if bytes.len() as u64 > bytes_max {
             return Err(SessionError::TooLarge);
         }
+        Self::from_bytes(bytes)
+    }
+
+    /// Like [`SessionFile::read`], but takes the contents of the file.
+    #[doc(hidden)]
+    pub fn from_bytes(bytes: Vec<u8>) -> Result<Self, SessionError> {
         let (kind, decoded) = match container::body(&bytes, KIND) {
             Err(ContainerError::OtherFormat { format: 1, .. }) => (FORMAT_1, container::body(&bytes, FORMAT_1)),
             Err(ContainerError::OtherFormat { format: 2, .. }) => (FORMAT_2, container::body(&bytes, FORMAT_2)),

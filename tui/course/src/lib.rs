@@ -1,6 +1,6 @@
 //! The exercises of the course.
 //!
-//! * [`learn`] contains the exercises and their grader.
+//! * [`learn`] contains the exercises and their grader, and [`lessons`] lists the lessons that lead to them.
 //! * `student` and `watching` implement a student's commands, and `grading` implements a teacher's commands.
 //!
 //! This crate is a part of the program. Only the items that `tribunal-tui` re-exports are a stable API.
@@ -9,6 +9,7 @@ mod former_names;
 #[cfg(not(target_family = "wasm"))]
 pub mod grading;
 pub mod learn;
+pub mod lessons;
 #[cfg(not(target_family = "wasm"))]
 pub mod student;
 #[cfg(not(target_family = "wasm"))]

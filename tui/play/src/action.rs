@@ -63,9 +63,14 @@ pub enum Action {
 
 const SERVER: &str = "--bootstrap-server b1:9092";
 
+fn firewall(verb: &str, peers: &[String]) -> String {
+    format!("iptables {verb} INPUT -s {} -j DROP (and OUTPUT)", peers.join(","))
+}
+
 impl Action {
     /// Describes the action as an instruction, such as `Crash b1`.
-    pub(crate) fn label(&self) -> String {
+    #[must_use]
+    pub fn label(&self) -> String {
         match self {
             Self::Send { key, .. } => format!("Send \"{key}\""),
             Self::StartLoad(rate) => format!("Send {} per second", counted(*rate, "record")),
@@ -98,6 +103,20 @@ impl Action {
         }
     }
 
+    /// Returns the shell command that causes a fault, which is the same for any cluster.
+    #[must_use]
+    pub fn shell_command(&self) -> Option<String> {
+        Some(match self {
+            Self::Crash(_) => "kill -9 PID".to_owned(),
+            Self::ReplaceDisk(_) => "kill -9 PID, then delete log.dirs and run kafka-storage.sh format".to_owned(),
+            Self::Pause(_) => "kill -STOP PID, which acts like a long garbage collection pause".to_owned(),
+            Self::Resume(_) => "kill -CONT PID".to_owned(),
+            Self::Cut { peers, .. } => firewall("-A", peers),
+            Self::SkewClock { seconds, .. } => format!("date --set '{seconds:+} seconds'"),
+            _ => return None,
+        })
+    }
+
     /// Returns the command or the client call that does the same with Apache Kafka.
     pub(crate) fn kafka_equivalent(&self, cluster: &ClusterState<'_>) -> String {
         let topic = cluster.topic();
@@ -106,7 +125,6 @@ impl Action {
         let share = |group: &str| format!("kafka-console-share-consumer.sh {SERVER} --topic {topic} --group {group}");
         let partitions = |count: usize| format!("kafka-topics.sh {SERVER} --alter --topic {topic} --partitions {count}");
         let reassign = format!("kafka-reassign-partitions.sh {SERVER} --reassignment-json-file plan.json --execute");
-        let firewall = |verb: &str, peers: &[String]| format!("iptables {verb} INPUT -s {} -j DROP (and OUTPUT)", peers.join(","));
         match self {
             Self::Send { key, .. } => format!("producer.send(new ProducerRecord<>(\"{topic}\", \"{key}\", value))"),
             Self::SendTombstone { key, .. } => format!("producer.send(new ProducerRecord<>(\"{topic}\", \"{key}\", null))"),
@@ -135,15 +153,15 @@ impl Action {
             Self::Remove(process) if is_server(process) => format!("{reassign}; kafka-server-stop.sh"),
             Self::Remove(process) if cluster.consumers().any(|it| it.name == *process) => "consumer.close()".to_owned(),
             Self::Remove(_) | Self::StopLoad => "producer.close()".to_owned(),
-            Self::Crash(_) => "kill -9 PID".to_owned(),
-            Self::ReplaceDisk(_) => "kill -9 PID, then delete log.dirs and run kafka-storage.sh format".to_owned(),
+            Self::Crash(_)
+            | Self::ReplaceDisk(_)
+            | Self::Pause(_)
+            | Self::Resume(_)
+            | Self::Cut { .. }
+            | Self::SkewClock { .. } => self.shell_command().unwrap_or_default(),
             Self::Restart(process) if is_server(process) => "kafka-server-start.sh server.properties".to_owned(),
             Self::Restart(_) => "start the application again".to_owned(),
-            Self::Pause(_) => "kill -STOP PID, which acts like a long garbage collection pause".to_owned(),
-            Self::Resume(_) => "kill -CONT PID".to_owned(),
-            Self::Cut { peers, .. } => firewall("-A", peers),
             Self::Heal(process) => firewall("-D", &cluster.partitioned_from(process)),
-            Self::SkewClock { seconds, .. } => format!("date --set '{seconds:+} seconds'"),
             Self::Set(Setting::Acks, value) => format!("acks={value} in the producer's configuration"),
             Self::Set(Setting::Assignor, value) if value == KIP_848 => {
                 "group.protocol=consumer in the consumer's configuration".into()

@@ -6,7 +6,8 @@ use tribunal::event::{counted, is_internal};
 use tribunal::ids::{ProcessId, TopicPartition};
 use tribunal::scenario::Layer;
 use tribunal::trace::view::{PartitionView, ProcessState};
-use tribunal_screen::flow::{FlowFrame, FlowOptions, StepKind};
+use tribunal_screen::flow::diagram::Snapshot;
+use tribunal_screen::flow::{FlowFrame, FlowOptions, StepKind, Totals};
 
 use crate::challenge::CHALLENGES;
 use crate::menu::{Menu, MenuId};
@@ -81,7 +82,7 @@ impl Playground {
     }
 
     fn totals(&self) -> Vec<(String, Severity)> {
-        let totals = self.flow().totals(&self.cursor.view);
+        let totals = self.record_totals();
         let problems = [
             (totals.lost, "lost"),
             (totals.duplicates, "duplicated"),
@@ -212,7 +213,27 @@ impl Playground {
         (self.flow().frame(&self.cursor.view, self.cursor.step, &options), self.cursor.animation_progress())
     }
 
-    pub(crate) fn flow_options(&self) -> FlowOptions {
+    /// Returns the run at the cursor.
+    #[must_use]
+    pub fn snapshot(&self) -> Snapshot<'_> {
+        self.flow().snapshot(&self.cursor.view, self.cursor.step)
+    }
+
+    /// Returns the number of the event that the diagram shows.
+    #[must_use]
+    pub fn step(&self) -> u32 {
+        self.cursor.step.0
+    }
+
+    /// Returns the numbers of records up to the cursor.
+    #[must_use]
+    pub fn record_totals(&self) -> Totals {
+        self.flow().totals(&self.cursor.view)
+    }
+
+    /// Returns the partition and the layers that the diagram must show.
+    #[must_use]
+    pub fn flow_options(&self) -> FlowOptions {
         let selected = self.selected.and_then(|index| self.visible_partitions().nth(index)).map(|it| it.partition);
         FlowOptions {
             selected: selected.or_else(|| self.unhealthy_partition()),

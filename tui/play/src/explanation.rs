@@ -23,6 +23,12 @@ impl Playground {
         })
     }
 
+    /// Returns the rule that Kafka followed at the latest step.
+    #[must_use]
+    pub fn rule(&self) -> Option<&'static str> {
+        rules::for_step(self.explained_step()?.0, self.flow().events())
+    }
+
     /// Returns the paragraphs of the explanation.
     pub(crate) fn explanation(&self) -> Vec<String> {
         let (events, names) = (self.flow().events(), self.flow().names());

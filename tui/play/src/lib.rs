@@ -11,6 +11,7 @@
 //! * `plan` is the scenario that results from the actions so far, and `edit` adds an action to it.
 //! * `session` runs the plan and keeps checkpoints. `remote` takes its place for a served cluster.
 //! * `playground` handles the messages of both front ends. `playback` moves its cursor, and `challenge` grades the run.
+//! * `journal` stores a session as its actions, from which a browser restores it.
 //! * `waiting` finds the times that playback passes quickly.
 //! * `display` and `explanation` produce what both front ends show.
 //!
@@ -26,6 +27,7 @@ mod display;
 mod edit;
 mod explanation;
 mod former_names;
+mod journal;
 mod menu;
 mod plan;
 mod playback;
@@ -41,6 +43,7 @@ mod waiting;
 
 pub use action::Action;
 pub use display::{Caption, Display, Severity, TimelineMarker};
+pub use journal::Journal;
 pub use menu::{Choice, Menu, MenuId};
 pub use playground::{Effect, Message, Playground, SavedSession};
 pub use setting::Setting;

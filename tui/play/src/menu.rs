@@ -314,6 +314,27 @@ impl Playground {
         columns.into_iter().chain(challenges).chain([MenuId::More]).collect()
     }
 
+    /// Returns the entry for an action, or `None` if the action is not possible at the cursor.
+    #[must_use]
+    pub fn choice(&self, action: Action) -> Option<Choice> {
+        let cluster = self.cluster_state();
+        cluster.is_available(&action).then(|| cluster.action_choice(action))
+    }
+
+    /// Returns whether a process is the producer of the steady load.
+    #[must_use]
+    pub fn is_load(&self, name: &str) -> bool {
+        name == LOAD
+    }
+
+    /// Returns the names of the producers that the user controls, and of the consumers.
+    #[must_use]
+    pub fn clients(&self) -> (Vec<String>, Vec<String>) {
+        let cluster = self.cluster_state();
+        let producers = cluster.producers().filter(|producer| producer.name != LOAD).map(|producer| producer.name.clone());
+        (producers.collect(), cluster.consumers().map(|consumer| consumer.name.clone()).collect())
+    }
+
     /// Returns a menu, or `None` if its subject does not exist at the cursor.
     #[must_use]
     pub fn menu(&self, id: &MenuId) -> Option<Menu> {

@@ -328,7 +328,7 @@ impl Playground {
     }
 
     /// Returns the actions up to the cursor followed by `action`, and the time at which that action takes effect.
-    fn with_action(&self, action: &Action) -> Result<(Vec<Arc<AppliedAction>>, Instant), String> {
+    pub(crate) fn with_action(&self, action: &Action) -> Result<(Vec<Arc<AppliedAction>>, Instant), String> {
         let (session, now) = (self.session().ok_or(NO_REWIND)?, self.cluster_state());
         self.check_available(action)?;
         let mut actions = session.actions_until(now.now).to_vec();
@@ -351,7 +351,7 @@ impl Playground {
     }
 
     /// Replaces the actions in a way that can be undone.
-    fn replace_actions(&mut self, actions: Vec<Arc<AppliedAction>>) -> Result<(), String> {
+    pub(crate) fn replace_actions(&mut self, actions: Vec<Arc<AppliedAction>>) -> Result<(), String> {
         let before = self.session().ok_or(NO_REWIND)?.actions().to_vec();
         self.history.drain(..self.history.len().saturating_sub(UNDO_MAX - 1));
         self.history.push((before, self.cursor.now));

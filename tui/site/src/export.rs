@@ -1,50 +1,50 @@
-//! Selects the animation that `tribunal export --scene` writes.
-
-use std::sync::Arc;
+//! Writes a run for `tribunal export`, as an animated image or as a web page.
 
 use tribunal::ids::Offset;
 use tribunal_console::problem::Problem;
 use tribunal_console::source::{self, ScenarioOptions};
 use tribunal_screen::launch;
+use tribunal_screen::screen::Model;
 
-use crate::scene::{FlowRun, Focus, RecordSelector, Scene, SceneError, SceneForm};
+use crate::scene::{Focus, RecordSelector, Scene, SceneError, SceneForm, animation_model};
 
-/// Returns a run as an animated SVG image. The image shows the Flow view, unless `record` names a record such as `orders-0@1` or
-/// the lesson follows one record.
-pub fn animation(options: &ScenarioOptions, partition: Option<&str>, record: Option<&str>) -> Result<String, Problem> {
-    let recorded = source::record(options)?;
-    let mut model = launch::model(recorded, options);
+/// Returns the model of a run's walkthrough. It follows a record if `record` names one, such as `orders-0@1`, or if the lesson does.
+fn model(options: &ScenarioOptions, partition: Option<&str>, record: Option<&str>) -> Result<Model, Problem> {
+    let mut model = launch::model(source::record(options)?, options);
     launch::choose_partition(&mut model, partition)?;
-    let recording = Arc::clone(&model.recording);
-    let record_position = match record {
-        None => None,
-        Some(text) => {
-            let position = text.rsplit_once('@').and_then(|(name, offset)| Some((name, offset.parse().ok()?)));
-            let (name, offset) = position.ok_or_else(|| {
-                Problem::new(format!("invalid record `{text}`: expected a partition and an offset, such as orders-0@1"))
-            })?;
-            launch::choose_partition(&mut model, Some(name))?;
-            Some(Offset(offset))
-        }
-    };
-    let chosen =
-        model.selected_partition().and_then(|selected| selected.id).filter(|_| partition.is_some() || record_position.is_some());
-    if let Some(scenario) =
-        recording.scenario.as_deref().filter(|scenario| record_position.is_none() && !scenario.lesson().follows_record)
-    {
-        let is_unmodified = source::without_overrides(options).is_none() && scenario.settings.is_empty();
-        let run = FlowRun { trace: &recording.trace, scenario, is_as_written: is_unmodified, selected: chosen };
-        return Ok(Scene::from_flows(&[run], SceneForm::File).pop().map(|scene| scene.svg).unwrap_or_default());
+    let mut offset = None;
+    if let Some(text) = record {
+        let position = text.rsplit_once('@').and_then(|(name, offset)| Some((name, offset.parse().ok()?)));
+        let invalid = || Problem::new(format!("invalid record `{text}`: expected a partition and an offset, such as orders-0@1"));
+        let (name, number) = position.ok_or_else(invalid)?;
+        launch::choose_partition(&mut model, Some(name))?;
+        offset = Some(Offset(number));
     }
-    let selector = match (chosen, record_position) {
-        (Some(partition), Some(offset)) => RecordSelector::Record(partition, offset),
-        (Some(partition), None) => RecordSelector::Partition(partition),
-        (None, _) if partition.is_some() || record_position.is_some() => {
-            return Err(Problem::new(SceneError::NoRecord.to_string()));
-        }
-        (None, _) => RecordSelector::Any,
-    };
-    let scene = Focus::from_trace(&recording.trace, selector)
-        .and_then(|focus| Scene::from_trace(&recording.trace, &focus, SceneForm::File));
-    Ok(scene.map_err(|why| Problem::new(why.to_string()))?.svg)
+    let (chosen, scenario) = (model.chosen, model.recording.scenario.clone());
+    let mut followed = None;
+    if offset.is_some() || scenario.as_ref().is_some_and(|scenario| scenario.lesson().follows_record) {
+        let selector = match (chosen.map(|_| model.selected_partition().and_then(|selected| selected.id)), offset) {
+            (Some(Some(partition)), Some(offset)) => RecordSelector::Record(partition, offset),
+            (Some(Some(partition)), None) => RecordSelector::Partition(partition),
+            (Some(None), _) => return Err(Problem::new(SceneError::NoRecord.to_string())),
+            (None, _) => RecordSelector::Any,
+        };
+        followed = Focus::from_trace(&model.recording.trace, selector).map_err(|error| Problem::new(error.to_string()))?.record();
+    }
+    let is_as_written =
+        source::without_overrides(options).is_none() && scenario.is_some_and(|scenario| scenario.settings.is_empty());
+    let mut model = animation_model(std::sync::Arc::unwrap_or_clone(model.recording), is_as_written, followed);
+    model.chosen = chosen;
+    Ok(model)
+}
+
+/// Returns a run as an animated SVG image.
+pub fn animation(options: &ScenarioOptions, partition: Option<&str>, record: Option<&str>) -> Result<String, Problem> {
+    let scenes = Scene::from_models(&[model(options, partition, record)?], None, SceneForm::File);
+    Ok(scenes.into_iter().map(|scene| scene.svg).collect())
+}
+
+/// Returns a run's walkthrough as one HTML file that needs no other file and no network connection.
+pub fn walkthrough(options: &ScenarioOptions, partition: Option<&str>, record: Option<&str>) -> Result<String, Problem> {
+    Ok(crate::html::exported(&[model(options, partition, record)?], &[]))
 }

@@ -10,7 +10,8 @@ use std::time::Duration;
 
 const HEAD_BYTES_MAX: u64 = 64 << 10;
 const HEADERS_MAX: usize = 100;
-const BODY_BYTES_MAX: u64 = 2 << 20;
+/// The size of the largest file that the page opens, after its encoding in Base64.
+const BODY_BYTES_MAX: u64 = 48 << 20;
 /// The time after which a connection that makes no progress is closed.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -18,7 +19,7 @@ pub(crate) struct Request {
     pub(crate) method: String,
     pub(crate) path: String,
     headers: Vec<(String, String)>,
-    /// The body, or `None` if it is larger than 2 MiB.
+    /// The body, or `None` if it is larger than [`BODY_BYTES_MAX`].
     pub(crate) body: Option<Vec<u8>>,
 }
 

@@ -121,8 +121,7 @@ struct Site {
 
 /// Returns the page's HTML. `public` is the URL at which the page is publicly hosted, if any.
 pub fn html(public: Option<&str>) -> String {
-    let meta_attribute = "name=\"public-address\" content=\"";
-    with_first_animation(&crate::INDEX.replace(meta_attribute, &format!("{meta_attribute}{}", public.unwrap_or_default())))
+    with_first_animation(&crate::html::page(public, false))
 }
 
 fn handle(request: &Request, site: &Site, handle_api: impl FnOnce(&str, &str) -> Option<String>) -> Response {
@@ -145,13 +144,11 @@ fn handle(request: &Request, site: &Site, handle_api: impl FnOnce(&str, &str) ->
             }
         }
         ("GET", "/", _) => file("text/html", &site.html),
-        ("GET", path, _) if let Some((_, kind, text)) = crate::ASSETS.iter().find(|(asset_path, ..)| *asset_path == path) => {
-            file(kind, text)
-        }
+        ("GET", path, _) if let Some((kind, text)) = path.strip_prefix('/').and_then(crate::html::asset) => file(kind, text),
         ("POST", _, Some(_)) if !is_same_origin => plain(403, "Cross-origin requests for runs are not allowed."),
         ("POST", _, Some(tab)) => {
             let Some(body) = &request.body else {
-                return plain(413, "The request is larger than 2 MiB. Use `tribunal watch FILE` instead.");
+                return plain(413, "The request is larger than 48 MiB. Use `tribunal watch FILE` instead.");
             };
             match handle_api(tab, &String::from_utf8_lossy(body)) {
                 Some(reply) => file("application/json", &reply),

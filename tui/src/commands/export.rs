@@ -1,10 +1,10 @@
-//! `tribunal export` writes part of a run as a terminal recording, an animation or a Perfetto trace. It can also write a single
+//! `tribunal export` writes a run as a web page, a terminal recording, an animation or a Perfetto trace. It can also write a single
 //! frame as text or as an image.
 
 use std::io::Write as _;
 use std::path::PathBuf;
 
-use clap::{Args, ValueEnum};
+use clap::{ArgGroup, Args, ValueEnum};
 use ratatui_core::layout::Size;
 use tribunal::time::Instant;
 use tribunal_console::files::{self, CommandPaths, OutputKind};
@@ -16,12 +16,13 @@ use tribunal_screen::clip::{key_events, render_svg};
 use tribunal_screen::export::{Format, record_asciicast};
 use tribunal_screen::launch;
 use tribunal_screen::screen::{self, ViewKind};
-use tribunal_site::export::animation;
+use tribunal_site::export::{animation, walkthrough};
 
 use super::watch::{self, ColorChoice, ViewChoice};
 
-/// Export part of a run as an asciinema recording, an animation or a Perfetto trace, or export a single frame as an image or text.
+/// Export a run as a web page, an asciinema recording, an animation or a Perfetto trace, or a single frame as an image or text.
 #[derive(Args, Debug)]
+#[command(group = ArgGroup::new("walkthrough").args(["scene", "html"]))]
 pub(crate) struct Export {
     #[command(flatten)]
     options: ScenarioOptions,
@@ -34,8 +35,11 @@ pub(crate) struct Export {
     /// partitions to the consumers, and each step has a caption.
     #[arg(long, conflicts_with_all = ["format", "from", "to", "only", "seconds", "view", "size", "ascii", "color"])]
     scene: bool,
-    /// Animate the way of one record, such as `orders-0@1`, between a producer, three brokers and the consumers.
-    #[arg(long, value_name = "TOPIC-N@OFFSET", requires = "scene")]
+    /// Export the run's walkthrough as one HTML file, which shows each step with its cause and works offline.
+    #[arg(long, conflicts_with_all = ["scene", "format", "from", "to", "only", "seconds", "view", "size", "ascii", "color"])]
+    html: bool,
+    /// Follow one record, such as `orders-0@1`, in the output of `--scene` or `--html`.
+    #[arg(long, value_name = "TOPIC-N@OFFSET", requires = "walkthrough")]
     record: Option<String>,
     /// The step (`412`) or time (`1.204s`) at which to start. Defaults to just before the first record or fault.
     #[arg(long, value_name = "STEP|TIME")]
@@ -102,6 +106,9 @@ impl Export {
         self.fingerprint.run_and_verify(&self.options)?;
         if self.scene {
             return self.write(&animation(&self.options, self.partition.as_deref(), self.record.as_deref())?);
+        }
+        if self.html {
+            return self.write(&walkthrough(&self.options, self.partition.as_deref(), self.record.as_deref())?);
         }
         if self.format == ExportFormat::Perfetto {
             return self.perfetto();

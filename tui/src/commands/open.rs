@@ -13,15 +13,15 @@ use tribunal_site::page::Page;
 use tribunal_site::page::animation::{self as moving, ANIMATION, AnimationRequest};
 use tribunal_site::page::link::FrameLink;
 use tribunal_site::page::play::PLAY;
-use tribunal_site::server::{html, public_address, show};
+use tribunal_site::server::{public_address, show};
 
 use super::watch::FrameOptions;
 
 /// Show a run in the browser, using a local web server.
 #[derive(Args, Clone, Debug)]
 pub(crate) struct Open {
-    /// A scenario file, or the name of a built-in scenario such as 06-lost-ack. Use `picture/06-lost-ack` for the scenario's
-    /// animation, and `play` or `play/06-lost-ack` for the playground. Defaults to the start page.
+    /// A scenario file, or the name of a built-in scenario such as 06-lost-ack. Use `play` or `play/06-lost-ack` for the
+    /// playground. Defaults to the start page.
     scenario: Option<String>,
     /// The seed, such as 0x2a17 or 10775. Defaults to the scenario's seed.
     #[arg(long, value_parser = source::seed)]
@@ -42,7 +42,7 @@ pub(crate) struct Open {
     /// computer.
     #[arg(long, value_name = "URL", env = "TRIBUNAL_PAGE", value_parser = public_address)]
     public: Option<String>,
-    /// Print the page's HTML instead of serving it. `web/build` uses this option.
+    /// Print the page's HTML with its styles and scripts instead of serving it. `web/build` uses this option.
     #[arg(long, hide = true)]
     print_page: bool,
 }
@@ -50,7 +50,7 @@ pub(crate) struct Open {
 impl Open {
     pub(crate) fn execute(self) -> Result<ExitVerdict, Problem> {
         if self.print_page {
-            return output::print(&html(self.public.as_deref()));
+            return output::print(&moving::with_first_animation(&tribunal_site::html::page(self.public.as_deref(), true)));
         }
         let (page, link) = self.page()?;
         show(&page, &link, self.port, self.no_browser, self.public.as_deref())

@@ -49,6 +49,16 @@ fn user_text_does_not_break_json() {
 }
 
 #[test]
+fn user_text_does_not_break_html() {
+    let directory = Directory::new();
+    directory.write("names.toml", SCENARIO.replace("TEXT", r"</script><img src=x><!-- scripts -->\u001b"));
+    let (status, html) = directory.run("export names.toml --html");
+    assert!(status == 0 && html.contains("\\u003cimg src=x>"), "{html}");
+    assert!(!html.contains("<img") && !html.contains('\u{1b}'));
+    assert_eq!(html.matches("<script").count(), html.matches("</script>").count());
+}
+
+#[test]
 fn user_text_does_not_break_svg() {
     let directory = directory();
     for options in ["--format svg --from 1s --to 1.5s", "--format svg --from 2.9s --view groups", "--scene"] {

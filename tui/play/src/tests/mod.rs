@@ -4,6 +4,7 @@
 
 mod actions;
 mod challenges;
+mod journal;
 mod notices;
 mod records;
 mod screen;

@@ -175,6 +175,9 @@ impl Flow {
         let main = selected.or(recent).or(written).or(partition_rows.first().copied()).unwrap_or(0);
         let has_share_groups = participants.subscribers.iter().any(|subscriber| subscriber.is_share_group);
         let layers: BTreeSet<Layer> = match self.script.layers(step) {
+            _ if self.followed().is_some() => {
+                [Layer::Replicas].into_iter().chain(has_transactions.then_some(Layer::Transactions)).collect()
+            }
             Some(layers) => layers.iter().copied().collect(),
             // A fixed set of layers keeps the rows in place, because the steps of a live run cannot be foreseen.
             None if self.is_live => {

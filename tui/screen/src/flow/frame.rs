@@ -1,7 +1,6 @@
 //! The result of the layout: shapes on a grid of columns and rows.
 //!
-//! A terminal draws one character per column. The SVG renderer multiplies the coordinates by the size of a character. Neither
-//! renderer reads events or decides what happened to a record.
+//! A terminal draws one character per column. It does not read events or decide what happened to a record.
 
 use tribunal::ids::{Digest, Offset, ProcessId, TopicPartition};
 

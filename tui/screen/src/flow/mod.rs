@@ -5,8 +5,8 @@
 //! a run in progress. At any step, `focus` chooses the layers and partitions, and [`diagram`] builds a model without coordinates.
 //!
 //! ```text
-//! events ──▶ Flow ──▶ Diagram ── layout ──▶ FlowFrame ──┬─▶ panes::flow (terminal)
-//!                                                       └─▶ scene::flow (SVG)
+//! events ──▶ Flow ──▶ Diagram ──┬─▶ layout ──▶ FlowFrame ──▶ panes::flow (terminal)
+//!                               └─▶ tribunal_site::scene (pixels)
 //! ```
 //!
 //! Invariant: the time that a frame takes depends on its size and on the number of partitions, but not on the length of the run.
@@ -16,6 +16,7 @@ mod caption;
 mod claim_tests;
 pub mod diagram;
 mod focus;
+mod followed;
 mod frame;
 mod graphs;
 mod history;
@@ -44,6 +45,7 @@ use tribunal::trace::View;
 
 use focus::LessonScript;
 pub use focus::{CellSize, FlowOptions};
+pub use followed::SentRecord;
 pub use frame::{
     ArrowState, CardKind, Fill, FlowFrame, GridPoint, Item, Marker, Move, RecordState, Shape, Target, Tone, point_along,
 };
@@ -114,8 +116,9 @@ impl Flow {
             );
             violations.extend(&walkthrough.events);
         }
-        let budget = (is_lesson || input.is_brief).then_some(STEPS_MAX);
-        let source = steps::StepInputs {
+        let follows_record = walkthrough.as_ref().is_some_and(|walkthrough| walkthrough.record.is_some());
+        let budget = ((is_lesson || input.is_brief) && !follows_record).then_some(STEPS_MAX);
+        let mut source = steps::StepInputs {
             events,
             participants: &participants,
             history: &history,
@@ -123,6 +126,10 @@ impl Flow {
             violations: &violations,
             budget,
         };
+        // With few records, every event of the followed record is in a step anyway, and similar events can share one.
+        if follows_record && source.is_low_traffic() {
+            source.violations = &[];
+        }
         let mut flow = Self {
             names: names.clone(),
             captions: Vec::new(),

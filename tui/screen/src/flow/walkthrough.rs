@@ -11,7 +11,7 @@ use tribunal::trace::View;
 use tribunal::trial::diagnosis::{Incident, IncidentKind};
 
 use super::diagram::Selection;
-use super::{Flow, FlowOptions, FlowStep, StepKind, caption, steps};
+use super::{Flow, FlowOptions, FlowStep, SentRecord, StepKind, caption, steps};
 
 /// The number of steps up to which the walkthrough of a scripted run adds context to the steps of its incident.
 const SCRIPTED_STEPS: usize = 16;
@@ -29,6 +29,8 @@ pub(crate) struct Walkthrough {
     /// The layer that shows the symptom.
     pub layer: Option<Layer>,
     pub is_about_quorum: bool,
+    /// The record that the walkthrough follows instead of an incident, and the offsets at which it is stored.
+    pub record: Option<(SentRecord, Vec<Offset>)>,
 }
 
 /// Returns the position in a log that an event concerns.
@@ -79,6 +81,7 @@ impl Walkthrough {
             offset: offset.flatten(),
             layer,
             is_about_quorum,
+            record: None,
         }
     }
 
@@ -108,8 +111,12 @@ impl Flow {
     }
 
     pub(super) fn narrate(&mut self, events: &[Event]) {
-        self.mark_steps(events);
-        self.add_waits(events);
+        if self.followed().is_some() {
+            self.mark_followed_steps();
+        } else {
+            self.mark_steps(events);
+            self.add_waits(events);
+        }
         let (mut view, mut ahead) = (View::new(), events.iter().peekable());
         let mut narrated: Vec<(FlowStep, String, u32)> = Vec::new();
         let mut waits = 0;

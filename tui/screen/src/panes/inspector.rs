@@ -8,7 +8,7 @@ use tribunal::trace::narration::fault::FaultSentence;
 use tribunal::trace::view::{FencingState, PartitionView, ProcessState, ProcessView, ReplicaView, Role, RoleStatus};
 
 use super::canvas::Pane;
-use crate::flow::diagram::{Detail, Diagram, ObjectId, Snapshot};
+use crate::flow::diagram::{ClientRecord, Detail, Diagram, ObjectId, Snapshot};
 use crate::screen::recording::broker_name;
 use crate::screen::theme;
 
@@ -42,7 +42,9 @@ pub(super) fn draw((run, diagram): (Snapshot<'_>, &Diagram), selected: Option<Ob
 fn process(run: Snapshot<'_>, diagram: &Diagram, id: ProcessId) -> Vec<(String, Style)> {
     let details = diagram.objects().filter(|object| object.process == Some(id)).flat_map(|object| &object.details);
     let describe = |detail: &Detail| match detail {
-        Detail::Text(label) => Some((label.text().to_owned(), super::diagram::style(label.tone))),
+        Detail::Text(label) | Detail::Record(ClientRecord { label, .. }) => {
+            Some((label.text().to_owned(), super::diagram::style(label.tone)))
+        }
         Detail::Timer(timer) => Some((timer.caption.clone(), theme::text())),
         Detail::MetadataLog(..) => None,
     };

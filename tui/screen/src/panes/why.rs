@@ -21,6 +21,10 @@ use crate::screen::{Model, theme};
 /// The column at which the text begins, to the right of the labels.
 const TEXT_COLUMN: i32 = 10;
 const CAUSES_MAX: usize = 4;
+/// The label of the rule that Kafka follows, which is the only paragraph that reveals nothing about the run.
+pub const RULE: &str = "Rule";
+const CAPTION: &str = "Here";
+const STEPS: &str = "Steps";
 
 struct Row {
     /// The label, which is empty if the row continues a list.
@@ -54,6 +58,14 @@ pub fn text(model: &Model) -> String {
     rows(model).into_iter().map(line).collect::<Vec<_>>().join("\n")
 }
 
+/// Returns the labels and the texts of the pane, without the caption and the incident's steps, which a web page shows elsewhere. A
+/// paragraph with an empty label continues a list.
+#[must_use]
+pub fn paragraphs(model: &Model) -> Vec<(&'static str, String)> {
+    let rows = rows(model).into_iter().take_while(|row| row.label != STEPS).filter(|row| row.label != CAPTION);
+    rows.map(|row| (row.label, row.time + row.text.trim_start())).collect()
+}
+
 fn rows(model: &Model) -> Vec<Row> {
     let flow_index = model.shows.is_flow().then(|| model.flow().index_of(model.cursor())).flatten();
     // When two runs are compared, the current event may exist in only one of them.
@@ -66,7 +78,7 @@ fn rows(model: &Model) -> Vec<Row> {
         Some(step) => flow_rule(model, step, &caption),
         None => rules::for_event(recording.trace.event(model.cursor())?, events),
     });
-    let mut rows: Vec<Row> = rule.map(|rule| Row::new("Rule", rule, theme::strong())).into_iter().collect();
+    let mut rows: Vec<Row> = rule.map(|rule| Row::new(RULE, rule, theme::strong())).into_iter().collect();
 
     let steps = flow_step.map_or_else(|| vec![model.cursor()], |step| step.events.clone());
     let is_past_result = || model.flow().steps().iter().any(|step| step.kind == StepKind::Result && step.step <= model.cursor());
@@ -82,7 +94,7 @@ fn rows(model: &Model) -> Vec<Row> {
         }
         return rows;
     }
-    rows.push(Row::new("Here", &caption, theme::text()));
+    rows.push(Row::new(CAPTION, &caption, theme::text()));
     // A caption summarizes many messages, so its causes omit the individual requests and responses.
     let causes: Vec<&Event> = if flow_step.is_some() {
         let chain = steps.first().map(|first| causal_chain(events, *first)).unwrap_or_default();
@@ -132,7 +144,7 @@ fn incident_rows(incident: &Incident) -> Vec<Row> {
             "fault" | "network" | "time" => "",
             process => process,
         };
-        rows.push(Row::for_step(if index == 0 { "Steps" } else { "" }, (line.step, line.at), &format!("{subject} {}", line.text)));
+        rows.push(Row::for_step(if index == 0 { STEPS } else { "" }, (line.step, line.at), &format!("{subject} {}", line.text)));
     }
     rows
 }

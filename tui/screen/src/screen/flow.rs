@@ -6,10 +6,10 @@ use tribunal::ids::{Offset, Step};
 use tribunal::time::Duration;
 use tribunal::trial::diagnosis::{Diagnosis, Incident};
 
-use super::Model;
 use super::model::Zoom;
 use super::update::step_duration;
-use crate::flow::{CellSize, Flow, FlowInput, FlowOptions};
+use super::{Model, Recording};
+use crate::flow::{CellSize, Flow, FlowInput, FlowOptions, SentRecord, Walkthrough};
 
 /// The factor by which playback is slower in the Flow view, where every step has a caption to read.
 const SLOWDOWN: u64 = 4;
@@ -23,6 +23,29 @@ pub struct FlowCache {
     index: OnceLock<Arc<Flow>>,
     pub(super) diagnosis: OnceLock<Diagnosis>,
     pub(super) incident: OnceLock<Option<Incident>>,
+}
+
+impl Recording {
+    fn index(&self, walkthrough: Option<Walkthrough>, is_as_written: bool, is_brief: bool) -> Arc<Flow> {
+        let follows_record = walkthrough.as_ref().is_some_and(|walkthrough| walkthrough.record.is_some());
+        let violated = self.violated_checks().filter(|_| !follows_record);
+        let violations: Vec<_> = violated.map(|(step, finding)| (step, (finding.name.clone(), finding.detail.clone()))).collect();
+        let (events, names, scenario) = (self.events(), &self.names, self.scenario.as_deref());
+        let input = FlowInput { events, names, scenario, violations: &violations, is_as_written, is_brief };
+        Arc::new(Flow::with_walkthrough(input, walkthrough))
+    }
+
+    /// Limits the Flow view to the steps of an animation, which follows a record if one is given. `is_as_written` says whether
+    /// the scenario's description and guide apply to this run.
+    #[must_use]
+    pub fn for_animation(mut self, is_as_written: bool, followed: Option<SentRecord>) -> Self {
+        let walkthrough = match followed {
+            Some(record) => Some(Walkthrough::for_record(record, self.events(), &self.names)),
+            None => self.walkthrough(),
+        };
+        self.flow.index = self.index(walkthrough, is_as_written && followed.is_none(), true).into();
+        self
+    }
 }
 
 impl Model {
@@ -42,20 +65,8 @@ impl Model {
     pub fn flow(&self) -> &Flow {
         let recording = self.whole_recording();
         recording.flow.index.get_or_init(|| {
-            let scenario = recording.scenario.as_deref();
-            let violated =
-                recording.violated_checks().map(|(step, finding)| (step, (finding.name.clone(), finding.detail.clone())));
-            Arc::new(Flow::with_walkthrough(
-                FlowInput {
-                    events: recording.events(),
-                    names: &recording.names,
-                    scenario,
-                    violations: &violated.collect::<Vec<_>>(),
-                    is_as_written: self.fork.is_none() && scenario.is_some_and(|scenario| scenario.settings.is_empty()),
-                    is_brief: false,
-                },
-                recording.walkthrough(),
-            ))
+            let is_as_written = self.fork.is_none() && recording.scenario.as_ref().is_some_and(|it| it.settings.is_empty());
+            recording.index(recording.walkthrough(), is_as_written, false)
         })
     }
 

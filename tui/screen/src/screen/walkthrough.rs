@@ -70,14 +70,15 @@ impl Model {
     }
 
     /// Returns the settings that the `x` key tries. An alternative that the scenario expects to pass comes before an untested fix.
-    pub(super) fn fix(&self) -> Option<Vec<String>> {
+    #[must_use]
+    pub fn fix(&self) -> Option<Vec<String>> {
         let (suggested, fixes) = (self.main_incident()?.fix.as_ref(), &self.recording.remedies);
         let alternative = fixes.all.first().filter(|_| fixes.at.is_none() && suggested.is_none_or(|fix| fix.seeds == 0));
         alternative.map(|it| &it.settings).or(suggested.map(|fix| &fix.settings)).cloned()
     }
 
     /// Returns the steps that the arrow keys visit, with their captions.
-    pub(crate) fn shown_steps(&self) -> impl DoubleEndedIterator<Item = (&FlowStep, &str)> + Clone {
+    pub fn shown_steps(&self) -> impl DoubleEndedIterator<Item = (&FlowStep, &str)> + Clone {
         self.flow().captioned_steps().filter(|(step, _)| step.matters || self.unfolds_all)
     }
 

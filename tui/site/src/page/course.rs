@@ -112,7 +112,9 @@ pub(super) fn handle(request: CourseRequest, texts: &mut ScenarioSources) -> Res
             let exercise = find(&id, &name)?;
             let parsed = StudentAnswer::read(&exercise, &exercise.scenario()?, &exercise.file(), &text)?;
             let report = grade(&exercise, &parsed, first_seed(salt(&name)))?;
-            Ok(CourseReply::Graded(grade_reply(&exercise, &report, texts)))
+            let mut reply = grade_reply(&exercise, &report, texts);
+            reply.link.get_or_insert_with(|| answer_link(&exercise, parsed, texts));
+            Ok(CourseReply::Graded(reply))
         }
         CourseRequest::Hint { id, number, name } => {
             let exercise = find(&id, &name)?;
@@ -143,7 +145,7 @@ fn exercises(salt: Option<&str>) -> Vec<Exercise> {
     all
 }
 
-fn find(id: &str, name: &str) -> Result<Exercise, PageError> {
+pub(super) fn find(id: &str, name: &str) -> Result<Exercise, PageError> {
     let found = exercises(salt(name)).into_iter().find(|exercise| exercise.id == id);
     found.ok_or_else(|| PageError::new(format!("there is no exercise `{id}` on this page")))
 }
@@ -153,7 +155,7 @@ fn list_entry(exercise: &Exercise) -> ListedExercise {
     ListedExercise { id, title: title.clone(), minutes: *minutes, is_shop: shop.is_some() }
 }
 
-fn task(exercise: &Exercise, saved_text: Option<String>) -> ExerciseTask {
+pub(super) fn task(exercise: &Exercise, saved_text: Option<String>) -> ExerciseTask {
     // If the student already has a `shop.toml`, add the sections that it still lacks.
     let extend =
         |text: String| exercise.shop.as_ref().and_then(|stage| shop::append_missing_sections(&text, stage)).unwrap_or(text);
@@ -177,6 +179,16 @@ fn grade_reply(exercise: &Exercise, report: &Report, texts: &mut ScenarioSources
         note: report.is_passed().then(|| exercise.note.trim().to_owned()),
         link: report.run().map(|run| link(run, texts)),
     }
+}
+
+/// Returns the link to the exercise's scenario with an answer's changes, for a result that no single run demonstrates.
+fn answer_link(exercise: &Exercise, answer: StudentAnswer, texts: &mut ScenarioSources) -> String {
+    let story = if answer.scenario.is_some() { exercise.file() } else { exercise.story.clone() };
+    texts.extend(answer.scenario.map(|text| (story.clone(), text)));
+    let settings = answer.settings.into_iter().map(|(key, value)| ("set", format!("{key}={value}")));
+    let options = answer.seed.map(|seed| ("seed", seed.to_string())).into_iter().chain(settings);
+    let options = options.chain(answer.faults.into_iter().map(|fault| ("fault", fault)));
+    options.fold(FrameLink { story, options: Vec::new() }, |link, (name, value)| link.with(name, value)).to_string()
 }
 
 /// Returns the link to a run that the grader performed.

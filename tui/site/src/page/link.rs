@@ -17,8 +17,9 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use flate2::Compression;
 use flate2::read::{DeflateDecoder, DeflateEncoder};
 
-/// The options that may follow the scenario name in a link. All but the last two entries are also options of `tribunal watch`.
-const OPTIONS: [&str; 11] = ["seed", "set", "fault", "choose", "randomness", "at", "view", "partition", "follow", "moment", "toml"];
+/// The options that may follow the scenario name in a link. All but the last three entries are also options of `tribunal watch`.
+const OPTIONS: [&str; 12] =
+    ["seed", "set", "fault", "choose", "randomness", "at", "view", "partition", "follow", "moment", "compare", "toml"];
 /// The maximum decompressed size of a scenario in a link, in bytes. Without a limit, a few kilobytes could expand to gigabytes.
 const TEXT_MAX: u64 = 1 << 20;
 
@@ -71,6 +72,20 @@ impl FrameLink {
     pub fn with(mut self, name: &str, value: String) -> Self {
         self.options.push((name.to_owned(), value));
         self
+    }
+
+    pub(crate) fn without(&self, names: &[&str]) -> Self {
+        let options = self.options.iter().filter(|(name, _)| !names.contains(&name.as_str())).cloned().collect();
+        Self { story: self.story.clone(), options }
+    }
+
+    /// Returns the link without the last `count` values of an option.
+    pub(crate) fn without_last(&self, name: &str, count: usize) -> Self {
+        let mut link = self.clone();
+        for _ in 0..count.min(self.options.len()) {
+            link.options.iter().rposition(|(own, _)| own == name).map(|index| link.options.remove(index));
+        }
+        link
     }
 }
 

@@ -1,50 +1,52 @@
-//! The browser front end of the terminal UI. JSON requests and replies take the place of terminal input and output.
+//! The back end of the web page. The browser sends JSON requests and draws the replies, so it decides nothing itself.
 //!
-//! ```text
-//! page.js ── request ──▶ Page ── screen::update ──▶ Model ── screen::frame ──▶ rows of text ── reply ──▶ page.js
-//! ```
+//! The [`Page`] that handles the requests runs either in a WebAssembly module (`web/`) or in the `tribunal open` process, which
+//! serves it over HTTP.
 //!
-//! The `Page` that handles the browser's requests runs either in a WebAssembly module (`web/`) or in the `tribunal open`
-//! process, which serves it over HTTP.
-//!
-//! * [`course`] serves the exercises.
-//! * [`link`] encodes a run and one of its frames as a URL fragment.
-//! * [`run`](mod@run) executes the run that a link describes.
-//! * [`animation`] regenerates the animation with the user's settings and faults.
-//! * [`play`] serves the playground.
-//! * [`rows`](mod@rows) converts a frame to styled text, and [`alt_text`] describes a frame for screen readers.
+//! * `api` dispatches the site's requests: `walkthrough` for a run, [`play`] for the playground, `answer_form` and [`course`] for the
+//!   exercises, `catalog` for the lists, and `files` for the user's own files.
+//! * [`link`] encodes a run and one of its steps as a URL fragment, and [`run`](mod@run) executes the run that a link describes.
+//! * `terminal` emulates the terminal UI. [`rows`](mod@rows) converts its frames to styled text, and [`alt_text`] describes them.
+//! * [`animation`] reads the links that begin with `picture`.
 //!
 //! Invariant: every request gets a reply, and no request leaves the web page unusable.
 
 pub mod alt_text;
 pub mod animation;
+mod answer_form;
+mod api;
+pub(crate) mod catalog;
 pub mod course;
+mod files;
 pub mod link;
+pub(crate) mod menu;
+mod pictures;
 pub mod play;
 pub mod rows;
 pub mod run;
+mod terminal;
+pub(crate) mod walkthrough;
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
-use ratatui_core::layout::{Position, Rect, Size};
+use ratatui_core::layout::{Position, Size};
 use serde::{Deserialize, Serialize};
 use tribunal::Scenario;
-use tribunal::guide::Question;
 use tribunal::scenario::{FaultAction, FaultSpec, ScenarioError, embedded};
 use tribunal::time::Duration;
 use tribunal_console::catalog::{Choice, first_sentence, groups};
 use tribunal_play::Playground;
-use tribunal_screen::screen::keys::{self, BINDINGS, Binding, KeyCode, KeyContext, PressedKey};
+use tribunal_screen::screen::keys;
 use tribunal_screen::screen::layout::SIZE_MIN;
-use tribunal_screen::screen::model::{ScreenEffect, ScreenOverlay};
-use tribunal_screen::screen::shortcuts::shortcuts;
 use tribunal_screen::screen::{self, Model, ScreenMessage};
 
 use animation::{AnimationReply, AnimationRequest};
 use course::{CourseReply, CourseRequest};
-use link::{FrameLink, compress};
+use files::Files;
 use play::{PlayReply, PlayRequest};
-use run::ScenarioSources;
+use terminal::{buttons, parse_key};
+use walkthrough::OpenRun;
 
 /// The maximum length of a link. Some chat applications truncate longer links.
 const LINK_MAX: usize = 8_000;
@@ -218,13 +220,15 @@ impl From<ScenarioError> for PageError {
 pub struct Page {
     model: Option<Model>,
     playground: Option<Playground>,
-    sources: ScenarioSources,
+    files: Files,
+    /// The run of the latest walkthrough.
+    run: Option<Arc<OpenRun>>,
     size: Size,
 }
 
 impl Default for Page {
     fn default() -> Self {
-        Self { model: None, playground: None, sources: ScenarioSources::new(), size: Size::new(100, 30) }
+        Self { model: None, playground: None, files: Files::default(), run: None, size: Size::new(100, 30) }
     }
 }
 
@@ -232,16 +236,25 @@ impl Page {
     /// Creates a page with one scenario file already loaded.
     #[must_use]
     pub fn with_file(name: &str, text: &str) -> Self {
-        Self { sources: ScenarioSources::from([(name.to_owned(), text.to_owned())]), ..Self::default() }
+        let mut page = Self::default();
+        page.files.scenarios.insert(name.to_owned(), text.to_owned());
+        page
     }
 
     /// Handles a JSON request and returns a JSON reply.
     pub fn handle_json(&mut self, request: &str) -> String {
-        let reply = match serde_json::from_str(request) {
-            Ok(request) => self.handle(request),
-            Err(error) => PageReply { error: Some(PageError::new(format!("invalid request: {error}"))), ..PageReply::default() },
+        let invalid = |error: serde_json::Error| PageError::new(format!("invalid request: {error}"));
+        let json = match serde_json::from_str::<serde_json::Value>(request) {
+            Ok(request) if request.get("site").is_some() => {
+                let reply = serde_json::from_value(request).map_err(invalid).and_then(|request| self.handle_site(request));
+                serde_json::to_string(&reply.unwrap_or_else(api::SiteReply::Error))
+            }
+            request => serde_json::to_string(&match request.and_then(serde_json::from_value) {
+                Ok(request) => self.handle(request),
+                Err(error) => PageReply { error: Some(invalid(error)), ..PageReply::default() },
+            }),
         };
-        serde_json::to_string(&reply).expect("a reply contains only strings and numbers")
+        json.expect("a reply contains only strings and numbers")
     }
 
     pub fn handle(&mut self, request: PageRequest) -> PageReply {
@@ -263,7 +276,7 @@ impl Page {
                 return reply;
             }
             PageRequest::Course { about } => {
-                match course::handle(about, &mut self.sources) {
+                match course::handle(about, &mut self.files.scenarios) {
                     Ok(response) => reply.course = Some(response),
                     Err(error) => reply.error = Some(error),
                 }
@@ -279,7 +292,7 @@ impl Page {
             // A scenario without a thumbnail is still listed, so a failure is not reported.
             PageRequest::Thumbnail { name } => return PageReply { text: animation::thumbnail(&name).ok(), ..reply },
             PageRequest::Play { about, narrow } => {
-                let response = play::handle(about, narrow, &mut self.playground, &mut self.sources);
+                let response = play::handle(about, narrow, &mut self.playground, &mut self.files.scenarios);
                 return response.unwrap_or_else(|error| PageReply { error: Some(error), ..reply });
             }
             PageRequest::Open { link } => self.open(&link),
@@ -311,159 +324,6 @@ impl Page {
         reply.shown = self.render();
         reply
     }
-
-    fn area(&self) -> Rect {
-        Rect::from((Position::ORIGIN, self.size))
-    }
-
-    fn open(&mut self, link: &str) -> Result<(), PageError> {
-        // On an error, keep the previous run so that the web page still has something to show.
-        let link = FrameLink::parse(link)?;
-        let mut model = run::open(&link, &mut self.sources)?;
-        if link.get("at").is_none() && link.get("moment").is_none() && model.fork.is_none() {
-            model.open_at_first_record();
-        }
-        self.model = Some(model);
-        Ok(())
-    }
-
-    fn run(&mut self, text: String) -> Result<(), PageError> {
-        let scenario = Scenario::read(&text, "scenario.toml")?;
-        let before = self.model.as_ref().map(|model| FrameLink::from_command(&model.command())).unwrap_or_default();
-        // The scenario text already contains the faults and choices of the previous run.
-        let options = before.options.into_iter().filter(|(option, _)| matches!(option.as_str(), "seed" | "set")).collect();
-        let scenario_name = match embedded(&scenario.name) {
-            Some((name, embedded_text)) if embedded_text == text => name.to_owned(),
-            _ => {
-                let name = format!("{}.toml", scenario.name);
-                self.sources.insert(name.clone(), text);
-                name
-            }
-        };
-        self.model = Some(run::open(&FrameLink { story: scenario_name, options }, &mut self.sources)?);
-        Ok(())
-    }
-
-    fn update(&mut self, message: impl FnOnce(&Model) -> Option<ScreenMessage>) -> Result<(), PageError> {
-        let Some(model) = &mut self.model else { return Err(PageError::new("no run is open; choose a scenario first")) };
-        if let Some(message) = message(model) {
-            screen::update(model, message);
-        }
-        Ok(())
-    }
-
-    /// Performs the side effects that the model has requested.
-    fn perform_effects(&mut self, reply: &mut PageReply) {
-        let Some(model) = &mut self.model else { return };
-        reply.leaves = std::mem::take(&mut model.is_done);
-        match model.effect.take() {
-            Some(ScreenEffect::Save { name, text }) => {
-                let name = format!("{name}.toml");
-                model.notice = Some(format!("downloaded; use `tribunal run {name}` or `tribunal watch {name}`"));
-                reply.save = Some(PageDownload { name, text });
-            }
-            Some(ScreenEffect::Copy(text)) => {
-                model.notice = Some(format!("copied: {text}"));
-                reply.copy = Some(text);
-            }
-            // The web page has only one thread, so a long analysis would freeze it.
-            Some(ScreenEffect::Shrink) => model.notice = Some(terminal_hint(model, "tribunal shrink", "")),
-            Some(ScreenEffect::Doom) => model.notice = Some(terminal_hint(model, "tribunal explain", " --doom")),
-            Some(ScreenEffect::Playground) => {
-                let link = FrameLink::from_command(&model.recording.command).with("at", format!("{}us", model.view.at().0));
-                reply.go_to = Some(format!("{}/{link}", play::PLAY));
-            }
-            None => {}
-        }
-    }
-
-    fn render(&self) -> Option<RenderedFrame> {
-        let model = self.model.as_ref()?;
-        let (link, link_warning) = self.link(model);
-        let button = |(binding, label): (&Binding, &str)| Button {
-            name: binding.name.to_owned(),
-            text: binding.name.split(' ').next().unwrap_or_default().to_owned(),
-            word: label.to_owned(),
-            help: binding.help.to_owned(),
-        };
-        let question = model.open_question().filter(|_| model.overlay == ScreenOverlay::Question);
-        let choices = question.into_iter().flat_map(Question::lettered_choices).map(|(letter, choice)| Button {
-            name: letter.to_string(),
-            text: letter.to_string(),
-            word: choice.to_owned(),
-            help: format!("{letter}: {choice}"),
-        });
-        Some(RenderedFrame {
-            title: model.recording.scenario_name().to_owned(),
-            rows: rows::rows(&screen::frame(model, self.area())),
-            says: alt_text::narration(model),
-            link,
-            link_lacks: link_warning,
-            command: model.command(),
-            file: self.file(model).map(|(name, _)| name.to_owned()),
-            buttons: choices.chain(buttons(model).into_iter().map(button)).collect(),
-            is_playing: model.is_playing,
-            takes_text: !prompt_of(&model.overlay).is_empty(),
-            asks: prompt_of(&model.overlay),
-        })
-    }
-
-    /// Returns the file name and text of the current scenario if the scenario is not embedded.
-    fn file(&self, model: &Model) -> Option<(&str, &str)> {
-        let scenario_name = FrameLink::from_command(&model.recording.command).story;
-        self.sources.get_key_value(&scenario_name).map(|(name, text)| (name.as_str(), text.as_str()))
-    }
-
-    /// Returns the link to the frame, and a warning if the link cannot include the scenario.
-    fn link(&self, model: &Model) -> (String, Option<String>) {
-        let mut link = FrameLink::from_command(&model.command());
-        if let Some(index) = model.guide.index.filter(|_| model.guide_step().is_some()) {
-            link = link.with("moment", (index + 1).to_string());
-        }
-        let Some((name, text)) = self.file(model) else { return (link.to_string(), None) };
-        // A scenario above this size cannot fit in a link even when compressed, so skip the compression, which would run at every
-        // step.
-        if text.len() <= 10 * LINK_MAX {
-            let full_link = link.clone().with("toml", compress(text)).to_string();
-            if full_link.len() <= LINK_MAX {
-                return (full_link, None);
-            }
-        }
-        let warning = format!("{name} is too long to include in a link. Share the file together with the command instead.");
-        (link.to_string(), Some(warning))
-    }
-}
-
-/// Describes the input that the open prompt expects. Returns an empty string if no prompt is open.
-fn prompt_of(overlay: &ScreenOverlay) -> &'static str {
-    match overlay {
-        ScreenOverlay::GoTo(_) => "Enter a step, time or record, such as 412, 1.284s, orders-0@1 or key=Bob",
-        ScreenOverlay::Search(_) => "Enter text to find in events and records",
-        ScreenOverlay::Setting(_) => "Enter a setting for the whole run, such as producer.p1.acks=all",
-        _ => "",
-    }
-}
-
-/// Extra buttons, with labels, for users who have no keyboard. `Tab` needs a button in any case, because a browser uses that key to
-/// move the focus.
-const EXTRA_BUTTONS: [(&str, &str); 4] = [("Tab", "pane"), ("z", "zoom"), ("p", "playground"), ("S", "save")];
-
-/// Returns all keyboard shortcuts that are currently available, each with its label.
-fn buttons(model: &Model) -> Vec<(&'static Binding, &'static str)> {
-    let available = shortcuts(model);
-    let mut buttons: Vec<_> =
-        available.iter().flat_map(|shortcut| shortcut.bindings.iter().map(|binding| (*binding, shortcut.word))).collect();
-    let is_extra = |name: &str| name != "S" || model.fork.is_some();
-    if keys::context(&model.overlay) == KeyContext::Screen {
-        let extra = EXTRA_BUTTONS.iter().filter(|(name, _)| is_extra(name)).filter_map(|(name, label)| {
-            let binding = BINDINGS.iter().find(|binding| binding.context == KeyContext::Screen && binding.name == *name)?;
-            Some((binding, *label))
-        });
-        // Insert the extra buttons before the help and quit buttons.
-        let end = buttons.len().saturating_sub(2);
-        buttons.splice(end..end, extra.collect::<Vec<_>>());
-    }
-    buttons
 }
 
 fn scenario_lists() -> Vec<ScenarioList> {
@@ -502,39 +362,10 @@ fn list_entry(choice: Choice) -> ListedScenario {
     }
 }
 
-/// Converts a browser's key name to a [`PressedKey`]. Returns `None` if the key is not supported.
-fn parse_key(name: &str, shift: bool) -> Option<PressedKey> {
-    let mut letters = name.chars();
-    if let (Some(letter), None) = (letters.next(), letters.next()) {
-        return Some(PressedKey::Char(letter));
-    }
-    let code = match name {
-        "ArrowLeft" => KeyCode::Left,
-        "ArrowRight" => KeyCode::Right,
-        "ArrowUp" => KeyCode::Up,
-        "ArrowDown" => KeyCode::Down,
-        "Home" => KeyCode::Home,
-        "End" => KeyCode::End,
-        "Enter" => KeyCode::Enter,
-        "Escape" => KeyCode::Esc,
-        "Backspace" => KeyCode::Backspace,
-        "Tab" if shift => return Some(PressedKey::Code(KeyCode::BackTab)),
-        "Tab" => KeyCode::Tab,
-        _ => return None,
-    };
-    Some(if shift { PressedKey::Shift(code) } else { PressedKey::Code(code) })
-}
-
+#[cfg(test)]
+mod site_tests;
 #[cfg(test)]
 mod tests;
-
-/// Returns a notice with the terminal command for an operation that the web page cannot perform.
-fn terminal_hint(model: &Model, command: &str, options: &str) -> String {
-    format!(
-        "this takes too long to run in a browser; in a terminal, run {}{options}",
-        model.recording.command.replacen("tribunal watch", command, 1)
-    )
-}
 
 // These former names remain available for existing programs.
 #[doc(hidden)]

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use tribunal::choice::Randomness;
 use tribunal::event::Event;
 use tribunal::scenario::{Scenario, ScenarioError, embedded};
-use tribunal_console::catalog::suggestion;
+use tribunal_console::catalog::{builtin, suggestion};
 use tribunal_console::files::quoted;
 use tribunal_console::position::{find_records, find_step};
 use tribunal_screen::screen::record::{TooLong, record as record_run};
@@ -20,7 +20,7 @@ use super::link::{FrameLink, decompress};
 pub(super) const EVENTS_MAX: u64 = 500_000;
 
 /// The options in a link that affect the simulation. All other options only select the frame to display.
-const RUN_OPTIONS: [&str; 5] = ["seed", "set", "fault", "choose", "randomness"];
+pub(super) const RUN_OPTIONS: [&str; 5] = ["seed", "set", "fault", "choose", "randomness"];
 
 /// The source text of each scenario that is not embedded, keyed by the name used in its link.
 pub type ScenarioSources = BTreeMap<String, String>;
@@ -61,7 +61,7 @@ pub(super) fn modified_scenario(link: &FrameLink, sources: &mut ScenarioSources)
 }
 
 /// Returns the full name and contents of a link's scenario.
-fn scenario(link: &FrameLink, sources: &mut ScenarioSources) -> Result<(String, Scenario), PageError> {
+pub(super) fn scenario(link: &FrameLink, sources: &mut ScenarioSources) -> Result<(String, Scenario), PageError> {
     if let Some(compressed) = link.get("toml") {
         sources.insert(link.story.clone(), decompress(compressed)?);
     }
@@ -69,10 +69,10 @@ fn scenario(link: &FrameLink, sources: &mut ScenarioSources) -> Result<(String, 
     if let Some(text) = sources.get(name) {
         return Ok((name.to_owned(), Scenario::read(text, name)?));
     }
-    match embedded(name) {
+    match builtin(name) {
         Some((full, text)) => Ok((full.to_owned(), Scenario::read(text, &format!("{full}.toml"))?)),
-        None if name.ends_with(".toml") => Err(PageError {
-            help: Some("click “Edit” and paste the contents of the file".to_owned()),
+        None if name.contains('.') => Err(PageError {
+            help: Some("drop the file on this page".to_owned()),
             ..PageError::new(format!("the link refers to the file {name} but does not contain it"))
         }),
         None => Err(PageError { help: Some(suggestion(name)), ..PageError::new(format!("there is no scenario `{name}`")) }),
@@ -101,7 +101,7 @@ fn seed(text: &str) -> Result<u64, String> {
 }
 
 /// Runs a scenario. Returns an error if the run is too large for the web page.
-fn record(scenario: Scenario, seed: Option<u64>) -> Result<Recording, PageError> {
+pub(super) fn record(scenario: Scenario, seed: Option<u64>) -> Result<Recording, PageError> {
     let seed = seed.unwrap_or(scenario.seed);
     let recorded = record_run(scenario, seed, EVENTS_MAX);
     recorded.map(|(recording, _)| recording).map_err(|TooLong { most }| PageError {
@@ -111,7 +111,7 @@ fn record(scenario: Scenario, seed: Option<u64>) -> Result<Recording, PageError>
 }
 
 /// Moves to the frame that a link selects.
-fn show(model: &mut Model, link: &FrameLink) -> Result<(), PageError> {
+pub(super) fn show(model: &mut Model, link: &FrameLink) -> Result<(), PageError> {
     if let Some(name) = link.get("view") {
         let view = ViewKind::ALL.into_iter().find(|view| view.option() == name);
         let names = || ViewKind::ALL.map(ViewKind::option).join(", ");
@@ -124,10 +124,7 @@ fn show(model: &mut Model, link: &FrameLink) -> Result<(), PageError> {
     if model.fork.is_none() {
         model.move_to_initial_step();
     }
-    if let Some(name) = link.get("partition") {
-        let index = model.recording.partitions.iter().position(|partition| partition.name == name);
-        model.chosen = Some(index.ok_or_else(|| format!("there is no partition `{name}` in this run"))?);
-    }
+    choose_partition(model, link)?;
     if let Some(text) = link.get("follow") {
         let records = find_records(&model.recording.trace, &model.recording.names, text);
         let records = records.map_err(|error| format!("`{text}`: {error}"))?;
@@ -138,12 +135,35 @@ fn show(model: &mut Model, link: &FrameLink) -> Result<(), PageError> {
         model.move_to(step);
     }
     if let Some(text) = link.get("moment") {
-        let guide_steps = model.recording.guide.moments.len();
-        let index = text.parse::<usize>().ok().and_then(|number| number.checked_sub(1)).filter(|index| *index < guide_steps);
-        model
-            .open_guide_step(index.ok_or_else(|| format!("the guide has no stop `{text}`; the number of stops is {guide_steps}"))?);
+        model.open_guide_step(guide_stop(model, text)?);
     }
     Ok(())
+}
+
+pub(super) fn choose_partition(model: &mut Model, link: &FrameLink) -> Result<(), PageError> {
+    if let Some(name) = link.get("partition") {
+        let index = model.recording.partitions.iter().position(|partition| partition.name == name);
+        model.chosen = Some(index.ok_or_else(|| format!("there is no partition `{name}` in this run"))?);
+    }
+    Ok(())
+}
+
+/// Returns the index of the guide stop with the 1-based number `text`.
+pub(super) fn guide_stop(model: &Model, text: &str) -> Result<usize, PageError> {
+    let stops = model.recording.guide.moments.len();
+    let index = text.parse::<usize>().ok().and_then(|number| number.checked_sub(1)).filter(|index| *index < stops);
+    Ok(index.ok_or_else(|| format!("the guide has no stop `{text}`; the number of stops is {stops}"))?)
+}
+
+/// Adds the text of a scenario to `sources`, unless it is that of a built-in scenario. Returns the name for a link.
+pub(super) fn add_source(text: String, sources: &mut ScenarioSources) -> Result<String, PageError> {
+    let scenario = Scenario::read(&text, "scenario.toml")?;
+    if let Some((name, _)) = embedded(&scenario.name).filter(|(_, built_in)| *built_in == text) {
+        return Ok(name.to_owned());
+    }
+    let name = format!("{}.toml", scenario.name);
+    sources.insert(name.clone(), text);
+    Ok(name)
 }
 
 // These former names remain available for existing programs.

@@ -125,7 +125,7 @@ fn reports_invalid_links() {
     assert!(error("06-lost-ack?view=sideways").contains("there is no view"));
     assert!(error("06-lost-ack?moment=40").contains("the guide has no stop `40`"));
     assert!(error("06-lost-ack?fault=crash=b9,at=1s").contains("b9"));
-    assert!(error("mine.toml").contains("but does not contain it"));
+    assert!(error("mine.toml").contains("drop the file"));
     assert!(error("mine.toml?toml=abc").contains("corrupt"));
     assert!(error("06-lost-ack?colour=red").contains("unknown option `colour`"));
 }
@@ -216,7 +216,7 @@ fn clicking_button_has_same_effect_as_pressing_its_key() {
 
 /// Returns the colors in the style sheet, with the dark theme first and the light theme second.
 fn colours() -> Vec<(&'static str, ratatui_core::style::Color)> {
-    let style = include_str!("../../page/page.css");
+    let style = include_str!("../../page/terminal.css");
     let declared = style.lines().filter_map(|line| line.trim().strip_prefix("--")?.strip_suffix(';')?.split_once(": #"));
     let colour = |(name, digits)| {
         let value = u32::from_str_radix(digits, 16).expect("six digits");

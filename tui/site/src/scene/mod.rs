@@ -1,47 +1,54 @@
-//! Builds animations of a run, with one caption per step.
+//! The renderer for pixels, which draws the start page, the lessons, the playground, the book's figures and `export --scene`.
 //!
-//! [`Scene::from_flows`] animates the Flow view (`flow`). [`Scene::from_trace`] follows one record between a producer, three brokers and the
-//! consumers, using the modules in the table. Both write their SVG with `keyframes`.
+//! ```text
+//! Flow ──▶ Diagram ── layout ──▶ Drawing ──▶ Storyboard ──┬─▶ animation (an SVG file)
+//!                                                         └─▶ page::walkthrough (the web page)
+//! ```
 //!
-//! | topic | module |
-//! |---|---|
-//! | choosing the records to follow | `record_index` |
-//! | choosing the processes and offsets to show | `participants` |
-//! | turning events into captioned steps | `step` · `builder` |
-//! | timing | `schedule` |
-//! | layout and drawing | `layout` · `render` |
-//! | clickable areas | `targets` |
+//! The steps, the captions and the objects come from [`tribunal_screen::flow`], which the terminal UI also draws. `layout` places the
+//! objects in a viewport, and `storyboard` does so for each step of a run.
 //!
-//! The wording of the captions is defined in [`tribunal::trace::narration::caption`].
-//!
-//! Invariant: each frame depends only on the plan and the time of the frame.
+//! Invariant: this module reads no events, and no text is smaller than 12 pixels.
 
-mod builder;
-pub(crate) mod flow;
-mod keyframes;
-mod layout;
-mod participants;
-mod record_index;
-mod render;
-pub(crate) mod schedule;
-mod step;
+mod animation;
+pub(crate) mod drawing;
+mod focus;
+mod font;
+mod geometry;
+pub(crate) mod layout;
+pub(crate) mod storyboard;
 mod targets;
 #[cfg(test)]
 mod tests;
 
-use tribunal::ids::{Digest, Offset, ProcessId, TopicPartition};
+use std::sync::Arc;
+
+use tribunal::ids::{Offset, TopicPartition};
+use tribunal::scenario::Scenario;
 use tribunal::time::Instant;
 use tribunal::trace::Trace;
-use tribunal::trace::narration::counted;
+use tribunal_screen::flow::SentRecord;
+use tribunal_screen::screen::{Model, Recording, ViewKind};
 
-pub use flow::FlowRun;
-pub use layout::Area;
-use layout::SceneLayout;
-use participants::SceneParticipants;
-use record_index::RecordIndex;
-use schedule::Schedule;
-use step::SceneStep;
+use animation::TimedShot;
+use drawing::Viewport;
+pub use geometry::Area;
+use storyboard::{Storyboard, synchronize};
 pub use targets::{SceneTarget, TargetKind};
+
+/// The colors of the site, and the styles of a drawing.
+pub(crate) const STYLE_SHEET: &str = concat!(include_str!("../../page/colors.css"), include_str!("../../page/scene.css"));
+
+/// A run to animate.
+#[derive(Clone, Copy, Debug)]
+pub struct FlowRun<'a> {
+    pub trace: &'a Trace,
+    pub scenario: &'a Scenario,
+    /// Whether the scenario has no changed settings and no additional faults, so that the text of its guide applies.
+    pub is_as_written: bool,
+    /// The partition that must be visible.
+    pub selected: Option<TopicPartition>,
+}
 
 /// The context in which an animation is displayed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -59,7 +66,7 @@ pub enum SceneForm {
 /// Selects the record that an animation follows.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum RecordSelector<'a> {
-    /// The most notable record in the run, such as a record that is lost, aborted, skipped, duplicated or delayed.
+    /// The most notable record in the run, such as a record that is lost, duplicated or retried.
     #[default]
     Any,
     /// The most notable record in a topic.
@@ -71,13 +78,9 @@ pub enum RecordSelector<'a> {
 /// The records that an animation shows. The same `Focus` can be reused for another run of the same scenario.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Focus {
-    partition: TopicPartition,
     /// The records, in the order in which they are sent.
-    records: Vec<Digest>,
+    records: Vec<SentRecord>,
     followed: usize,
-    /// The consumers of the records. The consumers are stored in `Focus` so that the animations of two compared runs show the same
-    /// consumers.
-    consumers: Vec<ProcessId>,
     /// The names of all topics that are written to during the run.
     pub topics: Vec<String>,
     pub topic: String,
@@ -97,7 +100,7 @@ pub struct SceneSentence {
     pub at: Instant,
     /// The label on the progress bar for a fault, a recovery or an election. All other animation steps have an empty label.
     pub word: &'static str,
-    /// A text description of the brokers at the end of the step.
+    /// A text description of the picture.
     pub state: String,
 }
 
@@ -136,46 +139,19 @@ impl std::fmt::Display for SceneError {
 
 impl std::error::Error for SceneError {}
 
-impl Focus {
-    /// Selects a record to follow. The producer's previous record in the same partition is also selected, to show the normal case.
-    ///
-    /// # Errors
-    ///
-    /// Returns an error if no record matches `selector`.
-    pub fn from_trace(trace: &Trace, selector: RecordSelector<'_>) -> Result<Self, SceneError> {
-        let (record_index, names) = (RecordIndex::from_events(&trace.events), trace.names());
-        let main = match selector {
-            RecordSelector::Any => record_index.most_notable(|_| true),
-            RecordSelector::Topic(topic) => record_index.most_notable(|partition| names.topic(partition.topic) == topic),
-            RecordSelector::Partition(selector) => record_index.most_notable(|partition| partition == selector),
-            RecordSelector::Record(partition, offset) => {
-                let is_at_offset = |history: &&record_index::RecordHistory| {
-                    history.id.0 == partition && history.stored.iter().any(|(_, at, _)| *at == offset)
-                };
-                Some(record_index.histories.iter().find(is_at_offset).ok_or(SceneError::NoOffset(offset))?)
-            }
-        };
-        let main = main.ok_or(SceneError::NoRecord)?;
-        let earlier = record_index.histories.iter().take_while(|history| history.id != main.id);
-        let before = earlier.filter(|history| (history.id.0, history.producer) == (main.id.0, main.producer)).last();
-        let histories: Vec<&record_index::RecordHistory> = before.into_iter().chain([main]).collect();
-        let records: Vec<Digest> = histories.iter().map(|history| history.id.1).collect();
-        let consumers = participants::consumers(&record_index, main.id.0, &histories, &[]);
-        let is_written = |topic| record_index.histories.iter().any(|history| history.id.0.topic == topic);
-        let topics = names.topics().filter(|(topic, _)| is_written(*topic)).map(|(_, name)| name.to_owned()).collect();
-        let topic = names.topic(main.id.0.topic).into_owned();
-        Ok(Self { partition: main.id.0, followed: records.len() - 1, records, consumers, topics, topic })
-    }
+/// Returns the model whose Flow view has the steps of an animation.
+pub(crate) fn animation_model(recording: Recording, is_as_written: bool, followed: Option<SentRecord>) -> Model {
+    let mut model = Model::new(Arc::new(recording.for_animation(is_as_written, followed)));
+    model.shows = ViewKind::Flow;
+    model
+}
 
-    /// Returns a `Focus` that follows the record at the given 0-based index, or `None` if the index is out of range.
-    #[must_use]
-    pub fn following(self, followed: usize) -> Option<Self> {
-        (followed < self.records.len()).then_some(Self { followed, ..self })
-    }
-
-    #[must_use]
-    pub fn followed(&self) -> usize {
-        self.followed
+impl FlowRun<'_> {
+    fn model(&self) -> Model {
+        let recording = Recording::from_run(self.trace.clone(), self.scenario.clone(), None);
+        let mut model = animation_model(recording, self.is_as_written, None);
+        model.chosen = self.selected.and_then(|id| model.recording.partitions.iter().position(|it| it.id == Some(id)));
+        model
     }
 }
 
@@ -186,8 +162,7 @@ impl Scene {
     ///
     /// Returns an error if the followed record is not sent in this run.
     pub fn from_trace(trace: &Trace, focus: &Focus, form: SceneForm) -> Result<Self, SceneError> {
-        let (participants, scene_steps) = build_steps(trace, focus)?;
-        Ok(Self::render(&participants, &Schedule::from_steps(&scene_steps), form))
+        Self::from_models(&[focus.model(trace)?], Some(focus), form).pop().ok_or(SceneError::NoRecord)
     }
 
     /// Builds synchronized animations of two runs. Steps that occur in both runs start at the same time.
@@ -196,43 +171,73 @@ impl Scene {
     ///
     /// Returns an error unless the followed record is sent in both runs.
     pub fn side_by_side([a, b]: [&Trace; 2], focus: &Focus, form: SceneForm) -> Result<[Self; 2], SceneError> {
-        let (a, b) = (build_steps(a, focus)?, build_steps(b, focus)?);
-        let [first, second] = Schedule::synchronized(&a.1, &b.1);
-        Ok([Self::render(&a.0, &first, form), Self::render(&b.0, &second, form)])
+        Self::from_models(&[focus.model(a)?, focus.model(b)?], Some(focus), form).try_into().map_err(|_| SceneError::NoRecord)
     }
 
-    fn render(participants: &SceneParticipants, schedule: &Schedule, form: SceneForm) -> Self {
-        let layout = SceneLayout::new(form, participants.consumers.len());
-        let title = format!("Where did {} go?", participants.describe([participants.followed]));
-        let sentence = |schedule::Sentence { text, from, settled_at: rests, until, at, label }| SceneSentence {
-            text,
-            from,
-            rests,
-            until,
-            at,
-            word: label,
-            state: targets::describe_brokers(schedule, participants, until - 1),
+    /// Animates the Flow view of one run, or of two runs whose corresponding steps start at the same time.
+    #[must_use]
+    pub fn from_flows(runs: &[FlowRun<'_>], form: SceneForm) -> Vec<Self> {
+        Self::from_models(&runs.iter().map(FlowRun::model).collect::<Vec<_>>(), None, form)
+    }
+
+    /// Returns an SVG image of the most important step of a run.
+    #[must_use]
+    pub fn thumbnail(run: &FlowRun<'_>) -> String {
+        Self::thumbnail_of(&run.model())
+    }
+
+    pub(crate) fn thumbnail_of(model: &Model) -> String {
+        let Storyboard { title, shots } = Storyboard::new(model, Viewport { width: 760, height: 440 }, None);
+        let turning_points = shots.iter().filter(|shot| shot.kind.is_turning_point());
+        let best = turning_points.reduce(|best, shot| if shot.kind.outranks(best.kind) { shot } else { best });
+        best.or(shots.last()).map(|shot| animation::still(&title, &shot.drawing)).unwrap_or_default()
+    }
+
+    pub(crate) fn from_models(models: &[Model], focus: Option<&Focus>, form: SceneForm) -> Vec<Self> {
+        let viewport = match form {
+            SceneForm::File => Viewport { width: 880, height: 520 },
+            SceneForm::Page => Viewport::WIDE,
+            SceneForm::Half => Viewport { width: 680, height: 520 },
+            SceneForm::Phone => Viewport::PHONE,
         };
-        Self {
-            svg: render::render_svg(&layout, schedule, participants, &title, form == SceneForm::File),
-            title,
-            sentences: schedule.sentences.iter().cloned().map(sentence).collect(),
-            targets: targets::targets(&layout, schedule, participants),
-            left_out: participants.omitted.clone(),
+        let boards: Vec<Storyboard> = models.iter().map(|model| Storyboard::new(model, viewport, None)).collect();
+        let (mut timed, mut clock): (Vec<Vec<TimedShot<'_>>>, i64) = (boards.iter().map(|_| Vec::new()).collect(), 0);
+        for row in synchronize(&boards) {
+            let until = clock + row.length;
+            for (shots, (shot, advances)) in timed.iter_mut().zip(row.shots) {
+                match shots.last_mut().filter(|_| !advances) {
+                    Some(waiting) => waiting.until = until,
+                    None => shots.push(TimedShot { shot, from: clock, until }),
+                }
+            }
+            clock = until;
         }
+        let sentence = |TimedShot { shot, from, until }: &TimedShot<'_>| SceneSentence {
+            text: shot.caption.clone(),
+            from: *from,
+            rests: from + shot.length(),
+            until: *until,
+            at: shot.at,
+            word: shot.mark(),
+            state: shot.drawing.description.clone(),
+        };
+        let scene = |((board, shots), model): ((&Storyboard, &Vec<TimedShot<'_>>), &Model)| {
+            let recording = &model.recording;
+            let brokers = recording.names.processes().filter(|(id, _)| matches!(id, tribunal::ProcessId::Broker(_)));
+            let brokers: Vec<String> = brokers.map(|(_, name)| name.to_owned()).collect();
+            let records = focus.iter().flat_map(|focus| &focus.records);
+            let offsets: Vec<_> =
+                records.map(|record| record.appends(recording.events()).next().map(|(_, offset)| offset.0)).collect();
+            Self {
+                svg: animation::animated(&board.title, shots, form == SceneForm::File),
+                title: board.title.clone(),
+                sentences: shots.iter().map(sentence).collect(),
+                targets: targets::targets(shots, &brokers, &offsets),
+                left_out: focus.map(|focus| focus.omitted(recording)).unwrap_or_default(),
+            }
+        };
+        boards.iter().zip(&timed).zip(models).map(scene).collect()
     }
-}
-
-fn build_steps(trace: &Trace, focus: &Focus) -> Result<(SceneParticipants, Vec<SceneStep>), SceneError> {
-    let record_index = RecordIndex::from_events(&trace.events);
-    let mut participants =
-        SceneParticipants::select(&trace.events, trace.names(), &record_index, focus).ok_or(SceneError::NoRecord)?;
-    let (scene_steps, dropped_captions) = builder::build_steps(&trace.events, &record_index, &participants);
-    if dropped_captions > 0 {
-        let omitted = counted(dropped_captions, "step");
-        participants.omitted = format!("{} The captions skip {omitted}.", participants.omitted).trim_start().to_owned();
-    }
-    Ok((participants, scene_steps))
 }
 
 // These former names remain available for existing programs.

@@ -1,4 +1,4 @@
-//! Tests the captions of the lessons' animations.
+//! Tests the captions of the animations that follow one record.
 
 use tribunal::Scenario;
 use tribunal::scenario::LESSONS;
@@ -28,19 +28,20 @@ fn animation_reports_record_outcome() {
     assert_eq!(
         captions(&lost),
         [
-            "A shop sends Alice’s order to b3. b1 and b2 replicate it.",
-            "A network partition isolates b3.",
-            "The shop sends Bob’s order to b3.",
+            "The shop sends Alice’s order to the leader, b3.",
+            "The followers b1 and b2 fetch Alice’s order from the leader.",
+            "A network partition separates b3 from b1 and b2.",
+            "The shop sends Bob’s order to the leader, b3.",
             "b3 acknowledges Bob’s order, but no follower has it.",
             "b3 crashes, and no other broker has Bob’s order.",
-            "b1 becomes the leader but never replicated Bob’s order.",
+            "b1 becomes the leader, but it does not have Bob’s order.",
             "b3 restarts and still has Bob’s order.",
-            "b3 truncates its log to match the new leader, deleting Bob’s order.",
+            "b3 truncates its log to match the new leader, which deletes Bob’s order.",
             "Bob’s order is lost, even though it was acknowledged.",
         ]
     );
     assert_eq!(
-        lost.sentences.get(5).map(|elected| elected.state.as_str()),
+        lost.sentences.get(6).map(|elected| elected.state.as_str()),
         Some("b1 is the leader and has Alice’s order. b2 has Alice’s order. b3 is down and has Alice’s and Bob’s orders.")
     );
     assert!(lost.left_out.is_empty() && lost.svg.len() < 100_000 && !lost.svg.contains("<script"), "{} bytes", lost.svg.len());

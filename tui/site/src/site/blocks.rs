@@ -28,7 +28,7 @@ pub(super) fn block(language: &str, text: &str, frame: Option<&FrameLink>, may_f
     let html = highlight::html(language, text);
     let lines: Vec<&str> = html.split_inclusive('\n').collect();
     if !may_fold || !matches!(language, "rust" | "toml") || lines.len() <= UNCOLLAPSED_LINES_MAX {
-        return format!("<pre><code{class}>{html}</code></pre>\n");
+        return format!("<pre tabindex=\"0\"><code{class}>{html}</code></pre>\n");
     }
     // The visible part of a collapsed code block should not end with a blank line.
     let visible = (1..=COLLAPSED_LINES)
@@ -36,10 +36,10 @@ pub(super) fn block(language: &str, text: &str, frame: Option<&FrameLink>, may_f
         .find(|count| lines.get(count - 1).is_some_and(|line| !line.trim().is_empty()))
         .unwrap_or(COLLAPSED_LINES);
     let (visible, rest) = lines.split_at(visible);
-    let mut folded = format!("<pre class=\"folded\"><code{class}>{}</code></pre>\n", visible.concat());
+    let mut folded = format!("<pre class=\"folded\" tabindex=\"0\"><code{class}>{}</code></pre>\n", visible.concat());
     let _ = write!(
         folded,
-        "<details class=\"rest\"><summary>{} more lines</summary>\n<pre><code{class}>{}</code></pre>\n</details>\n",
+        "<details class=\"rest\"><summary>{} more lines</summary>\n<pre tabindex=\"0\"><code{class}>{}</code></pre>\n</details>\n",
         rest.len(),
         rest.concat(),
     );

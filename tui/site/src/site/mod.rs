@@ -21,8 +21,9 @@ use tribunal::scenario::embedded;
 use tribunal_book::{Entry, MovedPage, PAGES, PICTURES, contents, redirects};
 use tribunal_console::markup;
 
-use crate::page::animation::ANIMATION;
+use crate::page::catalog::related_to_page;
 use crate::page::link::FrameLink;
+use crate::page::menu::Anchor;
 use crate::page::play::PLAY;
 use sidebar::{Heading, Sidebar};
 
@@ -66,7 +67,8 @@ pub fn files(extras: SiteExtras<'_>) -> impl Iterator<Item = File> {
 pub fn file(path: &str, extras: SiteExtras<'_>) -> Option<File> {
     let path = if path.is_empty() { INDEX } else { path };
     let text = match path {
-        STYLE => include_str!("book.css").to_owned(),
+        STYLE => concat!(include_str!("../../page/colors.css"), include_str!("../../page/header.css"), include_str!("book.css"))
+            .to_owned(),
         SCRIPT => include_str!("../../page/book.js").to_owned(),
         search::FILE => search::index(),
         INDEX => redirect(MovedPage { old: "index", new: PAGES.first()?.0, anchor: None }),
@@ -105,21 +107,29 @@ fn page(name: &str, markdown: &str, extras: SiteExtras<'_>) -> String {
     let runs = extras.page.map(|page| markup::attribute(&format!("{root}{page}")));
     let (events, headings) = events(markdown, runs.as_deref());
     html::push_html(&mut body, events.into_iter());
-    let start =
-        runs.map(|page| format!("<a class=\"start\" href=\"{page}\">Animation, scenarios and exercises</a>\n")).unwrap_or_default();
+    let header = runs.as_deref().map(|page| crate::html::header(page, &format!("{root}{INDEX}"), "")).unwrap_or_default();
+    let related = runs.as_deref().map(|page| related_links(name, page)).unwrap_or_default();
+    let body = body.replacen("</h1>\n", &format!("</h1>\n{related}"), 1);
     let script = extras.script.map_or_else(String::new, |script| format!("<script src=\"{script}\" defer></script>\n"));
     format!(
         "<!doctype html>\n<html lang=\"en\">\n<head>\n<meta charset=\"utf-8\">\n\
         <meta name=\"viewport\" content=\"width=device-width, initial-scale=1\">\n\
         <title>{title} · Tribunal</title>\n<link rel=\"stylesheet\" href=\"{root}{STYLE}\">\n\
         <script src=\"{root}{SCRIPT}\" defer></script>\n{script}</head>\n<body>\n\
-        {menu}<main>\n{start}{form}{body}{neighbours}</main>\n{contents}</body>\n</html>\n",
+        {header}{menu}<main>\n{form}{body}{neighbours}</main>\n{contents}</body>\n</html>\n",
         title = markup::content(title),
         form = search::FORM,
         menu = sidebar::BUTTON,
         contents = Sidebar { current: name, root: &root, headings: &headings }.html(),
         neighbours = prev_next_links(name, &root),
     )
+}
+
+/// Renders the links from a page to its lessons and its exercise. `runs` is the URL of the web page.
+fn related_links(name: &str, runs: &str) -> String {
+    let link = |Anchor { label, href }| format!("<a href=\"{runs}{}\">{}</a>\n", markup::attribute(&href), markup::content(&label));
+    let links: String = related_to_page(name).into_iter().map(link).collect();
+    if links.is_empty() { links } else { format!("<p class=\"related\">\n{links}</p>\n") }
 }
 
 fn title_of(name: &str) -> &'static str {
@@ -154,6 +164,7 @@ fn events<'a>(markdown: &'a str, page: Option<&str>) -> (Vec<Event<'a>>, Vec<Hea
     let mut headings: Vec<Heading> = Vec::new();
     // The link for the frame that the next code block shows.
     let mut frame: Option<FrameLink> = None;
+    let mut columns = TableColumns::default();
     // The URL fragment that plays the current image as an animation.
     let mut playable: Option<String> = None;
     for mut event in parser {
@@ -213,9 +224,10 @@ fn events<'a>(markdown: &'a str, page: Option<&str>) -> (Vec<Event<'a>>, Vec<Hea
                 }
             }
             // On a phone, a table can be wider than the page, so let it scroll independently.
-            Event::Start(Tag::Table(_)) => events.push(Event::Html("<div class=\"table\">\n".into())),
+            Event::Start(Tag::Table(_)) => events.push(Event::Html("<div class=\"table\" tabindex=\"0\">\n".into())),
             _ => {}
         }
+        columns.label(&mut event);
         let ends_table = matches!(event, Event::End(TagEnd::Table));
         let ends_image = matches!(event, Event::End(TagEnd::Image));
         events.push(event);
@@ -229,6 +241,35 @@ fn events<'a>(markdown: &'a str, page: Option<&str>) -> (Vec<Event<'a>>, Vec<Hea
         }
     }
     (events, headings)
+}
+
+/// The headings of the table that is being rendered. A phone shows each row as a block, in which a cell needs its heading.
+#[derive(Default)]
+struct TableColumns {
+    headings: Vec<String>,
+    /// The index of the next cell in a row of the table's body, or `None` outside the body.
+    column: Option<usize>,
+    is_in_head: bool,
+}
+
+impl TableColumns {
+    fn label(&mut self, event: &mut Event<'_>) {
+        match event {
+            Event::Start(Tag::TableHead) => *self = Self { is_in_head: true, ..Self::default() },
+            Event::End(TagEnd::TableHead) => self.is_in_head = false,
+            Event::Start(Tag::TableRow) => self.column = Some(0),
+            Event::Start(Tag::TableCell) if self.is_in_head => self.headings.push(String::new()),
+            Event::Text(text) | Event::Code(text) if self.is_in_head => {
+                self.headings.last_mut().into_iter().for_each(|it| *it += text);
+            }
+            Event::Start(Tag::TableCell) => {
+                let heading = self.column.and_then(|column| self.headings.get(column)).map_or("", String::as_str);
+                *event = Event::InlineHtml(format!("<td data-column=\"{}\">", markup::attribute(heading)).into());
+                self.column = self.column.map(|column| column + 1);
+            }
+            _ => {}
+        }
+    }
 }
 
 /// The start of the comment that precedes a terminal UI frame. The rest of the comment is the command that produces the frame.
@@ -266,7 +307,7 @@ fn link_to_run(text: &str) -> Option<FrameLink> {
 /// Returns the URL fragment for an animation whose file is named after its scenario.
 fn link_to_animation(file: &str, svg: &str) -> Option<String> {
     let (scenario_name, _) = embedded(file.strip_prefix("pictures/")?.strip_suffix(".svg")?)?;
-    svg.contains("id=\"still\"").then(|| format!("{ANIMATION}/{scenario_name}"))
+    svg.contains("id=\"still\"").then(|| scenario_name.to_owned())
 }
 
 /// Rewrites a link such as `06-lost-ack.md#why` to `06-lost-ack.html#why`. Other links are unchanged.
@@ -391,10 +432,24 @@ mod tests {
     }
 
     #[test]
+    fn chapter_has_the_header_of_the_site_and_links_to_its_lesson_and_exercise() {
+        let text = page("06-lost-ack", "# Title\n", SiteExtras { page: Some("../index.html"), script: None });
+        for fragment in ["lessons", "play", "learn", "museum", "06-lost-ack", "learn/06-durable"] {
+            assert!(text.contains(&format!("href=\"../index.html#{fragment}\"")), "{fragment}");
+        }
+    }
+
+    #[test]
+    fn table_cell_carries_the_heading_of_its_column() {
+        let text = page("06-lost-ack", "| key | `a<b` |\n|---|---|\n| x | y |\n", SiteExtras::default());
+        assert!(text.contains("<td data-column=\"key\">x</td><td data-column=\"a&lt;b\">y</td>"), "{text}");
+    }
+
+    #[test]
     fn animation_links_to_its_player() {
         let extras = SiteExtras { page: Some("../index.html"), script: None };
         let text = page("00-tour", "![a](pictures/tour.svg)\n\n![b](pictures/lost-ack.svg)\n", extras);
-        assert_eq!(attributes(&text, "class=\"run\" href=\"").collect::<Vec<_>>(), ["../index.html#picture/00-tour"]);
+        assert_eq!(attributes(&text, "class=\"run\" href=\"").collect::<Vec<_>>(), ["../index.html#00-tour"]);
     }
 
     #[test]

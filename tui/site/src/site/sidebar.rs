@@ -11,7 +11,8 @@ use tribunal_console::markup;
 use super::{anchor, path_of, title_of};
 
 /// The bar at the top of a narrow screen, whose button opens the sidebar.
-pub(super) const BUTTON: &str = "<header class=\"menu\"><button popovertarget=\"chapters\">Contents</button></header>\n";
+pub(super) const BUTTON: &str =
+    "<div class=\"menu\" role=\"region\" aria-label=\"Contents\"><button popovertarget=\"chapters\">Contents</button></div>\n";
 
 /// A heading of the current page.
 pub(super) struct Heading {

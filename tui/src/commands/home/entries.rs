@@ -8,8 +8,8 @@ use tribunal_course::learn::Exercise;
 use tribunal_course::learn::progress::CourseProgress;
 use tribunal_screen::home::{Destination, Entry};
 
-use super::lessons::{LESSONS, Lesson};
 use super::progress::Progress;
+use tribunal_course::lessons::{LESSONS, Lesson};
 
 static APPLICATIONS: LazyLock<Vec<Entry>> = LazyLock::new(|| scenarios("Use cases", USE_CASES));
 static EXHIBITS: LazyLock<Vec<Entry>> =

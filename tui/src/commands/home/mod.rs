@@ -1,7 +1,6 @@
 //! Moves between the home screen, the runs and the playground, and records the user's progress on the way.
 
 mod entries;
-mod lessons;
 mod progress;
 
 use std::path::Path;
@@ -12,6 +11,7 @@ use tribunal::scenario::Scenario;
 use tribunal_console::problem::{ExitVerdict, Problem};
 use tribunal_console::{output, source};
 use tribunal_course::learn::progress::CourseProgress;
+use tribunal_course::lessons;
 use tribunal_course::student::StudentCourse;
 use tribunal_play::{Message, Playground};
 use tribunal_screen::flow::FlowFrame;

@@ -3,6 +3,7 @@
 //! A kind of step without a dedicated sentence uses the base sentence of its first event.
 
 mod cluster;
+mod followed;
 mod groups;
 mod records;
 mod shares;
@@ -42,6 +43,9 @@ pub(super) fn caption(flow: &Flow, events: &[Event], view: &View, index: usize) 
     }
     let step_events = step.events.iter().take(EVENTS_MAX).filter_map(|step| event_at(events, *step)).collect();
     let narrator = CaptionWriter { flow, events, view, step, step_events };
+    if let Some(text) = narrator.followed_caption() {
+        return one_line(text).into_owned();
+    }
     let text = match step.kind {
         StepKind::Opening => Some(narrator.intro()),
         StepKind::Result => Some(narrator.result()),
@@ -124,6 +128,9 @@ impl CaptionWriter<'_> {
 
     /// Names up to three records by their keys, and counts a larger number. The value is added if the key alone is ambiguous.
     fn records(&self, digests: &[Digest]) -> String {
+        if let Some(names) = (1..=3).contains(&digests.len()).then(|| self.flow.name_records(digests)).flatten() {
+            return names;
+        }
         let name = |digest: &Digest| {
             let record = &self.flow.history.sent.get(digest)?.record;
             let key = record.key.as_ref().filter(|_| self.flow.is_low_traffic)?;

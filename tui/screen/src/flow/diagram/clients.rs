@@ -7,7 +7,7 @@ use tribunal::ids::{ProcessId, TopicPartition};
 use tribunal::scenario::Layer;
 use tribunal::trace::view::GroupView;
 
-use super::{Builder, Detail, Group, Label, Object, bad, dim, plain};
+use super::{Builder, ClientRecord, Detail, Group, Label, Object, bad, dim, plain};
 use crate::flow::Tone;
 use crate::flow::frame::COLORS;
 use crate::flow::history::{Delivery, RECENT_RECORDS, RecordStatus, SLOW_ACK};
@@ -119,16 +119,16 @@ impl Builder<'_> {
                 plain(format!("latency {latency}")).or(format!("in {latency}")),
             ]);
         }
-        object.add(self.recent_records(process));
+        object.details.extend(self.recent_records(process));
         object.state.get_or_insert(dim("producer"));
         object
     }
 
     /// Lists the records that a client has most recently sent or consumed, with the latest first.
-    fn recent_records(&self, process: ProcessId) -> Vec<Label> {
+    fn recent_records(&self, process: ProcessId) -> Vec<Detail> {
         let history = &self.flow.history;
         let recent = history.activity.records.get(&process).map(|records| records.until(self.step)).unwrap_or_default();
-        let (mut seen, mut labels) = (BTreeSet::new(), Vec::new());
+        let (mut seen, mut details) = (BTreeSet::new(), Vec::new());
         for (_, (digest, status)) in recent
             .iter()
             .rev()
@@ -136,22 +136,36 @@ impl Builder<'_> {
             .filter(|(_, (digest, _))| seen.insert(*digest))
             .take(if self.flow.is_low_traffic { RECORDS_MAX } else { 3 })
         {
-            let Some(key) = history
-                .sent
-                .get(digest)
-                .and_then(|sent| sent.record.key.as_ref().map(label).or_else(|| sent.record.value.as_ref().map(value_label)))
-                .filter(|key| !key.is_empty())
-            else {
-                continue;
+            let Some(record) = history.sent.get(digest).map(|sent| &sent.record) else { continue };
+            let key = record.key.as_ref().map(label).or_else(|| record.value.as_ref().map(value_label));
+            let Some(key) = key.filter(|key| !key.is_empty()) else { continue };
+            let good = |text: &str| Label::new(text, Tone::Good);
+            let (label, status) = match status {
+                RecordStatus::Sent => (plain(format!("{key} sent")).or(&key), plain("waiting").or("sent")),
+                RecordStatus::Retried => (bad(format!("{key} retry")).or(&key), bad("retrying").or("retry")),
+                RecordStatus::Failed => (bad(format!("{key} failed")).or(&key), bad("failed")),
+                RecordStatus::Acknowledged => (good(&format!("{key} ✓")), good("✓ acked").or("✓")),
+                RecordStatus::Consumed => (good(&format!("{key} ✓")), good("✓ read").or("✓")),
             };
-            labels.push(match status {
-                RecordStatus::Sent => plain(format!("{key} sent")).or(key),
-                RecordStatus::Retried => bad(format!("{key} retry")).or(key),
-                RecordStatus::Failed => bad(format!("{key} failed")).or(key),
-                RecordStatus::Acknowledged | RecordStatus::Consumed => Label::new(format!("{key} ✓"), Tone::Good),
-            });
+            details.push(Detail::Record(ClientRecord {
+                key,
+                color: self.color(record.key.as_ref()),
+                status,
+                label,
+                is_missing: false,
+            }));
         }
-        labels
+        details
+    }
+
+    /// Returns the followed record if it is lost and a subscriber of its partition has not consumed it.
+    fn missing_record(&self, subscriber: usize) -> Option<Detail> {
+        let (history, (record, _)) = (&self.flow.history, self.flow.followed()?);
+        let (offset, _) = history.lost(self.view, record.partition).find(|(_, digest)| *digest == record.digest)?;
+        let track = history.tracks.get(&(subscriber, self.flow.participants.partition_row_index(record.partition)?))?;
+        let key = self.flow.key_label(*record).filter(|_| track.times_consumed(offset, Some(record.digest), self.step) == 0)?;
+        let (status, label) = (bad("missing"), bad(format!("{key} missing")));
+        Some(Detail::Record(ClientRecord { key, color: 0, status, label, is_missing: true }))
     }
 
     /// Returns the groups with their indexes among the subscribers.
@@ -306,7 +320,7 @@ impl Builder<'_> {
         }
         object.details.extend(self.transaction_timeout(process).map(Detail::Timer));
         if (subscriber.members.len() == 1 || self.flow.is_low_traffic) && !object.is_down && !self.focus.has(Layer::Keys) {
-            object.add(self.recent_records(process));
+            object.details.extend(self.missing_record(index).into_iter().chain(self.recent_records(process)));
         }
         object.state.get_or_insert(dim("consumer"));
         object

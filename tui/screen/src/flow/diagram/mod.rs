@@ -70,10 +70,16 @@ impl<'a> Snapshot<'a> {
     /// Returns the model of this step. The size in `options` only limits the numbers of partitions and offsets.
     #[must_use]
     pub fn diagram(self, options: &'a FlowOptions, selection: Selection) -> Diagram {
+        self.diagram_with_replicas(options, selection, 1)
+    }
+
+    /// Like [`Snapshot::diagram`], but the arrangement by broker includes all partitions if there are at most `partitions_max`.
+    #[must_use]
+    pub fn diagram_with_replicas(self, options: &'a FlowOptions, selection: Selection, partitions_max: usize) -> Diagram {
         let builder = self.builder(options, selection);
         let arrangement = selection.arrangement.unwrap_or_else(|| builder.arrangement(self.current()));
         let (subscribers, groups): (Vec<usize>, Vec<Group>) = builder.groups().into_iter().unzip();
-        let (partitions, main) = builder.partitions(&subscribers, arrangement);
+        let (partitions, main) = builder.partitions(&subscribers, arrangement, partitions_max);
         let mut diagram = Diagram {
             at: self.view.at(),
             arrangement,

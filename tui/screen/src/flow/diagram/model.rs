@@ -59,11 +59,14 @@ pub struct Label {
 }
 
 impl Label {
-    pub(crate) fn new(text: impl Into<String>, tone: Tone) -> Self {
+    #[must_use]
+    pub fn new(text: impl Into<String>, tone: Tone) -> Self {
         Self { texts: vec![text.into()], tone }
     }
 
-    pub(crate) fn or(mut self, shorter: impl Into<String>) -> Self {
+    /// Adds a shorter wording.
+    #[must_use]
+    pub fn or(mut self, shorter: impl Into<String>) -> Self {
         self.texts.push(shorter.into());
         self
     }
@@ -93,6 +96,21 @@ pub enum Detail {
     Timer(Timer),
     /// The epochs of a voter's last metadata records, each with whether the record is committed, and the log end offset.
     MetadataLog(Vec<(u32, bool)>, Offset),
+    Record(ClientRecord),
+}
+
+/// A record that a client has recently sent or consumed.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct ClientRecord {
+    pub key: String,
+    pub color: u8,
+    /// What has become of the record, such as `retrying`.
+    pub status: Label,
+    /// The key and the status in one text.
+    pub label: Label,
+    /// Whether the record is the followed one and was lost before this consumer could read it.
+    pub is_missing: bool,
 }
 
 impl From<Label> for Detail {

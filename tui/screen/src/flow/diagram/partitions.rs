@@ -66,10 +66,15 @@ impl Builder<'_> {
     }
 
     /// Returns the page of partitions that contains the main partition, and the index of that partition.
-    pub(super) fn partitions(&self, subscribers: &[usize], arrangement: Arrangement) -> (Vec<Partition>, usize) {
+    pub(super) fn partitions(
+        &self,
+        subscribers: &[usize],
+        arrangement: Arrangement,
+        by_broker_max: usize,
+    ) -> (Vec<Partition>, usize) {
         let (rows, main) = (&self.focus.partition_rows, self.focus.main);
         let count = if arrangement == Arrangement::Brokers {
-            1
+            if rows.len() <= by_broker_max { by_broker_max.max(1) } else { 1 }
         } else {
             usize::try_from(self.options.rows - 6).unwrap_or(0).max(DETAILED_MAX)
         };

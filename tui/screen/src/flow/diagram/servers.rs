@@ -49,7 +49,8 @@ impl Builder<'_> {
                 () => server.quorum.leader.map(|leader| dim(format!("follows {leader}"))),
             });
         } else {
-            self.broker(server, &mut object, if arrangement == Arrangement::Brokers { &[] } else { partitions });
+            let is_single = arrangement == Arrangement::Brokers && partitions.len() <= 1;
+            self.broker(server, &mut object, if is_single { &[] } else { partitions });
         }
         if let Some(region) = self.flow.regions.iter().find(|region| region.machines.contains(&process)) {
             let state = object.state.get_or_insert(dim("up"));

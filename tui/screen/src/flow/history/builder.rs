@@ -238,7 +238,7 @@ impl HistoryBuilder<'_> {
         };
         match fact {
             ClientFact::PositionSet { partition, offset, why, .. } => {
-                self.set_position(event.step, index, (*partition, *offset), *why)
+                self.set_position(event.step, index, (*partition, *offset), *why);
             }
             ClientFact::PollReturned { poll } => {
                 self.advance(event.step, index, poll.partition, poll.position);

@@ -82,7 +82,7 @@ pub(super) struct RecordSends {
     step: Step,
     sends: usize,
     /// The offsets at which a leader appended the record, and the time of the first append.
-    stored: Vec<(TopicPartition, Offset)>,
+    pub stored: Vec<(TopicPartition, Offset)>,
     pub first_stored: Option<Instant>,
 }
 

@@ -5,7 +5,7 @@ use std::cmp::Reverse;
 use tribunal::ids::{Offset, ProcessId};
 
 use super::{Area, Painter, fit};
-use crate::flow::diagram::{Detail, Group, Label, Object, ObjectId, Timer};
+use crate::flow::diagram::{ClientRecord, Detail, Group, Label, Object, ObjectId, Timer};
 use crate::flow::participants::columns;
 use crate::flow::phrases::{format_duration, format_tenths, width};
 use crate::flow::{CardKind, GridPoint, Marker, RecordState, Shape, Target, Tone};
@@ -14,6 +14,11 @@ use crate::panes::canvas::{short_name, wrapped};
 const CLIENT_HEIGHT_MAX: i32 = 14;
 const SERVER_WIDTH_MIN: i32 = 13;
 const BAR_MIN: i32 = 3;
+
+/// Returns whether a detail describes a problem or what happens at the current step.
+fn is_notable(detail: &Detail) -> bool {
+    matches!(detail, Detail::Text(label) | Detail::Record(ClientRecord { label, .. }) if matches!(label.tone, Tone::Bad | Tone::Leader))
+}
 
 /// Returns whether a detail is a setting such as `read_uncommitted`, which needs a wide box because it cannot be wrapped.
 pub(super) fn is_long_word(detail: &Detail) -> bool {
@@ -79,16 +84,15 @@ impl Painter<'_> {
         let mut x = self.name((area.x + 2, y), area.width - 4, &object.name, object.color) + 1;
         let state = object.state.iter().map(|state| Detail::Text(state.clone()));
         let is_client = !matches!(object.process, Some(ProcessId::Broker(_) | ProcessId::Controller(_)));
-        let is_urgent = |detail: &&Detail| {
-            is_client
-                || matches!(detail, Detail::Text(Label { tone: Tone::Bad | Tone::Leader, .. }))
-                || (matches!(detail, Detail::Timer(_)) && object.priority > 1)
-        };
+        let is_urgent =
+            |detail: &&Detail| is_client || is_notable(detail) || (matches!(detail, Detail::Timer(_)) && object.priority > 1);
         let details = object.details.iter().filter(is_urgent).take(3).cloned();
         let is_abnormal = object.is_down || object.state.as_ref().is_some_and(|state| state.tone == Tone::Bad);
         for detail in if is_abnormal { state.chain(details).collect::<Vec<_>>() } else { details.chain(state).collect() } {
             match &detail {
-                Detail::Text(label) => x = self.label((x, y), end, label).map_or(x, |after| after + 2),
+                Detail::Text(label) | Detail::Record(ClientRecord { label, .. }) => {
+                    x = self.label((x, y), end, label).map_or(x, |after| after + 2);
+                }
                 _ if self.detail(Area { x, y, width: end - x, height: 1 }, &detail) > 0 => return,
                 _ => {}
             }
@@ -107,8 +111,7 @@ impl Painter<'_> {
             if area.height < 0 {
                 return;
             }
-            let is_minor = is_routine(detail)
-                || !matches!(detail, Detail::Timer(_) | Detail::Text(Label { tone: Tone::Bad | Tone::Leader, .. }));
+            let is_minor = is_routine(detail) || !(is_notable(detail) || matches!(detail, Detail::Timer(_)));
             if area.height == 0 && is_minor && (has_rows || is_routine(detail) || matches!(detail, Detail::MetadataLog(..))) {
                 continue;
             }
@@ -122,8 +125,10 @@ impl Painter<'_> {
         match detail {
             Detail::Timer(timer) => self.timer(area, timer),
             Detail::MetadataLog(records, end) => self.metadata_log(area, records, *end),
-            Detail::Text(label) if self.label((area.x, area.y), area.right(), label).is_some() => 1,
-            Detail::Text(label) => {
+            Detail::Text(label) | Detail::Record(ClientRecord { label, .. }) => {
+                if self.label((area.x, area.y), area.right(), label).is_some() {
+                    return 1;
+                }
                 let text = label.texts.last().map_or("", String::as_str);
                 let lines = wrapped(text, area.width);
                 if columns(lines.len()) > area.height || text.split(' ').any(|word| width(word) > area.width) {

@@ -1,4 +1,4 @@
-//! Parses the URL fragment that describes an animation and the user's choices. `picture.js` writes these fragments.
+//! Parses the URL fragment that describes an animation and the user's choices.
 //!
 //! ```text
 //! picture?acks=all&copies=2&crash=b3@1.100s&cut=b1,b2@1.200s&follow=1

@@ -1,7 +1,11 @@
 //! Tests how the user's choices change the animation.
 #![allow(clippy::indexing_slicing, reason = "a test may panic")]
 
+use tribunal::Scenario;
+use tribunal::scenario::embedded;
+
 use super::*;
+use crate::page::walkthrough::DISK_FAILURE;
 use crate::page::{Page, PageRequest};
 use crate::scene::TargetKind;
 
@@ -47,7 +51,7 @@ fn compared_runs_share_timeline() {
 fn url_parameter_selects_alternative_configuration_of_lesson() {
     assert!(end("picture/09-slow-poll").starts_with("Key point: "));
     assert_eq!(end("picture/09-slow-poll?rule=2"), "Result: 24 records acknowledged. Group packers processed 24.");
-    assert_eq!(end("picture/09-slow-poll?rule=2&follow=1"), "Alice’s order is safe on 3 brokers.");
+    assert!(end("picture/09-slow-poll?rule=2&follow=1").ends_with("order is safe on 3 brokers."));
 }
 
 #[test]
@@ -57,7 +61,7 @@ fn single_replica_animation_loses_record_to_disk_failure() {
         assert!(animation(address).left_out.contains("disk failure"));
     }
     // The note claims that more replicas survive the same disk failure.
-    let (name, text) = embedded(BOBS_ORDER).expect("it is built in");
+    let (name, text) = embedded("book/scenarios/bobs-order").expect("it is built in");
     for replicas in ["2", "3"] {
         let settings = [("topic.orders.replication-factor", replicas), ("producer.p1.acks", "all")]
             .map(|(key, value)| (key.into(), value.into()));
@@ -93,7 +97,7 @@ fn flow_animation_is_clickable_and_compares_runs() {
 #[test]
 fn thumbnail_is_static_frame_of_lesson_animation() {
     let svg = thumbnail("06-lost-ack").expect("the lesson is built in");
-    assert!(svg.contains("✗ lost Bob") && !svg.contains("@keyframes"), "{svg}");
+    assert!(svg.contains("record lost") && !svg.contains("@keyframes"), "{svg}");
 }
 
 #[test]
@@ -114,11 +118,11 @@ fn caption_links_to_its_step() {
     let link = animation("picture?acks=all&cut=b1,b2@1.1s").futures[0].sentences[3].inside.clone();
     let reply = Page::default().handle(PageRequest::Open { link });
     let command = reply.shown.expect("the link opens").command;
-    assert!(command.contains("bobs-order --set producer.p1.acks=all --fault 'at = \"1.1s\", cut = "), "{command}");
+    assert!(command.contains("bobs-order --set producer.shop.acks=all --fault 'at = \"1.1s\", cut = "), "{command}");
 }
 
 #[test]
 fn page_embeds_first_animation() {
-    let html = with_first_animation(include_str!("../../../page/index.html"));
-    assert!(html.contains("<li>Bob’s order is lost,") && html.contains("@keyframes") && !html.contains("<!-- first"));
+    let html = with_first_animation(&html::page(None, false));
+    assert!(html.contains("<li>Bob’s order is lost,") && html.contains("\"moves\":[{") && !html.contains("<!-- first"));
 }

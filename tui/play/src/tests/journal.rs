@@ -1,0 +1,31 @@
+//! Tests that a stored session is restored with its records, its challenges and its history.
+
+use super::*;
+
+#[test]
+fn restored_session_has_same_run_and_challenges_and_can_be_undone() {
+    let mut original = started_playground();
+    original.set(Setting::Acks, "1");
+    original.isolate_write_and_crash();
+    original.wait(20_000);
+    let mut restored = Playground::default();
+    restored.restore(&original.journal()).expect("the journal is valid");
+    assert_eq!(restored.journal(), original.journal());
+    assert_eq!((restored.record_totals().lost, restored.now()), (1, original.now()));
+    assert_eq!(restored.save().map(|saved| saved.text), original.save().map(|saved| saved.text));
+    restored.update(Message::Undo);
+    assert_ne!(restored.journal(), original.journal());
+}
+
+#[test]
+fn journal_of_another_cluster_is_rejected() {
+    let mut original = started_playground();
+    original.perform(Action::Crash("b3".to_owned()));
+    let single = Scenario::read(
+        "name = \"single\"\nduration = \"1s\"\ncluster = { brokers = 1 }\ntopics = [{ name = \"t\" }]",
+        "single.toml",
+    )
+    .expect("it is valid");
+    let mut other = Playground::from_scenario(&single, 1, None).expect("the playground can run it");
+    assert!(other.restore(&original.journal()).is_err_and(|reason| reason.contains("b3")));
+}

@@ -1,0 +1,159 @@
+// Sends requests to the simulator, which is either a WebAssembly module in this page or the program that serves the page.
+
+import { clearNotice, isNoticeShown, showError, showNotice } from "./notice.js";
+
+/** @typedef {{ send: (request: object) => Promise<Reply>, stop?: () => void }} Engine */
+
+const RUNNING = "Running…";
+/** The time after which a request shows that it is running, in milliseconds. */
+const SLOW_MS = 900;
+
+/** @type {(() => unknown)[]} */
+const restartListeners = [];
+let pending = 0;
+
+/**
+ * Registers a function that is called when the simulator has lost its state.
+ * @param {() => unknown} listener
+ */
+export const onRestart = (listener) => restartListeners.push(listener);
+export const isBusy = () => pending > 0;
+
+/** @returns {Engine} */
+function servingProgram() {
+  // Each tab has separate runs.
+  const tab = crypto.getRandomValues(new Uint32Array(2)).join("-");
+  /** @param {object} request */
+  const post = async (request) => {
+    const response = await fetch(`ask/${tab}`, { method: "POST", body: JSON.stringify(request) }).catch(() => {
+      throw new Error("The server for this page has stopped. Run `tribunal open` to restart it.");
+    });
+    if (response.status === 500) restartListeners.forEach((listener) => listener());
+    if (!response.ok) throw new Error(await response.text());
+    return response.json();
+  };
+  // A browser uses several connections, and a request must not overtake an earlier one.
+  /** @type {Promise<unknown>} */
+  let previous = Promise.resolve();
+  /** @param {object} request */
+  const send = (request) => (previous = previous.catch(() => {}).then(() => post(request)));
+  // The program exits when no page has sent a request for some time.
+  setInterval(() => fetch("book/stay.js").catch(() => {}), 60_000);
+  return { send };
+}
+
+/** Runs in a worker. It passes each request to the module and posts the reply. */
+function workerMain() {
+  /** @type {Promise<{ memory: WebAssembly.Memory, room: (bytes: number) => number } & Record<"answer" | "length" | "panicked", () => number>>} */
+  let instance;
+  onmessage = async ({ data }) => {
+    if (data instanceof WebAssembly.Module) {
+      instance = WebAssembly.instantiate(data).then(({ exports }) => /** @type {Awaited<typeof instance>} */ (/** @type {unknown} */ (exports)));
+      return;
+    }
+    const { memory, room, answer, length, panicked } = await instance;
+    const read = (/** @type {number} */ address) => new TextDecoder().decode(new Uint8Array(memory.buffer, address, length()));
+    try {
+      const bytes = new TextEncoder().encode(data);
+      const address = room(bytes.length);
+      new Uint8Array(memory.buffer, address, bytes.length).set(bytes);
+      postMessage({ reply: read(answer()) });
+    } catch {
+      postMessage({ failure: read(panicked()) || "The request needs more memory than the browser allows." });
+    }
+  };
+}
+
+/**
+ * Starts the module in a worker, so that the page can stop a run that takes too long.
+ * @param {string} packed the compressed module in Base64
+ * @returns {Promise<Engine>}
+ */
+async function embeddedModule(packed) {
+  if (!("WebAssembly" in window && "DecompressionStream" in window)) {
+    throw new Error("This browser does not support WebAssembly, so this page can show only the first animation.");
+  }
+  // A page that was opened from a disk can fetch a data URL, but not a file.
+  const { body } = await fetch(`data:application/octet-stream;base64,${packed}`);
+  const module = await WebAssembly.compile(await new Response(body?.pipeThrough(new DecompressionStream("gzip"))).arrayBuffer());
+  const source = URL.createObjectURL(new Blob([`(${workerMain})()`], { type: "text/javascript" }));
+  /** @type {Worker | undefined} */
+  let worker;
+  /** @type {{ resolve: (reply: Reply) => void, reject: (error: Error) => void }[]} */
+  const waiting = [];
+  /** @param {string} reason */
+  const restart = (reason) => {
+    if (worker) restartListeners.forEach((listener) => listener());
+    worker?.terminate();
+    worker = new Worker(source);
+    worker.postMessage(module);
+    worker.onmessage = ({ data }) => {
+      if (data.failure) restart(`The simulator could not finish the request. ${data.failure}`);
+      else waiting.shift()?.resolve(JSON.parse(data.reply));
+    };
+    for (const { reject } of waiting.splice(0)) reject(new Error(reason));
+  };
+  restart("");
+  /** @type {Engine["send"]} */
+  const send = (request) => new Promise((resolve, reject) => {
+    waiting.push({ resolve, reject });
+    worker?.postMessage(JSON.stringify(request));
+  });
+  return { send, stop: () => restart("The run was stopped.") };
+}
+
+/** Resolves when the whole page has been read. The module follows the scripts, so that the first picture need not wait for it. */
+export const pageLoaded = new Promise((resolve) => {
+  if (document.readyState === "loading") document.addEventListener("DOMContentLoaded", resolve);
+  else resolve(undefined);
+});
+
+/** Resolves to whether the page is a single file, rather than served by `tribunal open`. */
+export const isSingleFile = pageLoaded.then(() => Boolean(document.getElementById("module")));
+
+const engine = isSingleFile.then((isEmbedded) => {
+  const packed = document.getElementById("module");
+  packed?.remove();
+  return isEmbedded ? embeddedModule(packed?.textContent?.trim() ?? "") : servingProgram();
+});
+engine.catch(showError);
+
+/**
+ * Sends a request. Every failure becomes a reply with an error.
+ * @param {object} request
+ * @returns {Promise<Reply>}
+ */
+export async function tryRequest(request) {
+  pending += 1;
+  document.body.ariaBusy = "true";
+  let slow = 0;
+  try {
+    const { send, stop } = await engine;
+    slow = setTimeout(() => showNotice(RUNNING, stop ? { Stop: stop } : {}), SLOW_MS);
+    return await send(request);
+  } catch (error) {
+    return { error: { message: error instanceof Error ? error.message : String(error) } };
+  } finally {
+    pending -= 1;
+    clearTimeout(slow);
+    if (pending === 0) document.body.ariaBusy = null;
+    if (pending === 0 && isNoticeShown(RUNNING)) clearNotice();
+  }
+}
+
+/**
+ * Like `tryRequest`, but also shows an error to the user.
+ * @param {object} message
+ */
+export async function request(message) {
+  const reply = await tryRequest(message);
+  if (reply.error) showError(reply.error);
+  return reply;
+}
+
+/**
+ * Sends a request that the user has not asked for, such as the passing of time. It shows no message.
+ * @param {object} message
+ * @returns {Promise<Reply>}
+ */
+export const requestQuietly = (message) => engine.then(({ send }) => send(message)).catch(({ message }) => ({ error: { message } }));

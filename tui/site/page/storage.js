@@ -1,0 +1,97 @@
+// Keeps the user's progress, answers and sessions in the browser.
+//
+// Every change reads the stored value first, so that two tabs do not overwrite each other's work. A value that cannot be read is
+// copied before it is replaced.
+
+import { showError } from "./notice.js";
+
+let hasWarned = false;
+
+/** @param {unknown} value */
+const kindOf = (value) => (Array.isArray(value) ? "array" : value === null ? "null" : typeof value);
+
+/** @template {Record<string, unknown>} Value */
+class Store {
+  #key;
+  #empty;
+  /**
+   * The value, if the browser stores nothing for this page.
+   * @type {Value | undefined}
+   */
+  #unsaved;
+
+  /**
+   * @param {string} key
+   * @param {Value} empty
+   */
+  constructor(key, empty) {
+    this.#key = key;
+    this.#empty = empty;
+  }
+
+  /** @returns {Value} */
+  read() {
+    let text = null;
+    try {
+      text = this.#unsaved ? null : localStorage.getItem(this.#key);
+      const stored = text === null ? (this.#unsaved ?? {}) : JSON.parse(text);
+      const isValid = Object.entries(this.#empty).every(([name, empty]) => !(name in stored) || kindOf(stored[name]) === kindOf(empty));
+      if (!isValid || kindOf(stored) !== "object") throw new TypeError("The value has an unexpected shape.");
+      return { ...structuredClone(this.#empty), ...stored };
+    } catch {
+      if (text !== null) this.#setAside(text);
+      return structuredClone(this.#empty);
+    }
+  }
+
+  /** @param {(value: Value) => void} change */
+  change(change) {
+    const value = this.read();
+    change(value);
+    try {
+      localStorage.setItem(this.#key, JSON.stringify(value));
+      this.#unsaved = undefined;
+    } catch {
+      this.#unsaved = value;
+      if (!hasWarned) showError({ message: "This browser cannot save your work. Download what you need before you close the page." });
+      hasWarned = true;
+    }
+  }
+
+  /** @param {string} text */
+  #setAside(text) {
+    const copy = `${this.#key}-damaged-${Date.now()}`;
+    try {
+      localStorage.setItem(copy, text);
+      localStorage.removeItem(this.#key);
+      showError({ message: `Some stored work could not be read. It was kept in the browser's local storage as ${copy}.` });
+    } catch {
+      // Without room for a copy, the damaged value stays where it is.
+    }
+  }
+}
+
+/** The finished lessons, and the answers to the questions of each lesson. */
+export const progress = new Store("tribunal-progress", {
+  finished: /** @type {string[]} */ ([]),
+  answers: /** @type {Record<string, Record<number, number>>} */ ({}),
+  /** The link to the step of the lesson that the user has left midway. */
+  latest: "",
+});
+
+/** The student's name, the answers by the names of their files, the passed exercises, and the number of hints seen for each. */
+export const course = new Store("tribunal-learn", {
+  name: "",
+  answers: /** @type {Record<string, string>} */ ({}),
+  passed: /** @type {string[]} */ ([]),
+  hints: /** @type {Record<string, number>} */ ({}),
+});
+
+/** The sessions of the playground by their links, with the most recently changed one last. */
+export const sessions = new Store("tribunal-playground", {
+  journals: /** @type {[link: string, journal: object][]} */ ([]),
+  arrangement: "automatic",
+});
+
+/** The unfinished texts of the scenario editor, by the link of the run that is being edited. */
+export const drafts = new Store("tribunal-drafts", { texts: /** @type {Record<string, string>} */ ({}) });

@@ -1,0 +1,130 @@
+//! Assembles the HTML of the web page: as `tribunal open` serves it, as a single file, and as an exported walkthrough.
+//!
+//! The scripts are JavaScript modules, which a browser loads only from a server. A single file therefore maps the name of each
+//! module to a data URL.
+
+use std::collections::BTreeMap;
+use std::fmt::Write as _;
+
+use serde::Serialize;
+use tribunal_console::markup;
+use tribunal_screen::screen::Model;
+
+use crate::page::walkthrough::Walkthrough;
+use crate::scene::drawing::Viewport;
+
+macro_rules! files {
+    ($($name:literal),*) => { [$(($name, include_str!(concat!("../page/", $name)))),*] };
+}
+
+const INDEX: &str = include_str!("../page/index.html");
+const EXPORTED: &str = include_str!("../page/exported.html");
+const PLAYER: &str = include_str!("../page/player.html");
+
+/// The modules that show a walkthrough, which are all that an exported file needs apart from its entry point.
+const PLAYER_MODULES: [(&str, &str); 5] = files!["dom.js", "menu.js", "panel.js", "player.js", "stage.js"];
+const EXPORTED_MODULE: [(&str, &str); 1] = files!["exported.js"];
+const SITE_MODULES: [(&str, &str); 13] = files![
+    "catalog.js",
+    "editor.js",
+    "engine.js",
+    "exercises.js",
+    "files.js",
+    "main.js",
+    "notice.js",
+    "pages.js",
+    "playground.js",
+    "runs.js",
+    "share.js",
+    "storage.js",
+    "terminal.js"
+];
+const STYLE_SHEETS: [(&str, &str); 5] = files!["colors.css", "header.css", "scene.css", "page.css", "terminal.css"];
+
+/// The parts of the site, with the URL fragment of each. The book is a separate set of files.
+const SECTIONS: [(&str, &str); 4] = [("Lessons", "lessons"), ("Playground", "play"), ("Exercises", "learn"), ("Museum", "museum")];
+
+/// Returns the media type and the contents of a file that the served page loads.
+#[cfg(not(target_family = "wasm"))]
+pub(crate) fn asset(name: &str) -> Option<(&'static str, &'static str)> {
+    let find = |files: &[(&str, &'static str)]| files.iter().find(|(own, _)| *own == name).map(|(_, text)| *text);
+    let script = find(&PLAYER_MODULES).or_else(|| find(&SITE_MODULES)).map(|text| ("text/javascript", text));
+    script.or_else(|| Some(("text/css", find(&STYLE_SHEETS)?)))
+}
+
+/// Returns the header that the web page and the book share. `page` and `book` are their relative URLs, and `page` is empty on the
+/// web page itself.
+pub(crate) fn header(page: &str, book: &str, actions: &str) -> String {
+    let link = |(name, fragment): (&str, &str)| format!("<a href=\"{page}#{fragment}\">{name}</a>");
+    let current = if page.is_empty() { "" } else { " aria-current=\"true\"" };
+    format!(
+        "<header class=\"site\"><a class=\"brand\" href=\"{page}#\">Tribunal</a>\n<div class=\"sections\" role=\"navigation\" \
+         aria-label=\"Site\">{}<a href=\"{book}\"{current}>Book</a></div>{actions}</header>\n",
+        SECTIONS.map(link).concat()
+    )
+}
+
+/// Returns JSON that can stand in a `script` element.
+pub(crate) fn json(value: &impl Serialize) -> String {
+    serde_json::to_string(value).expect("the page's data contains only strings and numbers").replace('<', "\\u003c")
+}
+
+/// Replaces each comment of the form `<!-- name -->` that `parts` names. The replacements are not searched for further comments.
+pub(crate) fn fill(template: &str, parts: &[(&str, &str)]) -> String {
+    let mut pieces = template.split("<!-- ");
+    let mut html = pieces.next().unwrap_or_default().to_owned();
+    for piece in pieces {
+        let replacement = |(name, rest)| Some((parts.iter().find(|(own, _)| *own == name)?.1, rest));
+        let (text, rest) = piece.split_once(" -->").and_then(replacement).unwrap_or(("<!-- ", piece));
+        html.extend([text, rest]);
+    }
+    html
+}
+
+fn inline_styles() -> String {
+    format!("<style>\n{}</style>", STYLE_SHEETS.map(|(_, text)| text).concat())
+}
+
+fn inline_modules(modules: &[(&str, &str)], entry: &str) -> String {
+    let data_url = |text: &str| {
+        let text = text.replace("from \"./", "from \"tribunal/").replace('%', "%25").replace('#', "%23").replace('\n', "%0A");
+        format!("data:text/javascript;charset=utf-8,{text}")
+    };
+    let imports: BTreeMap<String, String> =
+        modules.iter().map(|(name, text)| (format!("tribunal/{name}"), data_url(text))).collect();
+    let map = json(&BTreeMap::from([("imports", imports)]));
+    // An asynchronous module starts while the browser still reads the simulator, which follows it in the file.
+    format!("<script type=\"importmap\">{map}</script>\n<script type=\"module\" async>import \"tribunal/{entry}\";</script>")
+}
+
+/// Returns the web page without its first walkthrough. `public` is the URL at which the page is publicly hosted, if any.
+#[must_use]
+pub fn page(public: Option<&str>, is_single_file: bool) -> String {
+    let (mut styles, mut scripts) = (String::new(), String::new());
+    if is_single_file {
+        (styles, scripts) = (inline_styles(), inline_modules(&[PLAYER_MODULES.as_slice(), &SITE_MODULES].concat(), "main.js"));
+    } else {
+        for (name, _) in STYLE_SHEETS {
+            let _ = writeln!(styles, "<link rel=\"stylesheet\" href=\"{name}\">");
+        }
+        for (name, _) in PLAYER_MODULES.iter().chain(&SITE_MODULES) {
+            let _ = writeln!(styles, "<link rel=\"modulepreload\" href=\"{name}\">");
+        }
+        scripts.push_str("<script type=\"module\" src=\"main.js\"></script>");
+    }
+    let header = header("", "book/index.html", "<button id=\"share\" aria-haspopup=\"dialog\">Share</button>");
+    let public = format!("<meta name=\"public-address\" content=\"{}\">", markup::attribute(public.unwrap_or_default()));
+    fill(INDEX, &[("public address", &public), ("styles", &styles), ("header", &header), ("player", PLAYER), ("scripts", &scripts)])
+}
+
+/// Returns the walkthrough of a run, or of two compared runs with their names, as a page that needs no simulator.
+pub(crate) fn exported(models: &[Model], names: &[String]) -> String {
+    let walkthrough = |viewport| Walkthrough { names: names.to_vec(), ..Walkthrough::new(models, viewport, None) };
+    let walkthroughs = [Viewport::WIDE, Viewport::PHONE].map(walkthrough);
+    let [wide, _] = &walkthroughs;
+    let title = format!("<title>{} · Tribunal</title>", markup::content(&wide.title));
+    let scripts = inline_modules(&[PLAYER_MODULES.as_slice(), &EXPORTED_MODULE].concat(), "exported.js");
+    let parts = [("title", title), ("styles", inline_styles()), ("captions", wide.captions()), ("data", json(&walkthroughs))];
+    let parts = parts.iter().map(|(name, text)| (*name, text.as_str()));
+    fill(EXPORTED, &parts.chain([("player", PLAYER), ("scripts", &scripts)]).collect::<Vec<_>>())
+}

@@ -1,0 +1,163 @@
+//! The requests of the site's lessons, playground and exercises. The emulated terminal uses [`PageRequest`](super::PageRequest).
+
+use serde::{Deserialize, Serialize};
+use tribunal::ids::Step;
+
+use super::animation::{self, ANIMATION};
+use super::answer_form::{AnswerForm, FormEdit};
+use super::catalog::{self, CatalogGroup};
+use super::course::{self, ExerciseTask};
+use super::link::FrameLink;
+use super::menu::{Anchor, MenuEntry};
+use super::play::{self, PlaygroundRequest, PlaygroundView};
+use super::walkthrough::{OpenRun, Walkthrough};
+use super::{Page, PageDownload, PageError};
+use crate::scene::drawing::{Subject, Viewport};
+
+#[derive(Clone, Debug, Deserialize)]
+#[serde(tag = "site", rename_all = "kebab-case", deny_unknown_fields)]
+pub(super) enum SiteRequest {
+    Catalog,
+    Walkthrough {
+        link: String,
+        viewport: Viewport,
+    },
+    /// Lists the actions for an object at a step of a walkthrough.
+    Actions {
+        link: String,
+        at: u32,
+        subject: Subject,
+    },
+    /// Fetches a walkthrough as an HTML file.
+    Export {
+        link: String,
+    },
+    /// Fetches the text of a link's scenario.
+    Source {
+        link: String,
+    },
+    /// Adds a file, whose contents are encoded in Base64, and fetches the link to it.
+    Upload {
+        name: String,
+        data: String,
+    },
+    /// Runs a scenario that the user has edited, with the seed and the settings of the run that `link` describes.
+    Edit {
+        text: String,
+        link: String,
+    },
+    /// Fetches an exercise. `text` is the student's saved answer, to which `edit` is applied first.
+    Exercise {
+        id: String,
+        name: String,
+        text: Option<String>,
+        edit: Option<FormEdit>,
+    },
+    Playground {
+        request: PlaygroundRequest,
+        viewport: Viewport,
+        arrangement: play::Arrangement,
+    },
+}
+
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum SiteReply {
+    Catalog(Vec<CatalogGroup>),
+    Walkthrough(Box<Walkthrough>),
+    Actions(Vec<MenuEntry>),
+    Save(PageDownload),
+    Link(String),
+    Exercise(Box<ExercisePage>),
+    Playground(Box<PlaygroundView>),
+    Error(PageError),
+}
+
+#[derive(Debug, Serialize)]
+pub(crate) struct ExercisePage {
+    pub task: ExerciseTask,
+    pub form: AnswerForm,
+    /// The link to the run that is shown until the student checks an answer.
+    pub scenario: String,
+    pub related: Vec<Anchor>,
+    pub next: Vec<Anchor>,
+}
+
+/// Parses a link, which may be in the format of the former animation page.
+fn parse(text: &str) -> Result<FrameLink, PageError> {
+    if text.split(['/', '?']).next() == Some(ANIMATION) { animation::link(text) } else { Ok(FrameLink::parse(text)?) }
+}
+
+impl Page {
+    pub(super) fn handle_site(&mut self, request: SiteRequest) -> Result<SiteReply, PageError> {
+        Ok(match request {
+            SiteRequest::Catalog => SiteReply::Catalog(catalog::catalog()),
+            SiteRequest::Walkthrough { link, viewport } => {
+                let link = parse(&link)?;
+                SiteReply::Walkthrough(Box::new(self.open_run(&link)?.walkthrough(&link, viewport, &self.files)?))
+            }
+            SiteRequest::Actions { link, at, subject } => {
+                let run = self.open_run(&parse(&link)?)?;
+                SiteReply::Actions(run.actions(Step(at).min(run.model().recording.last()), &subject, &self.files))
+            }
+            SiteRequest::Export { link } => {
+                let run = self.open_run(&parse(&link)?)?;
+                let text = crate::html::exported(&run.models, &run.names());
+                SiteReply::Save(PageDownload { name: format!("{}.html", run.base.name), text })
+            }
+            SiteRequest::Source { link } => {
+                let run = self.open_run(&parse(&link)?)?;
+                let is_toml = std::path::Path::new(&run.link.story).extension().is_some_and(|extension| extension == "toml");
+                let name = if is_toml { run.link.story.clone() } else { format!("{}.toml", run.base.name) };
+                SiteReply::Save(PageDownload { name, text: run.base.text.clone() })
+            }
+            SiteRequest::Upload { name, data } => {
+                let story = self.files.add(&name, &data)?;
+                self.run = None;
+                SiteReply::Link(FrameLink { story, options: Vec::new() }.to_string())
+            }
+            SiteRequest::Edit { text, link } => {
+                let before =
+                    parse(&link).unwrap_or_default().without(&["at", "moment", "view", "toml", "follow", "partition", "compare"]);
+                let mut files = self.files.clone();
+                let link = FrameLink { story: super::run::add_source(text, &mut files.scenarios)?, ..before };
+                // The faults and settings of the previous run may not fit the new text.
+                let run = OpenRun::new(&link, &mut files)
+                    .or_else(|_| OpenRun::new(&link.without(&["set", "fault", "choose"]), &mut files))?;
+                let (link, _) = files.shareable(&run.link);
+                (self.files, self.run) = (files, Some(run.into()));
+                SiteReply::Link(link.to_string())
+            }
+            SiteRequest::Exercise { id, name, text, edit } => {
+                let exercise = course::find(&id, &name)?;
+                let task = course::task(&exercise, text);
+                let form = match edit {
+                    Some(edit) => AnswerForm::edited(&exercise, task.text.clone(), &edit),
+                    None => AnswerForm::new(&exercise, task.text.clone()),
+                };
+                let (related, next) = catalog::related_to_exercise(&exercise);
+                SiteReply::Exercise(Box::new(ExercisePage { task, form, scenario: exercise.story, related, next }))
+            }
+            SiteRequest::Playground { request, viewport, arrangement } => {
+                play::handle_site(request, (viewport.bounded(), arrangement), &mut self.playground, &mut self.files.scenarios)?
+            }
+        })
+    }
+
+    /// Returns the run of a link. The latest run is kept, because a menu or a resized window needs it again.
+    fn open_run(&mut self, link: &FrameLink) -> Result<std::sync::Arc<OpenRun>, PageError> {
+        let text = link.get("toml").map(super::link::decompress).transpose()?;
+        let is_current = |run: &&std::sync::Arc<OpenRun>| {
+            run.link == OpenRun::identity(link)
+                && text.as_ref().or(self.files.scenarios.get(&link.story)).is_none_or(|text| *text == run.base.text)
+        };
+        if let Some(run) = self.run.as_ref().filter(is_current) {
+            return Ok(run.clone());
+        }
+        // A link that fails must not replace a file that the user has opened under the same name.
+        let mut files = self.files.clone();
+        let run = std::sync::Arc::new(OpenRun::new(link, &mut files)?);
+        (self.files, self.run) = (files, Some(run.clone()));
+        Ok(run)
+    }
+}

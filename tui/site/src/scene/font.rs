@@ -1,0 +1,79 @@
+//! Estimates the width of a text. The reader's font is unknown, so the estimate assumes DejaVu Sans, the widest common system font.
+
+use tribunal_screen::flow::diagram::Label;
+use unicode_width::UnicodeWidthChar as _;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Font {
+    pub size: i64,
+    pub is_bold: bool,
+}
+
+/// The smallest font. No text is ever scaled below it.
+pub(crate) const SMALL: Font = Font::regular(12);
+pub(crate) const TEXT: Font = Font::regular(13);
+
+/// Returns the width of a character, in hundredths of the font size.
+fn advance(letter: char) -> i64 {
+    match letter {
+        'i' | 'j' | 'l' | 'I' | 'J' | '\'' => 30,
+        ' ' | '.' | ',' | ':' | ';' | '/' | '’' | '·' => 33,
+        'f' | 'r' | 't' | '-' | '(' | ')' | '!' => 41,
+        'c' | 's' | 'z' | '_' | '"' | '?' => 54,
+        'k' | 'v' | 'x' | 'y' => 59,
+        'm' | 'W' | '%' | '@' => 99,
+        'w' | 'M' | '=' | '#' | '+' | '<' | '>' | '&' | '×' => 85,
+        'A'..='Z' => 73,
+        _ if letter.is_ascii() => 64,
+        _ => match letter.width() {
+            Some(0) => 0,
+            Some(2) => 125,
+            _ => 95,
+        },
+    }
+}
+
+impl Font {
+    pub const fn regular(size: i64) -> Self {
+        Self { size, is_bold: false }
+    }
+
+    pub const fn bold(size: i64) -> Self {
+        Self { size, is_bold: true }
+    }
+
+    pub fn width(self, text: &str) -> i64 {
+        let hundredths: i64 = text.chars().map(advance).sum();
+        hundredths * self.size * if self.is_bold { 115 } else { 100 } / 10_000 + 1
+    }
+
+    /// Returns the longest wording of a label that fits in `room`.
+    pub fn wording(self, label: &Label, room: i64) -> Option<&str> {
+        label.texts.iter().map(String::as_str).find(|text| self.width(text) <= room)
+    }
+
+    /// Returns a text that fits in `room`. A longer text loses its middle, because names often differ only at their end.
+    pub fn shorten(self, text: &str, room: i64) -> String {
+        if self.width(text) <= room {
+            return text.to_owned();
+        }
+        let letters: Vec<char> = text.chars().collect();
+        let keep = |kept: usize| {
+            let (head, tail) = (letters.iter().take(kept - kept / 3), letters.iter().skip(letters.len() - kept / 3));
+            head.chain(&['…']).chain(tail).collect::<String>()
+        };
+        (0..letters.len()).map(keep).take_while(|shorter| self.width(shorter) <= room).last().unwrap_or_default()
+    }
+
+    /// Breaks a text into lines that fit in `room`.
+    pub fn wrap(self, text: &str, room: i64) -> Vec<String> {
+        let mut lines: Vec<String> = Vec::new();
+        for word in text.split_whitespace() {
+            match lines.last_mut().filter(|line| self.width(&format!("{line} {word}")) <= room) {
+                Some(line) => *line = format!("{line} {word}"),
+                None => lines.push(self.shorten(word, room)),
+            }
+        }
+        lines
+    }
+}
