@@ -22,6 +22,7 @@ jobs:
       - name: Check that the tag matches the version
         run: grep -qxF "version = \"${GITHUB_REF_NAME#v}\"" Cargo.toml
       - run: rustup update stable && rustup default stable && rustup target add wasm32-unknown-unknown
+      - run: sudo apt-get update && sudo apt-get install -y binaryen zopfli
       - run: web/build
       - uses: actions/upload-artifact@v4
         with:

@@ -25,6 +25,7 @@ jobs:
       - id: pages
         uses: actions/configure-pages@v5
       - run: rustup update stable && rustup default stable && rustup target add wasm32-unknown-unknown
+      - run: sudo apt-get update && sudo apt-get install -y binaryen zopfli
       - run: web/build
         env:
           TRIBUNAL_PAGE: ${{ steps.pages.outputs.base_url }}/

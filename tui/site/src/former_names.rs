@@ -5,6 +5,17 @@ use crate::page::link::FrameLink;
 use crate::scene::{FlowRun, Focus, RecordSelector, Scene, SceneError, SceneForm};
 use tribunal::trace::Trace;
 
+/// The path, the media type and the contents of the files that a server once had to provide. A page that is completed from
+/// [`INDEX`](crate::html::INDEX) now contains its scripts and styles, so these files are empty.
+pub const ASSETS: [(&str, &str, &str); 6] = [
+    ("/course.js", "text/javascript", ""),
+    ("/picture.js", "text/javascript", ""),
+    ("/play.js", "text/javascript", ""),
+    ("/play.css", "text/css", ""),
+    ("/page.js", "text/javascript", ""),
+    ("/page.css", "text/css", ""),
+];
+
 #[doc(hidden)]
 impl FrameLink {
     pub fn of_command(command: &str) -> Self {

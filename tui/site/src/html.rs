@@ -17,7 +17,8 @@ macro_rules! files {
     ($($name:literal),*) => { [$(($name, include_str!(concat!("../page/", $name)))),*] };
 }
 
-const INDEX: &str = include_str!("../page/index.html");
+/// The template of the web page, which [`with_first_animation`](crate::page::animation::with_first_animation) completes.
+pub const INDEX: &str = include_str!("../page/index.html");
 const EXPORTED: &str = include_str!("../page/exported.html");
 const PLAYER: &str = include_str!("../page/player.html");
 
@@ -64,7 +65,7 @@ pub(crate) fn header(page: &str, book: &str, actions: &str) -> String {
     )
 }
 
-/// Returns JSON that can stand in a `script` element.
+/// Returns JSON that is safe inside a `script` element.
 pub(crate) fn json(value: &impl Serialize) -> String {
     serde_json::to_string(value).expect("the page's data contains only strings and numbers").replace('<', "\\u003c")
 }
@@ -100,6 +101,11 @@ fn inline_modules(modules: &[(&str, &str)], entry: &str) -> String {
 /// Returns the web page without its first walkthrough. `public` is the URL at which the page is publicly hosted, if any.
 #[must_use]
 pub fn page(public: Option<&str>, is_single_file: bool) -> String {
+    assemble(INDEX, public, is_single_file)
+}
+
+/// Inserts the parts that a template of the web page still lacks, except for its first walkthrough.
+pub(crate) fn assemble(template: &str, public: Option<&str>, is_single_file: bool) -> String {
     let (mut styles, mut scripts) = (String::new(), String::new());
     if is_single_file {
         (styles, scripts) = (inline_styles(), inline_modules(&[PLAYER_MODULES.as_slice(), &SITE_MODULES].concat(), "main.js"));
@@ -114,7 +120,10 @@ pub fn page(public: Option<&str>, is_single_file: bool) -> String {
     }
     let header = header("", "book/index.html", "<button id=\"share\" aria-haspopup=\"dialog\">Share</button>");
     let public = format!("<meta name=\"public-address\" content=\"{}\">", markup::attribute(public.unwrap_or_default()));
-    fill(INDEX, &[("public address", &public), ("styles", &styles), ("header", &header), ("player", PLAYER), ("scripts", &scripts)])
+    fill(
+        template,
+        &[("public address", &public), ("styles", &styles), ("header", &header), ("player", PLAYER), ("scripts", &scripts)],
+    )
 }
 
 /// Returns the walkthrough of a run, or of two compared runs with their names, as a page that needs no simulator.

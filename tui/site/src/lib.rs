@@ -19,3 +19,6 @@ pub mod scene;
 #[cfg(not(target_family = "wasm"))]
 pub mod server;
 pub mod site;
+
+#[doc(hidden)]
+pub use self::{former_names::ASSETS, html::INDEX};

@@ -52,9 +52,9 @@ fn serves_only_same_origin_requests() {
     let host = program.host.as_str();
     for (path, part) in [
         ("/", "<title>Tribunal</title>"),
-        ("/page.js", "\"use strict\""),
-        ("/course.js", "\"use strict\""),
-        ("/page.css", "--leader"),
+        ("/main.js", "from \"./runs.js\""),
+        ("/exercises.js", "export "),
+        ("/terminal.css", "--leader"),
     ] {
         let response = program.send_request(&format!("GET {path}"), &[("Host", host)], "");
         assert!(has_status(&response, 200) && response.contains(part), "{path}: {response}");
@@ -68,7 +68,7 @@ fn serves_only_same_origin_requests() {
     assert!(has_status(&program.send_request("POST /ask/tab", &other, &open), 403), "another page");
     assert!(has_status(&program.send_request("POST /ask/tab", &[("Host", host)], &open), 403), "no page");
     assert!(has_status(&program.send_request("GET /etc/passwd", &[("Host", host)], ""), 404));
-    assert!(has_status(&program.post(&" ".repeat((2 << 20) + 1)), 413));
+    assert!(has_status(&program.post(&" ".repeat((44 << 20) + 1)), 413));
     assert!(has_status(&program.post("\u{0}"), 200), "it goes on after any request");
 }
 

@@ -68,15 +68,20 @@ fn consumer_fetches_from_local_replica_only_if_replica_selector_allows_it() {
 }
 
 #[test]
-fn ui_groups_servers_by_region_at_every_size() {
+fn ui_shows_regions_and_failed_links_between_them() {
     let frame = |at, size| tribunal(&["watch", "21-fail-over", "--view", "cluster", "--at", at, "--snapshot", size]);
+    let has_line = |screen: &str, parts: &[&str]| screen.lines().any(|line| parts.iter().all(|part| line.contains(part)));
     for size in ["60x16", "80x24", "140x40"] {
         let screen = frame("10s", size);
-        assert!(screen.contains("west ╌╳╌ east") && screen.contains("north"), "{screen}");
+        assert!(has_line(&screen, &["b1 ", "west"]) && has_line(&screen, &["b3 ", "fenced"]), "{screen}");
     }
+    let screen = frame("10s", "200x60");
+    assert!(
+        screen.contains("cannot reach b3") && screen.contains("70 ms to east") && has_line(&screen, &["k3 ", "north"]),
+        "{screen}"
+    );
     let screen = frame("20s", "100x30");
-    assert!(screen.contains("┌ west ✖ down") && screen.contains("west ─70ms─ east"), "{screen}");
-    assert!(screen.lines().any(|line| line.contains("│ b1 ✖ down") && line.contains("│ b3 ") && line.contains("│ k3")), "{screen}");
+    assert!(has_line(&screen, &["b1 ", "west, lost power"]) && has_line(&screen, &["b3 ", "east, broker"]), "{screen}");
 }
 
 #[test]

@@ -18,7 +18,10 @@ const ANIMATION_FRAMES: u64 = 12;
 
 /// The Flow view's index and the diagnosis of a recording. Each is computed when it is first shown.
 #[derive(Clone, Debug, Default)]
-pub struct FlowCache {
+pub struct FlowCache(pub(crate) CachedValues);
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct CachedValues {
     pub(crate) share_groups: OnceLock<Arc<crate::panes::groups::ShareGroups>>,
     index: OnceLock<Arc<Flow>>,
     pub(super) diagnosis: OnceLock<Diagnosis>,
@@ -43,7 +46,7 @@ impl Recording {
             Some(record) => Some(Walkthrough::for_record(record, self.events(), &self.names)),
             None => self.walkthrough(),
         };
-        self.flow.index = self.index(walkthrough, is_as_written && followed.is_none(), true).into();
+        self.flow.0.index = self.index(walkthrough, is_as_written && followed.is_none(), true).into();
         self
     }
 }
@@ -64,7 +67,7 @@ impl Model {
     #[must_use]
     pub fn flow(&self) -> &Flow {
         let recording = self.whole_recording();
-        recording.flow.index.get_or_init(|| {
+        recording.flow.0.index.get_or_init(|| {
             let is_as_written = self.fork.is_none() && recording.scenario.as_ref().is_some_and(|it| it.settings.is_empty());
             recording.index(recording.walkthrough(), is_as_written, false)
         })

@@ -137,7 +137,7 @@ impl Model {
             add(&mut all, scenario, &pairs(&fix.settings), Some(&fix.reason));
         }
         // Offer the fixes that the `w` key has shown, but do not delay the menu to diagnose a long run.
-        let incidents = self.recording.flow.diagnosis.get().into_iter().flat_map(|diagnosis| &diagnosis.incidents);
+        let incidents = self.recording.flow.0.diagnosis.get().into_iter().flat_map(|diagnosis| &diagnosis.incidents);
         for fix in incidents.filter_map(|incident| incident.fix.as_ref()).take(SUGGESTIONS_MAX) {
             add(&mut all, scenario, &pairs(&fix.settings), Some("suggested by the diagnosis"));
         }

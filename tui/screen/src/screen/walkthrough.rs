@@ -16,7 +16,7 @@ const EXPERIMENT_BUDGET: u64 = 500_000;
 impl Recording {
     pub(super) fn diagnosis(&self) -> Option<&Diagnosis> {
         let scenario = self.scenario.as_deref()?;
-        Some(self.flow.diagnosis.get_or_init(|| Diagnosis::from_trace(scenario, &self.trace)))
+        Some(self.flow.0.diagnosis.get_or_init(|| Diagnosis::from_trace(scenario, &self.trace)))
     }
 
     /// Returns the incident behind the violation that fails the run or, without a violation, the most severe incident.
@@ -66,7 +66,7 @@ impl Model {
             }
             Some(incident)
         };
-        recording.flow.incident.get_or_init(tested).as_ref()
+        recording.flow.0.incident.get_or_init(tested).as_ref()
     }
 
     /// Returns the settings that the `x` key tries. An alternative that the scenario expects to pass comes before an untested fix.

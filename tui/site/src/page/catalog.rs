@@ -30,15 +30,23 @@ struct CatalogEntry {
     description: String,
 }
 
+/// Returns the name and the title of each page. `tribunal_book::page` would add the text of the whole book to the WebAssembly module.
+fn pages() -> impl Iterator<Item = (&'static str, &'static str)> {
+    contents().filter_map(|entry| if let Entry::Page(name, title) = entry { Some((name, title)) } else { None })
+}
+
 fn page_title(page: &str) -> Option<&'static str> {
-    contents().find_map(|entry| if let Entry::Page(name, title) = entry { (name == page).then_some(title) } else { None })
+    pages().find(|(name, _)| *name == page).map(|(_, title)| title)
+}
+
+fn chapter_page(chapter: u8) -> Option<&'static str> {
+    pages().map(|(name, _)| name).find(|name| name.starts_with(&format!("{chapter:02}-")))
 }
 
 /// Returns the page of the book that explains a built-in scenario.
 fn page_of(name: &str) -> Option<&'static str> {
-    let chapter = || tribunal_book::page(&LESSONS.iter().find(|lesson| lesson.name == name)?.chapter.to_string());
-    let own = tribunal_book::page(name).filter(|(page, _)| tribunal_book::short_name(page) == name);
-    own.or_else(chapter).map(|(page, _)| page)
+    let own = pages().map(|(page, _)| page).find(|page| tribunal_book::short_name(page) == name);
+    own.or_else(|| chapter_page(LESSONS.iter().find(|lesson| lesson.name == name)?.chapter))
 }
 
 pub(super) fn catalog() -> Vec<CatalogGroup> {
@@ -100,7 +108,7 @@ pub(super) fn related_to_run(name: &str) -> (Option<Anchor>, Option<Anchor>, Opt
 pub(super) fn related_to_exercise(exercise: &Exercise) -> (Vec<Anchor>, Vec<Anchor>) {
     let lesson =
         LESSONS.iter().filter(|lesson| lesson.chapter == exercise.chapter).min_by_key(|lesson| lesson.name != exercise.story);
-    let chapter = tribunal_book::page(&exercise.chapter.to_string()).and_then(|(page, _)| chapter_anchor(page));
+    let chapter = chapter_page(exercise.chapter).and_then(chapter_anchor);
     let is_similar = |other: &&Exercise| other.shop.is_some() == exercise.shop.is_some();
     let following = EXERCISES.iter().skip_while(|other| other.id != exercise.id).skip(1).find(is_similar);
     let following = following.filter(|other| other.chapter == exercise.chapter || exercise.shop.is_some());

@@ -215,7 +215,14 @@ fn passed_answer_links_to_run_with_that_answer() {
     let mut page = Page::default();
     for exercise in Exercise::all().iter().filter(|it| ["06-durable", "03-parcels", "01-shop-office"].contains(&it.id)) {
         let solution = page.ask(&json!({ "do": "course", "about": { "ask": "solution", "id": exercise.id, "name": "" } }));
-        let about = json!({ "ask": "grade", "id": exercise.id, "name": "", "text": solution["course"]["words"] });
+        let mut answer = text(&solution["course"]["words"]).to_owned();
+        // The solution of a shop exercise is a list of replacements.
+        if exercise.shop.is_some() {
+            let starter = text(&page.exercise(exercise.id, &Value::Null, &Value::Null)["form"]["text"]).to_owned();
+            let changes = answer.split("# Replace\n").filter_map(|change| change.split_once("\n# with\n"));
+            answer = changes.fold(starter, |file, (old, new)| file.replace(old, new.trim_end()));
+        }
+        let about = json!({ "ask": "grade", "id": exercise.id, "name": "", "text": answer });
         let graded = page.ask(&json!({ "do": "course", "about": about }))["course"]["graded"].take();
         assert_eq!(graded["is_passed"], true, "{}", exercise.id);
         let command = page.walkthrough(text(&graded["link"]))["command"].take();

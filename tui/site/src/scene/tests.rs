@@ -40,10 +40,8 @@ fn animation_reports_record_outcome() {
             "Bob’s order is lost, even though it was acknowledged.",
         ]
     );
-    assert_eq!(
-        lost.sentences.get(6).map(|elected| elected.state.as_str()),
-        Some("b1 is the leader and has Alice’s order. b2 has Alice’s order. b3 is down and has Alice’s and Bob’s orders.")
-    );
+    let state = lost.sentences.get(6).map(|elected| elected.state.as_str()).unwrap_or_default();
+    assert!(state.contains("b3: crashed.") && state.ends_with("b1 has Alice. b2 has Alice. b3 has Alice and Bob."), "{state}");
     assert!(lost.left_out.is_empty() && lost.svg.len() < 100_000 && !lost.svg.contains("<script"), "{} bytes", lost.svg.len());
 }
 

@@ -112,7 +112,7 @@ impl CaptionWriter<'_> {
         }
     }
 
-    /// Says so if a consumer has skipped the followed record or has consumed it more than once.
+    /// Returns the end of a sentence if a consumer has skipped the followed record or has consumed it more than once.
     fn consumption_problem(&self, digest: Digest, offset: Offset) -> Option<String> {
         let (participants, step) = (&self.flow.participants, self.step.shown);
         let row = participants.partition_row_index(self.flow.followed()?.0.partition)?;

@@ -54,7 +54,12 @@ impl Builder<'_> {
         }
         if let Some(region) = self.flow.regions.iter().find(|region| region.machines.contains(&process)) {
             let state = object.state.get_or_insert(dim("up"));
-            state.texts.splice(..0, state.texts.iter().map(|text| format!("{}, {text}", region.name)).collect::<Vec<_>>());
+            let mut texts: Vec<String> = state.texts.iter().map(|text| format!("{}, {text}", region.name)).collect();
+            // In a narrow box, the region says more than an ordinary state does.
+            texts.extend((state.tone == Tone::Dim).then(|| region.name.clone()));
+            state.texts.splice(..0, texts);
+            let distances = region.distances.iter().filter(|_| server.is_up());
+            object.details.extend(distances.map(|(other, time)| dim(format!("{} ms to {other}", time.as_millis())).into()));
         }
         object
     }

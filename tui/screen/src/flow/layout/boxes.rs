@@ -104,7 +104,7 @@ impl Painter<'_> {
         self.details(area.inner(), state.iter().chain(&object.details));
     }
 
-    /// Fills the rows of `area` with details. One more detail can go on the bottom border, which is the row below `area`.
+    /// Fills the rows of `area` with details. One more detail fits in the bottom border, which is the row below `area`.
     pub(super) fn details<'d>(&mut self, mut area: Area, details: impl Iterator<Item = &'d Detail>) {
         let has_rows = area.height > 0;
         for detail in details {

@@ -128,7 +128,7 @@ impl ShareGroup {
 /// Returns the share groups of the run, which are indexed when they are first shown.
 pub(super) fn groups(model: &Model) -> &ShareGroups {
     let recording = model.whole_recording();
-    recording.flow.share_groups.get_or_init(|| {
+    recording.flow.0.share_groups.get_or_init(|| {
         let mut groups = ShareGroups::new();
         for event in recording.events() {
             if let Fact::Share(fact) = &event.fact

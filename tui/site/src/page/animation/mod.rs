@@ -1,4 +1,4 @@
-//! Reads the links that begin with `picture`, and animates them as SVG images for programs that embed a player of their own.
+//! Reads the links that begin with `picture`, and animates them as SVG images for programs that embed a custom player.
 
 mod fragment;
 #[cfg(test)]
@@ -177,7 +177,10 @@ pub fn with_first_animation(html: &str) -> String {
     let walkthrough = |viewport| run.walkthrough(&run.link, viewport, &Files::default()).expect("the link selects no step");
     let walkthroughs = [Viewport { width: 1_100, height: 540 }, Viewport::PHONE].map(walkthrough);
     let [wide, _] = &walkthroughs;
-    html::fill(html, &[("first sentences", &wide.captions()), ("first picture", &html::json(&walkthroughs))])
+    html::fill(
+        &html::assemble(html, None, true),
+        &[("first sentences", &wide.captions()), ("first picture", &html::json(&walkthroughs))],
+    )
 }
 
 // These former names remain available for existing programs.

@@ -51,7 +51,7 @@ impl OpenRun {
         let [long, short] = [12, 4].map(|ninths| Duration::from_millis(session.as_millis() * ninths / 9).min(left));
         let fault = |kind: &str, name: &str| Document::from_entry(kind, name);
         let lasting = |action: Action, keys: Document, (key, time): (&str, Duration)| {
-            (action, format!("for {}", time.approximate()), keys.with(key, format_time(time)))
+            (action, format!("for {}", format_time(time)), keys.with(key, format_time(time)))
         };
         let mut candidates = Vec::new();
         match subject {

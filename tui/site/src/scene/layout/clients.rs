@@ -43,7 +43,7 @@ impl<'a> Painter<'a> {
             important_groups(all, capacity(room - LINE_HEIGHT, HEADING_HEIGHT + CARD_HEIGHT_MIN + GAP + LINE_HEIGHT));
         let members: usize = groups.iter().map(|group| group.members.len()).sum();
         let named = count(groups.iter().filter(|group| group.summary.is_some()).count());
-        // A group's heading gets a second line of details if the members can spare it.
+        // A group's heading gets a second line of details if the members still fit.
         let is_roomy = named * (HEADING_HEIGHT + LINE_HEIGHT) + count(members) * (CARD_HEIGHT_MIN + GAP) <= room;
         let heading = HEADING_HEIGHT + if is_roomy { LINE_HEIGHT } else { 0 };
         let mut left = room - named * heading - if groups.len() < all.len() { LINE_HEIGHT } else { 0 };

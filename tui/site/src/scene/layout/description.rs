@@ -3,7 +3,7 @@
 use tribunal::ids::Offset;
 use tribunal::trace::narration::join_names;
 use tribunal_screen::flow::RecordState;
-use tribunal_screen::flow::diagram::{Detail, Diagram, Object, Partition, Record};
+use tribunal_screen::flow::diagram::{Detail, Diagram, Log, Object, Partition, Record};
 
 /// The numbers of objects, of partitions and of records per log that the description of a diagram names.
 const LISTED_MAX: usize = 8;
@@ -65,7 +65,7 @@ pub(super) fn record(partition: &Partition, offset: Offset, record: &Record) -> 
         partition.logs.iter().filter(|log| record.digest.is_some() && has_record(index.and_then(|it| log.records.get(it))));
     let holders: Vec<String> = holders.map(|log| log.broker.clone()).collect();
     if !holders.is_empty() && partition.logs.len() > 1 {
-        facts.push(format!("It is stored on {}.", join_names(&holders)));
+        facts.push(format!("The record is stored on {}.", join_names(&holders)));
     }
     facts
 }
@@ -79,14 +79,16 @@ pub(super) fn diagram(diagram: &Diagram) -> String {
     }
     for partition in diagram.partitions.iter().take(LISTED_MAX) {
         let Some(log) = partition.logs.get(partition.main) else { continue };
-        let stored = log.records.iter().flatten().filter(|record| record.digest.is_some() && !record.key.is_empty());
-        let keys: Vec<String> = stored.take(LISTED_MAX).map(|record| record.key.clone()).collect();
-        let keys = if keys.is_empty() { String::new() } else { format!(" and includes {}", join_names(&keys)) };
+        let keys = |log: &Log| {
+            let stored = log.records.iter().flatten().filter(|record| record.state != RecordState::Lost && record.digest.is_some());
+            let keys: Vec<String> =
+                stored.map(|record| record.key.clone()).filter(|key| !key.is_empty()).take(LISTED_MAX).collect();
+            (!keys.is_empty()).then(|| format!("{} has {}.", log.broker, join_names(&keys)))
+        };
         let leader = partition.leader.text().trim_start_matches("★ ");
-        sentences.push(format!(
-            "Partition {} of {} ({leader}) ends at offset {}{keys}.",
-            partition.id.partition, partition.topic, log.end
-        ));
+        sentences
+            .push(format!("Partition {} of {} ({leader}) ends at offset {}.", partition.id.partition, partition.topic, log.end));
+        sentences.extend(partition.logs.iter().filter_map(keys));
     }
     sentences.join(" ")
 }

@@ -85,7 +85,7 @@ impl<'a> Painter<'a> {
         heading + ages_height(partition) + OFFSETS_HEIGHT + readers * self.reader_height() + 4
     }
 
-    /// Returns the height of a reader's progress. On a narrow screen, the reader's name has a line of its own.
+    /// Returns the height of a reader's progress. On a narrow screen, the reader's name has a separate line.
     fn reader_height(&self) -> i64 {
         if self.is_narrow() { 2 * OFFSETS_HEIGHT } else { OFFSETS_HEIGHT }
     }
@@ -148,7 +148,7 @@ impl<'a> Painter<'a> {
         for (index, reader) in (1..).zip(partition.readers.iter().take(READERS_MAX)).filter(|_| only.is_none()) {
             let y = row.bottom() + index * self.reader_height();
             let (baseline, room) = if self.is_narrow() { (y - 3, inner.width) } else { (y + 12, indent - 10) };
-            // Without an owner, only the group's name tells the rows apart.
+            // Without an owner, only the group's name distinguishes the rows.
             let group =
                 self.diagram.groups.get(reader.group).and_then(|group| group.summary.as_ref()).filter(|_| reader.color.is_none());
             let mut named = reader.clone();
