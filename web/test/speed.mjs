@@ -10,7 +10,8 @@ import { start } from "./chromium.mjs";
 const ROUNDS = 7;
 const LINKS = ["", "#picture/15-which-broker", "#picture?both", "#play"];
 const browser = await start();
-const hasPicture = "[...document.querySelectorAll('main svg text')].some((text) => text.checkVisibility())";
+const hasPicture = `[document, ...[...document.querySelectorAll("div")].flatMap((it) => it.shadowRoot ?? [])]
+  .some((root) => [...root.querySelectorAll("svg text")].some((text) => text.checkVisibility()))`;
 // The first picture is on the screen when the frame that follows its insertion begins.
 const source = `(function poll() {
   requestAnimationFrame(() => (${hasPicture} ? requestAnimationFrame(() => (window.firstPicture = performance.now())) : poll()));

@@ -1,9 +1,8 @@
 //! Assembles the HTML of the web page: as `tribunal open` serves it, as a single file, and as an exported walkthrough.
 //!
-//! The scripts are JavaScript modules, which a browser loads only from a server. A single file therefore maps the name of each
-//! module to a data URL.
+//! The scripts are JavaScript modules, which a browser loads only from a server. A single file therefore joins them into one
+//! script. For that purpose, a module imports only names, on one line, from a module that is listed before it.
 
-use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
 use serde::Serialize;
@@ -23,22 +22,22 @@ const EXPORTED: &str = include_str!("../page/exported.html");
 const PLAYER: &str = include_str!("../page/player.html");
 
 /// The modules that show a walkthrough, which are all that an exported file needs apart from its entry point.
-const PLAYER_MODULES: [(&str, &str); 5] = files!["dom.js", "menu.js", "panel.js", "player.js", "stage.js"];
+const PLAYER_MODULES: [(&str, &str); 5] = files!["dom.js", "menu.js", "panel.js", "stage.js", "player.js"];
 const EXPORTED_MODULE: [(&str, &str); 1] = files!["exported.js"];
 const SITE_MODULES: [(&str, &str); 13] = files![
+    "notice.js",
+    "engine.js",
+    "storage.js",
+    "pages.js",
+    "files.js",
+    "share.js",
+    "runs.js",
     "catalog.js",
     "editor.js",
-    "engine.js",
     "exercises.js",
-    "files.js",
-    "main.js",
-    "notice.js",
-    "pages.js",
     "playground.js",
-    "runs.js",
-    "share.js",
-    "storage.js",
-    "terminal.js"
+    "terminal.js",
+    "main.js"
 ];
 const STYLE_SHEETS: [(&str, &str); 5] = files!["colors.css", "header.css", "scene.css", "page.css", "terminal.css"];
 
@@ -86,16 +85,24 @@ fn inline_styles() -> String {
     format!("<style>\n{}</style>", STYLE_SHEETS.map(|(_, text)| text).concat())
 }
 
-fn inline_modules(modules: &[(&str, &str)], entry: &str) -> String {
-    let data_url = |text: &str| {
-        let text = text.replace("from \"./", "from \"tribunal/").replace('%', "%25").replace('#', "%23").replace('\n', "%0A");
-        format!("data:text/javascript;charset=utf-8,{text}")
-    };
-    let imports: BTreeMap<String, String> =
-        modules.iter().map(|(name, text)| (format!("tribunal/{name}"), data_url(text))).collect();
-    let map = json(&BTreeMap::from([("imports", imports)]));
-    // An asynchronous module starts while the browser still reads the simulator, which follows it in the file.
-    format!("<script type=\"importmap\">{map}</script>\n<script type=\"module\" async>import \"tribunal/{entry}\";</script>")
+/// Returns a script that runs the modules in their order. Each module is a function that returns its exports.
+fn inline_modules(modules: &[(&str, &str)]) -> String {
+    let mut script = "<script>\n\"use strict\";\n{\nconst modules = {};\n".to_owned();
+    for (name, text) in modules {
+        let mut exports = Vec::new();
+        let _ = writeln!(script, "modules[\"./{name}\"] = (() => {{");
+        for line in text.lines() {
+            let import = line.strip_prefix("import ").and_then(|rest| rest.strip_suffix(';')?.split_once(" from "));
+            let declaration = line.strip_prefix("export ");
+            exports.extend(declaration.and_then(|it| it.trim_start_matches("async ").split([' ', '(']).nth(1)));
+            let _ = match import {
+                Some((names, path)) => writeln!(script, "const {names} = modules[{path}];"),
+                None => writeln!(script, "{}", declaration.unwrap_or(line)),
+            };
+        }
+        let _ = writeln!(script, "return {{ {} }};\n}})();", exports.join(", "));
+    }
+    script + "}\n</script>"
 }
 
 /// Returns the web page without its first walkthrough. `public` is the URL at which the page is publicly hosted, if any.
@@ -108,7 +115,7 @@ pub fn page(public: Option<&str>, is_single_file: bool) -> String {
 pub(crate) fn assemble(template: &str, public: Option<&str>, is_single_file: bool) -> String {
     let (mut styles, mut scripts) = (String::new(), String::new());
     if is_single_file {
-        (styles, scripts) = (inline_styles(), inline_modules(&[PLAYER_MODULES.as_slice(), &SITE_MODULES].concat(), "main.js"));
+        (styles, scripts) = (inline_styles(), inline_modules(&[PLAYER_MODULES.as_slice(), &SITE_MODULES].concat()));
     } else {
         for (name, _) in STYLE_SHEETS {
             let _ = writeln!(styles, "<link rel=\"stylesheet\" href=\"{name}\">");
@@ -132,8 +139,26 @@ pub(crate) fn exported(models: &[Model], names: &[String]) -> String {
     let walkthroughs = [Viewport::WIDE, Viewport::PHONE].map(walkthrough);
     let [wide, _] = &walkthroughs;
     let title = format!("<title>{} · Tribunal</title>", markup::content(&wide.title));
-    let scripts = inline_modules(&[PLAYER_MODULES.as_slice(), &EXPORTED_MODULE].concat(), "exported.js");
+    let scripts = inline_modules(&[PLAYER_MODULES.as_slice(), &EXPORTED_MODULE].concat());
     let parts = [("title", title), ("styles", inline_styles()), ("captions", wide.captions()), ("data", json(&walkthroughs))];
     let parts = parts.iter().map(|(name, text)| (*name, text.as_str()));
     fill(EXPORTED, &parts.chain([("player", PLAYER), ("scripts", &scripts)]).collect::<Vec<_>>())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn joined_modules_use_only_earlier_modules() {
+        for last in [SITE_MODULES.as_slice(), &EXPORTED_MODULE] {
+            let script = inline_modules(&[PLAYER_MODULES.as_slice(), last].concat());
+            assert!(!script.contains("\nimport ") && !script.contains("\nexport ") && script.matches("</script").count() == 1);
+            for (position, _) in script.match_indices("= modules[") {
+                let (before, rest) = script.split_at(position + 2);
+                let module = rest.split(';').next().unwrap_or_default();
+                assert!(before.contains(&format!("{module} = ")), "{module} is used before it is defined");
+            }
+        }
+    }
 }

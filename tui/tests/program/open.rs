@@ -68,7 +68,7 @@ fn serves_only_same_origin_requests() {
     assert!(has_status(&program.send_request("POST /ask/tab", &other, &open), 403), "another page");
     assert!(has_status(&program.send_request("POST /ask/tab", &[("Host", host)], &open), 403), "no page");
     assert!(has_status(&program.send_request("GET /etc/passwd", &[("Host", host)], ""), 404));
-    assert!(has_status(&program.post(&" ".repeat((44 << 20) + 1)), 413));
+    assert!(has_status(&program.post(&" ".repeat((48 << 20) + 1)), 413));
     assert!(has_status(&program.post("\u{0}"), 200), "it goes on after any request");
 }
 

@@ -124,6 +124,6 @@ fn caption_links_to_its_step() {
 #[test]
 fn page_embeds_first_animation() {
     let html = with_first_animation(crate::INDEX);
-    assert!(html.contains("importmap") && html.contains("<header class=\"site\">"), "the template has been completed");
+    assert!(html.contains("const modules") && html.contains("<header class=\"site\">"), "the template has been completed");
     assert!(html.contains("<li>Bob’s order is lost,") && html.contains("\"moves\":[{") && !html.contains("<!-- first"));
 }
