@@ -93,7 +93,8 @@ impl OpenRun {
             let label = if let [only] = settings.as_slice() { format!("Try the fix: {only}") } else { "Try the fix".to_owned() };
             Anchor::new(label, with_settings(self.link.without(&["follow"]), settings))
         });
-        let next = if lesson.is_some() { [exercise.clone(), successor, fix] } else { [fix, exercise.clone(), successor] };
+        // A lesson offers its own alternatives, which an untested fix could contradict.
+        let next = [fix.filter(|_| lesson.is_none()), exercise.clone(), successor];
         Surroundings {
             link: link.to_string(),
             file,

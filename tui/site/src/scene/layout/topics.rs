@@ -152,7 +152,7 @@ impl<'a> Painter<'a> {
             let group =
                 self.diagram.groups.get(reader.group).and_then(|group| group.summary.as_ref()).filter(|_| reader.color.is_none());
             let mut named = reader.clone();
-            if let Some(Object { name, .. }) = group {
+            if let Some(Object { name, .. }) = group.filter(|group| group.name != reader.owner.text()) {
                 let text = if self.is_narrow() { format!("{name}: {}", reader.owner.text()) } else { name.clone() };
                 named.owner = Label::new(text, reader.owner.tone);
             }
