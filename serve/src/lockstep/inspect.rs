@@ -69,12 +69,15 @@ fn process_file(pid: u32, name: &str) -> PathBuf {
 pub(super) fn process_obstacle(pid: u32, has_started: bool) -> Option<Obstacle> {
     executable_obstacle(&process_file(pid, "exe")).or_else(|| {
         // The environment also appears empty while the process starts or exits, when it does not sleep.
-        let is_sleeping = || status_fields(pid).first().is_some_and(|state| state == "S");
         let environment =
-            fs::read(process_file(pid, "environ")).ok().filter(|bytes| !bytes.is_empty() || (has_started && is_sleeping()))?;
+            fs::read(process_file(pid, "environ")).ok().filter(|bytes| !bytes.is_empty() || (has_started && is_sleeping(pid)))?;
         let has = |name: &[u8]| environment.split(|byte| *byte == 0).any(|variable| variable.starts_with(name));
         (!has(b"LD_PRELOAD=") || !has(b"TRIBUNAL_LOCKSTEP=")).then_some(Obstacle::ClearedEnvironment)
     })
+}
+
+pub(super) fn is_sleeping(pid: u32) -> bool {
+    status_fields(pid).first().is_some_and(|state| state == "S")
 }
 
 pub(super) fn program_name(pid: u32) -> String {

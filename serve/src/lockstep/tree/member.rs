@@ -30,7 +30,7 @@ const STEP_MAX: usize = 1 << 30;
 pub(super) enum Arrival {
     Linked,
     Exited,
-    /// The process is running a program without the library. The caller should wait again.
+    /// The process is waiting in a program without the library. The caller should wait again.
     RunsInRealTime,
 }
 
@@ -178,7 +178,8 @@ impl Member {
             }
             Some(_) => {
                 lockstep.real_influences.insert(format!("the child process {program} ran in real time"));
-                Ok(Some(Arrival::RunsInRealTime))
+                // Steps of the other processes would depend on real time, so they are taken only if this process waits for them.
+                Ok(inspect::is_sleeping(self.pid).then_some(Arrival::RunsInRealTime))
             }
             None if elapsed > LOAD_TIMEOUT => {
                 Err(format!("{name} runs {program}, which did not load the library for simulated time"))
