@@ -3,7 +3,7 @@
 import json
 from pathlib import Path
 
-from conftest import PACKER, PACKING, run, scenario, tribunal
+from conftest import PACKER, PACKING, python, run, scenario, tribunal
 
 CARELESS = [*PACKER, "careless"]
 
@@ -62,6 +62,12 @@ def test_a_failure_that_depends_on_a_shared_file_is_not_said_to_repeat(tmp_path)
 def test_an_outage_that_never_hits_the_application_is_no_pass():
     assert run(f"{PACKING} --inject aborted-transaction", PACKER).status != 0
     assert run(f"{PACKING} --inject rejected-commit", PACKER).status == 0
+
+
+def test_a_set_of_outages_may_skip_only_those_that_the_user_has_not_named():
+    options = f"{PACKING} --input orders=10 --input-time 1s --outages"
+    assert run(f"{options} standard,aborted-transaction --seeds 0..7", PACKER).status == 1
+    assert run(f"{options} all --seeds 0..2", python("import time; time.sleep(600)")).status == 1
 
 
 def test_a_session_replays_without_the_application():

@@ -85,6 +85,37 @@ def test_an_application_may_report_that_the_cluster_is_down(cluster: Cluster) ->
     assert cluster.verdict().passed
 
 
+def test_a_response_fault_does_not_excuse_an_application_that_never_writes(cluster: Cluster) -> None:
+    cluster.response_fault("Produce=INVALID_RECORD")
+    assert not cluster.verdict().passed
+
+
+def test_a_running_broker_ends_the_excuse_for_an_idle_application(cluster: Cluster) -> None:
+    cluster.crash(["b1", "b2"])
+    assert not cluster.verdict().passed
+
+
+@pytest.mark.parametrize("is_down", [False, True])
+def test_a_provoked_error_does_not_excuse_an_expectation(cluster: Cluster, is_down: bool) -> None:
+    cluster.expect_count("orders", 1)
+    if is_down:
+        cluster.crash(["b1", "b2", "b3"])
+    else:
+        cluster.response_fault("Produce=INVALID_RECORD")
+    produce(cluster.bootstrap_servers, "orders", delivery_timeout_ms=1000)
+    assert not cluster.verdict().passed
+
+
+@pytest.mark.parametrize("values", [["a"], ["a", "b", "c"]])
+def test_allowed_duplicates_hide_neither_a_missing_nor_an_extra_record(cluster: Cluster, values: list[str]) -> None:
+    cluster.outage("lost-response")
+    cluster.expect_count("orders", 2)
+    cluster.allow("duplicates", "reprocessed")
+    for value in values:
+        produce(cluster.bootstrap_servers, "orders", {"value": value})
+    assert not cluster.verdict().passed
+
+
 def test_allowed_duplicates_do_not_exceed_a_count(cluster: Cluster) -> None:
     cluster.outage("lost-response")
     cluster.expect_count("orders", 1)
