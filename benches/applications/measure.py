@@ -31,10 +31,10 @@ def packer(client: str) -> list[str]:
     return PACKER if client == "confluent-kafka" else [sys.executable, str(APPLICATIONS / f"packer_{client}.py")]
 
 
-def measure_pairs(client: str, count: int) -> None:
+def measure_pairs(client: str, seeds: range) -> None:
     """Runs the same seeds in two searches at once, each with as many jobs as there are cores, and compares each pair of runs."""
     options = ["--simulated-time", "--restart-on-failure", "--input", "orders=30", "--input-time", "3s", "--outages", OUTAGES]
-    command = [*TEST, *options, "--seeds", f"0..{count}", "--", *packer(client)]
+    command = [*TEST, *options, "--seeds", f"{seeds.start}..{seeds.stop}", "--", *packer(client)]
     with open("first", "w+", encoding="utf-8") as first, open("second", "w+", encoding="utf-8") as second:
         for search in [subprocess.Popen(command, stdout=file) for file in (first, second)]:
             search.wait()
@@ -42,9 +42,9 @@ def measure_pairs(client: str, count: int) -> None:
         {run["seed"]: (run["digest"], run["instances"], run["verdict"]) for run in map(json.loads, lines) if "digest" in run}
         for lines in (Path(name).read_text(encoding="utf-8").splitlines() for name in ("first", "second"))
     )
-    different = [seed for seed in range(count) if seed not in ours or ours[seed] != theirs.get(seed)]
+    different = [seed for seed in seeds if seed not in ours or ours[seed] != theirs.get(seed)]
     distinct = len({digest for digest, _, _ in ours.values()})
-    print(f"{client}: {count - len(different)} of {count} pairs identical, {distinct} distinct runs; different seeds: {different}")
+    print(f"{client}: {len(seeds) - len(different)} of {len(seeds)} pairs identical, {distinct} distinct runs; different seeds: {different}")
 
 
 def run(*options: str) -> tuple[float, int]:
@@ -74,12 +74,13 @@ def main() -> None:
     parser.add_argument("what", choices=["pairs", "speed", "memory"])
     parser.add_argument("--client", choices=list(PAIRS), help="measure the pairs of this client only")
     parser.add_argument("--count", type=int, help="the number of pairs")
+    parser.add_argument("--first", type=int, default=0, help="the seed of the first pair")
     arguments = parser.parse_args()
     with tempfile.TemporaryDirectory() as directory:
         os.chdir(directory)
         if arguments.what == "pairs":
             for client in [arguments.client] if arguments.client else PAIRS:
-                measure_pairs(client, arguments.count or PAIRS[client])
+                measure_pairs(client, range(arguments.first, arguments.first + (arguments.count or PAIRS[client])))
         elif arguments.what == "speed":
             measure_speed()
         else:
