@@ -47,6 +47,13 @@ def test_sqlite_survives_a_crash_and_each_seed_starts_empty():
     assert [(one["repeats"], "31 instead of 30" in one["expected"][0]["instead"]) for one in careless.runs] == [(True, True)] * 2
 
 
+@pytest.mark.parametrize(("test", "status"), [("-n", 0), ("-z", 1)])
+def test_a_command_verifies_the_state_directory(test, status):
+    write("verify.sh", f'echo "the state is wrong"; test {test} "$(ls "$TRIBUNAL_STATE_DIR")"')
+    result = run(f"{COUNTING} --verify 'sh verify.sh'", LEDGER)
+    assert (result.status, "the --verify command exited with status 1: the state is wrong" in result.text) == (status, status == 1)
+
+
 def test_a_connection_that_the_user_has_not_named_is_refused(postgresql_port):
     command = [*LEDGER, f"postgresql://ledger@127.0.0.1:{postgresql_port}/postgres"]
     for options in ("", f"--allow-connection 127.0.0.1:{postgresql_port + 1}"):

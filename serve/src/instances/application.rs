@@ -1,13 +1,19 @@
 //! The command, the environment and the directories of an application that Tribunal starts.
 
-#![allow(clippy::disallowed_methods, reason = "an application inherits Tribunal's environment")]
+#![allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "an application runs outside the simulation")]
 
 use std::ffi::OsString;
-use std::io;
+use std::io::{self, Read as _, Seek as _, SeekFrom};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
+use std::time::{Duration, Instant};
 
 use tempfile::TempDir;
+
+use super::process_group::{ProcessGroup, describe_exit};
+
+const VERIFICATION_TIME_MAX: Duration = Duration::from_secs(60);
+const VERIFICATION_OUTPUT_MAX: u64 = 16 << 20;
 
 /// The variable that holds the secret for the control API's `run`.
 pub(crate) const RUN_TOKEN_VARIABLE: &str = "TRIBUNAL_RUN_TOKEN";
@@ -79,6 +85,31 @@ impl Application {
             prepend_variable(&mut command, "JAVA_TOOL_OPTIONS", &format!("\"-Djava.io.tmpdir={}\"", temporary.display()));
         }
         Ok(command)
+    }
+
+    /// Runs a command that examines the application's state. If it fails, returns a clause that ends with its last line of output.
+    pub fn verify(&self, words: &[String]) -> io::Result<Option<String>> {
+        let (mut output, start) = (tempfile::tempfile()?, Instant::now());
+        let mut command = Command::new(words.first().map_or("", String::as_str));
+        command.args(words.iter().skip(1)).env("TRIBUNAL_STATE_DIR", self.file("state"));
+        let mut group = ProcessGroup::start(command.stdin(Stdio::null()).stdout(output.try_clone()?).stderr(output.try_clone()?))?;
+        let status = loop {
+            match group.exit_status() {
+                Some(status) if status.success() => return Ok(None),
+                Some(status) => break status,
+                None if start.elapsed() > VERIFICATION_TIME_MAX || output.metadata()?.len() > VERIFICATION_OUTPUT_MAX => {
+                    return Ok(Some("took more than 60 s or printed more than 16 MB".to_owned()));
+                }
+                None => std::thread::sleep(Duration::from_millis(2)),
+            }
+        };
+        drop(group);
+        let mut bytes = Vec::new();
+        output.seek(SeekFrom::Start(output.metadata()?.len().saturating_sub(500)))?;
+        output.read_to_end(&mut bytes)?;
+        let text = String::from_utf8_lossy(&bytes);
+        let last_line = text.trim_end().lines().next_back().map(|line| format!(": {}", tribunal::event::keys::one_line(line)));
+        Ok(Some(format!("{}{}", describe_exit(status).0, last_line.unwrap_or_default())))
     }
 
     /// Makes a path absolute if it leads out of the private working directory.

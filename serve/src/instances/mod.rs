@@ -24,6 +24,8 @@ pub use application::ApplicationOptions;
 pub(crate) use application::{RUN_TOKEN_VARIABLE, prepend_variable};
 pub use instance::InstanceDescription;
 pub(crate) use instance::{GRACE_PERIOD, Instance};
+#[doc(hidden)]
+pub use process_group::ProcessGroup;
 
 /// The maximum number of instances of one application.
 pub const INSTANCES_MAX: usize = 32;
@@ -83,6 +85,12 @@ impl Supervisor {
 
     pub fn find_application(&self, name: &str) -> Option<usize> {
         self.applications.iter().position(|application| application.options.name == name)
+    }
+
+    /// Runs a command in the environment of the first application's instances, in real time. Returns a clause if the command fails.
+    pub fn verify(&self, command: &[String]) -> Option<String> {
+        let application = self.applications.first().filter(|_| !command.is_empty())?;
+        application.verify(command).unwrap_or_else(|error| Some(format!("cannot be started: {error}")))
     }
 
     pub fn application_name(&self, application: usize) -> &str {

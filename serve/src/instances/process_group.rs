@@ -16,7 +16,7 @@ pub(super) enum Signal {
 
 /// A command's process and its descendants, which are killed when this value is dropped.
 #[derive(Debug)]
-pub(super) struct ProcessGroup {
+pub struct ProcessGroup {
     child: Child,
     #[cfg(unix)]
     guardian: Child,
@@ -53,7 +53,7 @@ impl ProcessGroup {
     }
 
     /// Sends a signal to every process. Returns `false` if the platform has no such signal.
-    pub fn signal(&self, signal: Signal) -> bool {
+    pub(super) fn signal(&self, signal: Signal) -> bool {
         use rustix::process::{Pid, Signal as Number, kill_process, kill_process_group};
 
         let number = match signal {
@@ -75,7 +75,7 @@ impl ProcessGroup {
     }
 
     /// Returns `false`, because the platform has no signals.
-    pub fn signal(&self, _: Signal) -> bool {
+    pub(super) fn signal(&self, _: Signal) -> bool {
         false
     }
 }

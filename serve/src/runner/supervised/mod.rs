@@ -85,6 +85,8 @@ pub struct SupervisedTest {
     pub is_simulated: bool,
     /// The real servers to which the application may connect in simulated time.
     pub destinations: Vec<Destination>,
+    /// The command that examines the application's state after each run, or an empty list.
+    pub verification: Vec<String>,
 }
 
 /// The choices that differ between the runs of a test.
@@ -359,12 +361,19 @@ impl ActiveRun<'_> {
                 "the system forbids disabling address space randomization, so the run may not repeat".to_owned(),
             ));
         }
-        let timeout = FailureReason::new("command", FailureKind::ApplicationFailed, "the run exceeded --timeout");
+        let failure = if ending == Ending::TimedOut {
+            Some(FailureReason::new("command", FailureKind::ApplicationFailed, "the run exceeded --timeout"))
+        } else {
+            let problem = self.control.monitor.shared.supervisor.borrow().verify(&self.test.verification);
+            problem.map(|problem| {
+                FailureReason::new("verify", FailureKind::ApplicationFailed, format!("the --verify command {problem}"))
+            })
+        };
         let facts = RunFacts {
             seed: run.seed,
             end: if ending == Ending::TimedOut { ApplicationExit::TimedOut } else { ApplicationExit::Exited(Some(0)) },
             elapsed,
-            failure: (ending == Ending::TimedOut).then_some(timeout),
+            failure,
             rows: Some(rows),
             diagnoses: run.diagnoses,
             trigger: (lockstep.is_some() && real_influences.is_empty()).then(|| self.fault_texts(&outages)),

@@ -55,6 +55,9 @@ pub(in crate::test) struct SupervisionOptions {
     /// Stop the application after this time, instead of when it has finished its work.
     #[arg(long, value_name = "TIME", value_parser = time)]
     duration: Option<Duration>,
+    /// After each run, run this command with TRIBUNAL_STATE_DIR set, and fail unless it exits with status 0. Use it to examine a database.
+    #[arg(long, value_name = "COMMAND", value_parser = command_line)]
+    verify: Option<String>,
     /// Create a topic at startup, as in orders, orders:6 or orders:6:3. You can repeat this option.
     #[arg(long, value_name = "NAME[:PARTITIONS[:REPLICAS]]", value_parser = cluster_flags::topic)]
     topic: Vec<TopicOptions>,
@@ -88,6 +91,11 @@ fn outage_name(name: &str) -> Result<String, String> {
         name.parse::<Outage>().map_err(|error| format!("{error}, `standard` or `all`"))?;
     }
     Ok(name.to_owned())
+}
+
+fn command_line(text: &str) -> Result<String, String> {
+    let words = shlex::split(text).filter(|words| !words.is_empty());
+    words.map(|_| text.to_owned()).ok_or_else(|| "expected a program and its arguments, with balanced quotes".to_owned())
 }
 
 fn time(text: &str) -> Result<Duration, String> {
@@ -135,6 +143,7 @@ impl Test {
         test.inputs.retain(|input| !input.records.is_empty());
         test.input_time = options.input_time.unwrap_or(DEFAULT_INPUT_TIME);
         test.duration = options.duration;
+        test.verification = options.verify.as_deref().and_then(shlex::split).unwrap_or_default();
         (test.topics, test.config) = (options.topic.clone(), options.config.clone());
         let address = crate::pair::single_address(&self.port, &self.advertise)?;
         (test.port, test.advertised) = (address.port, address.advertised);
@@ -167,6 +176,7 @@ impl Test {
         add("--input", &mut options.input.iter().cloned());
         add("--input-time", &mut options.input_time.into_iter().map(|time| format!("{}ms", time.as_millis())));
         add("--duration", &mut options.duration.into_iter().map(format_time));
+        add("--verify", &mut options.verify.iter().cloned());
         add("--allow-connection", &mut options.allow_connection.iter().map(ToString::to_string));
         add("--each", &mut self.each.iter().map(|each| format!("{}={}", each.from, each.to)));
         add("--count", &mut self.count.iter().map(|count| format!("{}={}", count.topic, count.records)));
