@@ -19,6 +19,8 @@ pub mod history;
 pub mod incidents;
 #[cfg(not(target_family = "wasm"))]
 pub mod json;
+#[doc(hidden)]
+pub mod lab_trace;
 pub mod markup;
 #[cfg(not(target_family = "wasm"))]
 pub mod museum;

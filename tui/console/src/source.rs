@@ -199,6 +199,7 @@ pub fn record(options: &ScenarioOptions) -> Result<RecordedRun, Problem> {
     if is_trace(path) {
         let RecordedRun { trace, scenario, outcome } = open_trace(path)?;
         if options.seed.is_some() || !options.changes.is_empty() {
+            reject_lab_trace(&trace)?;
             let seed = options.seed.or_else(|| trace.run().map(|run| run.seed)).unwrap_or(scenario.seed);
             return Ok(record_scenario(options.changes.apply(scenario)?, seed));
         }
@@ -207,6 +208,13 @@ pub fn record(options: &ScenarioOptions) -> Result<RecordedRun, Problem> {
     let scenario = options.read()?;
     let seed = options.seed.unwrap_or(scenario.seed);
     Ok(record_scenario(scenario, seed))
+}
+
+/// Returns an error if a student's program was the broker in a trace, because such a run can only be viewed.
+pub fn reject_lab_trace(trace: &Trace) -> Result<(), Problem> {
+    let Some((_, finding)) = crate::lab_trace::finding(trace) else { return Ok(()) };
+    let message = format!("the trace shows a failed lab program, so only `tribunal learn check` can run it again: {finding}");
+    Err(Problem::with_help(output::shown(&message), "to view the run, use `tribunal watch` without options that change it"))
 }
 
 /// Loads a run from a trace file.
@@ -220,6 +228,7 @@ pub fn find_with_seed(name: &str) -> Result<(Scenario, Option<u64>), Problem> {
     let path = Path::new(name);
     if is_trace(path) {
         let trace = read_trace(path)?;
+        reject_lab_trace(&trace)?;
         return Ok((scenario_from_trace(&trace)?, trace.run().map(|run| run.seed)));
     }
     Ok((find(name)?, None))

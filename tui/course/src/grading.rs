@@ -1,186 +1,169 @@
 //! `tribunal learn receipt` writes a student's answers to a submission file, which is called a receipt. A teacher runs
 //! `tribunal learn grade` to grade the submission files.
+//!
+//! Invariant: the version that a receipt states never affects a grade, because a student can edit it.
+
+mod marks;
+mod table;
 
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
-use std::path::Path;
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::path::{Path, PathBuf};
 
-use crate::learn::grade::first_seed;
-use crate::learn::submission::{SUFFIX, Submission, Submissions, csv_field, is_name};
-use crate::learn::{Exercise, StudentAnswer, answer_files, rust};
 use tribunal::trial::explore::{Plan, explore};
 use tribunal_console::output;
 use tribunal_console::problem::{ExitVerdict, Problem};
 
-use crate::student::grade_file;
+use crate::learn::submission::{SUFFIX, Submission, Submissions, is_name};
+use crate::learn::{Exercise, Pack, answer_files, rust};
+use marks::{Grader, Mark, Status};
 
-/// Grades every submission file in a directory and prints one line per student. The exit status is 1 if an answer or a submission
-/// file cannot be read, or if a Rust answer cannot be graded because no compiler is available.
-pub fn grade_all(directory: &Path, is_csv: bool) -> Result<ExitVerdict, Problem> {
-    let unreadable = |error| Problem::new(output::shown(&format!("cannot read {}: {error}", directory.display())));
-    let Submissions { found: files, left_out: omitted } = Submissions::find(directory).map_err(unreadable)?;
-    if files.is_empty() {
-        let help = "students create a receipt with: tribunal learn receipt NAME";
-        return Err(Problem::with_help(output::shown(&format!("{} contains no *{SUFFIX} files", directory.display())), help));
-    }
-    if !omitted.is_empty() {
-        let names: Vec<_> = omitted.iter().map(|file| file.strip_prefix(directory).unwrap_or(file).display().to_string()).collect();
-        output::note(&format!("skipped files that are not receipts: {}", output::escape_line(&names.join(", "))));
-    }
-    if is_csv {
-        let ids: Vec<_> = columns(None).iter().map(|exercise| exercise.id).collect();
-        output::line(&format!("name,salt,passed,{}", ids.join(",")))?;
-    }
-    let mut verdict = ExitVerdict::Met;
-    let (has_compiler, cache) = (rust::is_available(), ResultCache::default());
-    // Grading a class takes thousands of runs, so students are graded in parallel. The results are printed in name order.
-    let count = u64::try_from(files.len()).unwrap_or(u64::MAX);
-    let grade_one = |index| {
-        let file = usize::try_from(index).ok().and_then(|index| files.get(index));
-        file.map(|(name, file)| Student::grade(name, file, has_compiler, &cache))
-    };
-    let (mut buffered, mut next, mut failed) = (BTreeMap::new(), 0, Ok(()));
-    explore(&Plan::from_seeds(0..count), grade_one, |index, student| {
-        buffered.insert(index, student);
-        while let Some(student) = buffered.remove(&next) {
-            next += 1;
-            match student {
-                Some(Ok(student)) => {
-                    if !student.is_fully_graded() {
-                        verdict = ExitVerdict::NotMet;
-                    }
-                    failed = student.print(is_csv);
-                }
-                Some(Err(error)) => {
-                    output::note(&error);
-                    verdict = ExitVerdict::NotMet;
-                }
-                None => {}
-            }
-            if failed.is_err() {
-                return ControlFlow::Break(());
-            }
-        }
-        ControlFlow::Continue(())
-    });
-    failed.map(|()| verdict)
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum GradeFormat {
+    #[default]
+    Text,
+    Csv,
+    /// One JSON object per student, on one line.
+    Json,
 }
 
-/// A cache of grading results. Many answers in a class differ only in their explanations and comments, and grading one answer can
-/// take hundreds of runs.
-#[derive(Default)]
-struct ResultCache(Mutex<BTreeMap<String, Arc<GradeResult>>>);
-
-/// Whether an answer passes. The value is set by the first thread that grades the answer.
-type GradeResult = OnceLock<Result<bool, UnreadableAnswer>>;
-
-/// The answer is invalid or has conflicting settings.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct UnreadableAnswer;
-
-impl ResultCache {
-    /// Returns whether an answer passes, using the cached result if there is one.
-    fn passes(&self, exercise: &Exercise, file: &Path, text: &str, first_seed: u64) -> Result<bool, UnreadableAnswer> {
-        let base_scenario = exercise.scenario().map_err(|_| UnreadableAnswer)?;
-        let answer = StudentAnswer::read(exercise, &base_scenario, "", text).map_err(|_| UnreadableAnswer)?;
-        // Normalize `shop.toml`, because comments and blank lines do not affect the result.
-        let scenario = answer.scenario.and_then(|text| Some(format!("{:?}", toml::from_str::<toml::Table>(&text).ok()?)));
-        let answer = StudentAnswer { because: None, scenario, ..answer };
-        // The goals already contain the numbers that were chosen for this student. The student's seed range matters only if the
-        // answer is a seed or Rust code.
-        let seed = (exercise.may.seed || exercise.rust.is_some()).then_some(first_seed);
-        let key = format!("{} {seed:?} {answer:?} {:?}", exercise.id, exercise.goals);
-        let result = Arc::clone(self.0.lock().unwrap_or_else(PoisonError::into_inner).entry(key).or_default());
-        // If another thread is already grading an identical answer, wait for its result.
-        *result.get_or_init(|| {
-            grade_file(exercise, file, text, first_seed).map(|report| report.is_passed()).map_err(|_| UnreadableAnswer)
-        })
-    }
+/// The teacher's choices for grading a class.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct GradingOptions {
+    /// The pack to grade. The default is the built-in course.
+    pub pack: Option<Pack>,
+    pub assignment: Option<String>,
+    /// The oldest version of the pack whose tasks count. The default is the current version.
+    pub course_version: Option<u32>,
+    /// Whether the students' lab programs may be built and run.
+    pub runs_programs: bool,
+    /// Whether each student's name is used as the salt, instead of the salt in the receipt.
+    pub uses_name_as_salt: bool,
+    pub format: GradeFormat,
 }
 
-/// A student's submitted answers and their grading results.
+/// A student's submitted answers and their marks.
 struct Student {
     name: String,
+    /// The salt with which the answers were graded.
+    salt: Option<String>,
     submission: Submission,
-    exercises: Vec<Exercise>,
-    /// The status of each exercise, as printed in the table.
-    states: Vec<&'static str>,
+    marks: Vec<(Exercise, Mark)>,
+}
+
+/// Grades every submission file in a directory against the built-in course.
+pub fn grade_all(directory: &Path, is_csv: bool) -> Result<ExitVerdict, Problem> {
+    let format = if is_csv { GradeFormat::Csv } else { GradeFormat::Text };
+    GradingOptions { format, ..GradingOptions::default() }.grade(directory)
+}
+
+impl GradingOptions {
+    /// Grades every submission file in a directory and prints one line per student. The exit status is 1 if a submission file or an
+    /// answer cannot be read or cannot be graded.
+    pub fn grade(&self, directory: &Path) -> Result<ExitVerdict, Problem> {
+        let pack = self.pack.clone().unwrap_or_else(Pack::built_in);
+        let version = self.course_version.unwrap_or(pack.version());
+        if !(1..=pack.version()).contains(&version) {
+            return Err(Problem::new(format!("there is no course version {version}; the current version is {}", pack.version())));
+        }
+        let columns = self.exercises(&pack, None)?;
+        let files = find_receipts(directory)?;
+        let shared_salts = shared_salts(&files);
+        if self.format == GradeFormat::Csv {
+            output::line(&table::csv_header(&columns))?;
+        }
+        let grader = Grader::new(pack.clone(), version, rust::is_available(), self.runs_programs);
+        // Grading a class takes thousands of runs, so students are graded in parallel. The results are printed in name order.
+        let grade_one = |index| {
+            let file = usize::try_from(index).ok().and_then(|index| files.get(index));
+            file.map(|(name, file)| self.grade_student(name, file, &shared_salts, &grader))
+        };
+        let (mut buffered, mut next, mut printed, mut is_complete) = (BTreeMap::new(), 0, Ok(()), true);
+        explore(&Plan::from_seeds(0..files.len() as u64), grade_one, |index, student| {
+            buffered.extend(student.map(|student| (index, student)));
+            while let Some(student) = buffered.remove(&next).filter(|_| printed.is_ok()) {
+                next += 1;
+                is_complete &= student.as_ref().is_ok_and(Student::is_fully_graded);
+                match student {
+                    Ok(student) => printed = table::print(&student, self.format, &pack, version),
+                    Err(error) => output::note(&error),
+                }
+            }
+            if printed.is_ok() { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
+        });
+        printed.map(|()| if is_complete { ExitVerdict::Met } else { ExitVerdict::NotMet })
+    }
+
+    /// Returns the exercises to grade, in the order of the table's columns.
+    fn exercises(&self, pack: &Pack, salt: Option<&str>) -> Result<Vec<Exercise>, Problem> {
+        let mut exercises = pack.exercises(salt)?;
+        if let Some(name) = &self.assignment {
+            let names: Vec<&str> = pack.assignments().iter().map(|assignment| assignment.name.as_str()).collect();
+            let help =
+                if names.is_empty() { "the pack has no assignments".to_owned() } else { format!("use {}", names.join(", ")) };
+            let assignment = pack.assignments().iter().find(|assignment| assignment.name == *name);
+            let unknown = || Problem::with_help(format!("unknown assignment `{}`", output::shown(name)), output::shown(&help));
+            let ids = &assignment.ok_or_else(unknown)?.exercises;
+            exercises.retain(|exercise| ids.iter().any(|id| id == exercise.id));
+        }
+        // The exercises of the shop project follow the others, and newer exercises come last, so that all columns keep their positions
+        // in teachers' existing spreadsheets.
+        exercises.sort_by_key(|exercise| (exercise.since, exercise.shop.is_some()));
+        Ok(exercises)
+    }
+
+    /// Reads and grades a submission file. Returns an error message if the file cannot be read.
+    fn grade_student(&self, name: &str, file: &Path, shared_salts: &[String], grader: &Grader) -> Result<Student, String> {
+        let submission = Submission::read(file)?;
+        // A copied receipt has the salt of its author.
+        let is_copy = submission.salt.as_ref().is_some_and(|salt| shared_salts.contains(salt) && !salt.eq_ignore_ascii_case(name));
+        let salt = if self.uses_name_as_salt || is_copy { Some(name.to_owned()) } else { submission.salt.clone() };
+        let exercises =
+            self.exercises(&grader.pack, salt.as_deref()).map_err(|_| format!("the pack is invalid for the salt of {name}"))?;
+        let mark = |exercise: Exercise| {
+            let mark = submission.answer(&exercise).map_or_else(Mark::default, |answer| grader.mark(&exercise, answer));
+            (exercise, mark)
+        };
+        let marks = exercises.into_iter().map(mark).collect();
+        Ok(Student { name: name.to_owned(), salt, submission, marks })
+    }
 }
 
 impl Student {
-    /// Reads and grades a submission file. Returns an error message if the file cannot be read.
-    fn grade(name: &str, file: &Path, has_compiler: bool, cache: &ResultCache) -> Result<Self, String> {
-        let submission = Submission::read(file)?;
-        let exercises = columns(submission.salt.as_deref());
-        let seed = first_seed(submission.salt.as_deref());
-        let state = |exercise: &Exercise| match submission.answers.get(exercise.id) {
-            None => "",
-            Some(_) if exercise.rust.is_some() && !has_compiler => "ungraded",
-            Some(answer) => match cache.passes(exercise, file, answer, seed) {
-                Ok(true) => "passed",
-                result => {
-                    let passes = |(_, earlier): &(u32, Exercise)| cache.passes(earlier, file, answer, seed) == Ok(true);
-                    match exercise.earlier_versions().into_iter().filter(passes).map(|(course, _)| course).max() {
-                        Some(last) if submission.course() <= last => "passed",
-                        Some(_) => "earlier",
-                        None if result == Err(UnreadableAnswer) => "unreadable",
-                        None => "missed",
-                    }
-                }
-            },
-        };
-        let states = exercises.iter().map(state).collect();
-        Ok(Self { name: name.to_owned(), submission, exercises, states })
-    }
-
-    /// Returns whether every answer could be graded.
     fn is_fully_graded(&self) -> bool {
-        !self.states.iter().any(|state| matches!(*state, "unreadable" | "ungraded"))
-    }
-
-    fn print(&self, is_csv: bool) -> Result<(), Problem> {
-        let Self { name, submission, exercises, states } = self;
-        if states.contains(&"ungraded") {
-            output::note(&format!(
-                "{}: Rust answers were not graded because the compiler `rustc` was not found",
-                output::shown(name)
-            ));
-        }
-        let passed = states.iter().filter(|state| **state == "passed").count();
-        let salt = submission.salt.as_deref().unwrap_or_default();
-        if is_csv {
-            return output::line(&format!("{},{},{passed},{}", csv_field(name), csv_field(salt), states.join(",")));
-        }
-        let missing = exercises.iter().zip(states).filter(|(_, state)| **state != "passed").map(|(exercise, _)| exercise.id);
-        let missing: Vec<_> = missing.collect();
-        let rest = if missing.is_empty() { String::new() } else { format!("; not passed: {}", missing.join(", ")) };
-        output::line(&format!("{name}: {passed} of {} passed{rest}", exercises.len()))?;
-        for (exercise, reason) in explanations(exercises, submission) {
-            output::line(&format!("  {:<20} because {reason}", exercise.id))?;
-        }
-        Ok(())
+        self.marks.iter().all(|(_, mark)| !matches!(mark.status, Status::Unreadable | Status::Ungraded))
     }
 }
 
-/// Returns a student's exercises in the order of the table's columns.
-fn columns(salt: Option<&str>) -> Vec<Exercise> {
-    // The exercises of the shop project follow the others, and newer exercises come last, so that all columns keep their positions
-    // in teachers' existing spreadsheets.
-    let mut exercises = Exercise::all_for(salt);
-    exercises.sort_by_key(|exercise| (exercise.since, exercise.shop.is_some()));
-    exercises
+fn find_receipts(directory: &Path) -> Result<Vec<(String, PathBuf)>, Problem> {
+    let unreadable = |error| Problem::new(output::shown(&format!("cannot read {}: {error}", directory.display())));
+    let Submissions { found, left_out } = Submissions::find(directory).map_err(unreadable)?;
+    if found.is_empty() {
+        let help = "students create a receipt with: tribunal learn receipt NAME";
+        return Err(Problem::with_help(output::shown(&format!("{} contains no *{SUFFIX} files", directory.display())), help));
+    }
+    if !left_out.is_empty() {
+        let names: Vec<_> =
+            left_out.iter().map(|file| file.strip_prefix(directory).unwrap_or(file).display().to_string()).collect();
+        output::note(&format!("skipped files that are not receipts: {}", output::escape_line(&names.join(", "))));
+    }
+    Ok(found)
 }
 
-/// Returns the student's `because` explanations, in exercise order.
-fn explanations<'a>(exercises: &'a [Exercise], submission: &Submission) -> Vec<(&'a Exercise, String)> {
-    let reason = |exercise: &'a Exercise| {
-        let text = submission.answers.get(exercise.id)?;
-        let read = |exercise: &Exercise| StudentAnswer::read(exercise, &exercise.scenario().ok()?, "", text).ok();
-        let answer = read(exercise).or_else(|| exercise.earlier_versions().iter().find_map(|(_, earlier)| read(earlier)))?;
-        Some((exercise, answer.because?))
-    };
-    exercises.iter().filter_map(reason).collect()
+/// Returns the salts that appear in a receipt of the same name and also in another receipt.
+fn shared_salts(files: &[(String, PathBuf)]) -> Vec<String> {
+    let mut names: BTreeMap<String, Vec<&str>> = BTreeMap::new();
+    for (name, file) in files {
+        let salt = Submission::read(file).ok().and_then(|submission| submission.salt);
+        salt.into_iter().for_each(|salt| names.entry(salt).or_default().push(name));
+    }
+    for (salt, names) in names.iter().filter(|(_, names)| names.len() > 1) {
+        output::note(&output::escape_line(&format!("several receipts have the salt `{salt}`: {}", names.join(", "))));
+    }
+    names.retain(|salt, names| names.len() > 1 && names.iter().any(|name| name.eq_ignore_ascii_case(salt)));
+    names.into_keys().collect()
 }
 
 /// Returns `name` if it is safe to use in a file name, or an error otherwise.

@@ -1,16 +1,21 @@
 //! The exercises of the course.
 //!
 //! * [`learn`] contains the exercises and their grader, and [`lessons`] lists the lessons that lead to them.
-//! * `student` and `watching` implement a student's commands, and `grading` implements a teacher's commands.
+//! * `lab` runs and grades the programs that students write in the labs.
+//! * `student` and `watching` implement a student's commands, and `grading` and `verifying` implement a teacher's commands.
 //!
 //! This crate is a part of the program. Only the items that `tribunal-tui` re-exports are a stable API.
 
 mod former_names;
 #[cfg(not(target_family = "wasm"))]
 pub mod grading;
+#[cfg(not(target_family = "wasm"))]
+mod lab;
 pub mod learn;
 pub mod lessons;
 #[cfg(not(target_family = "wasm"))]
 pub mod student;
+#[cfg(not(target_family = "wasm"))]
+pub mod verifying;
 #[cfg(not(target_family = "wasm"))]
 pub mod watching;

@@ -10,17 +10,23 @@ use tribunal_console::problem::{ExitVerdict, Problem};
 
 use crate::learn::answer_files::{self, UnreadableFile};
 use crate::learn::grade::{FIRST_SEED, GoalResult, first_seed};
+use crate::learn::pack::PackError;
 use crate::learn::progress::{self, CourseProgress};
 use crate::learn::submission::{SUFFIX, Submission};
-use crate::learn::{Exercise, Report, RunSpec, StudentAnswer, grade, rust, shop, text};
+use crate::learn::{Exercise, Pack, Report, RunSpec, StudentAnswer, grade, rust, shop, text};
 
-use crate::grading;
+use crate::{grading, lab};
 
 /// The maximum number of seeds to try when searching for a solution.
 const SEEDS_MAX: u64 = 500;
+/// The argument of `--pack` that selects the built-in course.
+const BUILT_IN: &str = "built-in";
 
 pub struct StudentCourse {
     directory: PathBuf,
+    pack: Pack,
+    /// The language of a lab's starter, if the student has chosen one.
+    language: Option<String>,
     pub exercises: Vec<Exercise>,
     pub progress: CourseProgress,
     /// The error from reading the progress file, if any. An unreadable progress file is never overwritten.
@@ -33,7 +39,28 @@ impl From<UnreadableFile> for Problem {
     }
 }
 
+impl From<PackError> for Problem {
+    fn from(error: PackError) -> Self {
+        Self::new(output::shown(&error.to_string()))
+    }
+}
+
+/// Reads the pack that the argument of `--pack` names.
+pub fn read_pack(name: &Path) -> Result<Pack, PackError> {
+    if name == Path::new(BUILT_IN) { Ok(Pack::built_in()) } else { Pack::read(name) }
+}
+
+/// Returns the message of an error, without its help.
+pub(crate) fn message(problem: &Problem) -> String {
+    match problem {
+        Problem::Scenario { message, .. } | Problem::Other { message, .. } => message.clone(),
+        Problem::Several(problems) => problems.first().map(message).unwrap_or_default(),
+        Problem::ClosedPipe => "standard output was closed".to_owned(),
+    }
+}
+
 impl StudentCourse {
+    /// Opens a directory with the built-in course.
     pub fn open(directory: &Path) -> Self {
         // Print paths as the student would type them: `06-durable.toml`, not `./06-durable.toml`.
         let directory = if directory == Path::new(".") { PathBuf::new() } else { directory.to_owned() };
@@ -44,7 +71,30 @@ impl StudentCourse {
                 (CourseProgress::default(), Some(error))
             }
         };
-        Self { directory, exercises: Exercise::all_for(progress.salt()), progress, read_error }
+        let pack = Pack::built_in();
+        let exercises = pack.exercises(progress.salt()).expect("a test loads the built-in course");
+        Self { directory, pack, language: None, exercises, progress, read_error }
+    }
+
+    /// Selects and saves the pack `name`. Without a name, selects the pack that was saved last.
+    pub fn select_pack(&mut self, name: Option<&Path>) -> Result<(), Problem> {
+        let Some(path) = name.or(self.progress.pack().map(Path::new)).map(Path::to_owned) else { return Ok(()) };
+        self.pack = read_pack(&path).map_err(|error| {
+            let help = format!("pass the pack's directory to --pack, or return to the built-in course with --pack {BUILT_IN}");
+            Problem::with_help(output::shown(&error.to_string()), help)
+        })?;
+        self.exercises = self.pack.exercises(self.progress.salt())?;
+        if name.is_none() {
+            return Ok(());
+        }
+        let path = if self.pack.is_same(&Pack::built_in()) { path } else { std::path::absolute(path)? };
+        self.progress.set_pack(&output::escape_line(&path.display().to_string()));
+        self.save()
+    }
+
+    /// Selects the language in which a lab's project is created.
+    pub fn select_language(&mut self, language: &str) {
+        self.language = Some(language.to_owned());
     }
 
     /// Returns the default exercise for commands that do not name one. The default is the exercise that the student selected. If
@@ -61,10 +111,13 @@ impl StudentCourse {
             Some(name) if name == "shop" || name == shop::FILE => {
                 let mut stages = self.exercises.iter().filter(|exercise| exercise.shop.is_some());
                 let last = stages.clone().next_back();
-                stages
-                    .find(|stage| !self.progress.is_passed(stage.id))
-                    .or(last)
-                    .expect("the course should have at least one shop exercise")
+                let next = stages.find(|stage| !self.progress.is_passed(stage.id));
+                next.or(last).ok_or_else(|| Problem::new("this pack has no shop exercises"))?
+            }
+            Some(name) if self.exercises.iter().any(|exercise| exercise.is_lab() && exercise.file() == name) => {
+                let mut stages = self.exercises.iter().filter(|exercise| exercise.file() == name);
+                let last = stages.clone().next_back();
+                stages.find(|stage| !self.progress.is_passed(stage.id)).or(last).expect("the lab has a stage")
             }
             Some(name) => {
                 let missing = |help| Problem::with_help(format!("unknown exercise `{}`", output::shown(name)), help);
@@ -93,7 +146,11 @@ impl StudentCourse {
     pub fn print_task(&self, exercise: &Exercise, file: &Path) -> Result<(), Problem> {
         output::line(&text::task(exercise, &file.display().to_string()))?;
         if let Some(shop) = self.shop().filter(|_| exercise.shop.is_some()) {
-            return output::line(&format!("\n{}", text::paragraphs(&shop, "", "").trim_end()));
+            let mut earlier =
+                self.exercises.iter().take_while(|other| other.id != exercise.id).filter(|other| other.shop.is_some());
+            let skipped = " For this exercise, the grader corrects the flaws of the shop exercises that you have skipped.";
+            let note = if earlier.all(|other| self.progress.is_passed(other.id)) { "" } else { skipped };
+            return output::line(&format!("\n{}", text::paragraphs(&format!("{shop}\n{}", note.trim()), "", "").trim_end()));
         }
         match self.progress.salt() {
             Some(salt) if exercise.may.seed => {
@@ -110,14 +167,18 @@ impl StudentCourse {
             return Ok(());
         }
         self.progress.set_salt(salt);
-        self.exercises = Exercise::all_for(Some(salt));
+        self.exercises = self.pack.exercises(Some(salt))?;
         self.save()
     }
 
     /// Writes all of the student's answers to a single submission file (a receipt).
     pub fn write_submission(&self, name: Option<&str>) -> Result<ExitVerdict, Problem> {
         let name = grading::checked_name(name.or(self.progress.salt()).unwrap_or("answers"))?;
-        let submission = Submission::from_directory(&self.directory, &self.exercises, &self.progress);
+        for exercise in self.exercises.iter().filter(|exercise| exercise.is_lab() && self.directory.join(exercise.file()).exists())
+        {
+            answer_files::read_answer(&self.directory, exercise)?;
+        }
+        let submission = Submission::from_directory(&self.directory, &self.exercises, &self.progress).for_pack(&self.pack);
         let file = self.directory.join(format!("{name}{SUFFIX}"));
         grading::write(&file, &submission)?;
         let answers = tribunal::event::counted(submission.answers.len(), "answer");
@@ -130,13 +191,27 @@ impl StudentCourse {
     /// Creates the answer file if it does not exist, and returns its path.
     pub fn start(&self, exercise: &Exercise) -> Result<PathBuf, Problem> {
         let file = self.directory.join(exercise.file());
-        answer_files::write_starter(&self.directory, exercise).map_err(|error| cannot_write(&file, &error))?;
+        let written = match (&self.language, exercise.is_lab()) {
+            (Some(language), true) => answer_files::write_project(&self.directory, exercise, Some(language)),
+            (Some(_), false) => {
+                return Err(Problem::new(format!("--language applies only to labs, but {} is not a lab", exercise.id)));
+            }
+            (None, _) => answer_files::write_starter(&self.directory, exercise),
+        };
+        if !written.map_err(|error| cannot_write(&file, &error))? && self.language.is_some() {
+            output::note(&format!("{} already exists; to change its language, pass --language to `learn reset`", file.display()));
+        }
         Ok(file)
+    }
+
+    /// Reads the student's current answer to an exercise.
+    pub(crate) fn answer(&self, exercise: &Exercise) -> Result<String, UnreadableFile> {
+        answer_files::read_answer(&self.directory, exercise)
     }
 
     pub fn check(&mut self, exercise: &Exercise, is_json: bool) -> Result<ExitVerdict, Problem> {
         let file = self.start(exercise)?;
-        let report = self.grade_file(exercise, &file, &answer_files::read(&file)?)?;
+        let report = self.grade_file(exercise, &file, &self.answer(exercise)?)?;
         if !is_json {
             return self.finish(exercise, &report);
         }
@@ -212,14 +287,13 @@ impl StudentCourse {
 
     /// Returns the hash of the student's answer file.
     fn answer_hash(&self, exercise: &Exercise) -> Option<String> {
-        let text = answer_files::read(&self.directory.join(exercise.file())).ok()?;
-        Some(hash_text(&text))
+        self.answer(exercise).ok().map(|text| hash_text(&text))
     }
 
-    /// Regrades the answers that have changed since they passed.
+    /// Regrades the answers that have changed since they passed. A lab's program runs only when the student asks for it.
     pub fn regrade_changed(&mut self) -> Result<(), Problem> {
         let mut is_reported = false;
-        for exercise in self.exercises.clone() {
+        for exercise in self.exercises.clone().into_iter().filter(|exercise| !exercise.is_lab()) {
             let is_passed = self.progress.is_passed(exercise.id);
             // All exercises of the shop project share `shop.toml`. A single error in that file fails every one of these exercises,
             // so they must all be regraded once the error is fixed.
@@ -253,7 +327,7 @@ impl StudentCourse {
     }
 
     pub fn hint(&mut self, exercise: &Exercise) -> Result<ExitVerdict, Problem> {
-        let seen = exercise.hints.len().min(self.progress.hints(exercise.id) + 1);
+        let seen = exercise.hint_count().min(self.progress.hints(exercise.id) + 1);
         if seen > self.progress.hints(exercise.id) {
             self.progress.set_hints(exercise.id, seen);
             self.save()?;
@@ -262,7 +336,10 @@ impl StudentCourse {
     }
 
     pub fn solution(&self, exercise: &Exercise) -> Result<ExitVerdict, Problem> {
-        let left = exercise.hints.len().saturating_sub(self.progress.hints(exercise.id));
+        if exercise.is_lab() || exercise.solution.trim().is_empty() {
+            return output::line(&format!("{} has no published solution.", exercise.id)).map(|()| ExitVerdict::NotMet);
+        }
+        let left = exercise.hint_count().saturating_sub(self.progress.hints(exercise.id));
         if left > 0 && !self.progress.is_passed(exercise.id) {
             let hints = tribunal::event::counted(left, "more hint");
             output::line(&format!("Try the hints first ({hints} available): tribunal learn hint {}", exercise.id))?;
@@ -293,6 +370,9 @@ impl StudentCourse {
 
     pub fn reset(&mut self, exercise: &Exercise, skip_confirmation: bool) -> Result<ExitVerdict, Problem> {
         let file = self.directory.join(exercise.file());
+        if let Some(lab) = &exercise.lab {
+            lab.starter(exercise, self.language.as_deref()).map_err(Problem::new)?;
+        }
         if !skip_confirmation && !confirm_reset(exercise)? {
             output::line("Nothing was changed.")?;
             return Ok(ExitVerdict::NotMet);
@@ -348,8 +428,11 @@ fn confirm_reset(exercise: &Exercise) -> Result<bool, Problem> {
     Ok(matches!(reply.trim().to_lowercase().as_str(), "y" | "yes"))
 }
 
-/// Grades the contents of a student's file.
+/// Grades the contents of a student's file. In a lab, `file` is the directory of the project, which is built and run.
 pub fn grade_file(exercise: &Exercise, file: &Path, text: &str, first_seed: u64) -> Result<Report, Problem> {
+    if exercise.is_lab() {
+        return lab::grade_directory(exercise, file, first_seed);
+    }
     if exercise.rust.is_some() && !rust::is_available() {
         let help = "install Rust from https://rustup.rs, or continue with the other exercises, which need only an editor";
         return Err(Problem::with_help(

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use crate::learn::{Exercise, RunSpec, answer_files};
+use crate::learn::{Exercise, RunSpec};
 use crossterm::event::{self, Event, KeyCode, KeyEventKind};
 use tribunal_console::output;
 use tribunal_console::problem::{ExitVerdict, Problem};
@@ -13,7 +13,7 @@ use tribunal_console::problem::{ExitVerdict, Problem};
 use crate::student::StudentCourse;
 
 /// The interval at which the answer file is polled for changes.
-const POLL_INTERVAL: Duration = Duration::from_millis(250);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Grades the answer until the program is interrupted. `open` shows a run in the terminal UI.
 pub fn watch(
@@ -30,7 +30,7 @@ pub fn watch(
     let (mut before, mut last_graded) = (None, None);
     let mut watchable_run: Option<RunSpec> = None;
     loop {
-        let now = Some(answer_files::read(&file));
+        let now = Some(course.answer(exercise));
         // An editor may save a file in several writes, so grade it only after two consecutive reads return the same contents.
         if now == before && now != last_graded {
             output::line("\n──────────────────────────────────────────────────────────────────────────────")?;

@@ -36,6 +36,7 @@ impl CheckTrace {
             ));
         }
         let (trace, divergence) = source::read_recording(&self.trace)?;
+        source::reject_lab_trace(&trace)?;
         let scenario = source::scenario_from_trace(&trace)?;
         let (mut verdict, checks, client_summary) = Verdict::from_trace(&scenario, &trace);
         if let Some(divergence) = &divergence {

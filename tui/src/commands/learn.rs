@@ -5,8 +5,10 @@ use std::path::PathBuf;
 use clap::{Args, Subcommand};
 use tribunal_console::output;
 use tribunal_console::problem::{ExitVerdict, Problem};
-use tribunal_course::learn::text;
-use tribunal_course::student::StudentCourse;
+use tribunal_course::grading::{GradeFormat, GradingOptions};
+use tribunal_course::learn::{Pack, text};
+use tribunal_course::student::{StudentCourse, read_pack};
+use tribunal_course::verifying::VerificationOptions;
 use tribunal_course::{grading, watching};
 
 /// Work through the course's graded exercises. Without a subcommand, list the exercises and your progress.
@@ -15,10 +17,16 @@ pub(crate) struct Learn {
     /// The directory that stores your answers and your progress.
     #[arg(long, global = true, value_name = "DIRECTORY", default_value = ".")]
     dir: PathBuf,
-    /// A word, such as your name, that makes your seeds differ from those of other students. The word that you choose is saved with
+    /// A word, such as your name, that makes your numbers and seeds differ from those of other students. The word that you choose is saved with
     /// your progress.
     #[arg(long, global = true, value_name = "NAME")]
     salt: Option<String>,
+    /// The directory of an exercise pack, or `built-in`. A student's choice is saved with the progress.
+    #[arg(long, global = true, value_name = "DIRECTORY")]
+    pack: Option<PathBuf>,
+    /// The language in which a lab's project is created, such as python, rust, java or other.
+    #[arg(long, global = true, value_name = "NAME")]
+    language: Option<String>,
     #[command(subcommand)]
     action: Option<LearnAction>,
 }
@@ -37,7 +45,7 @@ enum LearnAction {
     },
     /// Grade an answer each time you save it. Press Enter to open the failing run.
     Watch(ExerciseArg),
-    /// Print the next of an exercise's three hints.
+    /// Print an exercise's next hint.
     Hint(ExerciseArg),
     /// Print a solution, after you have passed the exercise or seen all of its hints.
     Solution(ExerciseArg),
@@ -54,35 +62,109 @@ enum LearnAction {
         /// Your name, which is also used as the file name. Defaults to the salt.
         name: Option<String>,
     },
-    /// Grade all receipts in a directory.
-    Grade {
-        #[arg(value_name = "DIRECTORY")]
-        folder: PathBuf,
-        /// Print CSV, with one row per student and one column per exercise.
-        #[arg(long)]
-        csv: bool,
-    },
+    /// Grade all receipts in a directory, or one receipt.
+    Grade(Grade),
+    /// Check that the right answers of a pack pass, and that its wrong, empty and initial answers fail.
+    Verify(Verify),
+}
+
+#[derive(Args, Debug)]
+struct Grade {
+    #[arg(value_name = "DIRECTORY")]
+    folder: PathBuf,
+    /// Print CSV, with one row per student and one column per exercise.
+    #[arg(long)]
+    csv: bool,
+    /// Print one JSON object per student.
+    #[arg(long, conflicts_with = "csv")]
+    json: bool,
+    /// Grade only the exercises of this assignment.
+    #[arg(long, value_name = "NAME")]
+    assignment: Option<String>,
+    /// Also accept answers to the tasks of this version of the course and of later versions. Defaults to the current version.
+    #[arg(long, value_name = "VERSION")]
+    course_version: Option<u32>,
+    /// Use each student's name as the salt, instead of the salt in the receipt.
+    #[arg(long)]
+    salt_from_name: bool,
+    /// Build and run the students' lab programs, which can do anything that your account can. Use a sandbox.
+    #[arg(long)]
+    run_programs: bool,
+}
+
+#[derive(Args, Debug)]
+struct Verify {
+    /// The exercises or assignments to verify. Defaults to all.
+    #[arg(value_name = "NAME")]
+    names: Vec<String>,
+    /// The number of salts with which to verify each exercise that has variables.
+    #[arg(long, value_name = "COUNT", default_value_t = 2, value_parser = clap::value_parser!(u16).range(..=1_000))]
+    salts: u16,
+    /// Build and run the programs of the pack's labs.
+    #[arg(long)]
+    run_programs: bool,
+}
+
+impl Grade {
+    fn execute(&self, pack: Pack) -> Result<ExitVerdict, Problem> {
+        let mut options = GradingOptions::default();
+        (options.pack, options.assignment, options.course_version) = (Some(pack), self.assignment.clone(), self.course_version);
+        (options.runs_programs, options.uses_name_as_salt) = (self.run_programs, self.salt_from_name);
+        options.format = match (self.csv, self.json) {
+            (true, _) => GradeFormat::Csv,
+            (_, true) => GradeFormat::Json,
+            _ => GradeFormat::Text,
+        };
+        options.grade(&self.folder)
+    }
+}
+
+impl Verify {
+    fn execute(&self, pack: &Pack) -> Result<ExitVerdict, Problem> {
+        let mut options = VerificationOptions::default();
+        (options.names, options.salts, options.runs_programs) = (self.names.clone(), self.salts, self.run_programs);
+        options.verify(pack)
+    }
 }
 
 #[derive(Args, Debug)]
 struct ExerciseArg {
-    /// The exercise, such as 06-durable, durable, 6 (the first exercise in chapter 6) or shop (the next shop exercise). Defaults to
-    /// the next exercise.
+    /// The exercise, such as 06-durable, durable, 6 (the first exercise in chapter 6), shop (the next shop exercise) or log-lab
+    /// (the next stage of that lab). Defaults to the next exercise.
     exercise: Option<String>,
 }
 
 impl Learn {
-    pub(crate) fn execute(&self) -> Result<ExitVerdict, Problem> {
+    /// Opens the student's directory, and saves the chosen pack and salt.
+    fn course(&self) -> Result<StudentCourse, Problem> {
         let mut course = StudentCourse::open(&self.dir);
-        if self.salt.is_some() && matches!(self.action, Some(LearnAction::Grade { .. })) {
-            let help = "each student's salt is read from the receipt and included in the output";
-            return Err(Problem::with_help("`grade` does not accept `--salt`", help));
-        }
+        course.select_pack(self.pack.as_deref())?;
         if let Some(salt) = &self.salt {
             course.set_salt(grading::checked_name(salt)?)?;
         }
+        self.language.iter().for_each(|language| course.select_language(language));
+        Ok(course)
+    }
+
+    /// Returns the pack of a teacher's command, which ignores the progress file.
+    fn teacher_pack(&self, command: &str, help: &str) -> Result<Pack, Problem> {
+        if self.salt.is_some() {
+            return Err(Problem::with_help(format!("`{command}` does not accept `--salt`"), help));
+        }
+        Ok(self.pack.as_deref().map(read_pack).transpose()?.unwrap_or_else(Pack::built_in))
+    }
+
+    pub(crate) fn execute(&self) -> Result<ExitVerdict, Problem> {
+        let mut course = match &self.action {
+            Some(LearnAction::Grade(grade)) => {
+                let help = "each student's salt is read from the receipt and included in the output";
+                return grade.execute(self.teacher_pack("grade", help)?);
+            }
+            Some(LearnAction::Verify(verify)) => return verify.execute(&self.teacher_pack("verify", "use --salts")?),
+            _ => self.course()?,
+        };
         match &self.action {
-            None => {
+            None | Some(LearnAction::Grade(_) | LearnAction::Verify(_)) => {
                 course.regrade_changed()?;
                 let shop = course.shop();
                 output::print(&text::list(&course.exercises, &course.progress, course.next_exercise(), shop.as_deref()))
@@ -118,7 +200,6 @@ impl Learn {
                 course.regrade_changed()?;
                 course.write_submission(name.as_deref())
             }
-            Some(LearnAction::Grade { folder: directory, csv }) => grading::grade_all(directory, *csv),
         }
     }
 }

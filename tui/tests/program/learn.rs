@@ -1,6 +1,7 @@
 //! Tests the exercises. Every reference solution must pass, and every starter file and known wrong answer must fail with the
 //! expected message. Invalid input from a student must not damage other files or the saved progress.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::ops::ControlFlow;
 
@@ -134,23 +135,16 @@ fn solutions_pass_with_other_seeds() {
 }
 
 #[test]
-fn salt_changes_numbers_so_copied_answer_fails() {
-    let exercises_for = |salt| Exercise::all_for(salt).into_iter().filter(|exercise| !exercise.numbers.is_empty());
-    // These three salts select the first, second and third set of numeric parameters for each exercise.
-    let (common, bob, carol): (Vec<_>, Vec<_>, Vec<_>) =
-        (exercises_for(None).collect(), exercises_for(Some("bob")).collect(), exercises_for(Some("carol")).collect());
-    assert!(common.len() >= 3, "some exercises have numbers");
-    for ((common, bob), carol) in common.iter().zip(&bob).zip(&carol) {
-        assert!(!common.task.contains('@') && common.task != bob.task && common.task != carol.task && bob.task != carol.task);
-        // Grading all of these exercises takes a minute in a debug build, so only `.ci/full` grades them.
-        if is_thorough() {
-            check_answers(bob);
-            check_answers(carol);
-        }
-        if is_thorough() || common.id == "08-patience" {
-            assert!(grade_and_print(bob, &bob.solution).0 && !grade_and_print(bob, &carol.solution).0, "{}", common.id);
-        }
+fn salts_yield_many_tasks_that_can_all_be_solved() {
+    let exercises_for = |salt: &str| Exercise::all_for(Some(salt)).into_iter().filter(|exercise| !exercise.numbers.is_empty());
+    let mut tasks: BTreeMap<&str, BTreeSet<String>> = BTreeMap::new();
+    for exercise in (0..20).flat_map(|number| exercises_for(&format!("student{number}"))) {
+        assert!(!exercise.task.contains('@'), "{}", exercise.task);
+        tasks.entry(exercise.id).or_default().insert(exercise.task);
     }
+    assert!(tasks.len() >= 7 && tasks.values().all(|tasks| tasks.len() >= 10), "{tasks:?}");
+    // Grading these exercises takes a minute, so only `.ci/full` does it.
+    exercises_for("bob").filter(|_| is_thorough()).for_each(|exercise| check_answers(&exercise));
 }
 
 /// The network latency depends on the seed, and a student's personal seeds must not push a solution over a time limit.
@@ -419,7 +413,7 @@ fn changed_answer_is_regraded() {
 }
 
 /// Some exercises have changed since earlier releases. An answer that passed in an earlier release still counts, both in the
-/// student's directory and in a receipt.
+/// student's directory and for a teacher who accepts that version.
 #[test]
 fn answer_that_passed_in_earlier_release_still_counts() {
     for (course, version) in [(1, "0.1.0"), (2, "0.1.0+course.2")] {
@@ -429,7 +423,7 @@ fn answer_that_passed_in_earlier_release_still_counts() {
         assert!(earlier.len() >= 3, "course {course} asked {} exercises in another way", earlier.len());
         // The remaining exercises take several hundred runs, so only `.ci/full` tests them.
         earlier.retain(|exercise| is_thorough() || ["08-patience", "12-gone-home"].contains(&exercise.id));
-        // The first solution of `08-patience` is within today's margin, so use a longer timeout that course 1 also accepted.
+        // Course 1 accepted this timeout for `08-patience`, but no later version does.
         for exercise in earlier.iter_mut().filter(|exercise| exercise.id == "08-patience") {
             r#"set = { "controller.quorum.fetch.timeout.ms" = 800 }"#.clone_into(&mut exercise.solution);
         }
@@ -496,8 +490,8 @@ fn assert_still_passes(earlier: &[Exercise], course: u32, version: &str) {
         assert!(student.learn(&[]).1.contains(&format!("passed  {}", exercise.id)));
     }
     student.write("old.receipt.toml", format!("version = \"{version}\"\n[answers]\n{answers}"));
-    student.write("new.receipt.toml", format!("version = \"0.1.0+course.{}\"\n[answers]\n{answers}", course + 1));
-    let (status, table) = student.learn(&["grade", ".", "--csv"]);
+    let (status, table) = student.learn(&["grade", ".", "--csv", "--course-version", &course.to_string()]);
+    let table = table + &student.learn(&["grade", ".", "--csv"]).1.replace("\nold,", "\nnew,");
     let row = |name: &str| table.lines().find(|line| line.starts_with(name)).unwrap_or_else(|| panic!("{table}"));
     assert!(
         status == 0 && row("old,").starts_with(&format!("old,,{count},")) && row("old,").matches("passed").count() == count,

@@ -16,8 +16,11 @@ mod former_names;
 mod histories;
 mod home;
 mod import;
+#[cfg(unix)]
+mod labs;
 mod learn;
 mod open;
+mod packs;
 mod passwords;
 mod play;
 mod process;

@@ -1,8 +1,24 @@
-//! The crate that contains a student's file as the module `answer`.
+//! The types and functions that your answers to Tribunal's Rust exercises can use.
 //!
-//! The crate is `no_std`, so an answer cannot access clocks, threads, files or sockets. The grader appends the built-in functions,
-//! which it extracts from the library's source. The types in this file therefore have the names and fields that those functions
-//! use.
+//! Start your answer with `use kafka::*;`. Run `cargo check` to compile your answers, and `tribunal learn check NAME` to grade one.
+//! The grader uses its own copy of this crate, so changes to `kafka.rs` do not affect your result.
+//!
+//! | exercise | main types |
+//! |---|---|
+//! | `03-none-skipped` | [`GroupEvent`], [`Offset`] |
+//! | `04-in-order`, `04-stored-once` | [`SendEvent`], [`RecordId`] |
+//! | `06-high-watermark` | [`FollowerProgress`], [`BrokerSet`] |
+//! | `06-kept` | [`LogEvent`], [`Acks`] |
+//! | `07-end-offset` | [`EpochEntry`], [`LeaderEpoch`] |
+//! | `10-round-robin` | [`AssignorMember`], [`Assignment`], [`NamedPartition`] |
+//! | `12-cleaner` | [`SeenRecord`], [`CleaningReason`] |
+//!
+//! An answer cannot use `std` or `unsafe`, so it has no access to clocks, threads, files or sockets. You can use `core`, and the
+//! collections that this crate re-exports, such as [`Vec`], [`BTreeMap`] and [`BTreeSet`]. The macros `vec!`, `format!`, `print!` and
+//! `println!` are also available. If your answer fails, the grader shows the first lines that it printed.
+
+// The grader appends the built-in functions, which it extracts from the simulator's source. The types in this file therefore have
+// the names and fields that those functions use.
 #![no_std]
 #![forbid(unsafe_code)]
 #![allow(dead_code, unused_imports)]
@@ -25,9 +41,13 @@ pub use core::ops::Range;
 
 /// A position in a partition's log. The first record has offset 0. An end offset is the offset of the *next* record to be appended.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Offset(pub u64);
+pub struct Offset(
+    /// The number of the position, counted from 0.
+    pub u64,
+);
 
 impl Offset {
+    /// The offset of the first record that is written to a partition.
     pub const ZERO: Self = Self(0);
 
     /// Returns the next offset.
@@ -43,17 +63,27 @@ impl Offset {
 
 /// A number that increases with each leader election for a partition. Each record carries the epoch of the leader that wrote it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct LeaderEpoch(pub u32);
+pub struct LeaderEpoch(
+    /// The number of the epoch.
+    pub u32,
+);
 
 /// A broker's ID, such as 2 for b2.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct BrokerId(pub u16);
+pub struct BrokerId(
+    /// The number of the broker.
+    pub u16,
+);
 
 /// A set of brokers.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct BrokerSet(pub u64);
+pub struct BrokerSet(
+    /// A bit mask in which bit `n` is set if the set contains the broker with ID `n`.
+    pub u64,
+);
 
 impl BrokerSet {
+    /// Returns whether `broker` is in the set.
     pub fn contains(self, broker: BrokerId) -> bool {
         self.0 >> broker.0 & 1 == 1
     }
@@ -62,6 +92,7 @@ impl BrokerSet {
 /// A follower's replication progress, which the leader learns from the follower's fetch requests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct FollowerProgress {
+    /// The broker that hosts the follower.
     pub broker: BrokerId,
     /// The follower's log end offset at its last fetch, or `None` if it has not fetched from this leader yet.
     pub end: Option<Offset>,
@@ -70,6 +101,7 @@ pub struct FollowerProgress {
 /// A leader epoch and its start offset.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct EpochEntry {
+    /// The leader epoch.
     pub epoch: LeaderEpoch,
     /// The offset of the epoch's first record, which is the log end offset at the time that the epoch's leader was elected.
     pub start: Offset,
@@ -78,7 +110,9 @@ pub struct EpochEntry {
 /// The information that the log cleaner has about a record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SeenRecord<'a> {
+    /// The record's position in the log.
     pub offset: Offset,
+    /// The record's key, or `None` if the record has no key.
     pub key: Option<&'a [u8]>,
     /// The record's value, or `None` for a tombstone, which marks its key as deleted.
     pub value: Option<&'a [u8]>,
@@ -95,30 +129,44 @@ pub enum CleaningReason {
     Keyless,
 }
 
+/// The ID that the group coordinator assigns to a member of a consumer group.
 pub type MemberId = Arc<String>;
+/// The `group.instance.id` of a static member, which stays the same when the member restarts.
 pub type InstanceId = Arc<String>;
 /// The ordered list of partitions that are assigned to each member.
 pub type Assignment = BTreeMap<MemberId, Vec<NamedPartition>>;
 
+/// A partition's number within its topic, such as 2 for `orders-2`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct PartitionIndex(pub u32);
+pub struct PartitionIndex(
+    /// The number of the partition, counted from 0.
+    pub u32,
+);
 
+/// A partition of a topic, such as `orders-2`. Partitions are ordered by topic name and then by number.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct NamedPartition {
+    /// The name of the topic.
     pub topic: String,
+    /// The partition's number within the topic.
     pub partition: PartitionIndex,
 }
 
+/// The topics that a member of a consumer group wants to consume.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Subscription {
+    /// The names of the topics.
     pub topics: Vec<String>,
 }
 
 /// The group leader's view of a member.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AssignorMember {
+    /// The member's ID, which is its key in an [`Assignment`].
     pub member: MemberId,
+    /// The member's `group.instance.id`, or `None` if the member is not static.
     pub instance: Option<InstanceId>,
+    /// The topics whose partitions can be assigned to the member.
     pub subscription: Subscription,
 }
 
@@ -135,35 +183,68 @@ pub enum Acks {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LogEvent {
     /// The leader appended a record.
-    Appended { offset: Offset },
+    Appended {
+        /// The record's offset.
+        offset: Offset,
+    },
     /// A producer received the acknowledgment for a record.
-    Acknowledged { offset: Offset, acks: Acks },
-    /// A broker became the leader. `end` is its log end offset, which is the offset of the next record to be appended.
-    Leads { broker: BrokerId, end: Offset },
+    Acknowledged {
+        /// The record's offset.
+        offset: Offset,
+        /// The producer's `acks` setting.
+        acks: Acks,
+    },
+    /// A broker became the leader.
+    Leads {
+        /// The new leader.
+        broker: BrokerId,
+        /// The new leader's log end offset, which is the offset of the next record to be appended.
+        end: Offset,
+    },
 }
 
 /// Identifies a record by its contents. Two records with the same key and value have the same ID.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct RecordId(pub u64);
+pub struct RecordId(
+    /// An arbitrary number, which is meaningful only for comparing records.
+    pub u64,
+);
 
 /// An event for a record that one application sends to one partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SendEvent {
     /// The application passed the record to its producer, which may retry it several times.
-    Sent { record: RecordId },
-    /// The leader stored the record at this offset.
-    Stored { record: RecordId, offset: Offset },
+    Sent {
+        /// The record that was sent.
+        record: RecordId,
+    },
+    /// The leader appended the record to its log.
+    Stored {
+        /// The record that was stored.
+        record: RecordId,
+        /// The record's offset.
+        offset: Offset,
+    },
 }
 
 /// An event in the history of one consumer group on one partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum GroupEvent {
-    /// A member started consuming at this offset.
-    Reads { from: Offset },
+    /// A member started consuming the partition, for example after a restart or a rebalance.
+    Reads {
+        /// The offset of the first record that the member will receive.
+        from: Offset,
+    },
     /// A member finished processing a record.
-    Processed { offset: Offset },
-    /// The group committed an offset, which is the offset of the next record to consume.
-    Committed { next: Offset },
+    Processed {
+        /// The record's offset.
+        offset: Offset,
+    },
+    /// The group committed an offset.
+    Committed {
+        /// The offset of the next record to consume, which is one higher than that of the last consumed record.
+        next: Offset,
+    },
 }
 
 /// The output that the student's function has printed. The buffer uses atomic bytes because locks are not available without `std`.
@@ -172,6 +253,8 @@ static PRINTED_BYTES: AtomicUsize = AtomicUsize::new(0);
 /// Whether the student's code called a built-in function.
 static ASKED_KAFKA: AtomicBool = AtomicBool::new(false);
 
+/// The destination of `print!` and `println!`.
+#[doc(hidden)]
 pub struct Printer;
 
 impl fmt::Write for Printer {
@@ -186,16 +269,21 @@ impl fmt::Write for Printer {
 }
 
 /// Clears the printed output and the flag that records calls to built-in functions.
+#[doc(hidden)]
 pub fn begin() {
     PRINTED_BYTES.store(0, Relaxed);
     ASKED_KAFKA.store(false, Relaxed);
 }
 
+/// Returns the output since the last call to [`begin`].
+#[doc(hidden)]
 pub fn printed() -> String {
     let bytes: Vec<u8> = PRINTED.iter().take(PRINTED_BYTES.load(Relaxed)).map(|byte| byte.load(Relaxed)).collect();
     String::from_utf8_lossy(&bytes).into_owned()
 }
 
+/// Returns whether a built-in function was called since the last call to [`begin`].
+#[doc(hidden)]
 pub fn has_asked_kafka() -> bool {
     ASKED_KAFKA.load(Relaxed)
 }

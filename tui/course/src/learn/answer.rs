@@ -35,7 +35,7 @@ pub struct StudentAnswer {
     pub said: Option<u64>,
     /// The student's explanation for the teacher, which is not graded.
     pub because: Option<String>,
-    /// The source code of a Rust answer.
+    /// The source code of a Rust answer, or the text of an answer to an on-call exercise.
     pub code: String,
     /// The complete scenario, if the answer is the student's `shop.toml`.
     pub scenario: Option<String>,
@@ -114,6 +114,10 @@ impl StudentAnswer {
                 "set" if !exercise.may.set.is_empty() => answer.settings = parse_settings(source, exercise, base_scenario, &entry)?,
                 "seed" if exercise.may.seed => answer.seed = Some(parse_seed(source, &entry)?),
                 "faults" if !exercise.may.faults.is_empty() => answer.faults = parse_faults(source, exercise, &entry, &values)?,
+                "cause" | "target" if exercise.on_call.is_some() => {
+                    check_choice(source, exercise, &entry)?;
+                    text.clone_into(&mut answer.code);
+                }
                 "because" => answer.because = Some(parse_explanation(source, &entry)?),
                 key if exercise.may.say.as_deref() == Some(key) => answer.said = Some(parse_numeric_answer(source, &entry)?),
                 key => {
@@ -127,6 +131,11 @@ impl StudentAnswer {
         }
         answer.check_faults(source, base_scenario, &parsed)?;
         Ok(answer)
+    }
+
+    /// Returns whether the answer contains nothing that the grader could evaluate.
+    pub(crate) fn is_empty(&self) -> bool {
+        Self { because: None, file: String::new(), ..self.clone() } == Self::default()
     }
 
     /// Returns a copy of the answer with every numeric setting reduced by `by`.
@@ -187,9 +196,20 @@ fn help_for_key(exercise: &Exercise, key: &str) -> String {
         return format!("put settings below a [set] line, such as {:?} = …", allowed.set.first().map_or(key, String::as_str));
     }
     let parts = [("set", !allowed.set.is_empty()), ("seed", allowed.seed), ("faults", !allowed.faults.is_empty())];
-    let parts: Vec<_> = parts.into_iter().chain(allowed.say.as_deref().map(|key| (key, true))).collect();
+    let parts = [("cause", exercise.on_call.is_some())].into_iter().chain(parts);
+    let parts: Vec<_> = parts.chain(allowed.say.as_deref().map(|key| (key, true))).collect();
     let parts: Vec<_> = parts.iter().filter(|(_, is_allowed)| *is_allowed).map(|(name, _)| format!("`{name}`")).collect();
     format!("this exercise accepts {}", parts.join(" and "))
+}
+
+/// Checks the cause or the target that an answer names. An empty string means that the student has not chosen yet.
+fn check_choice(source: AnswerSource<'_>, exercise: &Exercise, entry: &SpannedEntry<'_>) -> Result<(), ScenarioError> {
+    let choices = exercise.on_call.as_ref().map(|task| task.choices(entry.key)).unwrap_or_default();
+    match entry.value {
+        DeValue::String(text) if text.is_empty() || choices.contains(&text.as_ref()) => Ok(()),
+        _ if choices.is_empty() => Err(source.error(&entry.span, "this exercise has no targets", "remove this line")),
+        _ => Err(source.error(&entry.span, format!("unknown {}", entry.key), format!("choose one of {}", choices.join(", ")))),
+    }
 }
 
 fn parse_explanation(source: AnswerSource<'_>, entry: &SpannedEntry<'_>) -> Result<String, ScenarioError> {

@@ -9,7 +9,8 @@ use tribunal::encoding::read_text;
 use tribunal_console::files;
 
 use super::exercise::Exercise;
-use super::{shop, text};
+use super::project::Project;
+use super::{rust, shop, text};
 
 /// The maximum size of an answer file. Answers are short, so a larger file is almost certainly the wrong file.
 const BYTES_MAX: u64 = 1 << 20;
@@ -46,11 +47,30 @@ pub fn read(path: &Path) -> Result<String, UnreadableFile> {
     })
 }
 
+/// Reads the answer to an exercise from the student's directory. The answer to a lab contains all files of its project.
+pub fn read_answer(directory: &Path, exercise: &Exercise) -> Result<String, UnreadableFile> {
+    let path = directory.join(exercise.file());
+    if exercise.is_lab() { Project::read(&path).map(|project| project.text()) } else { read(&path) }
+}
+
+/// Writes the starter project of a lab unless its directory exists. Returns whether anything was written.
+pub(crate) fn write_project(directory: &Path, exercise: &Exercise, language: Option<&str>) -> io::Result<bool> {
+    let Some(lab) = &exercise.lab else { return Ok(false) };
+    let (starter, path) = (lab.starter(exercise, language).map_err(io::Error::other)?, directory.join(exercise.file()));
+    if fs::symlink_metadata(&path).is_ok() { Ok(false) } else { starter.write(&path).map(|()| true) }
+}
+
 /// Writes an exercise's starter file if the file does not exist. If the shop file already exists, any missing sections are appended
 /// to it. Returns whether anything was written.
 pub fn write_starter(directory: &Path, exercise: &Exercise) -> io::Result<bool> {
     if !directory.as_os_str().is_empty() {
         fs::create_dir_all(directory)?;
+    }
+    if exercise.is_lab() {
+        return write_project(directory, exercise, None);
+    }
+    if exercise.rust.is_some() {
+        rust::add_to_project(directory, exercise)?;
     }
     match File::create_new(directory.join(exercise.file())) {
         Ok(mut file) => file.write_all(text::starter(exercise).as_bytes()).map(|()| true),
@@ -73,6 +93,10 @@ pub fn back_up(directory: &Path, exercise: &Exercise) -> io::Result<Option<PathB
     }
     for number in 1..10_000_u32 {
         let backup = directory.join(format!("{}.{number}", exercise.file()));
+        // Renaming a directory fails instead of replacing a file or a directory that has contents.
+        if file.is_dir() && fs::symlink_metadata(&backup).is_err() {
+            return fs::rename(&file, &backup).map(|()| Some(backup));
+        }
         // Reserve the backup name first, so that a concurrently created file is not overwritten.
         match File::create_new(&backup) {
             Ok(_) => {

@@ -13,14 +13,25 @@ const OPERATORS: [(&str, &str, &[Ordering]); 6] = [
     ("=", "exactly", &[Ordering::Equal]),
 ];
 
-/// Parses a condition into its operand, the operator's description and the orderings that the operator accepts.
-///
-/// Panics if `condition` has no operator. Conditions come from the built-in exercises, and a test loads all of them.
+/// Returns an error unless a condition has an operator, and a number if the operator compares sizes.
+pub(super) fn validate(condition: &str) -> Result<(), String> {
+    let (operand, _, orderings) = parse(condition);
+    if orderings.is_empty() {
+        return Err(format!("the condition `{condition}` must start with <, <=, =, !=, >= or >"));
+    }
+    if condition.starts_with(['<', '>']) && operand.parse::<u64>().is_err() {
+        return Err(format!("the condition `{condition}` must compare with a non-negative integer"));
+    }
+    Ok(())
+}
+
+/// Parses a condition into its operand, the operator's description and the orderings that the operator accepts. A condition without
+/// an operator accepts nothing.
 fn parse(condition: &str) -> (&str, &'static str, &'static [Ordering]) {
     let found = OPERATORS
         .iter()
         .find_map(|(operator, description, orderings)| Some((condition.strip_prefix(operator)?.trim(), *description, *orderings)));
-    found.unwrap_or_else(|| panic!("`{condition}` must start with <, <=, =, !=, >= or >"))
+    found.unwrap_or((condition, "", &[]))
 }
 
 /// Describes a condition in English, such as `at most 8`.

@@ -1,56 +1,32 @@
-//! The exercises that are built into the program.
+//! The definition of an exercise.
 
-use std::borrow::Cow;
 use std::collections::BTreeMap;
 
-use serde::Deserialize;
+use serde::de::Error as _;
+use serde::{Deserialize, Deserializer};
 use tribunal::config::nearest;
 use tribunal::scenario::{Scenario, ScenarioError, embedded};
 
 use super::acls::AclBounds;
+use super::answer::AnswerSource;
 use super::event_counter::EventCounter;
-use super::grade::first_seed;
+use super::grade::Report;
+use super::lab::{LabFault, LabTask};
+use super::on_call::OnCallTask;
+use super::pack::Pack;
 use super::shop::{self, ShopStage};
 
-/// An exercise's ID, its TOML text, and the harness source for a Rust exercise.
-type EmbeddedExercise = (&'static str, &'static str, &'static str);
-
-/// The exercise files, in course order.
-const FILES: &[EmbeddedExercise] = include!(concat!(env!("OUT_DIR"), "/exercises.rs"));
-
-/// Earlier versions of exercises, which are kept because students still have answers to them. Each file is named `ID.COURSE`, where
-/// `COURSE_VERSION` is the last course version that used the file (see [`Submission::course`](super::submission::Submission::course)).
-const EARLIER_VERSIONS: &[EmbeddedExercise] = include!(concat!(env!("OUT_DIR"), "/earlier.rs"));
-
-/// The exercises in which the student builds an online shop (see [`shop`]).
-const SHOP: &[EmbeddedExercise] = include!(concat!(env!("OUT_DIR"), "/shop.rs"));
-
-/// Replaces the `@name@` placeholders in an exercise with the numbers that the student's `salt` selects. Returns an error if the
-/// list of numbers is not valid TOML.
-fn fill_placeholders(text: &'static str, salt: Option<&str>) -> Result<Cow<'static, str>, toml::de::Error> {
-    let Some((_, rest)) = text.split_once("\nnumbers = ") else { return Ok(text.into()) };
-    // Parse only the list of numbers, because a placeholder in place of an integer is not valid TOML.
-    let list = rest.split_inclusive("\n]").next().unwrap_or(rest);
-    let file: toml::Table = toml::from_str(&format!("numbers = {list}"))?;
-    let rows = file.get("numbers").and_then(toml::Value::as_array).map_or(&[][..], Vec::as_slice);
-    // Seed ranges are 1,000 apart, so dividing the first seed by 1,000 recovers a hash of the salt.
-    let index = salt.map_or(0, |salt| usize::try_from(first_seed(Some(salt)) / 1_000).unwrap_or(0) % rows.len().max(1));
-    let row = rows.get(index).and_then(toml::Value::as_table).into_iter().flatten();
-    let replaced = row.fold(text.to_owned(), |text, (name, number)| {
-        let number = number.as_str().map_or_else(|| number.to_string(), str::to_owned);
-        text.replace(&format!("@{name}@"), &number)
-    });
-    Ok(replaced.into())
-}
-
-/// An exercise definition. `exercises/06-durable.toml` is a good template for a new exercise.
+/// An exercise definition. `book/src/packs.md` describes its file.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub struct Exercise {
     /// The exercise's file name without the extension, such as `06-durable`. The student's answer file has the same name.
     #[serde(skip)]
     pub id: &'static str,
+    #[serde(default)]
     pub chapter: u8,
+    /// The related page of the book. The default is the chapter, if the file names one.
+    pub(crate) page: Option<String>,
     pub title: String,
     /// The estimated time in minutes for a student who has read the chapter.
     pub minutes: u32,
@@ -58,16 +34,35 @@ pub struct Exercise {
     /// newer exercises last, so that existing columns keep their positions.
     #[serde(default)]
     pub since: u32,
+    #[serde(skip)]
+    pub(crate) pack: Pack,
+    /// The title of the exercise's assignment.
+    #[serde(skip)]
+    pub(crate) section: String,
     /// The student's salt, which determines the numbers in this exercise.
     #[serde(skip)]
-    salt: Option<String>,
-    /// The name of the built-in scenario that the answer modifies.
+    pub(crate) salt: Option<String>,
+    /// The additional seeds with which the teacher grades an answer.
+    #[serde(skip)]
+    pub(crate) private_seeds: Vec<u64>,
+    /// The built-in scenario or the file of the pack that the answer modifies.
+    #[serde(default, alias = "scenario")]
     pub story: String,
-    /// Rows of named numbers. The student's salt selects one row, so that an answer copied from another student fails. A student
-    /// who has no salt gets the first row of numbers. In the exercise file, the placeholder `@right@` is replaced with the number
-    /// named `right`.
+    /// The settings of every run, which the answer's settings override.
+    #[serde(default)]
+    pub(crate) set: BTreeMap<String, String>,
+    /// The faults of every run.
+    #[serde(default)]
+    pub(crate) faults: Vec<String>,
+    /// Rows of named numbers, of which the student's salt selects one. If the file has `[variables]`, the only row holds their values.
     #[serde(default)]
     pub numbers: Vec<toml::Table>,
+    #[serde(default, rename = "variables")]
+    _variables: toml::Table,
+    /// The number of seeds in a student's own range, if the answer is a seed.
+    pub(crate) seed_range: Option<u64>,
+    /// The points for meeting all goals, in addition to the goals' own points.
+    points: Option<u16>,
     /// The task description, which must be understandable without the chapter.
     pub task: String,
     /// The changes that an answer is allowed to make.
@@ -77,14 +72,19 @@ pub struct Exercise {
     pub rust: Option<RustTask>,
     /// The additional fields of an exercise that belongs to the shop project.
     pub shop: Option<ShopStage>,
+    /// The starter and the solution of each earlier shop exercise.
+    #[serde(skip)]
+    pub(crate) earlier_stages: Vec<(String, String)>,
+    pub(crate) on_call: Option<OnCallTask>,
+    pub(crate) lab: Option<LabTask>,
     /// The initial contents of the student's file. If the exercise replaces a Kafka function, both the starter and the solution are
     /// generated from the library's source.
     #[serde(default)]
     pub starter: String,
-    /// Substrings that must appear in the grader's output for the unmodified starter file. Only tests use this field.
+    /// Substrings that must appear in the grader's output for the unmodified starter file.
+    #[serde(default)]
     pub starter_fails: Vec<String>,
-    /// Other answers that must pass, such as both ends of the range that a student can derive from the task. Only tests use this
-    /// field.
+    /// Other answers that must pass, such as both ends of the range that a student can derive from the task.
     #[serde(default)]
     pub reasoned: Vec<String>,
     /// Other answers that must fail, such as setting every value to its maximum.
@@ -92,10 +92,44 @@ pub struct Exercise {
     pub wrong: Vec<WrongAnswer>,
     #[serde(default)]
     pub solution: String,
+    /// The hints. If the exercise has fewer than three, the others are empty.
+    #[serde(default, deserialize_with = "deserialize_hints")]
     pub hints: [String; 3],
     /// The explanation that is shown after the student passes.
+    #[serde(default)]
     pub note: String,
     pub goals: Vec<Goal>,
+    #[serde(skip)]
+    goal_options: Vec<GoalOptions>,
+}
+
+fn deserialize_hints<'de, D: Deserializer<'de>>(deserializer: D) -> Result<[String; 3], D::Error> {
+    let mut hints = Vec::<String>::deserialize(deserializer)?;
+    hints.resize(hints.len().max(3), String::new());
+    hints.try_into().map_err(|_| D::Error::custom("an exercise can have at most three hints"))
+}
+
+/// The keys of a goal that are not fields of [`Goal`], which cannot gain fields because programs construct it as a literal.
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(default)]
+pub(crate) struct GoalOptions {
+    pub points: u16,
+    /// The options of `tribunal test`, in an application lab.
+    pub arguments: Vec<String>,
+    /// The faults of each run, in a log lab.
+    pub schedule: Vec<LabFault>,
+    /// Whether each seed generates its own faults, in a log lab.
+    pub random: bool,
+    /// The page of the book that shows each kind of violation in Kafka, in a log lab.
+    pub exhibits: BTreeMap<String, String>,
+}
+
+impl GoalOptions {
+    const KEYS: [&str; 5] = ["points", "arguments", "schedule", "random", "exhibits"];
+
+    pub fn is_for_lab(&self) -> bool {
+        !self.arguments.is_empty() || !self.schedule.is_empty() || self.random
+    }
 }
 
 /// An answer that must fail.
@@ -104,6 +138,7 @@ pub struct Exercise {
 pub struct WrongAnswer {
     pub answer: String,
     /// A substring that the grader's output must contain.
+    #[serde(default)]
     pub says: String,
 }
 
@@ -142,8 +177,10 @@ pub struct AllowedChanges {
 pub struct Goal {
     pub text: String,
     /// A short explanation of why a run fails this goal.
+    #[serde(default)]
     pub why: String,
     /// A scenario to use instead of the exercise's scenario.
+    #[serde(alias = "scenario")]
     pub story: Option<String>,
     /// The number of seeds for which the goal must hold. If this is 0, the grader uses the seed in the answer. If the answer has no
     /// seed, the grader uses the scenario's seed and a few other seeds.
@@ -223,7 +260,8 @@ pub struct ExpectedValue {
 }
 
 impl Exercise {
-    /// Returns all exercises in course order: the chapter exercises, the shop exercises, and then the optional Rust exercises.
+    /// Returns the built-in exercises in course order: the chapter exercises, the shop exercises, and then the optional Rust
+    /// exercises. [`Pack::built_in`] also has the on-call exercises and the labs.
     #[must_use]
     pub fn all() -> Vec<Self> {
         Self::all_for(None)
@@ -232,53 +270,100 @@ impl Exercise {
     /// Like [`Self::all`], but uses the numbers that `salt` selects.
     #[must_use]
     pub fn all_for(salt: Option<&str>) -> Vec<Self> {
-        let built_in = |file: &EmbeddedExercise| Self::built_in(file, salt);
-        let (rust, plain): (Vec<_>, Vec<_>) = FILES.iter().map(built_in).partition(|exercise| exercise.rust.is_some());
-        plain.into_iter().chain(shop::build_stages(SHOP.iter().map(built_in))).chain(rust).collect()
+        let mut all = Pack::built_in().exercises(salt).unwrap_or_else(|error| panic!("{error}"));
+        all.retain(|exercise| exercise.lab.is_none() && exercise.on_call.is_none());
+        all
     }
 
-    /// Returns the earlier versions of this exercise, each with the last course version that used it. An answer written for an
-    /// earlier version of the course is graded against that version's goals.
+    /// Returns the valid earlier versions of this exercise, each with the last course version that used it.
     #[must_use]
     pub fn earlier_versions(&self) -> Vec<(u32, Self)> {
-        let parse_version = |(name, text, harness): &EmbeddedExercise| {
-            let course = name.strip_prefix(self.id)?.strip_prefix('.')?;
-            let course = course
-                .parse()
-                .unwrap_or_else(|_| panic!("exercises/earlier/{name}.toml: `{course}` is not a course version number"));
-            let earlier = Self::built_in(&(self.id, text, harness), self.salt.as_deref());
+        let complete = |(course, earlier): (u32, Self)| match self.shop {
             // The workload of a shop exercise is built from all preceding shop exercises, so the earlier file does not contain it.
-            let earlier = if self.shop.is_some() { Self { goals: earlier.goals, ..self.clone() } } else { earlier };
-            Some((course, earlier))
+            Some(_) => (course, Self { goals: earlier.goals, ..self.clone() }),
+            None => (course, Self { private_seeds: self.private_seeds.clone(), ..earlier }),
         };
-        EARLIER_VERSIONS.iter().filter_map(parse_version).collect()
+        self.pack.earlier_versions(self.id, self.salt.as_deref()).unwrap_or_default().into_iter().map(complete).collect()
     }
 
-    fn built_in((id, text, harness): &EmbeddedExercise, salt: Option<&str>) -> Self {
-        match fill_placeholders(text, salt).and_then(|text| Self::read(id, &text)) {
-            Ok(exercise) => Self { salt: salt.map(str::to_owned), ..exercise }.with_harness(harness),
-            Err(error) => panic!("exercises/{id}.toml: {error}"),
-        }
-    }
-
-    /// Returns the exercise's unmodified built-in scenario.
+    /// Returns the exercise's unmodified scenario.
     pub fn scenario(&self) -> Result<Scenario, ScenarioError> {
-        let (name, text) =
-            embedded(&self.story).unwrap_or_else(|| panic!("{}: unknown built-in scenario `{}`", self.id, self.story));
-        Scenario::read(text, &format!("{name}.toml"))
-    }
-
-    fn with_harness(mut self, harness: &'static str) -> Self {
-        if let Some(task) = &mut self.rust {
-            task.harness = harness;
-            task.clone().fill_starter_and_solution(&mut self);
+        match self.pack.file(&self.story) {
+            Some(text) => Scenario::read(text, &self.story),
+            None => built_in_scenario(&self.story).and_then(|(name, text)| Scenario::read(text, &format!("{name}.toml"))),
         }
-        self
     }
 
-    /// Parses an exercise file. Returns an error with a source location if a key is unknown or missing.
+    /// Parses an exercise file. Returns an error if a key is unknown or missing.
     pub fn read(id: &'static str, text: &str) -> Result<Self, toml::de::Error> {
-        toml::from_str(text).map(|exercise| Self { id, ..exercise })
+        let mut file: toml::Table = text.parse()?;
+        let goals = file.get_mut("goals").and_then(toml::Value::as_array_mut).into_iter().flatten();
+        let take_options = |goal: &mut toml::Table| GoalOptions::KEYS.iter().filter_map(|key| goal.remove_entry(*key)).collect();
+        let options: Vec<toml::Table> = goals.filter_map(toml::Value::as_table_mut).map(take_options).collect();
+        let chapter = file.get("chapter").map(ToString::to_string);
+        // An error from the text has a line number, but the text is valid only if it has no options.
+        let has_options = options.iter().any(|options| !options.is_empty());
+        let exercise: Self =
+            file.try_into().or_else(|error| if has_options { Err(error) } else { toml::from_str::<Self>(text) })?;
+        let goal_options = options.into_iter().map(toml::Table::try_into).collect::<Result<_, _>>()?;
+        Ok(Self { id, page: exercise.page.clone().or(chapter), goal_options, ..exercise })
+    }
+
+    pub(crate) fn goals_with_options(&self) -> impl Iterator<Item = (&Goal, &GoalOptions)> {
+        self.goals.iter().zip(&self.goal_options)
+    }
+
+    /// Returns the settings of every run, which the answer's settings override.
+    pub fn settings(&self) -> impl Iterator<Item = (String, String)> {
+        self.set.clone().into_iter()
+    }
+
+    /// Returns the number of hints.
+    #[must_use]
+    pub fn hint_count(&self) -> usize {
+        self.hints.iter().take_while(|hint| !hint.is_empty()).count()
+    }
+
+    /// Returns whether the answer is a program that the grader has to run.
+    #[must_use]
+    pub fn is_lab(&self) -> bool {
+        self.lab.is_some()
+    }
+
+    /// Returns the title of the exercise's assignment, which can be empty.
+    #[must_use]
+    pub fn section(&self) -> &str {
+        &self.section
+    }
+
+    /// Returns the name under which `tribunal book` opens the related page.
+    #[must_use]
+    pub fn page(&self) -> Option<&str> {
+        self.page.as_deref()
+    }
+
+    /// Returns whether an answer can earn points without meeting all goals.
+    #[must_use]
+    pub fn has_partial_credit(&self) -> bool {
+        self.goal_options.iter().any(|options| options.points > 0)
+    }
+
+    /// Returns the points of an answer that meets all goals.
+    #[must_use]
+    pub fn max_points(&self) -> u64 {
+        let for_passing = self.points.unwrap_or((!self.has_partial_credit()).into());
+        self.goal_options.iter().map(|options| u64::from(options.points)).sum::<u64>() + u64::from(for_passing)
+    }
+
+    /// Returns the points that a report earns.
+    #[must_use]
+    pub fn points(&self, report: &Report) -> u64 {
+        if report.is_passed() {
+            return self.max_points();
+        }
+        // Some reports start with goals that the grader adds.
+        let goals = report.goals.iter().rev().zip(self.goal_options.iter().rev());
+        goals.filter(|(goal, _)| goal.miss.is_none()).map(|(_, options)| u64::from(options.points)).sum()
     }
 
     /// Finds an exercise by name, such as `06-durable`, `06-durable.toml` or `durable`. A chapter number such as `6` selects that
@@ -288,7 +373,7 @@ impl Exercise {
     pub fn find<'a>(all: &'a [Self], name: &str) -> Result<&'a Self, String> {
         let name = name.strip_suffix(".toml").or_else(|| name.strip_suffix(".rs")).unwrap_or(name);
         let short_name = |id: &'static str| id.split_once('-').map_or(id, |(_, short_name)| short_name);
-        let chapter = || all.iter().find(|exercise| name.parse() == Ok(exercise.chapter));
+        let chapter = || all.iter().find(|exercise| exercise.page.is_some() && name.parse() == Ok(exercise.chapter));
         let found = all.iter().find(|exercise| exercise.id == name || short_name(exercise.id) == name).or_else(chapter);
         found.ok_or_else(|| match nearest(name, all.iter().flat_map(|exercise| [exercise.id, short_name(exercise.id)])) {
             Some(suggestion) => format!("did you mean `{suggestion}`?"),
@@ -296,14 +381,22 @@ impl Exercise {
         })
     }
 
-    /// Returns the name of the student's answer file.
+    /// Returns the name of the student's answer file, or that of the project's directory in a lab.
     #[must_use]
     pub fn file(&self) -> String {
+        if let Some(lab) = &self.lab {
+            return lab.directory.clone();
+        }
         if self.shop.is_some() {
             return shop::FILE.to_owned();
         }
         format!("{}.{}", self.id, if self.rust.is_some() { "rs" } else { "toml" })
     }
+}
+
+/// Returns the name and the text of a built-in scenario.
+pub(super) fn built_in_scenario(name: &str) -> Result<(&'static str, &'static str), ScenarioError> {
+    embedded(name).ok_or_else(|| AnswerSource { file: name, text: "" }.error(&(0..0), "there is no such built-in scenario", ""))
 }
 
 // These former names remain available for existing programs.

@@ -10,7 +10,7 @@ use tribunal::check::{self, ClientSummary, Status};
 use tribunal::choice::Randomness;
 use tribunal::guide::Guide;
 use tribunal::ids::{ProcessId, Step};
-use tribunal::scenario::{Document, Expectation, Functions, RuleBlock, Scenario, ScenarioError, embedded};
+use tribunal::scenario::{Document, Expectation, Functions, RuleBlock, Scenario, ScenarioError};
 use tribunal::time::{Duration, Instant};
 use tribunal::trace::Trace;
 use tribunal::trace::narration::fault::event_text;
@@ -18,10 +18,10 @@ use tribunal::trial::explore::{Plan, explore};
 use tribunal::trial::verdict::{Allowance, FailureKind, FailureReason};
 use tribunal::trial::{Outcome, Trial};
 
-use super::answer::StudentAnswer;
-use super::exercise::{Exercise, ExpectedValue, Goal};
+use super::answer::{AnswerSource, StudentAnswer};
+use super::exercise::{Exercise, ExpectedValue, Goal, built_in_scenario};
 use super::shop::Orders;
-use super::{condition, rust, steps};
+use super::{condition, on_call, rust, steps};
 
 pub use report::{GoalFailure, GoalResult, GradedEvents, GradedStep, Report, RunSpec};
 
@@ -43,8 +43,15 @@ pub fn first_seed(salt: Option<&str>) -> u64 {
 
 /// Evaluates every goal of an exercise. If the answer is a seed, the seed must not be lower than `first_seed`.
 ///
-/// Returns an error if the answer's settings conflict with a goal's settings, or if a Rust answer does not compile.
+/// Returns an error if the answer's settings conflict with a goal's settings, if a Rust answer does not compile, or if the exercise
+/// is a lab, which only the program can grade.
 pub fn grade(exercise: &Exercise, answer: &StudentAnswer, first_seed: u64) -> Result<Report, ScenarioError> {
+    if exercise.is_lab() {
+        return Err(AnswerSource { file: exercise.id, text: "" }.error(&(0..0), "only `tribunal learn` can grade a lab", ""));
+    }
+    if let Some(task) = &exercise.on_call {
+        return on_call::grade(exercise, task, answer, first_seed);
+    }
     if let Some(task) = &exercise.rust {
         return rust::grade(exercise, task, answer, first_seed);
     }
@@ -53,7 +60,14 @@ pub fn grade(exercise: &Exercise, answer: &StudentAnswer, first_seed: u64) -> Re
         (None, Some(query)) => evaluate_numeric_answer(exercise, goal, answer, query, first_seed),
         (None, None) => evaluate_fault_timings(exercise, goal, answer, first_seed),
     };
-    Ok(Report { goals: exercise.goals.iter().map(goal_result).collect::<Result<_, ScenarioError>>()?, ..Report::default() })
+    let mut report = Report { goals: exercise.goals.iter().map(goal_result).collect::<Result<_, _>>()?, ..Report::default() };
+    // The scenario's own settings can meet the goals, but the student has not chosen them.
+    if answer.is_empty() && report.is_passed() {
+        let why = "An answer must contain the settings, the seed or the faults that the task asks for.".to_owned();
+        let failure = GoalFailure { found: "your file contains no answer".to_owned(), why, ..GoalFailure::default() };
+        report.goals.iter_mut().for_each(|goal| goal.miss = Some(failure.clone()));
+    }
+    Ok(report)
 }
 
 /// Checks that the answer is minimal, meaning that reducing its settings makes at least one other goal fail. The grader reruns the
@@ -139,8 +153,10 @@ pub(super) fn evaluate_goal(
     if goal.faults_at_most.is_some() || !goal.same_value.is_empty() || goal.acls.is_some() {
         return Ok(goal_result(check_static_goal(exercise, goal, answer)?.map(|found| without_run(found, &goal.why)), None));
     }
-    if answer.seed.is_some_and(|seed| seed < first_seed && first_seed != FIRST_SEED) {
-        let found = format!("your seeds start at {first_seed}");
+    let last_seed = exercise.seed_range.map_or(u64::MAX, |count| first_seed.saturating_add(count).saturating_sub(1));
+    if answer.seed.is_some_and(|seed| !(first_seed..=last_seed).contains(&seed) && first_seed != FIRST_SEED) {
+        let end = exercise.seed_range.map_or_else(String::new, |_| format!(" and end at {last_seed}"));
+        let found = format!("your seeds start at {first_seed}{end}");
         return Ok(goal_result(
             Some(without_run(found, "The salt gives each student a different range of seeds to search.")),
             None,
@@ -159,7 +175,8 @@ pub(super) fn evaluate_goal(
         let first = if exercise.may.seed { first_seed } else { FIRST_SEED };
         let mut seeds = first..first.saturating_add(goal.seeds);
         let fails = |seed| fails(&scenario, seed);
-        match if functions.is_some() { seeds.find(|seed| fails(*seed)) } else { lowest_failing_seed(seeds, fails) } {
+        let public = if functions.is_some() { seeds.find(|seed| fails(*seed)) } else { lowest_failing_seed(seeds, fails) };
+        match public.or_else(|| exercise.private_seeds.iter().copied().find(|seed| fails(*seed))) {
             Some(seed) => run.seed = seed,
             None => return Ok(goal_result(None, None)),
         }
@@ -174,7 +191,8 @@ pub(super) fn evaluate_goal(
         // Use the same seeds for every student. Each seed produces different latencies, so a limit that works for these seeds might
         // not work for a student's personal seeds.
         let seeds = FIRST_SEED..FIRST_SEED + EXTRA_SEEDS;
-        if let Some(seed) = lowest_failing_seed(seeds, |seed| fails(&randomized, seed)) {
+        let private = || exercise.private_seeds.iter().copied().find(|seed| fails(&randomized, *seed));
+        if let Some(seed) = lowest_failing_seed(seeds, |seed| fails(&randomized, seed)).or_else(private) {
             (run, scenario) = (RunSpec { seed, ..others }, randomized);
             outcome = run_trial(&scenario, seed, true);
         }
@@ -247,26 +265,26 @@ fn lowest_failing_seed(seeds: Range<u64>, fails: impl Fn(u64) -> bool + Sync) ->
 }
 
 pub(super) fn run_spec(exercise: &Exercise, goal: &Goal, answer: &StudentAnswer) -> RunSpec {
-    let goal_settings = goal.set.iter().map(|(key, value)| (key.clone(), value.clone()));
+    let name = goal.story.as_ref().unwrap_or(&exercise.story);
     RunSpec {
-        story: goal.story.as_ref().unwrap_or(&exercise.story).clone(),
+        story: exercise.pack.path_on_disk(name).unwrap_or_else(|| name.clone()),
         seed: 0,
         is_lucky: false,
         // If a setting appears more than once, the last value wins.
-        settings: answer.settings.iter().cloned().chain(goal_settings).collect(),
-        faults: answer.faults.iter().chain(&goal.faults).cloned().collect(),
+        settings: exercise.settings().chain(answer.settings.clone()).chain(goal.set.clone()).collect(),
+        faults: exercise.faults.iter().chain(&answer.faults).chain(&goal.faults).cloned().collect(),
         at: None,
-        scenario: answer.scenario.clone(),
+        scenario: answer.scenario.clone().or_else(|| exercise.pack.file(name).map(str::to_owned)),
         recorded: None,
     }
 }
 
 /// Builds the scenario for a run. The scenario's expectations come from the goal, and its guide contains only the goal's queries.
 pub(super) fn scenario(goal: &Goal, run: &RunSpec) -> Result<Scenario, ScenarioError> {
-    let (name, text) =
-        run.scenario.as_ref().map(|text| ("shop", text.as_str())).or_else(|| embedded(&run.story)).unwrap_or_else(|| {
-            panic!("an exercise refers to `{}`, which is not a built-in scenario", run.story);
-        });
+    let (name, text) = match &run.scenario {
+        Some(text) => (run.story.strip_suffix(".toml").unwrap_or("shop"), text.as_str()),
+        None => built_in_scenario(&run.story)?,
+    };
     let mut text = format!("{text}\n{}\n", goal.adds);
     for (index, value) in goal.values.iter().enumerate() {
         let query_step =
@@ -478,7 +496,7 @@ fn check_stalls<'a>(goal: &Goal, client_summary: &ClientSummary) -> Option<GoalV
     writes.or_else(reads)
 }
 
-pub(super) fn graded_step(trace: &Trace, step: Step) -> Option<GradedStep> {
+pub(crate) fn graded_step(trace: &Trace, step: Step) -> Option<GradedStep> {
     let event = trace.event(step)?;
     let names = trace.names();
     let words = event_text(event, &names, &trace.events).words;

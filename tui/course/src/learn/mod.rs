@@ -1,10 +1,11 @@
 //! The course exercises and their grader.
 //!
-//! An exercise is a file in `exercises/` that contains a list of goals and a task based on a built-in scenario. A student's
+//! An exercise is a file in a [`pack`] that contains a list of goals and a task based on a scenario. A student's
 //! answer is a short TOML file with settings, a seed or faults. The grader applies the answer to the scenario and runs it with one
 //! or more seeds. The grader then evaluates each goal against the run's checks, counters, guide queries and client wait times.
 //!
-//! Some answers are instead a Rust function (see [`rust`]) or a complete scenario (see [`shop`]).
+//! Some answers are instead a Rust function (see [`rust`]), a complete scenario (see [`shop`]), a diagnosis (see `on_call`) or a
+//! program (see `lab`).
 //!
 //! [`exercise`] parses the exercises, and [`answer`] parses the student's file. [`grade`](mod@grade) grades the answer, and
 //! [`text`] formats the result. [`progress`] and [`answer_files`] store the student's work. A [`submission`] bundles the answers for a
@@ -19,7 +20,11 @@ mod condition;
 pub mod event_counter;
 pub mod exercise;
 pub mod grade;
+pub(crate) mod lab;
+mod on_call;
+pub mod pack;
 pub mod progress;
+pub(crate) mod project;
 pub mod rust;
 pub mod shop;
 mod steps;
@@ -29,6 +34,7 @@ pub mod text;
 pub use answer::StudentAnswer;
 pub use exercise::Exercise;
 pub use grade::{Report, RunSpec, grade};
+pub use pack::Pack;
 
 // These former names remain available for existing programs.
 #[doc(hidden)]

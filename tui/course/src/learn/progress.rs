@@ -7,6 +7,7 @@
 //! hint 07-old-rule 2
 //! chosen 09-slow-or-stuck
 //! salt alice
+//! pack ../week 1
 //! ```
 //!
 //! Invariant: unrecognized lines are preserved.
@@ -40,6 +41,7 @@ impl CourseProgress {
     }
 
     pub fn write(&self, directory: &Path) -> io::Result<()> {
+        std::fs::create_dir_all(directory)?;
         files::replace(&directory.join(FILE), &format!("{}\n", self.lines.join("\n")))
     }
 
@@ -129,6 +131,16 @@ impl CourseProgress {
 
     pub fn set_salt(&mut self, salt: &str) {
         self.set_global_value("salt", salt);
+    }
+
+    /// Returns the directory of the exercise pack that the student has selected.
+    #[must_use]
+    pub fn pack(&self) -> Option<&str> {
+        self.lines.iter().rev().find_map(|line| line.strip_prefix("pack ")).map(str::trim)
+    }
+
+    pub fn set_pack(&mut self, directory: &str) {
+        self.set_global_value("pack", directory);
     }
 
     /// Returns the exercise that the student explicitly selected.

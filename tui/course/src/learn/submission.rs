@@ -11,15 +11,14 @@ use tribunal::trace::PROGRAM;
 
 use super::answer_files;
 use super::exercise::Exercise;
+use super::pack::Pack;
 use super::progress::CourseProgress;
 
 /// The file name suffix of a submission file.
 pub const SUFFIX: &str = ".receipt.toml";
 
-/// The course version. Increment this number when an exercise's requirements change, and keep the old exercise in
-/// `exercises/earlier`. A submission file stores both the program version and the course version, because the program version alone
-/// does not identify the course.
-const COURSE_VERSION: u32 = 4;
+/// A submission file stores both the program version and the version of the pack, because the program version alone does not
+/// identify the course.
 const COURSE_VERSION_PREFIX: &str = "+course.";
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -29,7 +28,7 @@ pub struct Submission {
     pub version: String,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub salt: Option<String>,
-    /// The text of each answer, keyed by exercise ID.
+    /// The text of each answer, keyed by exercise ID or by the name of a lab's directory.
     pub answers: BTreeMap<String, String>,
 }
 
@@ -40,18 +39,33 @@ pub fn is_name(name: &str) -> bool {
     !name.is_empty() && name.len() <= 100 && !name.starts_with('.') && name.chars().all(is_plain)
 }
 
+fn answer_key(exercise: &Exercise) -> String {
+    if exercise.is_lab() { exercise.file() } else { exercise.id.to_owned() }
+}
+
 impl Submission {
     /// Creates a [`Submission`] that contains these answers and the current version.
     #[must_use]
     pub fn new(salt: Option<String>, answers: BTreeMap<String, String>) -> Self {
-        Self { version: format!("{PROGRAM}{COURSE_VERSION_PREFIX}{COURSE_VERSION}"), salt, answers }
+        Self { version: String::new(), salt, answers }.for_pack(&Pack::built_in())
+    }
+
+    /// Returns the submission with the version of `pack`.
+    #[must_use]
+    pub fn for_pack(self, pack: &Pack) -> Self {
+        Self { version: format!("{PROGRAM}{COURSE_VERSION_PREFIX}{}", pack.version()), ..self }
+    }
+
+    /// Returns the answer to an exercise. All stages of a lab share one answer.
+    #[must_use]
+    pub fn answer(&self, exercise: &Exercise) -> Option<&str> {
+        self.answers.get(&answer_key(exercise)).map(String::as_str)
     }
 
     /// Creates a [`Submission`] from all readable answers in a directory.
     #[must_use]
     pub fn from_directory(directory: &Path, exercises: &[Exercise], progress: &CourseProgress) -> Self {
-        let answer =
-            |exercise: &Exercise| Some((exercise.id.to_owned(), answer_files::read(&directory.join(exercise.file())).ok()?));
+        let answer = |exercise: &Exercise| Some((answer_key(exercise), answer_files::read_answer(directory, exercise).ok()?));
         // All exercises of the shop project share one file, so the file's existence does not show which exercises the student has
         // started.
         let is_answered = |exercise: &&Exercise| exercise.shop.is_none() || progress.is_passed(exercise.id);
@@ -96,11 +110,15 @@ const DEPTH_MAX: usize = 4;
 const FILES_MAX: usize = 10_000;
 
 impl Submissions {
-    /// Finds the submission files in a directory. Returns an error if the directory cannot be read or contains more than 10,000
+    /// Finds the submission files in a directory, or accepts one file. Returns an error if the directory cannot be read or contains more than 10,000
     /// files.
     pub fn find(directory: &Path) -> io::Result<Self> {
         let (mut submissions, mut count) = (Self::default(), 0);
-        submissions.scan(directory, 0, &mut count)?;
+        if directory.is_file() {
+            submissions.found.push((String::new(), directory.to_owned()));
+        } else {
+            submissions.scan(directory, 0, &mut count)?;
+        }
         let name_for = |path: &Path| student_name(path).unwrap_or_default();
         let mut names: BTreeMap<String, usize> = BTreeMap::new();
         submissions.found.iter().for_each(|(_, path)| *names.entry(name_for(path)).or_default() += 1);

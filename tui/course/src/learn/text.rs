@@ -1,5 +1,6 @@
 //! Formats the output of `tribunal learn` as plain text for an 80-column terminal.
 
+use tribunal_console::files::quoted;
 use tribunal_console::text::wrapped;
 
 use super::exercise::Exercise;
@@ -8,6 +9,8 @@ use super::progress::CourseProgress;
 
 /// The width of the printed text, in columns.
 const WIDTH: usize = 78;
+/// The separator that continues a shell command on the next line.
+const NEXT_LINE: &str = " \\\n    ";
 
 /// Wraps text to the output width. Each input line is a paragraph, and a line that starts with a space is not wrapped.
 #[must_use]
@@ -30,8 +33,8 @@ pub fn paragraphs(text: &str, first: &str, next: &str) -> String {
 /// Returns the initial contents of the student's file: the task as a comment, followed by the starter code.
 #[must_use]
 pub fn starter(exercise: &Exercise) -> String {
-    if exercise.shop.is_some() {
-        return exercise.starter.clone();
+    if let Some(stage) = &exercise.shop {
+        return stage.initial_file();
     }
     let (id, title) = (exercise.id, &exercise.title);
     let comment_prefix = if exercise.rust.is_some() { "//!" } else { "#" };
@@ -48,13 +51,9 @@ pub fn list(exercises: &[Exercise], progress: &CourseProgress, next: Option<&Exe
     let mut text = format!("Exercises: {passed} of {} passed\n\n", exercises.len());
     let mut section = "";
     for exercise in exercises {
-        let heading = match exercise {
-            Exercise { shop: Some(_), .. } => "Build your own shop, in one file that grows with each chapter:",
-            Exercise { rust: Some(_), .. } => "Implement parts of Kafka in Rust (optional):",
-            _ => "",
-        };
+        let heading = exercise.section();
         if heading != section {
-            text += &format!("\n{heading}\n\n");
+            text = format!("{}\n\n{}:\n\n", text.trim_end(), if heading.is_empty() { "Other exercises" } else { heading });
             if let Some(shop) = shop.filter(|_| exercise.shop.is_some()) {
                 text += &format!("{}\n", paragraphs(shop, "  ", "  "));
             }
@@ -66,10 +65,11 @@ pub fn list(exercises: &[Exercise], progress: &CourseProgress, next: Option<&Exe
             false if next.is_some_and(|next| next.id == exercise.id) => "next",
             false => "",
         };
-        text += &format!("  {state:<7} {:<18} {:>2} min  {}\n", exercise.id, exercise.minutes, exercise.title);
+        text += &format!("  {state:<7} {:<18} {:>3} min  {}\n", exercise.id, exercise.minutes, exercise.title);
     }
     text += match next {
         Some(next) if next.rust.is_some() => "\nRun `tribunal learn next` to continue. You need `rustc` and an editor.\n",
+        Some(next) if next.is_lab() => "\nRun `tribunal learn next` to continue.\n",
         Some(_) => "\nRun `tribunal learn next` to continue. You need only an editor, not Rust.\n",
         None => "\nYou have passed all exercises.\n",
     };
@@ -79,19 +79,55 @@ pub fn list(exercises: &[Exercise], progress: &CourseProgress, next: Option<&Exe
 /// Formats an exercise's task and the related commands. `file` is the path of the student's answer file.
 #[must_use]
 pub fn task(exercise: &Exercise, file: &str) -> String {
-    let Exercise { id, title, chapter, minutes, story: base_scenario, task, .. } = exercise;
+    let Exercise { id, title, minutes, task, .. } = exercise;
     let mut text = format!("{id}: {title}\nabout {minutes} minutes\n\n{}", paragraphs(task, "", ""));
-    text += &format!("\nOpen {file} in an editor and write your answer there.\n\n");
-    let display_name =
-        if exercise.shop.is_some() { (file, "shows a run of your shop") } else { (base_scenario.as_str(), "shows the scenario") };
+    text += &incident(exercise);
+    text += &match exercise.lab {
+        Some(_) => format!("\nYour program is in the directory {file}.\n\n"),
+        None => format!("\nOpen {file} in an editor and write your answer there.\n\n"),
+    };
     let commands = [
-        (format!("book {chapter}"), "opens the related chapter"),
-        (format!("watch {}", display_name.0), display_name.1),
-        (format!("learn check {id}"), "grades your answer"),
-        (format!("learn watch {id}"), "grades your answer each time you save"),
-        (format!("learn hint {id}"), "prints the next of three hints"),
+        exercise.page().map(|page| (format!("book {}", quoted(page)), "opens the related chapter")),
+        watch_command(exercise, file),
+        Some((format!("learn check {id}"), "grades your answer")),
+        Some((format!("learn watch {id}"), "grades your answer each time you save")),
+        (exercise.hint_count() > 0).then(|| (format!("learn hint {id}"), "prints the next hint")),
     ];
-    text + &commands.map(|(command, description)| format!("  tribunal {command:<30} {description}\n")).concat()
+    for (command, description) in commands.into_iter().flatten() {
+        text += &match command.len() {
+            ..=30 => format!("  tribunal {command:<30} {description}\n"),
+            _ => format!("  tribunal {command}\n{:42}{description}\n", ""),
+        };
+    }
+    if exercise.rust.is_some() {
+        text += &format!("  {:<39} shows the types that you can use\n", "cargo doc --open");
+    }
+    text
+}
+
+/// Returns the command that shows an exercise's scenario, with its description.
+fn watch_command(exercise: &Exercise, file: &str) -> Option<(String, &'static str)> {
+    if exercise.shop.is_some() {
+        return Some((format!("watch {}", quoted(file)), "shows a run of your shop"));
+    }
+    // The scenario of an on-call exercise would reveal the cause.
+    if exercise.is_lab() || exercise.on_call.is_some() {
+        return None;
+    }
+    let mut command = format!("watch {}", quoted(&exercise.pack.path_on_disk(&exercise.story).unwrap_or(exercise.story.clone())));
+    let settings = exercise.set.iter().map(|(key, value)| format!("{NEXT_LINE}--set {}", quoted(&format!("{key}={value}"))));
+    command.extend(settings.chain(exercise.faults.iter().map(|fault| format!("{NEXT_LINE}--fault {}", quoted(fault)))));
+    Some((command, "shows the scenario"))
+}
+
+/// Formats the symptoms and the possible causes of an on-call exercise.
+fn incident(exercise: &Exercise) -> String {
+    let Some(task) = &exercise.on_call else { return String::new() };
+    let symptoms = task.incident(exercise).map_or_else(|error| error.to_string(), |lines| lines.join("\n"));
+    let legend = "Each column is the interval that ends at its time. Times are in milliseconds, meters count the events in the \
+                  interval, and a dash means that no value was reported.";
+    let causes: String = task.causes().map(|(name, text)| paragraphs(&text, &format!("  {name:<21} "), &" ".repeat(24))).collect();
+    format!("\n{}\n{symptoms}\n\nThe possible causes are:\n\n{causes}", paragraphs(legend, "", ""))
 }
 
 /// Formats the message that is shown when the student passes an exercise. `next` is the next exercise that the student has not
@@ -109,7 +145,11 @@ pub fn passed_message(next: Option<&Exercise>) -> String {
 pub fn report(exercise: &Exercise, report: &Report) -> String {
     let mut text = format!("{}: {}\n\n", exercise.id, exercise.title);
     for goal in &report.goals {
-        let status_label = if goal.miss.is_none() { "  passed   " } else { "  FAILED   " };
+        let status_label = match goal.miss {
+            None => "  passed   ",
+            Some(_) if goal.is_skipped() => "  not run  ",
+            Some(_) => "  FAILED   ",
+        };
         text += &paragraphs(&goal.text, status_label, "           ");
     }
     text.push('\n');
@@ -141,7 +181,9 @@ pub fn report(exercise: &Exercise, report: &Report) -> String {
         }
         text.push('\n');
     }
-    text + &format!("Not passed yet. For a hint, run: tribunal learn hint {}\n", exercise.id)
+    let hint =
+        if exercise.hint_count() > 0 { format!(" For a hint, run: tribunal learn hint {}", exercise.id) } else { String::new() };
+    text + &format!("Not passed yet.{hint}\n")
 }
 
 /// Returns the labeled rows that explain a failure: what happened, the check, the relevant steps and the cause.
@@ -152,7 +194,7 @@ pub fn failure_rows(failure: &GoalFailure) -> Vec<(&'static str, String)> {
     let label = |index| if index == 0 { "steps" } else { "" };
     let steps = failure.steps.iter().enumerate();
     rows.extend(steps.map(|(index, step)| (label(index), format!("{} {} (step {})", step.time, step.text, step.step.0))));
-    rows.push(("why", failure.why.clone()));
+    rows.extend((!failure.why.is_empty()).then(|| ("why", failure.why.clone())));
     rows.extend(failure.notes.iter().map(|note| ("note", note.clone())));
     rows
 }
@@ -160,10 +202,11 @@ pub fn failure_rows(failure: &GoalFailure) -> Vec<(&'static str, String)> {
 /// Formats the hints that the student has seen so far.
 #[must_use]
 pub fn hints(exercise: &Exercise, seen: usize) -> String {
-    let total = exercise.hints.len();
+    let total = exercise.hint_count();
     let hints = exercise.hints.iter().take(seen).enumerate();
     let mut text: String = hints.map(|(index, hint)| paragraphs(hint, &format!("{}. ", index + 1), "   ")).collect();
     text += &match total - seen.min(total) {
+        0 if exercise.is_lab() || exercise.solution.is_empty() => "\nNo more hints.\n".to_owned(),
         0 => format!("\nNo more hints. To see a solution, run: tribunal learn solution {}\n", exercise.id),
         1 => "\nThere is one more hint.\n".to_owned(),
         left => format!("\nThere are {left} more hints.\n"),

@@ -10,6 +10,7 @@ use tribunal::ids::Step;
 use tribunal::scenario::Expectation;
 use tribunal::scenario::Scenario;
 use tribunal::trace::Trace;
+use tribunal_console::lab_trace;
 
 use super::recording::{CheckFinding, ExpectedPartition, Recording};
 use super::result::{Evaluation, Fixes, RunResult};
@@ -19,6 +20,12 @@ impl Recording {
     /// from its events.
     #[must_use]
     pub fn from_run(trace: Trace, scenario: Scenario, evaluation: Option<Evaluation>) -> Self {
+        if let Some((step, detail)) = lab_trace::finding(&trace) {
+            let (name, detail) = (scenario.name.clone(), detail.to_owned());
+            let finding = CheckFinding { name, status: Some(Status::Violated), step: Some(step), place: None, detail };
+            let recording = Self::new(trace, &[], vec![finding]);
+            return Self { result: RunResult::new(&recording, None, 0), ..recording };
+        }
         let Evaluation { checks, account: client_summary, stored_again } = evaluation.unwrap_or_else(|| {
             let seed = trace.run().map_or(scenario.seed, |run| run.seed);
             let mut checks = scenario.for_seed(seed).checks();

@@ -159,13 +159,15 @@ pub(super) fn task(exercise: &Exercise, saved_text: Option<String>) -> ExerciseT
     // If the student already has a `shop.toml`, add the sections that it still lacks.
     let extend =
         |text: String| exercise.shop.as_ref().and_then(|stage| shop::append_missing_sections(&text, stage)).unwrap_or(text);
+    let initial_text =
+        || exercise.shop.as_ref().map_or_else(|| format!("{}\n", exercise.starter.trim()), shop::ShopStage::initial_file);
     ExerciseTask {
         id: exercise.id,
         title: exercise.title.clone(),
         minutes: exercise.minutes,
         paragraphs: exercise.task.trim().split("\n\n").map(str::to_owned).collect(),
         file: exercise.file(),
-        text: saved_text.map_or_else(|| format!("{}\n", exercise.starter.trim()), extend),
+        text: saved_text.map_or_else(initial_text, extend),
         hints: exercise.hints.len(),
         story: exercise.shop.is_none().then(|| exercise.story.clone()),
     }
@@ -185,7 +187,7 @@ fn grade_reply(exercise: &Exercise, report: &Report, texts: &mut ScenarioSources
 fn answer_link(exercise: &Exercise, answer: StudentAnswer, texts: &mut ScenarioSources) -> String {
     let story = if answer.scenario.is_some() { exercise.file() } else { exercise.story.clone() };
     texts.extend(answer.scenario.map(|text| (story.clone(), text)));
-    let settings = answer.settings.into_iter().map(|(key, value)| ("set", format!("{key}={value}")));
+    let settings = exercise.settings().chain(answer.settings).map(|(key, value)| ("set", format!("{key}={value}")));
     let options = answer.seed.map(|seed| ("seed", seed.to_string())).into_iter().chain(settings);
     let options = options.chain(answer.faults.into_iter().map(|fault| ("fault", fault)));
     options.fold(FrameLink { story, options: Vec::new() }, |link, (name, value)| link.with(name, value)).to_string()

@@ -4,8 +4,8 @@ use std::sync::LazyLock;
 
 use tribunal::scenario::{CHAOS, MUSEUM, Scenario, USE_CASES};
 use tribunal_book as book;
-use tribunal_course::learn::Exercise;
 use tribunal_course::learn::progress::CourseProgress;
+use tribunal_course::learn::{Exercise, Pack};
 use tribunal_screen::home::{Destination, Entry};
 
 use super::progress::Progress;
@@ -27,7 +27,7 @@ pub(super) fn menu(progress: &Progress, course: &CourseProgress) -> Vec<Entry> {
     );
     (playground.destination, playground.diagram) = (Destination::Playground, Some(Destination::Playground));
     (playground.command, playground.page) = ("tribunal play".to_owned(), page("playground"));
-    let exercises = Exercise::all_for(course.salt()).iter().map(|it| exercise(it, course)).collect();
+    let exercises = Pack::built_in().exercises(course.salt()).iter().flatten().map(|it| exercise(it, course)).collect();
     vec![
         continuation(progress).unwrap_or_default(),
         tour,
@@ -116,14 +116,17 @@ fn exercise(exercise: &Exercise, course: &CourseProgress) -> Entry {
         task.trim(),
         exercise.file()
     );
-    let mut entry = Entry::new(&format!("{chapter:>2} {title}"), title, &text);
+    let label = if exercise.is_lab() { format!("   {title}") } else { format!("{chapter:>2} {title}") };
+    let mut entry = Entry::new(&label, title, &text);
     entry.group = match exercise {
         Exercise { shop: Some(_), .. } => "Build your own shop",
         Exercise { rust: Some(_), .. } => "In Rust (optional)",
+        _ if exercise.is_lab() => "Labs",
+        _ if !exercise.section().is_empty() => "On call",
         _ => "",
     };
     entry.destination = Destination::Exercise((*id).to_owned());
-    (entry.command, entry.page) = (format!("tribunal learn next {id}"), page(&chapter.to_string()));
+    (entry.command, entry.page) = (format!("tribunal learn next {id}"), page(exercise.page().unwrap_or("exercises")));
     entry.is_done = Some(course.is_passed(id));
     entry
 }

@@ -83,6 +83,22 @@ impl PartialEq for GradedEvents {
 
 impl Eq for GradedEvents {}
 
+/// The description of a goal that the grader has skipped.
+const NOT_RUN: &str = "The goal was not evaluated, because an earlier goal failed.";
+
+impl GoalResult {
+    pub(crate) fn not_run(text: &str) -> Self {
+        let failure = GoalFailure { found: NOT_RUN.to_owned(), ..GoalFailure::default() };
+        Self { text: text.to_owned(), miss: Some(failure), reached_by: None }
+    }
+
+    /// Returns whether the grader skipped the goal because an earlier goal failed. Such a goal counts as failed.
+    #[must_use]
+    pub fn is_skipped(&self) -> bool {
+        self.miss.as_ref().is_some_and(|failure| failure.found == NOT_RUN)
+    }
+}
+
 impl Report {
     #[must_use]
     pub fn is_passed(&self) -> bool {

@@ -65,7 +65,7 @@ impl Program {
         let program = Self::create_temp_dir().map_err(failed)?;
         let write = |name: &str, text: &str| fs::write(program.directory.join(name), text).map_err(failed);
         write(&exercise.file(), source.text)?;
-        write("kafka.rs", &library(&exercise.file()))?;
+        write("kafka.rs", &format!("{}\n#[path = {:?}]\npub mod answer;\n", library(), exercise.file()))?;
         write("harness.rs", HARNESS)?;
         let property = if task.source.is_none() { PROPERTY } else { "" };
         write("task.rs", &format!("{}{property}", task.harness))?;

@@ -7,6 +7,9 @@ use tribunal::event::{Acks, ClientFact, Event, Fact, GroupFact, GroupId, LogFact
 use tribunal::ids::{Digest, Offset, ProcessId, Step, TopicPartition};
 use tribunal::trace::Trace;
 
+/// The functions for which a history is defined.
+pub(super) const PROPERTIES: [&str; 4] = ["all_kept", "in_order", "none_skipped", "stored_once"];
+
 /// The events of one partition, or of one consumer group on one partition.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct History {

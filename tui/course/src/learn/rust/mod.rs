@@ -8,6 +8,7 @@
 //! | file | content |
 //! |---|---|
 //! | `source` | generates the starter, the solution and the types from the library's source |
+//! | `cargo_project` | writes a Cargo project for the student's editor |
 //! | `forbidden_keywords` | finds forbidden keywords in an answer |
 //! | `compiler` | compiles the student's file into a program |
 //! | `process` | runs that program and enforces its limits |
@@ -16,6 +17,7 @@
 //!
 //! Invariant: a student's code always runs in a separate process, so the grader survives any failure in that code.
 
+mod cargo_project;
 mod compiler;
 mod forbidden_keywords;
 mod history;
@@ -39,12 +41,21 @@ use history::histories;
 use process::{AnswerProcess, ProcessFailure};
 use source::Function;
 
+pub(super) use cargo_project::add_to_project;
 pub use compiler::is_available;
 
 /// The maximum number of lines to show from an answer's printed output.
 const PRINTED_MAX: usize = 8;
 
 impl RustTask {
+    /// Returns whether the grader can run the function.
+    pub(super) fn is_supported(&self) -> bool {
+        match &self.source {
+            Some(file) => source::EXERCISES.contains(&(file.as_str(), self.function.as_str())),
+            None => history::PROPERTIES.contains(&self.function.as_str()),
+        }
+    }
+
     /// Returns the built-in function, or `None` if the task is a property.
     fn built_in(&self) -> Option<Function> {
         self.source.as_ref().map(|file| Function::from_library(file, &self.function))
@@ -168,7 +179,7 @@ fn grade_property(
         let scenario = scenario(goal, &run)?;
         let seeds = if goal.seeds == 0 { scenario.seed..scenario.seed + 1 } else { first_seed..first_seed + goal.seeds };
         let (mut goal_failure, mut is_evaluated) = (None, false);
-        for seed in seeds {
+        for seed in seeds.chain(exercise.private_seeds.iter().copied().filter(|_| goal.seeds > 0)) {
             let outcome = Trial::new(&scenario).with_client_summary().run(seed);
             // Skip this seed, because its run does not show the behavior that the goal tests.
             if first_violation(goal, &scenario, &outcome).is_some() {
@@ -181,12 +192,10 @@ fn grade_property(
                 break;
             }
         }
-        assert!(
-            is_evaluated || goal.violated.is_empty(),
-            "{}: no run violates the check for the goal `{}`",
-            exercise.id,
-            goal.text
-        );
+        if !is_evaluated {
+            let message = format!("no run shows what the goal `{}` tests", goal.text);
+            return Err(AnswerSource { file: exercise.id, text: "" }.error(&(0..0), message, "the exercise needs other seeds"));
+        }
         goals.push(GoalResult { text: goal.text.clone(), miss: goal_failure, reached_by: None });
     }
     Ok(Report { goals, ..Report::default() })

@@ -7,7 +7,7 @@ use tribunal_console::text::wrapped;
 const PRELUDE: &str = include_str!("../../../exercises/rust/kafka.rs");
 
 /// The library file and the name of each function that students implement.
-const EXERCISES: &[(&str, &str)] = &[
+pub(super) const EXERCISES: &[(&str, &str)] = &[
     ("replica/leader.rs", "lowest_end"),
     ("log/epochs.rs", "end_offset_for"),
     ("log/cleaner/run.rs", "why_dropped"),
@@ -116,18 +116,20 @@ impl Function {
 }
 
 /// Returns the source of the `kafka` crate, which contains the types and the built-in functions. Each built-in function keeps track
-/// of whether it was called. `module` is the path of the student's file.
-pub(super) fn library(module: &str) -> String {
+/// of whether it was called.
+pub(super) fn library() -> String {
     let mut text = PRELUDE.to_owned();
     for (file, name) in EXERCISES {
         let Function { signature, body, .. } = Function::from_library(file, name);
-        text += &format!("/// The built-in function.\n{signature} {{\n    ASKED_KAFKA.store(true, Relaxed);\n{body}}}\n\n");
+        text += &format!(
+            "/// The built-in function, which the starter calls. Your answer must not call it.\n{signature} {{\n    ASKED_KAFKA.store(true, Relaxed);\n{body}}}\n\n"
+        );
     }
     let assignor = |name| Function::from_library("client/assignor/mod.rs", name);
-    let helper = |Function { signature, body, .. }: Function| format!("{signature} {{\n{body}}}\n\n");
+    let helper = |function: Function| format!("{}\n", function.with_body(&function.body));
     text += &helper(assignor("subscribed_partitions"));
     let methods = ["sort_key", "is_subscribed_to"].map(|name| helper(assignor(name))).concat();
-    text + &format!("impl AssignorMember {{\n{methods}}}\n\n#[path = {module:?}]\npub mod answer;\n")
+    text + &format!("impl AssignorMember {{\n{methods}}}\n")
 }
 
 #[cfg(test)]

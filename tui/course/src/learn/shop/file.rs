@@ -7,6 +7,7 @@
 use tribunal::scenario::{Document, Scenario, ScenarioError};
 use tribunal::trial::Trial;
 
+use super::skipped::with_skipped_solutions;
 use super::{Orders, ShopStage, append_section};
 use crate::learn::answer::AnswerSource;
 use crate::learn::exercise::Exercise;
@@ -24,7 +25,10 @@ const SUMMARY_FAULTS: [&str; 2] =
 ///
 /// Returns an error if the file is invalid or lacks a required topic or client.
 pub(in crate::learn) fn read(exercise: &Exercise, file: &str, text: &str) -> Result<String, ScenarioError> {
-    compose(&exercise.starter, file, text, true)
+    // The student's own text is composed first, so that an error points to it.
+    let own = compose(&exercise.starter, file, text, true)?;
+    let completed = with_skipped_solutions(&exercise.earlier_stages, text);
+    Ok(completed.and_then(|text| compose(&exercise.starter, file, &text, true).ok()).unwrap_or(own))
 }
 
 /// Runs the student's current `shop.toml` with two crashes and returns the outcomes of the customer orders.

@@ -1,8 +1,8 @@
 //! The student's shop, which is a single scenario file (`shop.toml`) that grows from chapter to chapter.
 //!
 //! Each exercise in `exercises/shop` either adds a section to the file or exposes a flaw in the existing configuration. An
-//! exercise's goals apply to the whole file. A student can start with any shop exercise. The starter file then contains the
-//! solutions to all earlier shop exercises.
+//! exercise's goals apply to the whole file. A student can start with any shop exercise. The student's file never contains
+//! a solution that the student has not written, so the grader applies the solutions of skipped exercises to its own copy.
 //!
 //! [`mod@file`] reads the student's file, and [`orders`] determines the outcome of each order in a run.
 //!
@@ -10,6 +10,7 @@
 
 mod file;
 mod orders;
+mod skipped;
 
 use serde::Deserialize;
 
@@ -41,29 +42,26 @@ pub struct ShopStage {
 }
 
 /// Generates the starters and solutions of the shop exercises. Each exercise starts from the previous exercise's solution.
-pub(super) fn build_stages(exercises: impl Iterator<Item = Exercise>) -> Vec<Exercise> {
-    let (mut file, mut parts) = (String::new(), Vec::new());
-    let complete = |mut exercise: Exercise| {
-        let mut stage = exercise.shop.take().unwrap_or_else(|| panic!("{} has no [shop] table", exercise.id));
+pub(super) fn build_stages(mut exercises: Vec<Exercise>) -> Result<Vec<Exercise>, String> {
+    let (mut file, mut parts, mut earlier_stages) = (String::new(), Vec::new(), Vec::new());
+    for exercise in &mut exercises {
+        let id = exercise.id;
+        let stage = exercise.shop.as_mut().ok_or_else(|| format!("{id} has no [shop] table"))?;
         if !stage.adds.is_empty() {
             file = append_section(&file, &stage.adds);
             parts.push(stage.adds.clone());
         }
         stage.parts.clone_from(&parts);
         stage.changes = exercise.solution.trim_start().to_owned();
+        exercise.earlier_stages.clone_from(&earlier_stages);
         exercise.starter.clone_from(&file);
-        exercise.solution = apply_changes(exercise.id, &file, &stage.changes);
-        for wrong_answer in &mut exercise.wrong {
-            wrong_answer.answer = apply_changes(exercise.id, &file, &wrong_answer.answer);
+        let wrong = exercise.wrong.iter_mut().map(|wrong| &mut wrong.answer);
+        for answer in wrong.chain(&mut exercise.reasoned).chain([&mut exercise.solution]) {
+            *answer = apply_changes(&file, answer).map_err(|error| format!("{id}: {error}"))?;
         }
-        for alternative_answer in &mut exercise.reasoned {
-            *alternative_answer = apply_changes(exercise.id, &file, alternative_answer);
-        }
-        file.clone_from(&exercise.solution);
-        exercise.shop = Some(stage);
-        exercise
-    };
-    exercises.map(complete).collect()
+        earlier_stages.push((std::mem::replace(&mut file, exercise.solution.clone()), exercise.solution.clone()));
+    }
+    Ok(exercises)
 }
 
 /// Returns `file` with `part` appended.
@@ -72,34 +70,36 @@ fn append_section(file: &str, part: &str) -> String {
     format!("{above}{}\n", part.trim())
 }
 
-/// Applies `changes`, which has one `OLD => NEW` line per change, to `file`.
-///
-/// Panics unless each `OLD` string occurs exactly once. The changes come from the built-in exercises, and a test loads all of them.
-fn apply_changes(id: &str, file: &str, changes: &str) -> String {
-    let change = |file: String, line: &str| {
-        let (old, new) = split_change(line);
-        assert_eq!(file.matches(&old).count(), 1, "{id}: `{old}` must occur exactly once in the file:\n{file}");
-        file.replace(&old, &new)
-    };
-    changes.trim_start().lines().fold(file.to_owned(), change)
+/// Applies `changes`, which has one `OLD => NEW` line per change, to `file`. Returns an error unless each `OLD` occurs exactly once.
+pub(crate) fn apply_changes(file: &str, changes: &str) -> Result<String, String> {
+    changes.trim_start_matches('\n').lines().try_fold(file.to_owned(), |file, line| {
+        let (old, new) = split_change(line)?;
+        match file.matches(&old).count() {
+            1 => Ok(file.replace(&old, &new)),
+            count => Err(format!("`{old}` must occur once in the file, but it occurs {count} times")),
+        }
+    })
 }
 
 /// Splits a change into its old text and its new text, and converts each `\n` escape into a newline.
-fn split_change(change: &str) -> (String, String) {
+fn split_change(change: &str) -> Result<(String, String), String> {
     let (old, new) =
-        change.split_once(CHANGE_SEPARATOR).unwrap_or_else(|| panic!("`{change}` does not contain `{CHANGE_SEPARATOR}`"));
-    (old.replace("\\n", "\n"), new.replace("\\n", "\n"))
+        change.split_once(CHANGE_SEPARATOR).ok_or_else(|| format!("`{change}` does not contain `{CHANGE_SEPARATOR}`"))?;
+    Ok((old.replace("\\n", "\n"), new.replace("\\n", "\n")))
 }
 
 impl ShopStage {
     /// Formats the solution as a list of replacements for the student to make.
     #[must_use]
     pub fn solution(&self) -> String {
-        let change = |line: &str| {
-            let (old, new) = split_change(line);
-            format!("# Replace\n{old}\n# with\n{new}\n")
-        };
-        self.changes.lines().map(change).collect()
+        let changes = self.changes.lines().filter_map(|line| split_change(line).ok());
+        changes.map(|(old, new)| format!("# Replace\n{old}\n# with\n{new}\n")).collect()
+    }
+
+    /// Returns the file of a student who starts with this exercise. The file contains no solution.
+    #[must_use]
+    pub fn initial_file(&self) -> String {
+        self.parts.iter().fold(String::new(), |file, part| append_section(&file, part))
     }
 }
 
