@@ -128,7 +128,8 @@ const SCENES: [(&str, &str, &str); 24] = [
 fn every_chapter_opens_with_its_animation() {
     let summary = fs::read_to_string(book().join("SUMMARY.md")).expect("the summary exists");
     let course = between(&summary, "# Course", "\n# ").concat();
-    let chapters: Vec<String> = links(&course).into_iter().filter(|page| page != "exercises.md").collect();
+    let chapters: Vec<String> =
+        links(&course).into_iter().filter(|page| page != "exercises.md" && !page.starts_with("lab-")).collect();
     assert!(chapters.len() > 13, "{chapters:?}");
     for page in chapters {
         let text = fs::read_to_string(book().join(&page)).expect("the chapter exists");

@@ -3,7 +3,7 @@
 use super::{Excerpt, excerpt};
 
 pub const LEARN: &[Excerpt] = &[
-    excerpt("learn-list.txt", "learn", &[]),
+    excerpt("learn-list.txt", "learn", &[("Exercises: ", "06-durable")]),
     excerpt("learn-next.txt", "learn next", &[]),
     excerpt("learn-check.txt", "learn check 0", &[]),
     excerpt("learn-durable.txt", "learn check 6", &[("Failed goal: ", "see ")]),
