@@ -106,10 +106,10 @@ def test_a_provoked_error_does_not_excuse_an_expectation(cluster: Cluster, is_do
     assert not cluster.verdict().passed
 
 
-@pytest.mark.parametrize("values", [["a"], ["a", "b", "c"]])
-def test_allowed_duplicates_hide_neither_a_missing_nor_an_extra_record(cluster: Cluster, values: list[str]) -> None:
+@pytest.mark.parametrize(("count", "values"), [(3, ["a"]), (2, ["a", "b", "c"])])
+def test_allowed_duplicates_excuse_no_other_count(cluster: Cluster, count: int, values: list[str]) -> None:
     cluster.outage("lost-response")
-    cluster.expect_count("orders", 2)
+    cluster.expect_count("orders", count)
     cluster.allow("duplicates", "reprocessed")
     for value in values:
         produce(cluster.bootstrap_servers, "orders", {"value": value})
