@@ -6,6 +6,8 @@
 //!
 //! This crate is a part of the program. Only the items that `tribunal-tui` re-exports are a stable API.
 
+#![cfg_attr(target_family = "wasm", allow(dead_code, reason = "the web page grades no labs"))]
+
 mod former_names;
 #[cfg(not(target_family = "wasm"))]
 pub mod grading;
