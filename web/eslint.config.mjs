@@ -4,9 +4,9 @@ import js from "@eslint/js";
 import globals from "globals";
 
 export default [
-  { ignores: ["tui/site/page/book.js", "web/test/chromium.mjs", "web/test/hashes.mjs"] },
+  { ignores: ["web/site/page/book.js", "web/test/chromium.mjs", "web/test/hashes.mjs"] },
   js.configs.recommended,
-  { files: ["tui/site/page/*.js"], languageOptions: { globals: globals.browser } },
+  { files: ["web/site/page/*.js"], languageOptions: { globals: globals.browser } },
   { files: ["web/**/*.mjs", "tests/simulated-time/**/*.cjs"], languageOptions: { globals: globals.node } },
   // The functions of this module run in the page.
   { files: ["web/test/geometry.mjs"], languageOptions: { globals: globals.browser } },

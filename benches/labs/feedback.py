@@ -12,7 +12,7 @@ import tomllib
 from pathlib import Path
 
 PROGRAM = os.environ["TRIBUNAL_PROGRAM"]
-PRIVATE = Path(__file__).resolve().parents[2] / "tui/course/exercises/private"
+PRIVATE = Path(__file__).resolve().parents[2] / "course/exercises/private"
 PROMPT = b"to grade it again"
 TIMEOUT_SECONDS = 600
 

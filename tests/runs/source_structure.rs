@@ -6,6 +6,19 @@ use std::path::{Path, PathBuf};
 
 const SOURCE: &str = "../src";
 
+/// The source directories of the program's crates.
+const PROGRAM: &[&str] = &[
+    "../audit/src",
+    "../course/src",
+    "../serve/src",
+    "../tui/src",
+    "../tui/console/src",
+    "../tui/play/src",
+    "../tui/screen/src",
+    "../tui/shell/src",
+    "../web/site/src",
+];
+
 /// The directories in `src` that are crates with several layers.
 const CRATES: &[&str] = &["model", "kafka", "checks", "core"];
 
@@ -113,12 +126,7 @@ fn high_watermark_has_one_writer() {
 fn files_have_at_most_600_lines() {
     let large: Vec<_> = rust_files(SOURCE)
         .into_iter()
-        .chain(
-            ["", "console/", "course/", "play/", "screen/", "shell/", "site/"]
-                .iter()
-                .flat_map(|part| rust_files(&format!("../tui/{part}src"))),
-        )
-        .chain(rust_files("../serve/src"))
+        .chain(PROGRAM.iter().flat_map(|directory| rust_files(directory)))
         .filter(|file| file != Path::new(GENERATED))
         .map(|file| (fs::read_to_string(&file).expect("the file can be read").lines().count(), file))
         .filter(|(lines, _)| *lines > 600)
@@ -129,7 +137,7 @@ fn files_have_at_most_600_lines() {
 #[test]
 fn deprecated_items_are_hidden_from_documentation() {
     let mut deprecated = Vec::new();
-    for file in [SOURCE, "../serve/src", "../rdkafka/src", "../tui"].into_iter().flat_map(rust_files) {
+    for file in [SOURCE, "../rdkafka/src"].iter().chain(PROGRAM).flat_map(|directory| rust_files(directory)) {
         let text = fs::read_to_string(&file).expect("the file can be read");
         let lines: Vec<&str> = text.lines().map(str::trim).collect();
         let items = lines.split(|line| !line.starts_with("#[") && !line.starts_with("///"));

@@ -1,4 +1,4 @@
-//! Tribunal's web page as a WebAssembly module with no imports. The logic lives in `tui/site/src/page`, and this crate only passes
+//! Tribunal's web page as a WebAssembly module with no imports. The logic lives in `web/site/src/page`, and this crate only passes
 //! strings in and out.
 //!
 //! The caller allocates a buffer with [`room`], writes a request into it, calls [`answer`], and reads [`length`] bytes from the

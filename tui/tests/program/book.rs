@@ -31,6 +31,7 @@ use crate::process::stdout as text;
 const LINES_PER_CHAPTER: usize = 250;
 const LINES_PER_EXCERPT: usize = 64;
 const ANCHORS: usize = 40;
+const SOURCE_DIRECTORIES: [&str; 8] = ["src/", "tests/", "tui/", "audit/src", "course/src", "web/site", "scenarios/", "book/"];
 
 #[test]
 fn book_outputs_match_program() {
@@ -283,7 +284,7 @@ fn referenced_files_and_functions_exist() {
                 let exists = [format!("fn {name}("), format!("fn {name}<")].iter().any(|declared| source.contains(declared));
                 assert!(exists, "{page}: {path} has no `fn {name}`");
                 named_count += 1;
-            } else if ["src/", "tests/", "tui/", "scenarios/", "book/"].iter().any(|directory| code.starts_with(directory)) {
+            } else if SOURCE_DIRECTORIES.iter().any(|directory| code.starts_with(directory)) {
                 let path = root().join(&code);
                 assert!(path.exists(), "{page} names {code}, which is not there");
                 file = Some((code, fs::read_to_string(path).unwrap_or_default()));

@@ -4,7 +4,7 @@ use std::fs;
 
 use crate::files::Directory;
 
-const SOLUTION: &str = include_str!("../../course/exercises/private/log-lab/python/broker.py");
+const SOLUTION: &str = include_str!("../../../course/exercises/private/log-lab/python/broker.py");
 
 fn with_broker(source: &str) -> Directory {
     let directory = Directory::empty();

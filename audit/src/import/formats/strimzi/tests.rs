@@ -22,7 +22,7 @@ fn read(text: &str) -> Inventory {
 #[test]
 fn nodes_match_operator() {
     let mut differences = Vec::new();
-    for line in include_str!("../../../../../tests/data/import/strimzi/operator.jsonl").lines() {
+    for line in include_str!("../../../../tests/data/strimzi/operator.jsonl").lines() {
         let case: Value = serde_json::from_str(line).expect("valid JSON");
         let inventory = read(line);
         let mut nodes = json!({});

@@ -23,7 +23,7 @@ fn to_json(node: &Node) -> Value {
 #[test]
 fn values_match_real_loaders() {
     let mut differences = Vec::new();
-    for line in include_str!("../../../../../tests/data/import/strimzi/yaml.jsonl").lines() {
+    for line in include_str!("../../../../tests/data/strimzi/yaml.jsonl").lines() {
         let case: Value = serde_json::from_str(line).expect("valid JSON");
         let expected = if case["snakeyaml"].is_null() { &case["libyaml"] } else { &case["snakeyaml"] };
         let actual = case["text"].as_str().and_then(parse).as_ref().map_or(Value::Null, to_json);

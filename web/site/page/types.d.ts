@@ -1,4 +1,4 @@
-// The JSON that the simulator sends. Each type has the name of the Rust type in `tui/site/src` or `tui/play/src` that it mirrors.
+// The JSON that the simulator sends. Each type has the name of the Rust type in `web/site/src` or `tui/play/src` that it mirrors.
 
 interface Viewport { width: number; height: number }
 interface Anchor { label: string; href: string }

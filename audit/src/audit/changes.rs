@@ -406,7 +406,7 @@ mod tests {
     /// Apache Kafka accepted each line of the data file, so a new or altered change must be tried on Kafka too.
     #[test]
     fn every_change_was_validated_by_kafka() {
-        let scenario = tribunal::scenario::Scenario::read(include_str!("../../../tests/data/audit/weak.toml"), "weak")
+        let scenario = tribunal::scenario::Scenario::read(include_str!("../../tests/data/changes/weak.toml"), "weak")
             .expect("the scenario is valid");
         let cluster = Subject::new(&scenario).and_then(|subject| subject.with_settings(&[])).expect("the scenario has topics");
         let mut lines = BTreeSet::new();
@@ -414,6 +414,6 @@ mod tests {
             lines.insert(change.settings.iter().map(|(key, value)| format!("{key}={value}")).collect::<Vec<_>>().join(" ") + "\n");
         }
         let actual: String = lines.into_iter().collect();
-        assert!(actual == include_str!("../../../tests/data/audit/accepted-changes.txt"), "the changes are now:\n{actual}");
+        assert!(actual == include_str!("../../tests/data/changes/accepted-changes.txt"), "the changes are now:\n{actual}");
     }
 }

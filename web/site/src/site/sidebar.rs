@@ -1,7 +1,7 @@
 //! Renders the sidebar, which contains the table of contents and an outline of the current page.
 //!
 //! The sidebar works without a script. Each part of the book is a `details` element, which is open if it contains the current page.
-//! On a narrow screen, the sidebar is a popover that [`BUTTON`] opens. `tui/site/page/book.js` marks the section that is being read and
+//! On a narrow screen, the sidebar is a popover that [`BUTTON`] opens. `web/site/page/book.js` marks the section that is being read and
 //! keeps that entry in view.
 
 use pulldown_cmark::HeadingLevel;

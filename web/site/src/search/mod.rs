@@ -3,7 +3,7 @@
 //! The index gives each section a weight for each term and for each pair of adjacent terms. The weight is BM25 over the section's
 //! prose, plus a bonus for a term in the page's title, the heading or the keywords.
 //!
-//! The site gets the same weights in [`Index::script`], and `tui/site/page/book-search.js` repeats [`Index::search`] on them.
+//! The site gets the same weights in [`Index::script`], and `web/site/page/book-search.js` repeats [`Index::search`] on them.
 
 #![allow(clippy::float_arithmetic, reason = "the weights of a search are not part of a run")]
 

@@ -1,4 +1,4 @@
-// Ranks the sections of the book for the search box. `tui/site/src/search/mod.rs` computes the weights, appends them to this script,
+// Ranks the sections of the book for the search box. `web/site/src/search/mod.rs` computes the weights, appends them to this script,
 // and has the same ranking for the terminal.
 
 /**

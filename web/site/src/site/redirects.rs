@@ -1,4 +1,4 @@
-//! Renders the redirects of `book/src/moved.tsv`. `tui/site/page/book.js` follows them.
+//! Renders the redirects of `book/src/moved.tsv`. `web/site/page/book.js` follows them.
 
 use std::collections::BTreeMap;
 
